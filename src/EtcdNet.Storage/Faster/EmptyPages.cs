@@ -8,7 +8,7 @@ using FASTER.core;
 namespace EtcdNet.Storage.Faster;
 
 /// <summary>
-/// FASTER clears the first two pages of its log and the hash index when it makes a store, so that 24 MiB are resident before anything is written. They
+/// FASTER clears the first two pages of its log and the hash index when it makes a store, so that 10 MiB are resident before anything is written. They
 /// hold zeros, and the system may have them back: it gives zeros again when they are touched.
 /// </summary>
 internal static class EmptyPages

@@ -21,7 +21,7 @@ public sealed partial class FasterBackend
         var device = new StoreDevice(disk, directory, options.SegmentBits);
         FasterKV<RevisionKey, SpanByte> store = Build(options, device, options.IndexBytes, new NoCheckpointManager());
         device.StartAt(0);
-        return new FasterBackend(directory, options, device, Task.FromResult(store), 0)
+        return new FasterBackend(directory, options, device, Task.FromResult(store), new UnlinkedRecords(), 0)
         {
             _verifier = new StoreVerifier(device, options.PageBits, 0),
         };
@@ -47,9 +47,10 @@ public sealed partial class FasterBackend
             device.DropCacheBehind(checkpoint.TailAddress);
             var verifier = new StoreVerifier(device, checkpoint.PageBits, checkpoint.BeginAddress);
             CompareSums(device, checkpoint, verifier.Extend(checkpoint.BeginAddress, checkpoint.TailAddress, learn: true));
+            (UnlinkedRecords unlinked, long records) = (new(), verifier.Records);
             // On another thread: the caller has to read the records as well, and needs nothing of FASTER's for that.
-            Task<FasterKV<RevisionKey, SpanByte>> opening = Task.Run(() => Reopen(device, checkpoint, options));
-            var backend = new FasterBackend(checkpoint.StoreDirectory, options, device, opening, checkpoint.LiveBytes) { _verifier = verifier };
+            Task<FasterKV<RevisionKey, SpanByte>> opening = Task.Run(() => Reopen(device, checkpoint, options, unlinked, records));
+            var backend = new FasterBackend(checkpoint.StoreDirectory, options, device, opening, unlinked, checkpoint.LiveBytes) { _verifier = verifier };
             backend.RecoveredRecords = new StoreFileRecords(device, checkpoint.PageBits, checkpoint.BeginAddress, checkpoint.TailAddress, backend);
             return backend;
         }
@@ -60,7 +61,7 @@ public sealed partial class FasterBackend
         }
     }
 
-    private static FasterKV<RevisionKey, SpanByte> Reopen(StoreDevice device, Checkpoint checkpoint, FasterOptions options)
+    private static FasterKV<RevisionKey, SpanByte> Reopen(StoreDevice device, Checkpoint checkpoint, FasterOptions options, UnlinkedRecords unlinked, long records)
     {
         long wanted = Math.Max(options.IndexBytes, IndexBytesPerRecord * checkpoint.Image.RecordCount);
         var manager = new NoCheckpointManager();
@@ -72,6 +73,10 @@ public sealed partial class FasterBackend
             throw failure;
         if (store.Log.TailAddress != checkpoint.TailAddress || store.Log.BeginAddress != checkpoint.BeginAddress)
             throw device.Damaged(checkpoint.TailAddress, $"recovery of address {checkpoint.TailAddress} ended at {store.Log.TailAddress}");
+        using StoreReader reader = StoreReader.Open(store, unlinked);
+        unlinked.Find(device, checkpoint, records, store.IndexSize, reader);
+        // A record that could not be read is not lost: its address is known, and whoever needs it hears of the damage.
+        StoreDevice.TakeReadFailure();
         return store;
     }
 

@@ -21,6 +21,7 @@ public sealed partial class FasterBackend : IBackend, IRecordSource, IDisposable
 
     private readonly Task<FasterKV<RevisionKey, SpanByte>> _opening;
     private readonly StoreDevice _device;
+    private readonly UnlinkedRecords _unlinked;
     private FasterKV<RevisionKey, SpanByte>? _opened;
     private StoreReader? _ownReader;
     private readonly ConcurrentBag<StoreReader> _readers = [];
@@ -29,9 +30,9 @@ public sealed partial class FasterBackend : IBackend, IRecordSource, IDisposable
     private long _handedOver;
 
     private FasterBackend(
-        string directory, FasterOptions options, StoreDevice device, Task<FasterKV<RevisionKey, SpanByte>> opening, long sizeInUse)
+        string directory, FasterOptions options, StoreDevice device, Task<FasterKV<RevisionKey, SpanByte>> opening, UnlinkedRecords unlinked, long sizeInUse)
     {
-        (Directory, Options, _device, _opening, _sizeInUse) = (directory, options, device, opening, sizeInUse);
+        (Directory, Options, _device, _opening, _unlinked, _sizeInUse) = (directory, options, device, opening, unlinked, sizeInUse);
         RecoveredRecords = this;
     }
 
@@ -200,11 +201,7 @@ public sealed partial class FasterBackend : IBackend, IRecordSource, IDisposable
 
     private static BackendDamagedException Mismatch(Revision revision) => new(revision, "its checksum does not match");
 
-    private StoreReader NewReader()
-    {
-        var functions = new StoreFunctions();
-        return new StoreReader(Store.For(functions).NewSession<StoreFunctions>(), functions);
-    }
+    private StoreReader NewReader() => StoreReader.Open(Store, _unlinked);
 
     // Its bytes go into the log from where they are.
     private unsafe uint AppendPart(Revision revision, int part, int parts, bool tombstone, ReadOnlySpan<byte> bytes)

@@ -18,11 +18,8 @@ public sealed record FasterOptions
     /// <summary>log2 of the size of one file. 26: 64 MiB. Space goes back to the disk a page at a time, or a file where the file system has no holes.</summary>
     public int SegmentBits { get; init; } = 26;
 
-    /// <summary>
-    /// Bytes of the hash index; grows at a start to fit what is stored. Only what is written to is resident: 11 bytes a record, up to this size. From 1.5 million
-    /// records on, each look-up reads more than one line.
-    /// </summary>
-    public long IndexBytes { get; init; } = 16 << 20;
+    /// <summary>Bytes of the hash index, at least; each start makes it fit what is stored. All of it is resident after a few thousand writes.</summary>
+    public long IndexBytes { get; init; } = 2 << 20;
 
     /// <summary>Bytes of a line of the index, which has room for seven records.</summary>
     internal const int IndexLineBytes = 64;

@@ -26,6 +26,9 @@ internal ref struct RawRecords(StoreDevice device, Span<byte> bytes, long addres
     /// <summary>Key of the record that <see cref="MoveNext"/> came to.</summary>
     public RevisionKey Key { get; private set; }
 
+    /// <summary>Where it begins.</summary>
+    public long Address { get; private set; }
+
     /// <summary>Its stored bytes.</summary>
     public ReadOnlySpan<byte> Stored { get; private set; }
 
@@ -34,6 +37,12 @@ internal ref struct RawRecords(StoreDevice device, Span<byte> bytes, long addres
 
     /// <summary>Where the next record, or unused room, begins.</summary>
     public readonly long NextAddress => address + _at;
+
+    /// <summary>Fills a buffer from the files, from the beginning of a record to the end of one in the same page.</summary>
+    /// <exception cref="StoreDamagedException">They end before.</exception>
+    public static RawRecords Read(StoreDevice device, long address, Span<byte> buffer) => device.ReadAt(address, buffer) < buffer.Length
+        ? throw device.Damaged(address, "the file is missing or ends too early")
+        : new RawRecords(device, buffer, address);
 
     /// <summary>Goes to the next record and clears its passing bits in the buffer. False at the end.</summary>
     /// <exception cref="StoreDamagedException">The record is not what was written.</exception>
@@ -52,7 +61,8 @@ internal ref struct RawRecords(StoreDevice device, Span<byte> bytes, long addres
             if (IsPiece && ReachesBeyond(rest))
                 return false;
             BinaryPrimitives.WriteInt64LittleEndian(rest, info & ~PassingBits);
-            Read(rest, info, address + _at);
+            Address = NextAddress;
+            Read(rest, info, Address);
             _at += (HeaderBytes + Stored.Length + 7) & ~7;
             return true;
         }

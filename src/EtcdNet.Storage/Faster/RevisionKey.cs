@@ -16,34 +16,16 @@ internal struct RevisionKey(Revision revision, int part)
     internal readonly Revision Revision => new(Main, Sub);
 
     /// <summary>
-    /// Hashes and compares keys. FASTER takes the line of its index from the low bits of a hash, and tells the records of a line apart by the highest 14. Revisions
-    /// are dense numbers: neighbours share a line, so that lines fill evenly, and neighbouring lines a page of memory, so that a small store touches few.
+    /// Hashes and compares keys. Revisions are dense numbers, so the hash has to spread them over all bits. It is part of the data format: it decides which
+    /// records are linked on the disk (<see cref="UnlinkedRecords"/>).
     /// </summary>
     internal sealed class Comparer : IFasterEqualityComparer<RevisionKey>
     {
-        private const ulong RecordsPerLine = 6; // of seven places: other records come to the same lines
-        private const int LinesPerPageBits = 6;
-        private const ulong RecordsPerPage = RecordsPerLine << LinesPerPageBits;
-        private const int WindowBits = 14; // pages that follow each other, up to an index of 64 MiB
-        private const ulong Golden = 0x9E3779B97F4A7C15;
-        private const ulong TagBits = 0xFFFF_0000_0000_0000;
-
         public long GetHashCode64(ref RevisionKey key)
         {
-            ulong hash = (ulong)key.Main * Golden;
+            ulong hash = (ulong)key.Main * 0x9E3779B97F4A7C15;
             hash = (hash ^ hash >> 32 ^ ((ulong)(uint)key.Sub << 32 | (uint)key.Part)) * 0xD6E8FEB86659FD93;
-            return (long)((hash & TagBits) | (LineOf(key) & ~TagBits));
-        }
-
-        private static ulong LineOf(in RevisionKey key)
-        {
-            (ulong page, ulong place) = Math.DivRem((ulong)key.Main, RecordsPerPage);
-            // The second writes of transactions stand as the first ones do, somewhere else.
-            page += ((ulong)(uint)key.Sub * Golden) + ((ulong)(uint)key.Part * 0xC2B2AE3D27D4EB4F);
-            // What is left of old revisions may have any pattern: it must not end in a few lines.
-            ulong line = (place / RecordsPerLine) ^ (page * Golden >> (64 - LinesPerPageBits));
-            page ^= (page >> WindowBits) * Golden >> 32;
-            return page << LinesPerPageBits | line;
+            return (long)(hash ^ hash >> 32);
         }
 
         public bool Equals(ref RevisionKey left, ref RevisionKey right) =>

@@ -22,10 +22,7 @@ internal sealed class StoreFileRecords(StoreDevice device, int pageBits, long be
             for (long from = begin; from < tail; from = end)
             {
                 end = Math.Min(tail, ((from >> pageBits) + 1) << pageBits);
-                Span<byte> bytes = page.AsSpan(0, (int)(end - from));
-                if (device.ReadAt(from, bytes) < bytes.Length)
-                    throw device.Damaged(from, "the file is missing or ends too early");
-                var records = new RawRecords(device, bytes, from);
+                RawRecords records = RawRecords.Read(device, from, page.AsSpan(0, (int)(end - from)));
                 while (records.MoveNext())
                     Visit(records, assembled, visitor);
             }

@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using EtcdNet.StateMachine;
 using EtcdNet.StateMachine.Mvcc;
 using FASTER.core;
@@ -6,7 +7,7 @@ namespace EtcdNet.Storage.Faster;
 
 /// <summary>A FASTER session with its buffer; one thread at a time.</summary>
 internal sealed class StoreReader(
-    ClientSession<RevisionKey, SpanByte, Empty, ReadSink, Empty, StoreFunctions> session, StoreFunctions functions) : IDisposable
+    ClientSession<RevisionKey, SpanByte, Empty, ReadSink, Empty, StoreFunctions> session, StoreFunctions functions, UnlinkedRecords unlinked) : IDisposable
 {
     private ReadSink _sink = new();
 
@@ -17,6 +18,13 @@ internal sealed class StoreReader(
     /// <summary>What FASTER calls for this session.</summary>
     internal StoreFunctions Functions => functions;
 
+    /// <summary>Begins a session.</summary>
+    internal static StoreReader Open(FasterKV<RevisionKey, SpanByte> store, UnlinkedRecords unlinked)
+    {
+        var functions = new StoreFunctions();
+        return new StoreReader(store.For(functions).NewSession<StoreFunctions>(), functions, unlinked);
+    }
+
     /// <summary>Reads one part into <see cref="Sink"/>.</summary>
     internal bool Read(RevisionKey key)
     {
@@ -25,10 +33,10 @@ internal sealed class StoreReader(
         Status status = session.Read(ref key, ref input, ref _sink);
         if (status.IsPending)
             session.CompletePending(wait: true);
-        return _sink.Found;
+        return _sink.Found || (unlinked.TryGetAddress(key, out long address) && ReadAt(key, address));
     }
 
-    /// <summary>Reads records of one part each, for as long as they are there, valid and taken.</summary>
+    /// <summary>Reads records of one part each, for as long as the index leads to them and they are valid and taken.</summary>
     /// <returns>How many were taken.</returns>
     internal int ReadMany(ReadOnlySpan<Revision> revisions, IRecordTaker taker)
     {
@@ -66,4 +74,18 @@ internal sealed class StoreReader(
     }
 
     public void Dispose() => session.Dispose();
+
+    private bool ReadAt(RevisionKey key, long address)
+    {
+        var input = default(Empty);
+        var options = default(ReadOptions);
+        SetStartAddress(ref options, address);
+        if (session.Read(ref key, ref input, ref _sink, ref options, out _).IsPending)
+            session.CompletePending(wait: true);
+        return _sink.Found;
+    }
+
+    // FASTER's reads take the address, but its setter is not public.
+    [UnsafeAccessor(UnsafeAccessorKind.Method, Name = "set_StartAddress")]
+    private static extern void SetStartAddress(ref ReadOptions options, long address);
 }
