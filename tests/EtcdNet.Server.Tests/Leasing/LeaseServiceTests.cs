@@ -179,8 +179,9 @@ public sealed class LeaseServiceTests
         Assert.False(renewed.IsCompleted || left.IsCompleted);
 
         world.Consensus.Current = world.Consensus.Current with { Leader = 4, Term = 3, Replaced = default };
+        int timers = world.Time.ActiveTimers;
         await replaced.CancelAsync();
-        await AdvanceUntilAsync(world, Task.WhenAll(renewed, left));
+        await EndPausesAsync(world, timers + 2);
         Assert.Equal((17, 16), ((await renewed).TTL, await left));
         Assert.Equal([3UL, 3UL, 4UL, 4UL], forwarder.Asked);
     }
@@ -202,9 +203,10 @@ public sealed class LeaseServiceTests
             return ValueTask.CompletedTask;
         };
         (FakeRequests<LeaseKeepAliveRequest> requests, _, Task ended) = KeepAlive(world);
+        int timers = world.Time.ActiveTimers;
         requests.Send(new LeaseKeepAliveRequest { ID = 5 });
         // There is no way to the new one here.
-        await AdvanceUntilAsync(world, ended);
+        await EndPausesAsync(world, timers + 1);
         EtcdException refused = await Assert.ThrowsAsync<EtcdException>(() => ended);
         Assert.Equal(EtcdError.NotLeader.Message, refused.Message);
     }
@@ -355,6 +357,13 @@ public sealed class LeaseServiceTests
             },
             "the answer");
 
+    /// <summary>Lets questions on other threads try again. A clock that moved before they pause could pass their time-out first.</summary>
+    private static async Task EndPausesAsync(LeaseWorld world, int timers)
+    {
+        await Deadline.UntilAsync(() => world.Time.ActiveTimers == timers, "the pauses before the next try");
+        world.Seconds(new LeaseServiceOptions().LeaderPoll.TotalSeconds);
+    }
+
     private sealed class Forwarder : SilentClient
     {
         public List<ulong> Asked { get; } = [];
@@ -379,7 +388,8 @@ public sealed class LeaseServiceTests
 
         private Task AskAsync(ulong leader, CancellationToken cancellation)
         {
-            Asked.Add(leader);
+            lock (Asked)
+                Asked.Add(leader);
             return leader == Frozen ? new TaskCompletionSource().Task.WaitAsync(cancellation) : Task.CompletedTask;
         }
     }
