@@ -14,7 +14,7 @@ public sealed class HostedMemberTests
     {
         using var log = new LogLines();
         WebApplicationBuilder builder = NewBuilder(log);
-        builder.Services.AddEtcdMember(static options => options.Name = "inside");
+        Assert.Same(builder, builder.AddEtcdMember(static options => options.Name = "inside"));
         builder.Services.AddHostedService<Worker>();
         await using WebApplication app = builder.Build();
         app.MapHealthChecks("/healthz");
