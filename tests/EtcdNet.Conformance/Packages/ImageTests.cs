@@ -6,7 +6,7 @@ namespace EtcdNet.Conformance.Packages;
 /// <summary>The container image, started by buildah, which needs no daemon.</summary>
 public sealed class ImageTests : IDisposable
 {
-    private const long BytesMax = 40L << 20;
+    private const long BytesMax = 40_000_000;
 
     private readonly TempDirectory _directory = new();
 

@@ -27,6 +27,9 @@ public sealed partial record ServerTarget(string Name, string Binary, Version Ve
     /// <summary>Our own server, built in the same configuration as the running tests. ETCDNET_BINARY names another build.</summary>
     public static ServerTarget EtcdNet => FromBinary("etcdnet", Environment.GetEnvironmentVariable("ETCDNET_BINARY") ?? BuiltHost(), true);
 
+    /// <summary>The build that <c>dotnet run</c> starts, whatever ETCDNET_BINARY says.</summary>
+    public static ServerTarget Managed => FromBinary("etcdnet", BuiltHost(), true);
+
     /// <summary>The real etcd that answers are compared with: the one that tests/run unpacked into artifacts, else the system's.</summary>
     public static ServerTarget Oracle
     {
