@@ -170,6 +170,8 @@ public sealed partial class SimDisk
 
         public string Path => path;
 
+        public bool OverwritesInPlace => true;
+
         public long Length
         {
             get

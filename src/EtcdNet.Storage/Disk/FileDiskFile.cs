@@ -17,6 +17,8 @@ internal sealed class FileDiskFile(FileDisk disk, string path, SafeFileHandle ha
 
     public long Length => RandomAccess.GetLength(handle);
 
+    public bool OverwritesInPlace => Native.FileSystemOf(handle) is Native.FileSystemExt4 or Native.FileSystemXfs;
+
     public int Read(long offset, Span<byte> buffer)
     {
         int total = 0;

@@ -78,6 +78,9 @@ public interface IDiskFile : IDisposable
     /// <summary>Size in bytes.</summary>
     long Length { get; }
 
+    /// <summary>Blocks that were written once are written again where they are, without a change to the file system's own records.</summary>
+    bool OverwritesInPlace => false;
+
     /// <summary>Fills the buffer from an offset. Stops early only at the end of the file.</summary>
     /// <returns>Bytes read.</returns>
     int Read(long offset, Span<byte> buffer);

@@ -22,6 +22,8 @@ internal static partial class Native
     private const int MemoryNotNeeded = 4;
     internal const int AllocateReserve = 0;
     internal const int AllocatePunchHoleKeepSize = 2 | 1;
+    internal const long FileSystemExt4 = 0xEF53;
+    internal const long FileSystemXfs = 0x58465342;
     internal const int ErrorNoEntry = 2;
     internal const int ErrorInterrupted = 4;
     internal const int ErrorInputOutput = 5;
@@ -89,6 +91,17 @@ internal static partial class Native
 
     [LibraryImport("libc", EntryPoint = "statvfs", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
     internal static partial int Status(string path, out FileSystemStatus status);
+
+    [LibraryImport("libc", EntryPoint = "fstatfs")]
+    private static partial int Status(SafeHandle file, Span<long> status);
+
+    /// <summary>The magic number of a file's file system; 0 where the system does not tell.</summary>
+    internal static long FileSystemOf(SafeHandle file)
+    {
+        // struct statfs on 64-bit Linux, which begins with it.
+        Span<long> status = stackalloc long[15];
+        return Status(file, status) == 0 ? status[0] : 0;
+    }
 
     [LibraryImport("libc", EntryPoint = "setpriority")]
     private static partial int SetPriority(int which, uint who, int priority);

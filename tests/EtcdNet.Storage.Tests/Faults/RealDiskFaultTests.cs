@@ -49,8 +49,11 @@ public sealed class RealDiskFaultTests
         file.Sync();
     }
 
-    [Fact]
-    public async Task What_only_the_kernel_has_after_a_failed_sync_is_written_by_the_next_start()
+    [Theory]
+    [InlineData(WalSegment.SmallBatchBytes, 60_000, 100)] // a batch in new blocks
+    [InlineData(WalSegment.SmallBatchBytes, 20_000, 60_000)] // and the zeros behind it, where the next one goes
+    [InlineData(0, WalSegment.ZeroedBytes + 20_000, 100)] // a batch that begins in zeroed blocks
+    public async Task What_only_the_kernel_has_after_a_failed_sync_is_written_by_the_next_start(int firstBytes, int failingBytes, int nextBytes)
     {
         await using LoopDisk device = await LoopDisk.CreateAsync(mebibytes: 16);
         string directory = device.DataDirectory;
@@ -60,9 +63,9 @@ public sealed class RealDiskFaultTests
         {
             // Up to the end of a page: the next batch has none in common with what the device holds.
             int toPageEnd = 4096 - (int)Wal.Read(new FileDisk(), directory).EndOffset;
-            wal.Save(null, [EntryOf(1, toPageEnd - WalFrame.HeaderBytes - WalRecord.EntryHeaderBytes)]);
+            wal.Save(null, [EntryOf(1, firstBytes + toPageEnd - WalFrame.HeaderBytes - WalRecord.EntryHeaderBytes)]);
             await device.WearOutAsync();
-            DiskFailedException failed = Assert.Throws<DiskFailedException>(() => wal.Save(null, [EntryOf(2, 20_000)]));
+            DiskFailedException failed = Assert.Throws<DiskFailedException>(() => wal.Save(null, [EntryOf(2, failingBytes)]));
             Assert.Equal("fdatasync", failed.Operation);
         }
 
@@ -71,7 +74,7 @@ public sealed class RealDiskFaultTests
         using (again)
         {
             Assert.Equal(2UL, contents.LastIndex);
-            again.Save(null, [EntryOf(3, 100)]);
+            again.Save(null, [EntryOf(3, nextBytes)]);
         }
 
         await device.RemountAsync();

@@ -1,6 +1,5 @@
 using System.Buffers.Binary;
 using EtcdNet.StateMachine;
-using EtcdNet.Storage.Disk;
 using EtcdNet.Storage.WriteAhead;
 using EtcdNet.Testing;
 
@@ -73,42 +72,5 @@ public sealed class TornEndTests
             Assert.True(sums.Update(register, from, to) == Crc32C.Update(register, bytes.AsSpan(from, to - from)), $"seed {seed}: {from} to {to}");
         }
         Assert.Equal(Crc32C.Update(123, new byte[100_000]), Crc32C.Multiply(123, Crc32C.FactorOfZeros(100_000)));
-    }
-
-    private sealed class CountingFile(int length) : IDiskFile
-    {
-        public byte[] Bytes { get; } = new byte[length];
-
-        public int Reads { get; private set; }
-
-        public string Path => "torn";
-
-        public long Length => Bytes.Length;
-
-        public int Read(long offset, Span<byte> buffer)
-        {
-            Reads++;
-            int count = (int)Math.Min(buffer.Length, Bytes.Length - offset);
-            Bytes.AsSpan((int)offset, count).CopyTo(buffer);
-            return count;
-        }
-
-        public void Write(long offset, ReadOnlySpan<byte> bytes) => throw new NotSupportedException();
-
-        public void Sync() => throw new NotSupportedException();
-
-        public void DropCache(long offset) => throw new NotSupportedException();
-
-        public void Allocate(long length) => throw new NotSupportedException();
-
-        public bool TryAllocate(long length) => throw new NotSupportedException();
-
-        public bool TryPunchHole(long offset, long length) => throw new NotSupportedException();
-
-        public void SetLength(long length) => throw new NotSupportedException();
-
-        public void Dispose()
-        {
-        }
     }
 }
