@@ -2,21 +2,28 @@ using System.Buffers;
 using System.Globalization;
 using System.Text;
 using EtcdNet.Grpc;
-using Google.Protobuf;
 
 namespace EtcdNet.Host.Gateway;
 
 /// <summary>The forms of answers.</summary>
 internal static class GatewayAnswer
 {
-    /// <summary>One message as the whole answer.</summary>
-    public static async ValueTask WholeAsync(GatewayExchange exchange, IMessage message)
+    /// <summary>An encoded message as JSON.</summary>
+    public static PooledBuffer Whole(in ReadOnlySequence<byte> message, JsonShape shape)
     {
-        using var buffer = new PooledBuffer();
-        new JsonMessageWriter(buffer, escapeHtml: false).Write(message);
-        exchange.Begin(GrpcStatusCode.OK, "", buffer.Written.Length);
-        exchange.Output.Write(buffer.Written.Span);
-        await exchange.FlushAsync().ConfigureAwait(false);
+        var json = new PooledBuffer();
+        new JsonMessageWriter(json, escapeHtml: false).Write(message, shape);
+        return json;
+    }
+
+    /// <summary>An encoded message as a line of a stream.</summary>
+    public static PooledBuffer Line(in ReadOnlySequence<byte> message, JsonShape shape)
+    {
+        var line = new PooledBuffer();
+        line.Append("{\"result\":"u8);
+        new JsonMessageWriter(line, escapeHtml: true).Write(message, shape);
+        line.Append("}\n"u8);
+        return line;
     }
 
     /// <summary>An error as the whole answer: <c>{"code":5,"message":"…"}</c>.</summary>
@@ -29,14 +36,6 @@ internal static class GatewayAnswer
         await exchange.FlushAsync().ConfigureAwait(false);
     }
 
-    /// <summary>A message as a line of a stream; false when nobody takes it any more.</summary>
-    public static async ValueTask<bool> LineAsync(GatewayExchange exchange, IMessage message)
-    {
-        using var line = new PooledBuffer();
-        WriteLine(line, message);
-        return await exchange.SendAsync(line.Written).ConfigureAwait(false);
-    }
-
     /// <summary>The error that ends a stream, as a line.</summary>
     public static async ValueTask ErrorLineAsync(GatewayExchange exchange, GrpcStatusCode code, string message)
     {
@@ -47,15 +46,7 @@ internal static class GatewayAnswer
         await exchange.SendAsync(line.Written).ConfigureAwait(false);
     }
 
-    private static void WriteLine(IBufferWriter<byte> output, IMessage message)
-    {
-        var writer = new JsonMessageWriter(output, escapeHtml: true);
-        writer.Raw("{\"result\":"u8);
-        writer.Write(message);
-        writer.Raw("}\n"u8);
-    }
-
-    private static void WriteError(IBufferWriter<byte> output, GrpcStatusCode code, string message, bool escapeHtml)
+    private static void WriteError(PooledBuffer output, GrpcStatusCode code, string message, bool escapeHtml)
     {
         var writer = new JsonMessageWriter(output, escapeHtml);
         writer.Raw("{\"code\":"u8);

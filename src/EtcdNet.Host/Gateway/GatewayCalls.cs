@@ -1,6 +1,5 @@
 using System.Buffers;
 using EtcdNet.Grpc;
-using EtcdNet.Protocol.Wire;
 using Google.Protobuf;
 
 namespace EtcdNet.Host.Gateway;
@@ -16,9 +15,13 @@ internal static class GatewayCalls
         // Who waits for the answer itself is woken on another thread.
         (GrpcStatusCode code, string message) = await call.End.ConfigureAwait(false);
         if (code != GrpcStatusCode.OK)
+        {
             await GatewayAnswer.ErrorAsync(exchange, code, message).ConfigureAwait(false);
-        else
-            await GatewayAnswer.WholeAsync(exchange, (await call.ReceiveAsync(Decoder(method)).ConfigureAwait(false))!).ConfigureAwait(false);
+            return;
+        }
+        using PooledBuffer json = (await call.ReceiveAsync(answer => GatewayAnswer.Whole(answer, JsonShape.Of(method.Response))).ConfigureAwait(false))!;
+        exchange.Begin(GrpcStatusCode.OK, "", json.Written.Length);
+        await exchange.SendAsync(json.Written).ConfigureAwait(false);
     }
 
     /// <summary>One request, a line for each answer.</summary>
@@ -71,14 +74,15 @@ internal static class GatewayCalls
 
     private static async Task AnswerLinesAsync(GatewayExchange exchange, GrpcMethod method, GrpcLoopbackCall call)
     {
-        Func<ReadOnlySequence<byte>, IMessage> decode = Decoder(method);
+        Func<ReadOnlySequence<byte>, PooledBuffer> decode = answer => GatewayAnswer.Line(answer, JsonShape.Of(method.Response));
         bool begun = false;
-        while (await call.ReceiveAsync(decode).ConfigureAwait(false) is { } message)
+        while (await call.ReceiveAsync(decode).ConfigureAwait(false) is { } received)
         {
+            using PooledBuffer line = received;
             if (!begun)
                 exchange.Begin(GrpcStatusCode.OK, "", length: null);
             begun = true;
-            if (!await GatewayAnswer.LineAsync(exchange, message).ConfigureAwait(false))
+            if (!await exchange.SendAsync(line.Written).ConfigureAwait(false))
                 return;
         }
         (GrpcStatusCode code, string text) = await call.End.ConfigureAwait(false);
@@ -89,12 +93,5 @@ internal static class GatewayCalls
             await GatewayAnswer.ErrorLineAsync(exchange, code, text).ConfigureAwait(false);
         }
         await exchange.FlushAsync().ConfigureAwait(false);
-    }
-
-    private static Func<ReadOnlySequence<byte>, IMessage> Decoder(GrpcMethod method)
-    {
-        // Answers are as deep as their requests, and those have been judged.
-        var reader = new MessageReader(method.Response, int.MaxValue);
-        return message => reader.Read(message);
     }
 }

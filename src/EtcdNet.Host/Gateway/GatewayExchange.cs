@@ -29,7 +29,7 @@ internal abstract class GatewayExchange
     }
 
     /// <summary>
-    /// Sends one line of a stream at once and in one piece: over HTTP/1.1 it is a chunk of its own, as with etcd, because there are clients
+    /// Sends an answer at once and in one piece: over HTTP/1.1 a line of a stream is a chunk of its own, as with etcd, because there are clients
     /// (python-etcd3gw) that take a chunk for a message. False when nobody takes it any more.
     /// </summary>
     public async ValueTask<bool> SendAsync(ReadOnlyMemory<byte> line)

@@ -116,10 +116,10 @@ internal ref struct JsonMessageParser
         FieldType.String => token.Kind == JsonTokenKind.Text ? token.Text : null,
         FieldType.Bytes => token.Kind == JsonTokenKind.Text ? Base64(token.Text!) : null,
         FieldType.Enum => token.Kind == JsonTokenKind.Number && Number(token, out int value) ? EnumValue(field, value) : null,
-        FieldType.Int64 or FieldType.SInt64 or FieldType.SFixed64 => Number(token, out long value) ? value : null,
-        FieldType.UInt64 or FieldType.Fixed64 => Number(token, out ulong value) ? value : null,
-        FieldType.Int32 or FieldType.SInt32 or FieldType.SFixed32 => Number(token, out int value) ? value : null,
-        FieldType.UInt32 or FieldType.Fixed32 => Number(token, out uint value) ? value : null,
+        FieldType.Int64 => Number(token, out long value) ? value : null,
+        FieldType.UInt64 => Number(token, out ulong value) ? value : null,
+        FieldType.Int32 => Number(token, out int value) ? value : null,
+        FieldType.UInt32 => Number(token, out uint value) ? value : null,
         _ => throw new NotSupportedException($"{field.FullName} is of a kind that the gateway does not know"),
     };
 

@@ -1,8 +1,8 @@
 using System.Buffers;
 using System.Buffers.Text;
-using System.Collections;
 using System.Globalization;
 using System.Text;
+using EtcdNet.Protocol.Wire;
 using Google.Protobuf;
 using Google.Protobuf.Reflection;
 
@@ -12,36 +12,31 @@ namespace EtcdNet.Host.Gateway;
 /// Messages as protojson writes them for etcd: proto names, 64-bit numbers as strings, enums by name, bytes in base64, what
 /// is zero left out. Compact: Go's spaces after commas come and go with the build and mean nothing.
 /// </summary>
-/// <remarks>Google.Protobuf's JsonFormatter makes a string of a whole answer, with blanks around every brace.</remarks>
+/// <remarks>
+/// Made from the encoded answer, without objects. Google.Protobuf's JsonFormatter needs those, and makes a string of a whole answer, with blanks around every brace.
+/// </remarks>
 /// <param name="output">Where the text goes.</param>
 /// <param name="escapeHtml">Strings without <c>&lt; &gt; &amp;</c>, as in the lines of streams.</param>
-internal readonly ref struct JsonMessageWriter(IBufferWriter<byte> output, bool escapeHtml)
+internal readonly ref struct JsonMessageWriter(PooledBuffer output, bool escapeHtml)
 {
     private const int NumberBytesMax = 20;
 
-    /// <summary>Writes one message.</summary>
-    public void Write(IMessage message)
+    /// <summary>Writes one message that this server has encoded: only repeated fields come more than once.</summary>
+    public void Write(in ReadOnlySequence<byte> message, JsonShape shape)
     {
-        Raw("{"u8);
-        bool first = true;
-        foreach (JsonField field in JsonShape.Of(message.Descriptor).Fields)
+        if (message.IsSingleSegment)
         {
-            if (!IsSet(field.Descriptor, message, out object? value))
-                continue;
-            if (!first)
-                Raw(","u8);
-            first = false;
-            Raw(field.Prefix);
-            if (field.Descriptor.IsRepeated)
-                WriteList(field.Descriptor, (IList)value);
-            else
-                WriteValue(field.Descriptor, value);
+            Write(message.FirstSpan, shape);
+            return;
         }
-        Raw("}"u8);
+        using var whole = new PooledBuffer();
+        Span<byte> bytes = whole.GetSpan((int)message.Length)[..(int)message.Length];
+        message.CopyTo(bytes);
+        Write(bytes, shape);
     }
 
     /// <summary>Writes bytes that are JSON already.</summary>
-    public void Raw(ReadOnlySpan<byte> json) => output.Write(json);
+    public void Raw(scoped ReadOnlySpan<byte> json) => output.Append(json);
 
     /// <summary>Writes a string with its quotes.</summary>
     public void WriteString(string text)
@@ -60,69 +55,104 @@ internal readonly ref struct JsonMessageWriter(IBufferWriter<byte> output, bool 
         Raw("\""u8);
     }
 
-    private static bool IsSet(FieldDescriptor field, IMessage message, [System.Diagnostics.CodeAnalysis.NotNullWhen(true)] out object? value)
+    private void Write(ReadOnlySpan<byte> message, JsonShape shape)
     {
-        value = null;
-        if (!field.IsRepeated && field.HasPresence && !field.Accessor.HasValue(message))
-            return false;
-        value = field.Accessor.GetValue(message);
-        if (field.IsRepeated)
-            return ((IList)value).Count > 0;
-        return field.HasPresence || value switch
-        {
-            bool truth => truth,
-            long number => number != 0,
-            ulong number => number != 0,
-            int number => number != 0,
-            uint number => number != 0,
-            string text => text.Length > 0,
-            ByteString bytes => bytes.Length > 0,
-            _ => (int)value != 0,
-        };
+        Raw("{"u8);
+        bool isFirst = true;
+        // They are encoded by their numbers, and written as they are declared.
+        foreach (JsonField field in shape.Fields)
+            isFirst &= !WriteField(message, field, isFirst);
+        Raw("}"u8);
     }
 
-    private void WriteList(FieldDescriptor field, IList values)
+    /// <summary>False when the message has no value for it.</summary>
+    private bool WriteField(ReadOnlySpan<byte> message, JsonField field, bool isFirst)
     {
-        Raw("["u8);
-        for (int i = 0; i < values.Count; i++)
+        var reader = new FieldReader(message);
+        if (!TryFind(ref reader, field, out uint tag))
+            return false;
+        if (!isFirst)
+            Raw(","u8);
+        Raw(field.Prefix);
+        if (!field.IsRepeated)
         {
-            if (i > 0)
-                Raw(","u8);
-            WriteValue(field, values[i]!);
+            WriteValue(ref reader, field, tag);
+            return true;
+        }
+        Raw("["u8);
+        WriteValue(ref reader, field, tag);
+        while (TryFind(ref reader, field, out tag))
+        {
+            Raw(","u8);
+            WriteValue(ref reader, field, tag);
         }
         Raw("]"u8);
+        return true;
     }
 
-    private void WriteValue(FieldDescriptor field, object value)
+    /// <summary>Goes on to the next value of a field.</summary>
+    private static bool TryFind(ref FieldReader reader, JsonField field, out uint tag)
     {
-        switch (value)
+        for (tag = 0; !reader.AtEnd; Expect(reader.TrySkip(tag)))
         {
-            case IMessage message:
-                Write(message);
+            Expect(reader.TryReadTag(out tag));
+            if (WireFormat.GetTagFieldNumber(tag) == field.Number && (field.ShowsZero || !IsZero(reader)))
+                return true;
+        }
+        return false;
+    }
+
+    /// <summary>Whether the number, or the length, that comes next is 0.</summary>
+    private static bool IsZero(FieldReader reader) => reader.TryReadVarint(out ulong number) && number == 0;
+
+    private static void Expect(bool isRead)
+    {
+        if (!isRead)
+            throw new InvalidOperationException("an answer is malformed");
+    }
+
+    private void WriteValue(ref FieldReader reader, JsonField field, uint tag)
+    {
+        if (WireFormat.GetTagWireType(tag) == WireFormat.WireType.Varint)
+        {
+            WriteVarint(ref reader, field);
+            return;
+        }
+        Expect(reader.TryReadBytes(out ReadOnlySpan<byte> bytes));
+        switch (field.Type)
+        {
+            case FieldType.Message:
+                Write(bytes, field.Shape);
                 break;
-            case ByteString bytes:
-                WriteBytes(bytes.Span);
+            case FieldType.Bytes:
+                WriteBytes(bytes);
                 break;
-            case string text:
-                WriteString(text);
-                break;
-            case bool truth:
-                Raw(truth ? "true"u8 : "false"u8);
-                break;
-            case long number:
-                WriteNumber(number, quoted: true);
-                break;
-            case ulong number:
-                WriteNumber(number, quoted: true);
-                break;
-            case uint number:
-                WriteNumber(number, quoted: false);
-                break;
-            case int number:
-                WriteNumber(number, quoted: false);
+            case FieldType.String:
+                WriteString(Encoding.UTF8.GetString(bytes));
                 break;
             default:
-                WriteEnum(field.EnumType, (int)value);
+                for (var packed = new FieldReader(bytes); !packed.AtEnd; Raw(packed.AtEnd ? ""u8 : ","u8))
+                    WriteVarint(ref packed, field);
+                break;
+        }
+    }
+
+    private void WriteVarint(ref FieldReader reader, JsonField field)
+    {
+        Expect(reader.TryReadVarint(out ulong number));
+        switch (field.Type)
+        {
+            case FieldType.Bool:
+                Raw(number != 0 ? "true"u8 : "false"u8);
+                break;
+            case FieldType.Enum:
+                WriteEnum(field.Descriptor.EnumType, (int)number);
+                break;
+            case FieldType.UInt64:
+                WriteNumber(number, quoted: true);
+                break;
+            default:
+                WriteNumber((long)number, quoted: field.Type == FieldType.Int64);
                 break;
         }
     }

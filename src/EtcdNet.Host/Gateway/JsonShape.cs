@@ -4,7 +4,7 @@ using Google.Protobuf.Reflection;
 
 namespace EtcdNet.Host.Gateway;
 
-/// <summary>What JSON needs to know of a message type, looked up once. The client API has no maps, no floating point and no well-known types.</summary>
+/// <summary>What JSON needs to know of a message type, looked up once. The client API has no maps, no numbers but plain varints and no well-known types.</summary>
 internal sealed class JsonShape
 {
     private static readonly ConcurrentDictionary<MessageDescriptor, JsonShape> Shapes = new();
@@ -34,16 +34,33 @@ internal sealed class JsonShape
 /// <summary>One field.</summary>
 internal sealed class JsonField
 {
+    private static readonly FieldType[] s_types =
+        [FieldType.Message, FieldType.Bytes, FieldType.String, FieldType.Bool, FieldType.Enum, FieldType.Int32, FieldType.UInt32, FieldType.Int64, FieldType.UInt64];
+
     public JsonField(FieldDescriptor descriptor, int index)
     {
-        if (descriptor.IsMap || descriptor.FieldType is FieldType.Float or FieldType.Double or FieldType.Group)
+        if (descriptor.IsMap || !s_types.Contains(descriptor.FieldType))
             throw new NotSupportedException($"{descriptor.FullName} is of a kind that the gateway does not know");
         Descriptor = descriptor;
         Index = index;
+        (Number, Type, IsRepeated) = (descriptor.FieldNumber, descriptor.FieldType, descriptor.IsRepeated);
+        ShowsZero = IsRepeated || descriptor.HasPresence;
         Prefix = Encoding.UTF8.GetBytes($"\"{descriptor.Name}\":");
     }
 
     public FieldDescriptor Descriptor { get; }
+
+    public int Number { get; }
+
+    public FieldType Type { get; }
+
+    public bool IsRepeated { get; }
+
+    /// <summary>Whether a value that is zero or empty is another thing than none.</summary>
+    public bool ShowsZero { get; }
+
+    /// <summary>Of the message in it.</summary>
+    public JsonShape Shape => field ??= JsonShape.Of(Descriptor.MessageType);
 
     /// <summary>Place in <see cref="JsonShape.Fields"/>.</summary>
     public int Index { get; }

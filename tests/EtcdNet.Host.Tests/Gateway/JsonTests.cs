@@ -90,6 +90,15 @@ public sealed class JsonTests
     }
 
     [Fact]
+    public void An_answer_may_be_encoded_in_any_order_with_zeros_and_unknown_fields()
+    {
+        // count 2, a pair, more false, field 15, an empty pair, the header
+        byte[] encoded = Convert.FromHexString("2002" + "12030A0161" + "1800" + "7801" + "1200" + "0A021807");
+        using PooledBuffer json = GatewayAnswer.Whole(new ReadOnlySequence<byte>(encoded), JsonShape.Of(RangeResponse.Descriptor));
+        Assert.Equal("""{"header":{"revision":"7"},"kvs":[{"key":"YQ=="},{}],"count":"2"}""", Encoding.UTF8.GetString(json.Written.Span));
+    }
+
+    [Fact]
     public void Lines_of_streams_hide_what_html_would_see()
     {
         var answer = new WatchResponse { CancelReason = "<a href=\"&\">\u2028é" };
@@ -123,9 +132,9 @@ public sealed class JsonTests
 
     private static string Write(IMessage message, bool escapeHtml)
     {
-        var buffer = new ArrayBufferWriter<byte>();
-        new JsonMessageWriter(buffer, escapeHtml).Write(message);
-        return Encoding.UTF8.GetString(buffer.WrittenSpan);
+        using var buffer = new PooledBuffer();
+        new JsonMessageWriter(buffer, escapeHtml).Write(new ReadOnlySequence<byte>(message.ToByteArray()), JsonShape.Of(message.Descriptor));
+        return Encoding.UTF8.GetString(buffer.Written.Span);
     }
 
     private static string? Scan(byte[] text, out int length)
