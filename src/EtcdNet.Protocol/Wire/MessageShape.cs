@@ -40,13 +40,14 @@ public sealed class MessageShape
     internal sealed class Field(FieldDescriptor descriptor)
     {
         private readonly WireFormat.WireType _wireType = WireTypeOf(descriptor.FieldType);
+        private readonly bool _isMessage = descriptor.FieldType == FieldType.Message;
         private MessageShape? _message;
 
         /// <summary>True for text: the only thing that may be read as something else than what was written.</summary>
         public bool IsText { get; } = descriptor.FieldType == FieldType.String;
 
         /// <summary>The shape of the message in this field; null when it holds none.</summary>
-        public MessageShape? Message => descriptor.FieldType == FieldType.Message ? _message ??= Of(descriptor.MessageType) : null;
+        public MessageShape? Message => _isMessage ? _message ??= Of(descriptor.MessageType) : null;
 
         /// <summary>Repeated numbers may be packed or not, and are read either way.</summary>
         public bool IsWrittenAs(WireFormat.WireType type) =>

@@ -11,7 +11,7 @@ namespace EtcdNet.StateMachine.Txn;
 internal sealed class CompareEvaluator(RangeReader ranges)
 {
     /// <summary>True when every compare holds for every key it names.</summary>
-    public bool HoldsAll(IEnumerable<Compare> compares, ReadView view)
+    public bool HoldsAll(ReadOnlySpan<Compare> compares, ReadView view)
     {
         foreach (Compare compare in compares)
         {

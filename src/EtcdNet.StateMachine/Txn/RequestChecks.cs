@@ -1,6 +1,7 @@
 using System.Text;
 using EtcdNet.Protocol;
 using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Protocol.Wire;
 using EtcdNet.StateMachine.Errors;
 using Google.Protobuf.Collections;
 
@@ -26,7 +27,7 @@ public static class RequestChecks
     {
         if (request.Key.IsEmpty)
             throw EtcdError.EmptyKey.ToException();
-        if (!Enum.IsDefined(request.SortOrder) || !Enum.IsDefined(request.SortTarget))
+        if (request.SortOrder is < 0 or > RangeRequest.Types.SortOrder.Descend || request.SortTarget is < 0 or > RangeRequest.Types.SortTarget.Value)
             throw EtcdError.InvalidSortOption.ToException();
     }
 
@@ -66,19 +67,31 @@ public static class RequestChecks
     }
 
     /// <summary>True when no op of any branch writes.</summary>
-    public static bool IsReadOnly(TxnRequest request) => request.Success.All(IsReadOnly) && request.Failure.All(IsReadOnly);
+    public static bool IsReadOnly(TxnRequest request) => !AnyOp(request, static op => !IsReadOnly(op));
 
     /// <summary>True when every range of every branch may be answered from local state.</summary>
-    public static bool IsSerializable(TxnRequest request) => request.Success.All(IsSerializable) && request.Failure.All(IsSerializable);
+    public static bool IsSerializable(TxnRequest request) => !AnyOp(request, static op => !IsSerializable(op));
 
     /// <summary>True when a range of any branch is asked for at a revision.</summary>
-    public static bool NamesRevision(TxnRequest request) => request.Success.Any(NamesRevision) || request.Failure.Any(NamesRevision);
+    public static bool NamesRevision(TxnRequest request) => AnyOp(request, NamesRevision);
 
     /// <summary>True when any branch has a put, which needs space.</summary>
-    public static bool HasPut(TxnRequest request) => request.Success.Any(HasPut) || request.Failure.Any(HasPut);
+    public static bool HasPut(TxnRequest request) => AnyOp(request, HasPut);
 
     /// <summary>Most pairs that a transaction can return, whatever branches it takes; null when that depends on the state.</summary>
     public static long? ReturnedPairs(TxnRequest request) => ReturnedPairs(request.Success) + ReturnedPairs(request.Failure);
+
+    private static bool AnyOp(TxnRequest request, Func<RequestOp, bool> holds) => AnyOp(request.Success, holds) || AnyOp(request.Failure, holds);
+
+    private static bool AnyOp(RepeatedField<RequestOp> branch, Func<RequestOp, bool> holds)
+    {
+        foreach (RequestOp op in branch.AsSpan())
+        {
+            if (holds(op))
+                return true;
+        }
+        return false;
+    }
 
     private static long? ReturnedPairs(RepeatedField<RequestOp> branch)
     {
@@ -130,14 +143,14 @@ public static class RequestChecks
         int ops = Math.Max(request.Compare.Count, Math.Max(request.Success.Count, request.Failure.Count));
         if (ops > maxOps)
             throw EtcdError.TooManyOps.ToException();
-        foreach (Compare compare in request.Compare)
+        foreach (Compare compare in request.Compare.AsSpan())
         {
             if (compare.Key.IsEmpty)
                 throw EtcdError.EmptyKey.ToException();
         }
-        foreach (RequestOp op in request.Success)
+        foreach (RequestOp op in request.Success.AsSpan())
             CheckOp(op, maxOps - ops);
-        foreach (RequestOp op in request.Failure)
+        foreach (RequestOp op in request.Failure.AsSpan())
             CheckOp(op, maxOps - ops);
     }
 

@@ -146,7 +146,7 @@ public sealed class TxnApplier
         TxnChecks.CheckRanges(request, before, path);
         WriteTxn txn = _store.BeginTxn();
         TxnResponse response = RunBranch(txn, request, path, budget);
-        response.Header = new ResponseHeader { Revision = txn.Revision };
+        response.Header.Revision = txn.Revision;
         txn.End();
         return budget is { IsExceeded: true } ? throw budget.Regret(response.Header.Revision) : response;
     }
@@ -163,7 +163,7 @@ public sealed class TxnApplier
     private TxnResponse RunBranch(WriteTxn txn, TxnRequest request, Queue<bool> path, AnswerBudget? budget)
     {
         var response = new TxnResponse { Header = new ResponseHeader(), Succeeded = path.Dequeue() };
-        foreach (RequestOp op in response.Succeeded ? request.Success : request.Failure)
+        foreach (RequestOp op in TxnChecks.Branch(request, response.Succeeded))
         {
             response.Responses.Add(op.RequestCase switch
             {
@@ -180,7 +180,7 @@ public sealed class TxnApplier
     private TxnResponse ReadBranch(TxnRequest request, ReadView view, Queue<bool> path, AnswerBudget budget)
     {
         var response = new TxnResponse { Header = new ResponseHeader(), Succeeded = path.Dequeue() };
-        foreach (RequestOp op in response.Succeeded ? request.Success : request.Failure)
+        foreach (RequestOp op in TxnChecks.Branch(request, response.Succeeded))
         {
             response.Responses.Add(op.RequestCase switch
             {

@@ -1,4 +1,5 @@
 using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Protocol.Wire;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.StateMachine.Mvcc;
 
@@ -21,11 +22,22 @@ internal sealed class TxnChecks(MvccStore store)
     }
 
     /// <exception cref="EtcdException">KeyNotFound, LeaseNotFound.</exception>
-    public void CheckPuts(TxnRequest request, ReadView view, Queue<bool> path) =>
-        CheckPuts(request, view, new Queue<bool>(path), new KeyRangeSet());
+    public void CheckPuts(TxnRequest request, ReadView view, Queue<bool> path)
+    {
+        Queue<bool>.Enumerator steps = path.GetEnumerator();
+        KeyRangeSet? deleted = null;
+        CheckPuts(request, view, ref steps, ref deleted);
+    }
 
     /// <exception cref="EtcdException">FutureRev, Compacted.</exception>
-    public static void CheckRanges(TxnRequest request, ReadView view, Queue<bool> path) => CheckRangesOn(new Queue<bool>(path), request, view);
+    public static void CheckRanges(TxnRequest request, ReadView view, Queue<bool> path)
+    {
+        Queue<bool>.Enumerator steps = path.GetEnumerator();
+        CheckRangesOn(ref steps, request, view);
+    }
+
+    /// <summary>The operations that follow from the compares.</summary>
+    public static ReadOnlySpan<RequestOp> Branch(TxnRequest request, bool succeeded) => (succeeded ? request.Success : request.Failure).AsSpan();
 
     /// <summary>Demands the key of a put that keeps the value or lease it has.</summary>
     /// <exception cref="EtcdException">KeyNotFound.</exception>
@@ -37,55 +49,55 @@ internal sealed class TxnChecks(MvccStore store)
 
     private void Judge(TxnRequest request, ReadView view, Queue<bool> path)
     {
-        bool succeeded = _compares.HoldsAll(request.Compare, view);
+        bool succeeded = _compares.HoldsAll(request.Compare.AsSpan(), view);
         path.Enqueue(succeeded);
-        foreach (RequestOp op in succeeded ? request.Success : request.Failure)
+        foreach (RequestOp op in Branch(request, succeeded))
         {
             if (op.RequestCase == RequestOp.RequestOneofCase.RequestTxn)
                 Judge(op.RequestTxn, view, path);
         }
     }
 
-    private void CheckPuts(TxnRequest request, ReadView view, Queue<bool> path, KeyRangeSet deleted)
+    private void CheckPuts(TxnRequest request, ReadView view, ref Queue<bool>.Enumerator path, ref KeyRangeSet? deleted)
     {
-        foreach (RequestOp op in path.Dequeue() ? request.Success : request.Failure)
+        foreach (RequestOp op in Branch(request, path.MoveNext() && path.Current))
         {
             switch (op.RequestCase)
             {
                 case RequestOp.RequestOneofCase.RequestDeleteRange:
-                    deleted.Add(KeyRange.Of(op.RequestDeleteRange.Key.Memory, op.RequestDeleteRange.RangeEnd.Memory));
+                    (deleted ??= new KeyRangeSet()).Add(KeyRange.Of(op.RequestDeleteRange.Key.Memory, op.RequestDeleteRange.RangeEnd.Memory));
                     break;
                 case RequestOp.RequestOneofCase.RequestPut:
                     CheckPut(op.RequestPut, view, deleted);
                     break;
                 case RequestOp.RequestOneofCase.RequestTxn:
-                    CheckPuts(op.RequestTxn, view, path, deleted);
+                    CheckPuts(op.RequestTxn, view, ref path, ref deleted);
                     break;
             }
         }
     }
 
-    private void CheckPut(PutRequest request, ReadView view, KeyRangeSet deleted)
+    private void CheckPut(PutRequest request, ReadView view, KeyRangeSet? deleted)
     {
         if (request.IgnoreValue || request.IgnoreLease)
         {
             RequireKey(request, view);
             // The check of conflicts does not see a deletion without an end, as in etcd, which ends with a panic here.
-            if (deleted.Contains(request.Key.Memory))
+            if (deleted is not null && deleted.Contains(request.Key.Memory))
                 throw EtcdError.KeyNotFound.ToException();
         }
         if (request.Lease != 0 && !store.Leases.Contains(request.Lease))
             throw EtcdError.LeaseNotFound.ToException();
     }
 
-    private static void CheckRangesOn(Queue<bool> path, TxnRequest request, ReadView view)
+    private static void CheckRangesOn(ref Queue<bool>.Enumerator path, TxnRequest request, ReadView view)
     {
-        foreach (RequestOp op in path.Dequeue() ? request.Success : request.Failure)
+        foreach (RequestOp op in Branch(request, path.MoveNext() && path.Current))
         {
             if (op.RequestCase == RequestOp.RequestOneofCase.RequestRange)
                 CheckRevision(op.RequestRange.Revision, view);
             else if (op.RequestCase == RequestOp.RequestOneofCase.RequestTxn)
-                CheckRangesOn(path, op.RequestTxn, view);
+                CheckRangesOn(ref path, op.RequestTxn, view);
         }
     }
 

@@ -191,6 +191,7 @@ internal sealed class IndexBuilder(long currentRevision, long finishedCompactRev
                 foreach ((IndexNode node, byte[] lower) in part)
                     inner.InsertAt(inner.Count, node, lower);
                 KeyIndex.Recount(inner);
+                inner.PackKeys();
                 upper.Add((inner, part[0].Lower));
             }
             level = upper;

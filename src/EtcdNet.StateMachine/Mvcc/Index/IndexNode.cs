@@ -117,6 +117,13 @@ internal sealed class InnerNode : IndexNode
         return low - 1;
     }
 
+    /// <summary>Replaces the keys by copies that lie side by side: the originals are far apart, and a search would wait for memory at each.</summary>
+    public void PackKeys()
+    {
+        for (int i = 0; i < Count; i++)
+            Lower[i] = [.. Lower[i]];
+    }
+
     public void InsertAt(int slot, IndexNode child, byte[] lower)
     {
         if (Children.Length == Count)

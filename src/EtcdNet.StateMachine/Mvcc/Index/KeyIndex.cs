@@ -133,6 +133,8 @@ internal sealed class KeyIndex
             right.InsertAt(slot - keep, child, lower);
         Recount(inner);
         Recount(right);
+        inner.PackKeys();
+        right.PackKeys();
         lower = right.Lower[0];
         return right;
     }
