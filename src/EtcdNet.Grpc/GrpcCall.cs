@@ -9,6 +9,7 @@ using Grpc.AspNetCore.Server;
 using Grpc.Core;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
+using Microsoft.Net.Http.Headers;
 
 namespace EtcdNet.Grpc;
 
@@ -23,6 +24,7 @@ public sealed class GrpcCall : IServiceProvidersFeature, IServiceProvider
     private readonly long _startedAt = Stopwatch.GetTimestamp();
     private readonly TimeSpan? _timeout;
     private readonly LoopQueues? _queues = LoopThread.CurrentQueues;
+    private readonly IHeaderDictionary _headers;
     private HttpContext? _http;
     private ServerCallContext? _context;
     private Status? _status;
@@ -35,16 +37,11 @@ public sealed class GrpcCall : IServiceProvidersFeature, IServiceProvider
     internal GrpcCall(HostState host, GrpcMethod method, HttpContext http, TimeSpan? timeout)
     {
         (_host, Method, _http, _timeout) = (host, method, http, timeout);
-        bool isStream = method.Kind != MethodType.Unary;
+        _headers = http.Request.Headers;
         if (method.Kind == MethodType.DuplexStreaming && http.Request.BodyReader is RequestBody requests)
             requests.EndsWhenCut = true;
-        if (timeout is null && !isStream)
-            return;
-        _ended = CancellationTokenSource.CreateLinkedTokenSource(http.RequestAborted, isStream ? host.Stopping : default);
-        if (timeout > GrpcTimeout.LongestTimer || timeout is null)
-            return;
-        _ended.CancelAfter(timeout.Value + GrpcTimeout.TimerError);
-        _deadline = _ended.Token.UnsafeRegister(static call => ((GrpcCall)call!).StopReading(), this);
+        if (IsStream)
+            Ended();
     }
 
     /// <summary>
@@ -71,7 +68,7 @@ public sealed class GrpcCall : IServiceProvidersFeature, IServiceProvider
         {
             // Later it would be the token of another call.
             HttpContext http = Http;
-            return _ended?.Token ?? http.RequestAborted;
+            return EndsByItself ? Ended().Token : http.RequestAborted;
         }
     }
 
@@ -109,11 +106,20 @@ public sealed class GrpcCall : IServiceProvidersFeature, IServiceProvider
 
     private bool IsOverdue => TimeLeft <= TimeSpan.Zero;
 
+    private bool IsStream => Method.Kind != MethodType.Unary;
+
+    /// <summary>Whether more can cancel it than its client's leaving.</summary>
+    private bool EndsByItself => IsStream || _timeout is not null;
+
     internal bool HasOutput => _output is not null;
 
     /// <summary>The value of a request header, one character a byte, or null. Several values are joined by commas. A look-up copies nothing.</summary>
-    public string? Metadata(string name) =>
-        Http.Request.Headers.TryGetValue(name, out var value) && value.Count > 0 ? value.ToString() : null;
+    public string? Metadata(string name)
+    {
+        // Later they are the headers of another call.
+        _ = Http;
+        return _headers.TryGetValue(name, out var value) && value.Count > 0 ? value.ToString() : null;
+    }
 
     object? IServiceProvider.GetService(Type serviceType) => serviceType == typeof(GrpcCall) ? this : null;
 
@@ -137,6 +143,13 @@ public sealed class GrpcCall : IServiceProvidersFeature, IServiceProvider
         _ended?.Cancel();
     }
 
+    /// <summary>The package is about to wait for the request, which it may do until the deadline.</summary>
+    internal void AwaitRequest()
+    {
+        if (_timeout is not null)
+            _deadline = Ended().Token.UnsafeRegister(static call => ((GrpcCall)call!).StopReading(), this);
+    }
+
     /// <summary>The package has read what the handler needs to begin.</summary>
     internal void Enter(ServerCallContext context)
     {
@@ -152,7 +165,7 @@ public sealed class GrpcCall : IServiceProvidersFeature, IServiceProvider
         if (IsOverdue)
             throw new RpcException(new Status(StatusCode.DeadlineExceeded, GrpcTexts.DeadlineExceeded));
         // As grpc-go does: the answer has the subtype of the request (application/grpc+proto).
-        if (Http.Request.ContentType is { } type && type != GrpcApplication.ContentType)
+        if (Metadata(HeaderNames.ContentType) is { } type && type != GrpcApplication.ContentType)
             Http.Response.ContentType = type;
     }
 
@@ -195,6 +208,23 @@ public sealed class GrpcCall : IServiceProvidersFeature, IServiceProvider
         _http = null;
     }
 
+    /// <summary>Made when somebody listens: most calls have a deadline, and are answered without anybody waiting for it. Any thread.</summary>
+    private CancellationTokenSource Ended()
+    {
+        if (Volatile.Read(ref _ended) is { } known)
+            return known;
+        var made = CancellationTokenSource.CreateLinkedTokenSource(Http.RequestAborted, IsStream ? _host.Stopping : default);
+        TimeSpan? left = TimeLeft;
+        if (left <= TimeSpan.Zero)
+            made.Cancel();
+        else if (left <= GrpcTimeout.LongestTimer)
+            made.CancelAfter(left.Value + GrpcTimeout.TimerError);
+        if (Interlocked.CompareExchange(ref _ended, made, null) is not { } first)
+            return made;
+        made.Dispose();
+        return first;
+    }
+
     /// <summary>The deadline has passed while the package waits for the request.</summary>
     private void StopReading()
     {
@@ -209,7 +239,7 @@ public sealed class GrpcCall : IServiceProvidersFeature, IServiceProvider
             return new Status(StatusCode.DeadlineExceeded, GrpcTexts.DeadlineExceeded, error);
         if (_hasLeft || Http.RequestAborted.IsCancellationRequested)
             return new Status(StatusCode.Cancelled, GrpcTexts.Canceled, error);
-        if (_ended is not null && _host.IsStopping)
+        if (EndsByItself && _host.IsStopping)
             return new Status(StatusCode.Unavailable, _host.Options.ShutdownMessage, error);
         return error is OperationCanceledException ? new Status(StatusCode.Cancelled, GrpcTexts.Canceled, error) : null;
     }

@@ -14,13 +14,16 @@ public sealed class GrpcLoopbackCall : IAsyncDisposable
     // A stream waits when its reader leaves this much; one answer of a unary call is taken as a whole.
     private const int StreamBufferBytes = 64 << 10;
 
+    private static readonly PipeOptions s_limited = Options(StreamBufferBytes);
+    private static readonly PipeOptions s_unlimited = Options(0);
+
     private readonly LoopbackFeatures _features;
-    private readonly Pipe _requests = new(Options(StreamBufferBytes));
+    private readonly Pipe _requests = new(s_limited);
     private readonly Pipe _responses;
 
     internal GrpcLoopbackCall(Calls calls, GrpcMethod method, IHeaderDictionary metadata, ConnectionState? connection, IMessage? request, CancellationToken aborted)
     {
-        _responses = new Pipe(Options(method.Kind == MethodType.Unary ? 0 : StreamBufferBytes));
+        _responses = new Pipe(method.Kind == MethodType.Unary ? s_unlimited : s_limited);
         _features = new LoopbackFeatures(_requests.Reader, _responses.Writer, aborted);
         HttpContext http = _features.NewRequest(method.Path, metadata);
         http.Features.Set(connection);
@@ -82,11 +85,7 @@ public sealed class GrpcLoopbackCall : IAsyncDisposable
         _features.Dispose();
     }
 
-    private void Write(IMessage request)
-    {
-        MessagePrefix.Write(_requests.Writer, request.CalculateSize());
-        request.WriteTo(_requests.Writer);
-    }
+    private void Write(IMessage request) => MessagePrefix.WriteWith(_requests.Writer, request);
 
     private async Task<(GrpcStatusCode Code, string Message)> RunAsync(Calls calls, HttpContext http, string path)
     {

@@ -38,10 +38,7 @@ public sealed class GrpcOutput : IBufferWriter<byte>
     /// <exception cref="RpcException">No message can be that large.</exception>
     public ValueTask BeginAsync(long size)
     {
-        // Later the response is that of another call.
-        _ = _call.Http;
-        if (Missing > 0)
-            throw new InvalidOperationException($"a message of {_method.Path} begins where {Missing} bytes of another one are missing");
+        ThrowIfBusy();
         if (size > int.MaxValue)
             throw new RpcException(new Status(StatusCode.ResourceExhausted, $"grpc: trying to send message larger than max ({size} vs. {int.MaxValue})"));
         // Kestrel's headers come first, or a later status would be put into them.
@@ -57,8 +54,12 @@ public sealed class GrpcOutput : IBufferWriter<byte>
     {
         ArgumentNullException.ThrowIfNull(message);
         cancellation.ThrowIfCancellationRequested();
-        await BeginAsync(message.CalculateSize()).ConfigureAwait(false);
-        message.WriteTo(this);
+        ThrowIfBusy();
+        await _response.StartAsync(CancellationToken.None).ConfigureAwait(false);
+        // Torn, unless all of it is written.
+        Missing = 1;
+        (Size, Missing) = (MessagePrefix.WriteWith(_body, message), 0);
+        _observer?.MessageSent(_method, (int)Size);
         await FlushAsync(cancellation).ConfigureAwait(false);
     }
 
@@ -94,6 +95,14 @@ public sealed class GrpcOutput : IBufferWriter<byte>
     {
         await starting.ConfigureAwait(false);
         Begin(size);
+    }
+
+    private void ThrowIfBusy()
+    {
+        // Later the response is that of another call.
+        _ = _call.Http;
+        if (Missing > 0)
+            throw new InvalidOperationException($"a message of {_method.Path} begins where {Missing} bytes of another one are missing");
     }
 
     private void Begin(long size)

@@ -25,6 +25,7 @@ internal sealed class Calls(HostState host, MethodTable methods)
     private static async Task RunAsync(GrpcCall call, RequestDelegate endpoint, HttpContext http)
     {
         http.Features.Set<IServiceProvidersFeature>(call);
+        call.AwaitRequest();
         try
         {
             await endpoint(http).ConfigureAwait(false);

@@ -1,3 +1,4 @@
+using EtcdNet.Grpc.Http2;
 using EtcdNet.Grpc.Transport;
 using Grpc.Core;
 using Microsoft.AspNetCore.Hosting.Server;
@@ -26,7 +27,7 @@ internal sealed class GrpcApplication(Calls calls, GrpcLoopback loopback, Reques
         }
         else
         {
-            request = new Request(new DefaultHttpContext(contextFeatures) { ServiceScopeFactory = scopes }, contextFeatures.Get<ConnectionState>());
+            request = NewContext(contextFeatures);
             if (container is not null)
                 container.HostContext = request;
         }
@@ -35,11 +36,16 @@ internal sealed class GrpcApplication(Calls calls, GrpcLoopback loopback, Reques
         return request;
     }
 
-    public Task ProcessRequestAsync(Request context)
+    /// <summary>For all requests of a stream of HTTP/2, one after the other.</summary>
+    public Request NewContext(IFeatureCollection features) => new(new DefaultHttpContext(features) { ServiceScopeFactory = scopes }, features.Get<ConnectionState>());
+
+    /// <summary>Kestrel's requests are of HTTP/1.</summary>
+    public Task ProcessRequestAsync(Request context) => FallBackAsync(context);
+
+    public Task ProcessRequestAsync(Request context, Http2Request request)
     {
         HttpContext http = context.Http;
-        IHttpRequestFeature request = http.Features.GetRequiredFeature<IHttpRequestFeature>();
-        if (request.Protocol == "HTTP/2" && context.Connection is not { ServesGrpc: false })
+        if (context.Connection is not { ServesGrpc: false })
         {
             string contentType = request.Headers.ContentType.ToString();
             if (IsGrpc(contentType))

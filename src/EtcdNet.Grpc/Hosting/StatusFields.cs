@@ -1,9 +1,9 @@
 using System.Buffers;
 using System.Globalization;
 using System.Text;
+using EtcdNet.Grpc.Http2;
 using Grpc.Core;
 using Microsoft.AspNetCore.Http;
-using Microsoft.AspNetCore.Http.Features;
 
 namespace EtcdNet.Grpc.Hosting;
 
@@ -23,7 +23,7 @@ internal static class StatusFields
 
     /// <summary>For a call that has ended.</summary>
     public static void Write(HttpResponse response, Status status) =>
-        Write(response.HasStarted ? response.HttpContext.Features.GetRequiredFeature<IHttpResponseTrailersFeature>().Trailers : response.Headers, status);
+        Write(response.BodyWriter is Http2Response { HasStarted: true } started ? started.Trailers : response.Headers, status);
 
     /// <summary>Takes back what <see cref="Write(HttpResponse, Status)"/> or the package wrote.</summary>
     public static (GrpcStatusCode Code, string Message) Read(IHeaderDictionary headers) =>

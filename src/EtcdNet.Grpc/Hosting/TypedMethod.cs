@@ -1,7 +1,6 @@
 using System.Buffers;
 using Google.Protobuf;
 using Grpc.Core;
-using Microsoft.AspNetCore.Http;
 
 namespace EtcdNet.Grpc.Hosting;
 
@@ -27,18 +26,6 @@ internal abstract class TypedMethod<TRequest, TResponse>(
         context.SetPayloadLength(size);
         message.WriteTo(context.GetBufferWriter());
         context.Complete();
-        host.Observer?.MessageSent(this, size);
-    }
-
-    /// <summary>Sends an answer without the package.</summary>
-    protected async ValueTask WriteAsync(TResponse message, HttpResponse response, HostState host)
-    {
-        // From here on the status is a trailer.
-        if (!response.HasStarted)
-            await response.StartAsync().ConfigureAwait(false);
-        int size = message.CalculateSize();
-        MessagePrefix.Write(response.BodyWriter, size);
-        message.WriteTo(response.BodyWriter);
         host.Observer?.MessageSent(this, size);
     }
 

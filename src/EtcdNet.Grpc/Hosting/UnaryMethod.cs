@@ -4,6 +4,7 @@ using Google.Protobuf;
 using Grpc.AspNetCore.Server.Model;
 using Grpc.Core;
 using Microsoft.AspNetCore.Http;
+using Microsoft.Net.Http.Headers;
 
 namespace EtcdNet.Grpc.Hosting;
 
@@ -22,19 +23,16 @@ internal sealed class UnaryMethod<TRequest, TResponse>(
 
     internal override Task? TryRun(GrpcCall call, HostState host)
     {
-        HttpRequest request = call.Http.Request;
-        if (request.Headers.GrpcEncoding.Count > 0 || !TryRead(request.BodyReader, out ReadResult read))
+        PipeReader requests = call.Http.Request.BodyReader;
+        if (call.Metadata(HeaderNames.GrpcEncoding) is not null || !TryRead(requests, out ReadResult read))
             return null;
         ReadOnlySequence<byte> body = read.Buffer;
-        if (read.IsCompleted && !read.IsCanceled && MessagePrefix.Read(body) is { Flag: 0 } prefix
+        if (read.IsCompleted && MessagePrefix.Read(body) is { Flag: 0 } prefix
             && prefix.Length == body.Length - MessagePrefix.Size && prefix.Length <= host.Options.MaxReceiveMessageSize)
         {
-            return RunAsync(call, body, host);
+            return RunAsync(call, requests, body, host);
         }
-        request.BodyReader.AdvanceTo(body.Start);
-        // The deadline is told once, and the package has yet to hear of it.
-        if (read.IsCanceled)
-            request.BodyReader.CancelPendingRead();
+        requests.AdvanceTo(body.Start);
         return null;
     }
 
@@ -57,16 +55,22 @@ internal sealed class UnaryMethod<TRequest, TResponse>(
         }
     }
 
-    private async Task RunAsync(GrpcCall call, ReadOnlySequence<byte> body, HostState host)
+    private async Task RunAsync(GrpcCall call, PipeReader requests, ReadOnlySequence<byte> body, HostState host)
     {
-        call.Http.Response.ContentType = GrpcApplication.ContentType;
+        HttpResponse response = call.Http.Response;
+        response.ContentType = GrpcApplication.ContentType;
         try
         {
             TRequest request = Read(body.Slice(MessagePrefix.Size), host);
-            call.Http.Request.BodyReader.AdvanceTo(body.End);
+            requests.AdvanceTo(body.End);
             call.Enter();
             if (Checked(call, await handler(request, call).ConfigureAwait(false)) is { } answer)
-                await WriteAsync(answer, call.Http.Response, host).ConfigureAwait(false);
+            {
+                // From here on the status is a trailer.
+                await response.StartAsync().ConfigureAwait(false);
+                int size = MessagePrefix.WriteWith(response.BodyWriter, answer);
+                host.Observer?.MessageSent(this, size);
+            }
             call.Complete(Status.DefaultSuccess);
         }
         catch (Exception error)

@@ -14,6 +14,7 @@ namespace EtcdNet.Grpc.Http2;
 internal sealed class HeaderFields : IHeaderDictionary
 {
     private KeyValuePair<string, StringValues>[] _fields = new KeyValuePair<string, StringValues>[8];
+    private ulong _lengths; // a bit for the length of each name: most that are asked for are not there
 
     public int Count { get; private set; }
 
@@ -80,7 +81,7 @@ internal sealed class HeaderFields : IHeaderDictionary
     {
         ThrowIfReadOnly();
         Array.Clear(_fields, 0, Count);
-        Count = 0;
+        (Count, _lengths) = (0, 0);
     }
 
     /// <summary>Empties it for the next call, whatever became of this one.</summary>
@@ -109,6 +110,8 @@ internal sealed class HeaderFields : IHeaderDictionary
 
     private int Find(string name)
     {
+        if ((_lengths & (1UL << name.Length)) == 0)
+            return -1;
         for (int at = 0; at < Count; at++)
         {
             string key = _fields[at].Key;
@@ -139,6 +142,7 @@ internal sealed class HeaderFields : IHeaderDictionary
     {
         if (Count == _fields.Length)
             Array.Resize(ref _fields, Count * 2);
+        _lengths |= 1UL << name.Length;
         _fields[Count++] = new(name, value);
     }
 

@@ -103,7 +103,7 @@ internal sealed class Http2Request(RequestBody body) : IHeaderReceiver, IHttpReq
         _hasFields = true;
         _isMalformed |= name.Length == 0 || value.AsSpan().IndexOfAny('\r', '\n', '\0') >= 0;
         // The authority has said it.
-        if (!_headers.ContainsKey(HeaderNames.Host) || !name.Equals(HeaderNames.Host, StringComparison.OrdinalIgnoreCase))
+        if (!name.Equals(HeaderNames.Host, StringComparison.OrdinalIgnoreCase) || !_headers.ContainsKey(HeaderNames.Host))
             _headers.Append(name, value);
     }
 

@@ -20,7 +20,7 @@ internal sealed class Http2Stream : IHttpRequestLifetimeFeature, IHttpResetFeatu
     private CancellationTokenSource? _aborting;
     private CancellationToken? _aborted;
     private TaskAwaiter _processing;
-    private GrpcApplication.Request? _context;
+    private readonly GrpcApplication.Request _context;
     private int _parts;
 
     public Http2Stream(Http2Connection connection, FrameWriter output)
@@ -29,6 +29,7 @@ internal sealed class Http2Stream : IHttpRequestLifetimeFeature, IHttpResetFeatu
         Request = new Http2Request(new RequestBody(connection.Memory, connection.Requests, Taken));
         Response = new Http2Response(this, output);
         _features = new StreamFeatures(this, connection);
+        _context = connection.Application.NewContext(_features);
         _processed = Processed;
     }
 
@@ -67,7 +68,7 @@ internal sealed class Http2Stream : IHttpRequestLifetimeFeature, IHttpResetFeatu
         Request.Reset();
         Response.Reset(window);
         Window.Reset();
-        (_aborting, _aborted, _context, IsAborted) = (null, null, null, false);
+        (_aborting, _aborted, IsAborted) = (null, null, false);
         // The handler, and the last frame.
         _parts = 2;
     }
@@ -146,8 +147,8 @@ internal sealed class Http2Stream : IHttpRequestLifetimeFeature, IHttpResetFeatu
     {
         try
         {
-            _context = _connection.Application.CreateContext(_features);
-            return _connection.Application.ProcessRequestAsync(_context);
+            _context.Connection?.StreamStarted();
+            return _connection.Application.ProcessRequestAsync(_context, Request);
         }
         catch (Exception error)
         {
@@ -166,13 +167,14 @@ internal sealed class Http2Stream : IHttpRequestLifetimeFeature, IHttpResetFeatu
         {
             error = thrown;
         }
+        _processing = default;
         if (Response.NeedsTime)
         {
             _ = FinishSlowlyAsync(error);
             return;
         }
         Finish(error);
-        Leave(error);
+        Leave();
     }
 
     /// <summary>Somebody wants to be asked before the headers leave, or told when all is done.</summary>
@@ -189,7 +191,7 @@ internal sealed class Http2Stream : IHttpRequestLifetimeFeature, IHttpResetFeatu
         }
         Finish(error);
         await Response.RunCompletedAsync(_connection.HandlerFailed).ConfigureAwait(false);
-        Leave(error);
+        Leave();
     }
 
     /// <summary>Sends what is left of the answer, or that there is none.</summary>
@@ -207,10 +209,9 @@ internal sealed class Http2Stream : IHttpRequestLifetimeFeature, IHttpResetFeatu
         End();
     }
 
-    private void Leave(Exception? error)
+    private void Leave()
     {
-        if (_context is not null)
-            _connection.Application.DisposeContext(_context, error);
+        _context.Connection?.StreamEnded();
         EndPart();
     }
 
@@ -224,8 +225,11 @@ internal sealed class Http2Stream : IHttpRequestLifetimeFeature, IHttpResetFeatu
         Request.Content.Close();
         Response.Send.Body.Release();
         // One that waits for its next request keeps no messages of its last one.
-        if (isFree)
-            _features.Reset();
+        if (isFree && _features.Reset())
+        {
+            _context.Http.Uninitialize();
+            _context.Http.Initialize(_features);
+        }
         _connection.StreamEnded(this, isComplete, isFree);
     }
 }

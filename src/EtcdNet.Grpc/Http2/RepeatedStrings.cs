@@ -12,6 +12,7 @@ internal sealed class RepeatedStrings
     private const int LengthMax = 64;
 
     private readonly Slot[] _slots = new Slot[SlotCount];
+    private uint _added;
 
     /// <summary>The string of these bytes, if it is known.</summary>
     public string? Find(ReadOnlySpan<byte> encoded, bool isHuffman)
@@ -27,8 +28,9 @@ internal sealed class RepeatedStrings
             return;
         ulong print = PrintOf(encoded);
         (int first, int second) = PlacesOf(print);
-        // Two that come by turns must not push each other out.
-        ref Slot slot = ref _slots[_slots[first].LastPrint == print || _slots[first].Text is null ? first : second];
+        // Two that come by turns must not push each other out for ever.
+        bool takesFirst = _slots[first].LastPrint == print || (_slots[second].LastPrint != print && _slots[first].Text is null && ++_added % 3 != 0);
+        ref Slot slot = ref _slots[takesFirst ? first : second];
         // Many never come again: the time that a client gives its call, for example.
         if (slot.LastPrint == print)
             (slot.Encoded, slot.Text, slot.IsHuffman) = (encoded.ToArray(), text, isHuffman);

@@ -1,12 +1,10 @@
 using System.Collections;
-using EtcdNet.Grpc.Hosting;
-using Microsoft.AspNetCore.Hosting.Server.Abstractions;
 using Microsoft.AspNetCore.Http.Features;
 
 namespace EtcdNet.Grpc.Http2;
 
 /// <summary>All that an application may ask of a request: what the stream is itself, what was added, what the connection has.</summary>
-internal sealed class StreamFeatures(Http2Stream stream, Http2Connection connection) : IFeatureCollection, IHostContextContainer<GrpcApplication.Request>
+internal sealed class StreamFeatures(Http2Stream stream, Http2Connection connection) : IFeatureCollection
 {
     private (Type Key, object Feature)[] _added = new (Type, object)[4];
     private int _addedCount;
@@ -14,9 +12,6 @@ internal sealed class StreamFeatures(Http2Stream stream, Http2Connection connect
     public bool IsReadOnly => false;
 
     public int Revision { get; private set; }
-
-    /// <summary>The application's part of a stream, kept for its next request.</summary>
-    public GrpcApplication.Request? HostContext { get; set; }
 
     public object? this[Type key]
     {
@@ -47,12 +42,15 @@ internal sealed class StreamFeatures(Http2Stream stream, Http2Connection connect
 
     IEnumerator IEnumerable.GetEnumerator() => GetEnumerator();
 
-    /// <summary>For the next request.</summary>
-    public void Reset()
+    /// <summary>For the next request. False when nothing was added: then nothing has to be asked for again.</summary>
+    public bool Reset()
     {
+        if (_addedCount == 0)
+            return false;
         Array.Clear(_added, 0, _addedCount);
         _addedCount = 0;
         Revision++;
+        return true;
     }
 
     private int Find(Type key)

@@ -22,7 +22,7 @@ internal sealed class RpcTable(CallGate gate)
     /// <summary>The rows for the services of one member.</summary>
     public IReadOnlyList<GrpcMethod> Build(MemberServices services) =>
     [
-        GrpcMethod.LargeUnary<RangeRequest, RangeResponse>("/etcdserverpb.KV/Range", RangeRequest.Parser, (request, call) => RangeAsync(services.Kv, request, call), ReaderOf(RangeRequest.Parser)),
+        GrpcMethod.LargeUnary<RangeRequest, RangeResponse>("/etcdserverpb.KV/Range", RangeRequest.Parser, (request, call) => RangeAsync(services.Kv, request, call), ReaderOf<RangeRequest>()),
         ServerStreaming("/etcdserverpb.KV/RangeStream", RangeRequest.Parser, (RangeRequest request, IResponseStream<RangeStreamResponse> responses, CallContext call) =>
             services.Kv.RangeStreamAsync(request, responses, call)),
         Unary("/etcdserverpb.KV/Put", PutRequest.Parser, services.Kv.PutAsync, LargePut.TryRead),
@@ -82,9 +82,18 @@ internal sealed class RpcTable(CallGate gate)
             services.Health.WatchAsync(request, responses, call)),
     ];
 
-    private async ValueTask<RangeResponse?> RangeAsync(KvService kv, RangeRequest request, GrpcCall call)
+    private ValueTask<RangeResponse?> RangeAsync(KvService kv, RangeRequest request, GrpcCall call)
     {
-        (RangeResponse? message, IEncodedAnswer? encoded) = await kv.AnswerRangeAsync(request, gate.Enter(call, request)).ConfigureAwait(false);
+        ValueTask<(RangeResponse?, IEncodedAnswer?)> answering = kv.AnswerRangeAsync(request, gate.Enter(call, request));
+        if (!answering.IsCompletedSuccessfully)
+            return AnswerAsync(answering, call);
+        (RangeResponse? Message, IEncodedAnswer? Encoded) answer = answering.Result;
+        return answer.Encoded is null ? new(answer.Message) : AnswerAsync(new(answer), call);
+    }
+
+    private static async ValueTask<RangeResponse?> AnswerAsync(ValueTask<(RangeResponse?, IEncodedAnswer?)> answering, GrpcCall call)
+    {
+        (RangeResponse? message, IEncodedAnswer? encoded) = await answering.ConfigureAwait(false);
         if (encoded is not null)
             await SendAsync(encoded, call).ConfigureAwait(false);
         return message;
@@ -104,14 +113,14 @@ internal sealed class RpcTable(CallGate gate)
         string path, MessageParser<TRequest> parser, Func<TRequest, CallContext, ValueTask<TResponse>> handler, GrpcMessageReader<TRequest>? reader = null)
         where TRequest : class, IMessage<TRequest>, new()
         where TResponse : class, IMessage<TResponse>, new() =>
-        GrpcMethod.Unary<TRequest, TResponse>(path, parser, (request, call) => handler(request, gate.Enter(call, request)), ReaderOf(parser, reader));
+        GrpcMethod.Unary<TRequest, TResponse>(path, parser, (request, call) => handler(request, gate.Enter(call, request)), ReaderOf(reader));
 
     private GrpcMethod ServerStreaming<TRequest, TResponse>(
         string path, MessageParser<TRequest> parser, Func<TRequest, IResponseStream<TResponse>, CallContext, Task> handler)
         where TRequest : class, IMessage<TRequest>, new()
         where TResponse : class, IMessage<TResponse>, new() =>
         GrpcMethod.ServerStreaming<TRequest, TResponse>(
-            path, parser, (request, call) => handler(request, new ResponseStream<TResponse>(call.Output), gate.EnterStream(call, path)), ReaderOf(parser));
+            path, parser, (request, call) => handler(request, new ResponseStream<TResponse>(call.Output), gate.EnterStream(call, path)), ReaderOf<TRequest>());
 
     private GrpcMethod Duplex<TRequest, TResponse>(
         string path, MessageParser<TRequest> parser,
@@ -120,13 +129,14 @@ internal sealed class RpcTable(CallGate gate)
         where TResponse : class, IMessage<TResponse>, new() =>
         GrpcMethod.Duplex<TRequest, TResponse>(
             path, parser,
-            (requests, call) => handler(new RequestStream<TRequest>(requests), new ResponseStream<TResponse>(call.Output), gate.EnterStream(call, path)), ReaderOf(parser));
+            (requests, call) => handler(new RequestStream<TRequest>(requests), new ResponseStream<TResponse>(call.Output), gate.EnterStream(call, path)), ReaderOf<TRequest>());
 
     /// <summary>Takes what etcd takes, and drops what is not known here.</summary>
-    private static GrpcMessageReader<T> ReaderOf<T>(MessageParser<T> parser, GrpcMessageReader<T>? first = null)
-        where T : class, IMessage<T>
+    private static GrpcMessageReader<T> ReaderOf<T>(GrpcMessageReader<T>? first = null)
+        where T : class, IMessage<T>, new()
     {
-        var reader = new MessageReader(parser.ParseFrom(ByteString.Empty).Descriptor, LevelsMax);
+        // Nothing is parsed for it: native code caches the first 64 types that pass a call in the parser, and looks all later ones up each time.
+        var reader = new MessageReader(new T().Descriptor, LevelsMax);
         return (in message) => first?.Invoke(message) ?? (T)reader.Read(message);
     }
 }

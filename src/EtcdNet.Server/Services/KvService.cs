@@ -145,7 +145,7 @@ public sealed class KvService
     public ValueTask<PutResponse> PutAsync(PutRequest request, CallContext call)
     {
         RequestChecks.Check(request);
-        ValueTask room = _quota.CheckPutAsync(request, call.Cancellation);
+        ValueTask room = _quota.CheckPutAsync(request, call);
         return room.IsCompletedSuccessfully ? Answer(Propose(request, call)) : AfterRoom(room, request, call);
 
         ValueTask<IMessage> Propose(PutRequest put, CallContext context) =>
@@ -209,7 +209,7 @@ public sealed class KvService
         }
         else
         {
-            await _quota.CheckTxnAsync(request, call.Cancellation).ConfigureAwait(false);
+            await _quota.CheckTxnAsync(request, call).ConfigureAwait(false);
             await CheckBeforeProposingAsync(request, call).ConfigureAwait(false);
             response = (TxnResponse)await _guard
                 .ProposeAsync(_proposer, new InternalRaftRequest { Txn = request }, call, NotCancelled).ConfigureAwait(false);

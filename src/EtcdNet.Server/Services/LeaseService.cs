@@ -24,7 +24,7 @@ public sealed class LeaseService(
     IHeaderSource headers, LeaderMonitor leader, ILeaseGuard? guard, CancellationToken stopping)
 {
     /// <summary>Asked before a lease is proposed; throws NoSpace when there is no room for another one.</summary>
-    internal Func<CancellationToken, ValueTask> CheckQuota { get; init; } = static _ => ValueTask.CompletedTask;
+    internal Func<CallContext, ValueTask> CheckQuota { get; init; } = static _ => ValueTask.CompletedTask;
 
     /// <summary>Smallest TTL granted, seconds. The log has what is granted, not what was asked for: who applies it elsewhere may have another minimum.</summary>
     internal long TtlMin { get; init; }
@@ -33,7 +33,7 @@ public sealed class LeaseService(
     /// <exception cref="EtcdException">LeaseExist, LeaseTTLTooLarge, NoSpace, or what proposals throw.</exception>
     public async ValueTask<LeaseGrantResponse> LeaseGrantAsync(LeaseGrantRequest request, CallContext context)
     {
-        await CheckQuota(context.Cancellation);
+        await CheckQuota(context);
         while (true)
         {
             long id = request.ID == 0 ? PickId() : request.ID;
@@ -76,7 +76,12 @@ public sealed class LeaseService(
         try
         {
             while (await requests.ReadAsync(ended.Token) is { } request)
-                await responses.WriteAsync(await RenewAsync(request.ID, context, ended.Token), ended.Token);
+            {
+                // The header is made first: a client must not see a live lease together with a revision at which it was revoked.
+                ResponseHeader header = headers.Header(history.CurrentRevision);
+                long ttl = await router.RenewAsync(request.ID, guard, context, ended.Token);
+                await responses.WriteAsync(new LeaseKeepAliveResponse { Header = header, ID = request.ID, TTL = ttl }, ended.Token);
+            }
         }
         catch (OperationCanceledException) when (stopping.IsCancellationRequested)
         {
@@ -119,14 +124,6 @@ public sealed class LeaseService(
         var answer = new LeaseLeasesResponse { Header = headers.Header(history.CurrentRevision) };
         answer.Leases.AddRange(ids.Select(static id => new LeaseStatus { ID = id }));
         return answer;
-    }
-
-    private async ValueTask<LeaseKeepAliveResponse> RenewAsync(long id, CallContext context, CancellationToken cancellation)
-    {
-        // The header is made first: a client must not see a live lease together with a revision at which it was revoked.
-        ResponseHeader header = headers.Header(history.CurrentRevision);
-        long ttl = await router.RenewAsync(id, guard, context, cancellation);
-        return new LeaseKeepAliveResponse { Header = header, ID = id, TTL = ttl };
     }
 
     private async ValueTask<IMessage> ProposeAsync(InternalRaftRequest proposal, CallContext context)

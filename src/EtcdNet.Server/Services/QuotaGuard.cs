@@ -1,5 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
 using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Protocol.Wire;
 using EtcdNet.StateMachine;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.Storage.Disk;
@@ -64,23 +65,23 @@ internal sealed class QuotaGuard
     public Func<bool> IsRoomComing { get; set; } = static () => false;
 
     /// <exception cref="EtcdException">NoSpace.</exception>
-    public ValueTask CheckPutAsync(PutRequest request, CancellationToken cancellation) => CheckAsync(CostOf(request), cancellation);
+    public ValueTask CheckPutAsync(PutRequest request, CallContext call) => CheckAsync(CostOf(request), call);
 
     /// <exception cref="EtcdException">NoSpace, when the transaction could put something.</exception>
-    public ValueTask CheckTxnAsync(TxnRequest request, CancellationToken cancellation)
+    public ValueTask CheckTxnAsync(TxnRequest request, CallContext call)
     {
         long cost = CostOf(request);
-        return cost > 0 ? CheckAsync(cost, cancellation) : ValueTask.CompletedTask;
+        return cost > 0 ? CheckAsync(cost, call) : ValueTask.CompletedTask;
     }
 
     /// <exception cref="EtcdException">NoSpace.</exception>
-    public ValueTask CheckLeaseGrantAsync(CancellationToken cancellation) => CheckAsync(LeaseBytes, cancellation);
+    public ValueTask CheckLeaseGrantAsync(CallContext call) => CheckAsync(LeaseBytes, call);
 
     private static long CostOf(PutRequest request) => KeyOverheadBytes + request.Key.Length + request.Value.Length;
 
-    private static long CostOf(TxnRequest request) => Math.Max(CostOf(request.Success), CostOf(request.Failure));
+    private static long CostOf(TxnRequest request) => Math.Max(CostOf(request.Success.AsSpan()), CostOf(request.Failure.AsSpan()));
 
-    private static long CostOf(IEnumerable<RequestOp> branch)
+    private static long CostOf(ReadOnlySpan<RequestOp> branch)
     {
         long cost = 0;
         foreach (RequestOp op in branch)
@@ -106,11 +107,11 @@ internal sealed class QuotaGuard
             _raiseAlarm(excess);
     }
 
-    private ValueTask CheckAsync(long cost, CancellationToken cancellation)
+    private ValueTask CheckAsync(long cost, CallContext call)
     {
         if (FindQuotaExcess(cost) is { } excess)
             throw Refuse(excess);
-        return _turn.CurrentCount == 0 || IsTight(cost) ? WaitForRoomAsync(cost, cancellation) : ValueTask.CompletedTask;
+        return _turn.CurrentCount == 0 || IsTight(cost) ? WaitForRoomAsync(cost, call.Cancellation) : ValueTask.CompletedTask;
     }
 
     private async ValueTask WaitForRoomAsync(long cost, CancellationToken cancellation)

@@ -84,7 +84,7 @@ public sealed class QuotaGuardTests
         var disk = new SimDisk { FreeIn = static directory => directory == "/log" ? Reserve / 8 : 2 * Reserve };
         var space = new DiskSpaceGuard(disk, [new DiskReserve("/data", Reserve), new DiskReserve("/log", Reserve / 16)], _time);
         var guard = new QuotaGuard(_backend, space, static () => 0, Quota, _alarms.Add, _time) { IsRoomComing = static () => true };
-        Assert.True(guard.CheckPutAsync(new PutRequest(), CancellationToken.None).AsTask().IsCompletedSuccessfully);
+        Assert.True(guard.CheckPutAsync(new PutRequest(), new CallContext()).AsTask().IsCompletedSuccessfully);
     }
 
     [Theory]
@@ -107,7 +107,7 @@ public sealed class QuotaGuardTests
     {
         (_free, _isRoomComing) = (Reserve, true);
         using var cancellation = new CancellationTokenSource();
-        Task write = _guard.CheckLeaseGrantAsync(cancellation.Token).AsTask();
+        Task write = _guard.CheckLeaseGrantAsync(new CallContext { Cancellation = cancellation.Token }).AsTask();
         await cancellation.CancelAsync();
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => write);
         Assert.Empty(_alarms);
@@ -142,7 +142,7 @@ public sealed class QuotaGuardTests
             IsRoomComing = () => _isRoomComing,
         };
         var value = ByteString.CopyFrom(new byte[Bytes]);
-        Task[] writes = [.. Enumerable.Range(0, 100).Select(_ => guard.CheckPutAsync(new PutRequest { Value = value }, CancellationToken.None).AsTask())];
+        Task[] writes = [.. Enumerable.Range(0, 100).Select(_ => guard.CheckPutAsync(new PutRequest { Value = value }, new CallContext()).AsTask())];
         // A quarter of the reserve has to be left beside it: there is room for five, each of which is written twice.
         _free = Reserve + (Reserve / 4) + (11 * Bytes);
         _time.Advance(TimeSpan.FromMilliseconds(10));
@@ -150,7 +150,7 @@ public sealed class QuotaGuardTests
         await Deadline.UntilAsync(() => _time.ActiveTimers > 0, "the others to wait on");
         Assert.DoesNotContain(writes.Skip(5), static write => write.IsCompleted);
         // Who comes now does not overtake them.
-        Task late = guard.CheckLeaseGrantAsync(CancellationToken.None).AsTask();
+        Task late = guard.CheckLeaseGrantAsync(new CallContext()).AsTask();
         Assert.False(late.IsCompleted);
         _free = 9 * Reserve;
         await AdvanceUntilDoneAsync(Task.WhenAll(writes.Append(late)));
@@ -158,7 +158,7 @@ public sealed class QuotaGuardTests
         Assert.Empty(_alarms);
     }
 
-    private Task Check() => _guard.CheckPutAsync(new PutRequest(), CancellationToken.None).AsTask();
+    private Task Check() => _guard.CheckPutAsync(new PutRequest(), new CallContext()).AsTask();
 
     private static async Task AssertRefusedAsync(Task write) =>
         Assert.Equal(EtcdError.NoSpace.Message, (await Assert.ThrowsAsync<EtcdException>(() => write)).Message);

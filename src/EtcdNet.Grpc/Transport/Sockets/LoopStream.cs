@@ -33,8 +33,14 @@ internal sealed class LoopStream(SocketConnection connection) : Stream
 
     public override async ValueTask WriteAsync(ReadOnlyMemory<byte> buffer, CancellationToken cancellationToken = default)
     {
-        while (!buffer.IsEmpty)
-            buffer = buffer[await SendAsync(buffer, cancellationToken).ConfigureAwait(false)..];
+        try
+        {
+            await connection.Socket.SendAllAsync(buffer, cancellationToken).ConfigureAwait(false);
+        }
+        catch (SocketException error)
+        {
+            throw new IOException(error.Message, error);
+        }
     }
 
     public override Task<int> ReadAsync(byte[] buffer, int offset, int count, CancellationToken cancellationToken) =>
@@ -62,17 +68,5 @@ internal sealed class LoopStream(SocketConnection connection) : Stream
         if (disposing)
             _ = connection.DisposeAsync().AsTask();
         base.Dispose(disposing);
-    }
-
-    private async ValueTask<int> SendAsync(ReadOnlyMemory<byte> buffer, CancellationToken cancellation)
-    {
-        try
-        {
-            return await connection.Socket.SendAsync(buffer, SocketFlags.None, cancellation).ConfigureAwait(false);
-        }
-        catch (SocketException error)
-        {
-            throw new IOException(error.Message, error);
-        }
     }
 }

@@ -37,7 +37,7 @@ internal sealed class SocketOutput
             {
                 ReadResult written = await _pipe.Reader.ReadAsync().ConfigureAwait(false);
                 foreach (ReadOnlyMemory<byte> part in written.Buffer)
-                    await SendAsync(part).ConfigureAwait(false);
+                    await _socket.SendAllAsync(part).ConfigureAwait(false);
                 _pipe.Reader.AdvanceTo(written.Buffer.End);
                 isLast = written.IsCompleted;
             }
@@ -47,11 +47,5 @@ internal sealed class SocketOutput
             // The client has left. Who writes more is told by the result: Kestrel logs an exception as an error of the server.
         }
         await _pipe.Reader.CompleteAsync().ConfigureAwait(false);
-    }
-
-    private async ValueTask SendAsync(ReadOnlyMemory<byte> bytes)
-    {
-        while (!bytes.IsEmpty)
-            bytes = bytes[await _socket.SendAsync(bytes, SocketFlags.None).ConfigureAwait(false)..];
     }
 }
