@@ -134,7 +134,7 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
                 await started.ConfigureAwait(false);
                 if (!early)
                     await listeners.StartClientsAsync().ConfigureAwait(false);
-                _ = ExecutableMemory.ReleaseAsync(owner.Token);
+                _ = ExecutableMemory.ReleaseAfterStartAsync(owner.Token);
                 LogReady();
                 owner.Serving(member);
                 owner.Notify(SystemdNotifier.Ready);

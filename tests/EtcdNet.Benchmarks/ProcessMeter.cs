@@ -1,21 +1,33 @@
 using System.Globalization;
+using System.Runtime.InteropServices;
 
 namespace EtcdNet.Benchmarks;
 
-/// <summary>Reads the cost of a process from the proc file system.</summary>
-internal static class ProcessMeter
+/// <summary>Reads the cost of a process from the system.</summary>
+internal static partial class ProcessMeter
 {
-    // USER_HZ, which is 100 on every Linux that .NET runs on.
-    private const double TicksPerSecond = 100;
-
-    /// <summary>User and system time since the start of the process, in seconds, to 10 ms.</summary>
+    /// <summary>User and system time since the start of the process, in seconds. From its clock: the file system tells it in steps of 10 ms.</summary>
     public static double CpuSeconds(int pid)
     {
-        var stat = File.ReadAllText($"/proc/{pid}/stat");
-        // The name in parentheses may hold blanks; utime and stime are fields 14 and 15, the first behind the name is field 3.
-        var fields = stat[(stat.LastIndexOf(')') + 2)..].Split(' ');
-        return (long.Parse(fields[11], CultureInfo.InvariantCulture) + long.Parse(fields[12], CultureInfo.InvariantCulture)) / TicksPerSecond;
+        Span<long> time = stackalloc long[2];
+        return FindClock(pid, out int clock) == 0 && ReadClock(clock, time) == 0
+            ? time[0] + (time[1] / 1e9)
+            : throw new InvalidOperationException($"process {pid} has ended");
     }
+
+    /// <summary>A counter in the status of a thread, for all that the process has now.</summary>
+    public static long SumOfThreads(int pid, string name) => Directory.GetDirectories($"/proc/{pid}/task").Sum(thread =>
+    {
+        try
+        {
+            return Field(Path.Combine(thread, "status"), name);
+        }
+        catch (IOException)
+        {
+            // It has ended.
+            return 0;
+        }
+    });
 
     /// <summary>Resident memory in MiB.</summary>
     public static double ResidentMebibytes(int pid) => Status(pid, "VmRSS:");
@@ -32,9 +44,17 @@ internal static class ProcessMeter
     /// <summary>Sets the peak back to what is resident now.</summary>
     public static void ResetPeak(int pid) => File.WriteAllText($"/proc/{pid}/clear_refs", "5");
 
-    private static double Status(int pid, string name)
+    private static double Status(int pid, string name) => Field($"/proc/{pid}/status", name) / 1024.0;
+
+    private static long Field(string file, string name)
     {
-        var line = File.ReadLines($"/proc/{pid}/status").First(l => l.StartsWith(name, StringComparison.Ordinal));
-        return long.Parse(line.Split((char[]?)null, StringSplitOptions.RemoveEmptyEntries)[1], CultureInfo.InvariantCulture) / 1024.0;
+        var line = File.ReadLines(file).First(l => l.StartsWith(name, StringComparison.Ordinal));
+        return long.Parse(line.Split((char[]?)null, StringSplitOptions.RemoveEmptyEntries)[1], CultureInfo.InvariantCulture);
     }
+
+    [LibraryImport("libc", EntryPoint = "clock_getcpuclockid")]
+    private static partial int FindClock(int pid, out int clock);
+
+    [LibraryImport("libc", EntryPoint = "clock_gettime")]
+    private static partial int ReadClock(int clock, Span<long> time);
 }

@@ -1,4 +1,5 @@
 using EtcdNet.Benchmarks;
+using EtcdNet.Benchmarks.Costs;
 using EtcdNet.Benchmarks.Limits;
 using EtcdNet.Benchmarks.Profiles;
 using EtcdNet.Benchmarks.Raft;
@@ -8,6 +9,11 @@ switch (args is [var word, ..] ? word : "rows")
 {
     case "rows":
         return await RowsComparison.RunAsync(args is [_, .. var rows] ? rows : []);
+    case "costs":
+        return await CostProfile.RunAsync(args[1..]);
+    case "start":
+        await StartComparison.RunAsync();
+        return 0;
     case "scale":
         await ScaleComparison.RunAsync(args[1..]);
         return 0;
@@ -26,11 +32,14 @@ switch (args is [var word, ..] ? word : "rows")
     case "profile" when args is [_, var file]:
         await ProfileRun.RunAsync(file);
         return 0;
+    case "order" when args is [_, var file]:
+        await MethodOrder.RunAsync(file);
+        return 0;
     case "raft":
         return RaftBenchmarks.Run();
     default:
         Console.Error.WriteLine(
-            $"usage: [{RowsOptions.Usage} | scale [KEYS [etcdnet]] | growth [OVERWRITES [KEYS]] | logins [SECONDS [etcd]] | maintenance [KEYS [etcdnet]] | profile FILE | raft | " +
-            $"limits [all|{LimitsComparison.Words} [ROUNDS [etcdnet]]]]");
+            $"usage: [{RowsOptions.Usage} | costs [ROW...] | start | scale [KEYS [etcdnet]] | growth [OVERWRITES [KEYS]] | logins [SECONDS [etcd]] | maintenance [KEYS [etcdnet]] | " +
+            $"profile FILE | order FILE | raft | limits [all|{LimitsComparison.Words} [ROUNDS [etcdnet]]]]");
         return 2;
 }

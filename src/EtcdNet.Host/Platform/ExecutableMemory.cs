@@ -15,19 +15,12 @@ internal static partial class ExecutableMemory
     // Whoever has waited for the start asks at once how the member is, by ways that few requests take later.
     private static readonly TimeSpan s_afterStart = TimeSpan.FromSeconds(1);
 
-    // What is needed again costs the member less than a millisecond, since the system still has it in its cache.
-    private static readonly TimeSpan s_period = TimeSpan.FromSeconds(10);
-
-    /// <summary>Gives the pages back a little after a start, which then has not to wait for it, and again from time to time: only those that are needed come back.</summary>
-    public static async Task ReleaseAsync(CancellationToken stopping)
+    /// <summary>Gives the pages back a little after a start, which then has not to wait for it.</summary>
+    public static async Task ReleaseAfterStartAsync(CancellationToken stopping)
     {
-        for (TimeSpan wait = s_afterStart; ; wait = s_period)
-        {
-            await Task.Delay(wait, stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            if (stopping.IsCancellationRequested)
-                return;
+        await Task.Delay(s_afterStart, stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (!stopping.IsCancellationRequested)
             Release();
-        }
     }
 
     /// <summary>Gives the pages back. Does nothing for a managed build, whose code is written at run time.</summary>

@@ -22,6 +22,9 @@ internal sealed class Fleet : IAsyncDisposable
     /// <summary>Which program runs.</summary>
     public ServerTarget Target { get; }
 
+    /// <summary>The members, the leader first.</summary>
+    public IReadOnlyList<ServerProcess> Members => _members;
+
     /// <summary>Where the members listen, the leader first.</summary>
     public IReadOnlyList<Uri> Urls { get; private set; } = [];
 
@@ -131,7 +134,8 @@ internal sealed class Fleet : IAsyncDisposable
         return -1;
     }
 
-    private static async Task<string> MetricsAsync(ServerProcess member)
+    /// <summary>What a member serves at /metrics.</summary>
+    public static async Task<string> MetricsAsync(ServerProcess member)
     {
         using var http = new HttpClient();
         return await http.GetStringAsync(new Uri(member.ClientUrl, "metrics"));

@@ -1,0 +1,33 @@
+namespace EtcdNet.Benchmarks.Costs;
+
+/// <summary>Tells from a stack which part of the server has taken the time: that of the innermost function that belongs to one.</summary>
+internal static class CostParts
+{
+    private const string Rest = "the rest";
+
+    /// <summary>Each with what the names of its functions begin with.</summary>
+    private static readonly (string Name, string[] Prefixes)[] _parts =
+    [
+        ("kernel: disk", ["fdatasync", "__libc_pwrite", "__libc_pread", "sync_file_range", "asm_common_interrupt"]),
+        ("kernel: network", ["__send", "__libc_recv", "__x64_sys_shutdown", "__x64_sys_accept", "__x64_sys_close"]),
+        ("kernel: waking and switching threads", ["epoll_wait", "do_futex", "eventfd_", "syscall", "__x64_sys_sched_yield", "asm_sysvec_reschedule"]),
+        ("allocation, garbage collector", ["WKS::", "RhpNew"]),
+        ("HTTP, sockets", ["EtcdNet_Grpc_EtcdNet_Grpc_Http2", "EtcdNet_Grpc_EtcdNet_Grpc_Transport", "Microsoft_AspNetCore_Server", "System_Net_"]),
+        ("running a call, JSON, metrics", ["EtcdNet_Grpc_", "etcdnet_", "Grpc_", "Prometheus_", "EtcdNet_Server_EtcdNet_Server_Metrics"]),
+        ("protobuf", ["Google_Protobuf_", "EtcdNet_Protocol_"]),
+        ("consensus, peers", ["EtcdNet_Raft_", "EtcdNet_Peer_", "EtcdNet_Server_EtcdNet_Server_Consensus"]),
+        ("services, watches, leases", ["EtcdNet_Server_"]),
+        ("state machine, key index", ["EtcdNet_StateMachine_"]),
+        ("log, store", ["EtcdNet_Storage_", "FASTER_"]),
+    ];
+
+    /// <summary>All parts.</summary>
+    public static IEnumerable<string> Names => _parts.Select(static part => part.Name).Append(Rest);
+
+    /// <summary>The part of a stack of <see cref="Perf"/>.</summary>
+    public static string Of(string stack) => stack.Split('\n', StringSplitOptions.TrimEntries)
+        .Select(static line => line[(line.IndexOf(' ', StringComparison.Ordinal) + 1)..])
+        .SelectMany(static function => _parts.Where(part => part.Prefixes.Any(prefix => function.StartsWith(prefix, StringComparison.Ordinal))))
+        .Select(static part => part.Name)
+        .FirstOrDefault(Rest);
+}

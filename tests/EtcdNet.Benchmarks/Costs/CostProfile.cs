@@ -1,0 +1,73 @@
+using System.Globalization;
+using EtcdNet.Benchmarks.Rows;
+using EtcdNet.Testing.Processes;
+
+namespace EtcdNet.Benchmarks.Costs;
+
+/// <summary>Where the time of a request goes, what it allocates and how many threads it wakes. Needs perf, and the native executable with its symbols beside it.</summary>
+internal static class CostProfile
+{
+    private const int Rounds = 8;
+    private static readonly string[] _usualRows = ["put-10x10", "txn-10x10", "range-10x10", "events-one-key", "lease-one-stream", "cluster-put-leader"];
+
+    /// <summary>Plays rows, and prints a column for each; of a cluster one for the leader and one for a follower.</summary>
+    /// <returns>The exit code: 2 for a word that is no row.</returns>
+    public static async Task<int> RunAsync(string[] words)
+    {
+        if (words.Except(RowList.All.Select(static row => row.Word)).FirstOrDefault() is { } unknown)
+        {
+            Console.Error.WriteLine($"{unknown} is no row; rows: {string.Join(' ', RowList.All.Select(static row => row.Word))}");
+            return 2;
+        }
+
+        var columns = new List<Column>();
+        foreach (string word in words.Length > 0 ? words : _usualRows)
+        {
+            Console.Error.WriteLine(word);
+            columns.AddRange(await MeasureAsync(RowList.All.Single(row => row.Word == word)));
+        }
+
+        Print("", static column => column.Title);
+        Console.WriteLine(string.Concat(Enumerable.Repeat("|---", columns.Count + 1)) + "|");
+        foreach (string part in CostParts.Names)
+            Print($"{part}, %", column => $"{100.0 * column.Samples.Count(sample => sample == part) / column.Samples.Length:0}");
+        Print("bytes allocated", static column => $"{column.Counts.Allocated:N0}");
+        Print("wake-ups", static column => $"{column.Counts.WakeUps:0.000}");
+        Print("context switches", static column => $"{column.Counts.Switches:0.000}");
+        return 0;
+
+        void Print(string title, Func<Column, string> cell) => Console.WriteLine($"| {title} | {string.Join(" | ", columns.Select(cell))} |");
+    }
+
+    private static async Task<Column[]> MeasureAsync(Row row)
+    {
+        await using Fleet fleet = await Fleet.StartAsync(ServerTarget.EtcdNet, row.Members, row.IsSecured);
+        await row.Prepare(fleet);
+        await row.RunAsync(fleet, 0, row.Requests);
+        ServerProcess[] members = [.. fleet.Members.Take(2)];
+        Counts[] before = await Task.WhenAll(members.Select(CountAsync)), after = [];
+        ILookup<int, string> samples = await Perf.SampleAsync(members.Select(static member => member.Id), async () =>
+        {
+            for (int round = 1; round <= Rounds; round++)
+                await row.RunAsync(fleet, round, row.Requests);
+            after = await Task.WhenAll(members.Select(CountAsync));
+        });
+        string[] roles = members.Length == 1 ? [""] : [", leader", ", follower"];
+        return [.. members.Select((member, i) => new Column(
+            $"`{row.Word}`{roles[i]}", [.. samples[member.Id].Select(CostParts.Of)], after[i].Since(before[i], Rounds * row.Requests)))];
+    }
+
+    private static async Task<Counts> CountAsync(ServerProcess member)
+    {
+        string allocated = (await Fleet.MetricsAsync(member)).Split('\n').First(static line => line.StartsWith("etcdnet_gc_allocated_bytes_total ", StringComparison.Ordinal));
+        long waits = ProcessMeter.SumOfThreads(member.Id, "voluntary_ctxt_switches:");
+        return new Counts(double.Parse(allocated.Split(' ')[1], CultureInfo.InvariantCulture), waits, waits + ProcessMeter.SumOfThreads(member.Id, "nonvoluntary_ctxt_switches:"));
+    }
+
+    private sealed record Column(string Title, string[] Samples, Counts Counts);
+
+    private sealed record Counts(double Allocated, double WakeUps, double Switches)
+    {
+        public Counts Since(Counts before, int requests) => new((Allocated - before.Allocated) / requests, (WakeUps - before.WakeUps) / requests, (Switches - before.Switches) / requests);
+    }
+}
