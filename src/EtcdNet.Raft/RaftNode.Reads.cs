@@ -50,11 +50,9 @@ public sealed partial class RaftNode
             return;
         }
 
-        var context = request.Entries[0].Data;
         _reads.Add(_log.Committed, request);
-        _reads.Acknowledge(_id, context);
-        // One that is asked for again is older than others, and the newest context confirms all.
-        BroadcastHeartbeat(_reads.LastContext);
+        _reads.Acknowledge(_id, _reads.LastContext);
+        BroadcastHeartbeat();
     }
 
     private void ReleaseReadsBeforeFirstCommit()

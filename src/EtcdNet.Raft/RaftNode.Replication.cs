@@ -75,10 +75,9 @@ public sealed partial class RaftNode
         return true;
     }
 
-    private void BroadcastHeartbeat() => BroadcastHeartbeat(_reads.LastContext);
-
-    private void BroadcastHeartbeat(ReadOnlyMemory<byte> context)
+    private void BroadcastHeartbeat()
     {
+        var context = _reads.LastContext;
         foreach (var member in _tracker.Members)
         {
             if (member.Id == _id)

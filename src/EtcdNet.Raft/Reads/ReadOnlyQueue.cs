@@ -1,22 +1,35 @@
+using System.Buffers.Binary;
+
 namespace EtcdNet.Raft.Reads;
 
 /// <summary>
 /// Reads that wait until a quorum confirms the leader (Raft thesis §6.4), oldest first. A confirmation of one read confirms all
 /// before it, since it came later.
 /// </summary>
+/// <remarks>
+/// Heartbeats carry a number that the leader gives to each read, not the name that its caller gave it. A name may come again when its read is answered, and an
+/// old answer to a heartbeat would then confirm newer reads.
+/// </remarks>
 internal sealed class ReadOnlyQueue
 {
     private readonly List<Pending> _queue = [];
+    private ulong _lastNumber;
 
     /// <summary>Context of the newest read; a heartbeat with it confirms everything that waits.</summary>
     public ReadOnlyMemory<byte> LastContext => _queue.Count == 0 ? default : _queue[^1].Context;
 
-    /// <summary>Adds a read at the commit index of this moment; a context that already waits is not added again.</summary>
+    /// <summary>Adds a read at the commit index of this moment, unless one of its name waits already.</summary>
     public void Add(ulong index, Message request)
     {
-        var context = request.Entries[0].Data;
-        if (Find(context.Span) < 0)
-            _queue.Add(new Pending(request, index, context));
+        foreach (var waiting in _queue)
+        {
+            if (waiting.Request.Entries[0].Data.Span.SequenceEqual(request.Entries[0].Data.Span))
+                return;
+        }
+
+        var context = new byte[sizeof(ulong)];
+        BinaryPrimitives.WriteUInt64BigEndian(context, ++_lastNumber);
+        _queue.Add(new Pending(request, index, context));
     }
 
     /// <summary>Notes that <paramref name="id"/> confirmed; the votes so far, or null when no such read waits.</summary>

@@ -21,6 +21,7 @@ public sealed class RaftLoop
     private readonly TimeSpan _tickInterval;
     // More than one client sends: the thread is worth waking.
     private const int StandInItemsMax = 8;
+    private const int ReadContextBytes = 3 * sizeof(ulong);
 
     private readonly Mailbox<RaftInput> _inbox = new();
     private readonly Func<List<RaftInput>, bool> _isRoutine;
@@ -30,6 +31,7 @@ public sealed class RaftLoop
     private readonly List<Message> _heldMessages = [];
     private List<RaftInput> _batch = [];
     private long _lastTick;
+    private ulong _readsAsked;
     private bool _hasTicked;
     private int _writes;
     private bool _campaignWhenAlone;
@@ -378,16 +380,20 @@ public sealed class RaftLoop
     private void ConfirmRead(ReadState read)
     {
         ReadOnlySpan<byte> context = read.Context.Span;
-        if (context.Length == 2 * sizeof(ulong) && BinaryPrimitives.ReadUInt64BigEndian(context) == _node.Id)
+        if (context.Length == ReadContextBytes && BinaryPrimitives.ReadUInt64BigEndian(context) == _node.Id)
             ReadConfirmed(BinaryPrimitives.ReadUInt64BigEndian(context[sizeof(ulong)..]), read.Index);
     }
 
-    /// <summary>A read is named by member and round: the leader must not take those of two members for one.</summary>
+    /// <summary>
+    /// A read is named by member and round: the leader must not take those of two members for one. Each try has a name of its own, for leaders that put it
+    /// into their heartbeats: they would take a late answer to the first try for one to the second.
+    /// </summary>
     private byte[] ReadContext(ulong round)
     {
-        byte[] context = new byte[2 * sizeof(ulong)];
+        byte[] context = new byte[ReadContextBytes];
         BinaryPrimitives.WriteUInt64BigEndian(context, _node.Id);
         BinaryPrimitives.WriteUInt64BigEndian(context.AsSpan(sizeof(ulong)), round);
+        BinaryPrimitives.WriteUInt64BigEndian(context.AsSpan(2 * sizeof(ulong)), ++_readsAsked);
         return context;
     }
 

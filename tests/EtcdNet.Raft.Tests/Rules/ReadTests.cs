@@ -31,7 +31,9 @@ public sealed class ReadTests
         cluster[1].Raft.ReadIndex(new byte[] { 4 });
         cluster[1].Raft.ReadIndex(Context);
         cluster.Settle();
-        Assert.Equal([4], cluster.Delivered.Last(static m => m is { Type: MessageType.Heartbeat, Context.IsEmpty: false }).Context.ToArray());
+        byte[][] sent = [.. cluster.Delivered.Where(static m => m is { Type: MessageType.Heartbeat, To: 2, Context.IsEmpty: false }).Select(static m => m.Context.ToArray())];
+        Assert.NotEqual(sent[0], sent[1]);
+        Assert.Equal(sent[1], sent[2]);
         Assert.Equal(2, cluster[1].Reads.Count);
     }
 
@@ -57,6 +59,27 @@ public sealed class ReadTests
         cluster.Propose(2, "new");
         cluster[1].Raft.ReadIndex(Context);
         cluster.Tick(1, 5);
+        Assert.Empty(cluster[1].Reads);
+    }
+
+    [Fact]
+    public void A_late_answer_confirms_nothing_when_its_read_is_asked_for_again()
+    {
+        var cluster = new Cluster(3);
+        cluster.Elect(1);
+        cluster[3].Raft.ReadIndex(Context);
+        cluster.Settle();
+        Message request = cluster.Delivered.Single(static m => m.Type == MessageType.ReadIndex);
+        Message answer = cluster.Delivered.Last(static m => m is { Type: MessageType.HeartbeatResp, From: 3, Context.IsEmpty: false });
+        cluster.Isolate(1);
+        cluster.Elect(2);
+        cluster.Propose(2, "new");
+
+        // The old leader goes on after a pause, and gets what a slow follower had sent before.
+        cluster[1].Raft.ReadIndex(new byte[] { 4 });
+        cluster[1].Raft.Step(request);
+        cluster[1].Raft.Step(answer);
+        cluster.Settle();
         Assert.Empty(cluster[1].Reads);
     }
 
