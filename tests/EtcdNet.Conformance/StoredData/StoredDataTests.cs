@@ -1,7 +1,10 @@
 using System.Formats.Tar;
 using System.IO.Compression;
 using EtcdNet.Conformance.Startup;
+using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Testing.Clients;
 using EtcdNet.Testing.Processes;
+using Google.Protobuf;
 
 namespace EtcdNet.Conformance.StoredData;
 
@@ -11,7 +14,7 @@ namespace EtcdNet.Conformance.StoredData;
 /// </summary>
 public sealed class StoredDataTests
 {
-    public static TheoryData<string> Fixtures { get; } = [.. Directory.GetFiles(Folder, "*.tgz").Select(static path => Path.GetFileNameWithoutExtension(path))];
+    public static TheoryData<string> Fixtures { get; } = [.. Directory.GetFiles(Folder, "format*.tgz").Select(static path => Path.GetFileNameWithoutExtension(path))];
 
     private static string Folder => Path.Combine(AppContext.BaseDirectory, "StoredData");
 
@@ -37,6 +40,32 @@ public sealed class StoredDataTests
         await MistakenEtcd.AssertRefusedAsync(directory.At("keep"), [directory.At("keep")], "--data-dir", directory.At("keep"));
         await member.StartAsync();
         Assert.Equal(expected, await StoredDataReport.OfAsync(member));
+    }
+
+    /// <summary>
+    /// Each key is named REVISION/PLACE after its write, and has its name as its value. In an index of 2 MiB 93/8 hides 13/92, and 444/123 the second part of 397/8,
+    /// whose value is zeros; in that of 4 MiB, which they were written with, they do not.
+    /// </summary>
+    [Fact]
+    public async Task Records_that_collide_only_in_a_smaller_index_are_read_and_compacted()
+    {
+        if (!ServerTarget.UnderTest.IsEtcdNet)
+            return;
+        using var directory = new TempDirectory();
+        await UnpackAsync("collisions-d892f56", directory.Path);
+        await using var member = ServerProcess.Create(ServerTarget.UnderTest, ServerPlace.OnLoopback("keep"), directory.At("keep"));
+        await member.StartAsync();
+        // It would be whole, too, if it had given its checkpoints up and applied all of the log again.
+        Assert.DoesNotContain(member.Log.Split('\n'), static line => line.Contains("\"warn\"", StringComparison.Ordinal) && line.Contains("checkpoint", StringComparison.Ordinal));
+        using var client = new EtcdClient(member.ClientUrl);
+        ByteString all = ByteString.CopyFrom(0), zeros = ByteString.CopyFrom(new byte[1_100_000]);
+        RangeResponse found = (await client.RangeAsync(new RangeRequest { Key = all, RangeEnd = all })).Answer;
+        Assert.Equal(674, found.Kvs.Count);
+        Assert.All(found.Kvs, pair => Assert.True(pair.Value == (pair.Key.ToStringUtf8() == "397/8" ? zeros : pair.Key)));
+
+        long revision = (await client.DeleteAsync(new DeleteRangeRequest { Key = all, RangeEnd = all })).Answer.Header.Revision;
+        _ = (await client.CompactAsync(new CompactionRequest { Revision = revision, Physical = true })).Answer;
+        Assert.Equal(0, await member.TerminateAsync());
     }
 
     private static async Task UnpackAsync(string fixture, string target)
