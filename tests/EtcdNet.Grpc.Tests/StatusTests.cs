@@ -227,6 +227,18 @@ public sealed class StatusTests : IAsyncLifetime, IDisposable
     }
 
     [Fact]
+    public async Task Calls_with_and_without_the_package_see_nothing_of_those_before_them()
+    {
+        for (int i = 0; i < 30; i++)
+        {
+            // One that names an encoding takes the package's endpoint.
+            (string, string)[] headers = i % 4 < 2 ? [("token", $"t{i}"), ("grpc-encoding", "identity")] : [("token", $"t{i}")];
+            var result = await _client.UnaryAsync(EchoHost.Inspect, Key("a"), RangeResponse.Parser, headers);
+            Assert.Equal((0, $"t{i}"), (result.Code, result.Message?.Kvs[0].Key.ToStringUtf8()));
+        }
+    }
+
+    [Fact]
     public async Task A_call_shows_its_metadata_peer_deadline_and_method()
     {
         var result = await _client.UnaryAsync(

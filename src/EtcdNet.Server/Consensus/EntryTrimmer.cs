@@ -10,7 +10,7 @@ namespace EtcdNet.Server.Consensus;
 /// </summary>
 internal sealed class EntryTrimmer(EntryLog entries, ConsensusState state, ulong catchUpEntries, ulong slack, long catchUpBytes = long.MaxValue, EntryHolds? holds = null)
 {
-    private const long AloneBytesMax = 4L << 20;
+    private const long AloneBytesMax = 1L << 20;
 
     // What an entry takes besides its data: for small ones that is more.
     private const long EntryBytes = 64;

@@ -28,13 +28,12 @@ internal sealed class ReadRound(ulong number)
     /// <param name="isFirst">Of those who are told there.</param>
     public ValueTask Join(IWaitingClient client, Action<IThreadPoolWorkItem> post, out bool isFirst)
     {
-        int place = _places.FindIndex(known => ReferenceEquals(known.Post, post));
-        isFirst = place < 0;
+        int place = 0;
+        while (place < _places.Count && !ReferenceEquals(_places[place].Post, post))
+            place++;
+        isFirst = place == _places.Count;
         if (isFirst)
-        {
-            place = _places.Count;
             _places.Add((post, []));
-        }
         var read = new PendingRead(client);
         _places[place].Reads.Add(read);
         return read.Task;

@@ -86,7 +86,8 @@ public sealed class KvService
 
         async ValueTask<RangeResponse> AfterConfirmation(ValueTask wait, RangeRequest range, CallContext context)
         {
-            await ConfirmAsync(wait, range, context).ConfigureAwait(false);
+            await wait.ConfigureAwait(false);
+            NoteConfirmed(range, context);
             // Whoever handed the call over, the reader of its connection for one, must not wait for it.
             if (KeysNow(range) > KeysAtOnceMax)
                 await Task.Yield();
@@ -112,7 +113,8 @@ public sealed class KvService
 
         async ValueTask<(RangeResponse?, IEncodedAnswer?)> AfterConfirmation(ValueTask wait, RangeRequest range, CallContext context)
         {
-            await ConfirmAsync(wait, range, context).ConfigureAwait(false);
+            await wait.ConfigureAwait(false);
+            NoteConfirmed(range, context);
             long keysNow = KeysNow(range);
             if (keysNow > KeysAtOnceMax)
                 await Task.Yield();
@@ -290,9 +292,8 @@ public sealed class KvService
         return _guard.NobodyNeedsRights ? response : null;
     }
 
-    private static async ValueTask ConfirmAsync(ValueTask wait, RangeRequest request, CallContext call)
+    private static void NoteConfirmed(RangeRequest request, CallContext call)
     {
-        await wait.ConfigureAwait(false);
         if (!request.Serializable)
             call.ReadConfirmed();
     }

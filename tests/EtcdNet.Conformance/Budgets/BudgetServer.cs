@@ -21,6 +21,13 @@ public sealed class BudgetServer : IAsyncLifetime
     private static readonly ByteString _key = ByteString.CopyFromUtf8("budget");
     private static readonly PutRequest _put = new() { Key = _key, Value = ByteString.CopyFrom(new byte[ValueBytes]) };
     private static readonly RangeRequest _range = new() { Key = _key };
+    private static readonly TxnRequest _txn = new()
+    {
+        Compare = { new Compare { Key = _key, Result = Compare.Types.CompareResult.Greater, Version = 0 } },
+        Success = { new RequestOp { RequestPut = _put } },
+        Failure = { new RequestOp { RequestRange = _range } },
+    };
+
     private ServerProcess? _server;
 
     private ServerProcess Server => _server ?? throw new InvalidOperationException("the server is not started yet");
@@ -33,7 +40,7 @@ public sealed class BudgetServer : IAsyncLifetime
         ServerPlace place = ServerPlace.OnLoopback("default") with { Launcher = ["taskset", "-c", processor] };
         _server = ServerProcess.Create(ServerTarget.EtcdNet, place, null, "--unsafe-no-fsync");
         await _server.StartAsync();
-        foreach (string method in (string[])["Put", "Range"])
+        foreach (string method in (string[])["Put", "Txn", "Range"])
             await SendAsync(method, WarmingRequests);
         // The first answer costs more than the others.
         await AllocatedAsync();
@@ -44,7 +51,7 @@ public sealed class BudgetServer : IAsyncLifetime
 
     /// <summary>One client asks, one request after the other.</summary>
     public Task SendAsync(string method, int requests) =>
-        new UnaryLoad(Server.ClientUrl, $"/etcdserverpb.KV/{method}", connections: 1, streams: 1).RunAsync(requests, _ => method == "Put" ? _put : _range);
+        new UnaryLoad(Server.ClientUrl, $"/etcdserverpb.KV/{method}", connections: 1, streams: 1).RunAsync(requests, _ => method switch { "Put" => _put, "Txn" => _txn, _ => _range });
 
     /// <summary>Bytes that the server has allocated on its managed heap since its start.</summary>
     public async Task<double> AllocatedAsync()

@@ -22,8 +22,9 @@ public sealed class RequestBudgetTests(BudgetServer server) : IClassFixture<Budg
     };
 
     [Theory]
-    [InlineData("Put", 5800)]
-    [InlineData("Range", 2000)]
+    [InlineData("Put", 4600)]
+    [InlineData("Txn", 6600)]
+    [InlineData("Range", 1450)]
     public async Task A_request_allocates_no_more_than_its_budget(string method, double budget)
     {
         double first = await server.AllocatedAsync();
