@@ -239,9 +239,9 @@ public sealed class StartupTests
             return; // the gate is new in 3.6
 
         // The member advertises an address of TEST-NET-1, which no machine has: whoever dials from it fails.
-        var other = FreePorts.Take(1)[0];
         foreach (var on in new[] { false, true })
         {
+            var other = FreePorts.Take(1)[0];
             using var directory = new TempDirectory();
             using var listener = new TcpListener(IPAddress.Loopback, other);
             listener.Start();
