@@ -55,7 +55,10 @@ internal sealed class Housekeeping : IHousekeeping
         _storage = storage;
         _options = options;
         _writer = core.Writer;
-        _entries = new EntryTrimmer(storage.Entries, core.State, options.CatchUpEntries, options.SnapshotCount, options.CatchUpBytes, core.Holds);
+        _entries = new EntryTrimmer(storage.Entries, core.State, options.CatchUpEntries, options.SnapshotCount, options.CatchUpBytes, core.Holds)
+        {
+            IsArchived = options.Backups is { WithLog: true },
+        };
         _checkpointed = checkpointed;
         _log = log.ForContext<Housekeeping>();
         _wake = () => core.Applier.Run(static () => { });

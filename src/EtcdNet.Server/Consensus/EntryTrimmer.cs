@@ -15,15 +15,18 @@ internal sealed class EntryTrimmer(EntryLog entries, ConsensusState state, ulong
     // What an entry takes besides its data: for small ones that is more.
     private const long EntryBytes = 64;
 
+    /// <summary>The log goes to the backups, which follow it like another member, also before they hold anything: after a start, and when a backup begins.</summary>
+    public bool IsArchived { get; init; }
+
     /// <summary>The limit in bytes with these members.</summary>
-    public static long BytesMax(ConfState configuration, long catchUpBytes) =>
-        configuration is { Voters.Count: 1, VotersOutgoing.Count: 0, Learners.Count: 0 } ? Math.Min(AloneBytesMax, catchUpBytes) : catchUpBytes;
+    public static long BytesMax(ConfState configuration, long catchUpBytes, bool isArchived) =>
+        !isArchived && configuration is { Voters.Count: 1, VotersOutgoing.Count: 0, Learners.Count: 0 } ? Math.Min(AloneBytesMax, catchUpBytes) : catchUpBytes;
 
     /// <summary>Drops what is older, when that is worth it.</summary>
     public void Trim()
     {
         ulong entriesMax = catchUpEntries + slack;
-        long bytesMax = BytesMax(state.AppliedConfiguration, catchUpBytes);
+        long bytesMax = BytesMax(state.AppliedConfiguration, catchUpBytes, IsArchived);
         // Raft looks through entries that it does not know to be applied, for configuration changes for instance.
         ulong applied = Math.Min(state.AppliedIndex, state.ReportedIndex);
         if (holds is { Lowest: var held } && HeldBytes() <= catchUpBytes)

@@ -30,8 +30,7 @@ public sealed partial class RevisionTests : IDisposable
         string expected = await ServerContents.ReportAsync(client, compacted + 1, last);
         var all = new DeleteRangeRequest { Key = ByteString.CopyFrom(0), RangeEnd = ByteString.CopyFrom(0) };
         Assert.True((await client.DeleteAsync(all)).Answer.Deleted > 500);
-        double now = DateTimeOffset.UtcNow.ToUnixTimeMilliseconds() / 1000.0;
-        await Deadline.UntilAsync(async () => await CopiedUntilAsync(server) > now, TimeSpan.FromSeconds(60));
+        await UntilCopiedAsync(server);
         await server.KillAsync();
 
         ServerPlace restored = ServerPlace.OnLoopback("restored");
@@ -43,6 +42,30 @@ public sealed partial class RevisionTests : IDisposable
         using var other = new EtcdClient(member.ClientUrl);
         Assert.Equal(last, (await other.StatusAsync()).Answer.Header.Revision);
         Assert.Equal(expected, await ServerContents.ReportAsync(other, compacted + 1, last));
+    }
+
+    [Fact]
+    public async Task The_log_of_a_lone_member_goes_on_after_a_restart()
+    {
+        if (!ServerTarget.UnderTest.IsEtcdNet)
+            return;
+        string place = _directory.At("backups");
+        await using ServerProcess server = await ServerProcess.StartAsync(null, null, "--backup-interval", "1h", "--backup-log", "--backup-dir", place);
+        string backup = await BackupAsync(place);
+        long last = 0;
+        using (var client = new EtcdClient(server.ClientUrl))
+        {
+            await client.PutAsync("key", "copied");
+            await UntilCopiedAsync(server);
+            // More than such a member keeps in memory for others.
+            for (int i = 0; i < 3; i++)
+                last = (await client.PutAsync("key", new string('x', 1_000_000))).Answer.Header.Revision;
+        }
+        Assert.Equal(0, await server.TerminateAsync());
+        await server.StartAsync();
+        await UntilCopiedAsync(server);
+        await EtcdNetCommand.SucceedAsync(
+            ["snapshot", "restore", backup, "--to-revision", Text(last), "--data-dir", _directory.At("restored"), .. EtcdNetCommand.FlagsOf(ServerPlace.OnLoopback("restored"))]);
     }
 
     /// <summary>The restored cluster counts its entries anew, and makes its backups under the same names.</summary>
@@ -57,8 +80,7 @@ public sealed partial class RevisionTests : IDisposable
         using var client = new EtcdClient(server.ClientUrl);
         for (int i = 0; i < 20; i++)
             await client.PutAsync("key", Text(i));
-        double now = DateTimeOffset.UtcNow.ToUnixTimeMilliseconds() / 1000.0;
-        await Deadline.UntilAsync(async () => await CopiedUntilAsync(server) > now, TimeSpan.FromSeconds(60));
+        await UntilCopiedAsync(server);
         await server.KillAsync();
 
         ServerPlace restored = ServerPlace.OnLoopback("restored");
@@ -83,6 +105,12 @@ public sealed partial class RevisionTests : IDisposable
     }
 
     private static string Text(long revision) => revision.ToString(CultureInfo.InvariantCulture);
+
+    private static async Task UntilCopiedAsync(ServerProcess server)
+    {
+        double now = DateTimeOffset.UtcNow.ToUnixTimeMilliseconds() / 1000.0;
+        await Deadline.UntilAsync(async () => await CopiedUntilAsync(server) > now, TimeSpan.FromSeconds(60));
+    }
 
     private static async Task<double> CopiedUntilAsync(ServerProcess server)
     {
