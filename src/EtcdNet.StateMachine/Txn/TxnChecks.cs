@@ -47,6 +47,9 @@ internal sealed class TxnChecks(MvccStore store)
             throw EtcdError.KeyNotFound.ToException();
     }
 
+    private static ReadOnlySpan<RequestOp> NextBranch(TxnRequest request, scoped ref Queue<bool>.Enumerator path) =>
+        path.MoveNext() ? Branch(request, path.Current) : throw new InvariantException("a transaction was checked that had not been judged");
+
     private void Judge(TxnRequest request, ReadView view, Queue<bool> path)
     {
         bool succeeded = _compares.HoldsAll(request.Compare.AsSpan(), view);
@@ -60,7 +63,7 @@ internal sealed class TxnChecks(MvccStore store)
 
     private void CheckPuts(TxnRequest request, ReadView view, ref Queue<bool>.Enumerator path, ref KeyRangeSet? deleted)
     {
-        foreach (RequestOp op in Branch(request, path.MoveNext() && path.Current))
+        foreach (RequestOp op in NextBranch(request, ref path))
         {
             switch (op.RequestCase)
             {
@@ -92,7 +95,7 @@ internal sealed class TxnChecks(MvccStore store)
 
     private static void CheckRangesOn(ref Queue<bool>.Enumerator path, TxnRequest request, ReadView view)
     {
-        foreach (RequestOp op in Branch(request, path.MoveNext() && path.Current))
+        foreach (RequestOp op in NextBranch(request, ref path))
         {
             if (op.RequestCase == RequestOp.RequestOneofCase.RequestRange)
                 CheckRevision(op.RequestRange.Revision, view);
