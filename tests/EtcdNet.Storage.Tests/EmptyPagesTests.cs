@@ -9,16 +9,15 @@ public sealed class EmptyPagesTests
 
     /// <summary>FASTER's fields are found by name: another version of it might have others.</summary>
     [Fact]
-    public void A_new_store_gives_its_first_pages_and_its_index_back()
+    public void A_new_store_gives_its_first_pages_back()
     {
-        const int IndexBytes = 8 << 20;
         using var device = new NullDevice();
         using var store = new FasterKV<RevisionKey, SpanByte>(
-            IndexBytes / 64,
+            size: 16,
             new LogSettings { LogDevice = device, PageSizeBits = PageBits, MemorySizeBits = PageBits + 2 },
             comparer: new RevisionKey.Comparer(),
             variableLengthStructSettings: new VariableLengthStructSettings<RevisionKey, SpanByte> { valueLength = new SpanByteVarLenStruct() });
-        int bytes = (2 << PageBits) + IndexBytes;
+        int bytes = 2 << PageBits;
         Assert.InRange(EmptyPages.Release(store), bytes - (3 * Environment.SystemPageSize), bytes + (3 * Environment.SystemPageSize));
     }
 }

@@ -14,7 +14,7 @@ namespace EtcdNet.Storage.Tests;
 /// <summary>The store on FASTER has to behave as the one in memory, byte for byte.</summary>
 public sealed class FasterBackendTests(ITestOutputHelper output)
 {
-    private static readonly FasterOptions s_small = new() { PageBits = 21, MemoryBits = 23, SegmentBits = 22, IndexBytes = 1 << 20 };
+    private static readonly FasterOptions s_small = new() { PageBits = 21, MemoryBits = 23, SegmentBits = 22 };
 
     [Fact]
     public void Random_operations_give_the_same_as_memory()

@@ -7,7 +7,7 @@ namespace EtcdNet.Storage.Tests;
 
 public sealed class StoreVerifierTests
 {
-    private static readonly FasterOptions s_small = new() { PageBits = 21, MemoryBits = 23, SegmentBits = 22, IndexBytes = 1 << 20 };
+    private static readonly FasterOptions s_small = new() { PageBits = 21, MemoryBits = 23, SegmentBits = 22 };
 
     /// <summary>A large array for each checkpoint makes the garbage collector go through the whole heap, which can stop all threads for 100 ms.</summary>
     [Fact]

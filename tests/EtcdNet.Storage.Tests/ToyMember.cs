@@ -95,7 +95,7 @@ internal sealed class ToyMember : IDisposable
     {
         CatchUpEntries = 5,
         Wal = new WalOptions { SegmentBytes = segmentBytes, PrepareAhead = false },
-        Faster = new FasterOptions { PageBits = 21, MemoryBits = 23, SegmentBits = 21, IndexBytes = 1 << 20 },
+        Faster = new FasterOptions { PageBits = 21, MemoryBits = 23, SegmentBits = 21 },
     };
 
     private void Load(FasterBackend backend, Checkpoint? checkpoint)

@@ -47,6 +47,7 @@ public sealed partial class FasterBackend
         for (long bytes = Math.Max(WordBytes, budgetBytes & -WordBytes); next == begin; bytes *= 2)
             (next, moved) = CollectPiece(isLive, begin, Math.Min(limit, begin + bytes), limit);
         Store.Log.ShiftBeginAddress(next);
+        _index.BeginAddress = next;
         return new CollectResult(next - begin, moved);
     }
 

@@ -1,4 +1,3 @@
-using System.Numerics;
 using EtcdNet.Storage.Checkpoints;
 using EtcdNet.Storage.Disk;
 using FASTER.core;
@@ -8,9 +7,6 @@ namespace EtcdNet.Storage.Faster;
 /// <content>Making a store and recovering one.</content>
 public sealed partial class FasterBackend
 {
-    // Seven records fit a cache line; so it is filled to three quarters at most, before more are written.
-    private const int IndexBytesPerRecord = 12;
-
     /// <summary>Makes an empty store in an empty directory.</summary>
     public static FasterBackend Create(IDisk disk, string directory, FasterOptions? options = null)
     {
@@ -19,9 +15,9 @@ public sealed partial class FasterBackend
         if (disk.List(directory).Count > 0)
             throw new InvalidOperationException($"{directory} is not empty, a store can not be made there");
         var device = new StoreDevice(disk, directory, options.SegmentBits);
-        FasterKV<RevisionKey, SpanByte> store = Build(options, device, options.IndexBytes, new NoCheckpointManager());
+        FasterKV<RevisionKey, SpanByte> store = Build(options, device, new NoCheckpointManager());
         device.StartAt(0);
-        return new FasterBackend(directory, options, device, Task.FromResult(store), new UnlinkedRecords(), 0)
+        return new FasterBackend(directory, options, device, Task.FromResult(store), new RecordIndex(), recovered: null)
         {
             _verifier = new StoreVerifier(device, options.PageBits, 0),
         };
@@ -47,11 +43,11 @@ public sealed partial class FasterBackend
             device.DropCacheBehind(checkpoint.TailAddress);
             var verifier = new StoreVerifier(device, checkpoint.PageBits, checkpoint.BeginAddress);
             CompareSums(device, checkpoint, verifier.Extend(checkpoint.BeginAddress, checkpoint.TailAddress, learn: true));
-            (UnlinkedRecords unlinked, long records) = (new(), verifier.Records);
+            var index = new RecordIndex();
             // On another thread: the caller has to read the records as well, and needs nothing of FASTER's for that.
-            Task<FasterKV<RevisionKey, SpanByte>> opening = Task.Run(() => Reopen(device, checkpoint, options, unlinked, records));
-            var backend = new FasterBackend(checkpoint.StoreDirectory, options, device, opening, unlinked, checkpoint.LiveBytes) { _verifier = verifier };
-            backend.RecoveredRecords = new StoreFileRecords(device, checkpoint.PageBits, checkpoint.BeginAddress, checkpoint.TailAddress, backend);
+            Task<FasterKV<RevisionKey, SpanByte>> opening = Task.Run(() => Reopen(device, checkpoint, options, index));
+            var backend = new FasterBackend(checkpoint.StoreDirectory, options, device, opening, index, checkpoint) { _verifier = verifier };
+            backend.RecoveredRecords = new StoreFileRecords(device, checkpoint, backend);
             return backend;
         }
         catch
@@ -61,11 +57,10 @@ public sealed partial class FasterBackend
         }
     }
 
-    private static FasterKV<RevisionKey, SpanByte> Reopen(StoreDevice device, Checkpoint checkpoint, FasterOptions options, UnlinkedRecords unlinked, long records)
+    private static FasterKV<RevisionKey, SpanByte> Reopen(StoreDevice device, Checkpoint checkpoint, FasterOptions options, RecordIndex index)
     {
-        long wanted = Math.Max(options.IndexBytes, IndexBytesPerRecord * checkpoint.Image.RecordCount);
         var manager = new NoCheckpointManager();
-        FasterKV<RevisionKey, SpanByte> store = Build(options, device, (long)BitOperations.RoundUpToPowerOf2((ulong)wanted), manager);
+        FasterKV<RevisionKey, SpanByte> store = Build(options, device, manager);
         device.StartAt(checkpoint.TailAddress);
         if (checkpoint.TailAddress > store.Log.TailAddress)
             store.Recover(default, manager.Offer(checkpoint.BeginAddress, checkpoint.TailAddress));
@@ -73,10 +68,8 @@ public sealed partial class FasterBackend
             throw failure;
         if (store.Log.TailAddress != checkpoint.TailAddress || store.Log.BeginAddress != checkpoint.BeginAddress)
             throw device.Damaged(checkpoint.TailAddress, $"recovery of address {checkpoint.TailAddress} ended at {store.Log.TailAddress}");
-        using StoreReader reader = StoreReader.Open(store, unlinked);
-        unlinked.Find(device, checkpoint, records, store.IndexSize, reader);
-        // A record that could not be read is not lost: its address is known, and whoever needs it hears of the damage.
-        StoreDevice.TakeReadFailure();
+        index.BeginAddress = checkpoint.BeginAddress;
+        StoreFileRecords.Walk(device, checkpoint, (in record) => index.Add(record.Key.Hash, new RecordPlace(record.Address, (int)(record.NextAddress - record.Address))));
         return store;
     }
 
@@ -90,16 +83,16 @@ public sealed partial class FasterBackend
         }
     }
 
-    private static FasterKV<RevisionKey, SpanByte> Build(FasterOptions options, StoreDevice device, long indexBytes, NoCheckpointManager manager)
+    private static FasterKV<RevisionKey, SpanByte> Build(FasterOptions options, StoreDevice device, NoCheckpointManager manager)
     {
-        FasterKV<RevisionKey, SpanByte> store = New(options, device, indexBytes, manager);
+        FasterKV<RevisionKey, SpanByte> store = New(options, device, manager);
         EmptyPages.Release(store);
         device.FinalUntil = () => store.Log.SafeReadOnlyAddress;
         return store;
     }
 
-    private static FasterKV<RevisionKey, SpanByte> New(FasterOptions options, StoreDevice device, long indexBytes, NoCheckpointManager manager) => new(
-        indexBytes / FasterOptions.IndexLineBytes,
+    private static FasterKV<RevisionKey, SpanByte> New(FasterOptions options, StoreDevice device, NoCheckpointManager manager) => new(
+        size: 16,
         new LogSettings
         {
             LogDevice = device,

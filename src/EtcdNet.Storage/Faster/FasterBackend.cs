@@ -3,6 +3,7 @@ using System.Buffers.Binary;
 using System.Collections.Concurrent;
 using EtcdNet.StateMachine;
 using EtcdNet.StateMachine.Mvcc;
+using EtcdNet.Storage.Checkpoints;
 using EtcdNet.Storage.Disk;
 using EtcdNet.Storage.Records;
 using FASTER.core;
@@ -21,7 +22,8 @@ public sealed partial class FasterBackend : IBackend, IRecordSource, IDisposable
 
     private readonly Task<FasterKV<RevisionKey, SpanByte>> _opening;
     private readonly StoreDevice _device;
-    private readonly UnlinkedRecords _unlinked;
+    private readonly RecordIndex _index;
+    private readonly ulong _linkMask;
     private FasterKV<RevisionKey, SpanByte>? _opened;
     private StoreReader? _ownReader;
     private readonly ConcurrentBag<StoreReader> _readers = [];
@@ -30,9 +32,11 @@ public sealed partial class FasterBackend : IBackend, IRecordSource, IDisposable
     private long _handedOver;
 
     private FasterBackend(
-        string directory, FasterOptions options, StoreDevice device, Task<FasterKV<RevisionKey, SpanByte>> opening, UnlinkedRecords unlinked, long sizeInUse)
+        string directory, FasterOptions options, StoreDevice device, Task<FasterKV<RevisionKey, SpanByte>> opening, RecordIndex index, Checkpoint? recovered)
     {
-        (Directory, Options, _device, _opening, _unlinked, _sizeInUse) = (directory, options, device, opening, unlinked, sizeInUse);
+        (Directory, Options, _device, _opening, _index) = (directory, options, device, opening, index);
+        _sizeInUse = recovered?.LiveBytes ?? 0;
+        _linkMask = RecordLinks.MaskFor(recovered?.Image.RecordCount ?? 0);
         RecoveredRecords = this;
     }
 
@@ -201,7 +205,7 @@ public sealed partial class FasterBackend : IBackend, IRecordSource, IDisposable
 
     private static BackendDamagedException Mismatch(Revision revision) => new(revision, "its checksum does not match");
 
-    private StoreReader NewReader() => StoreReader.Open(Store, _unlinked);
+    private StoreReader NewReader() => new(Store, _index, _device);
 
     // Its bytes go into the log from where they are.
     private unsafe uint AppendPart(Revision revision, int part, int parts, bool tombstone, ReadOnlySpan<byte> bytes)
@@ -231,9 +235,13 @@ public sealed partial class FasterBackend : IBackend, IRecordSource, IDisposable
     private unsafe void Append(RevisionKey key, byte* pointer, int bytes)
     {
         SpanByte value = SpanByte.FromPointer(pointer, bytes);
-        Status status = Writer.Session.Upsert(ref key, ref value);
-        if (status.IsPending)
-            Writer.Session.CompletePending(wait: true);
+        (StoreReader writer, ulong hash, long tail) = (Writer, key.Hash, TailAddress);
+        writer.Functions.Link = _index.LinkOf(hash, _linkMask);
+        if (writer.Session.Upsert(ref key, ref value).IsPending)
+            writer.Session.CompletePending(wait: true);
+        if (writer.Functions.WrittenAt < tail)
+            throw new InvalidOperationException($"revision {key.Revision} was not written at the end of the log");
+        _index.Add(hash, new RecordPlace(writer.Functions.WrittenAt, (int)RecordSize.OfPart(bytes - RecordCodec.HeaderBytes)));
         WriteBehind();
     }
 

@@ -18,17 +18,10 @@ public sealed record FasterOptions
     /// <summary>log2 of the size of one file. 26: 64 MiB. Space goes back to the disk a page at a time, or a file where the file system has no holes.</summary>
     public int SegmentBits { get; init; } = 26;
 
-    /// <summary>Bytes of the hash index, at least; each start makes it fit what is stored. All of it is resident after a few thousand writes.</summary>
-    public long IndexBytes { get; init; } = 2 << 20;
-
-    /// <summary>Bytes of a line of the index, which has room for seven records.</summary>
-    internal const int IndexLineBytes = 64;
-
     internal void Validate()
     {
         ArgumentOutOfRangeException.ThrowIfLessThan(PageBits, 21);
         ArgumentOutOfRangeException.ThrowIfLessThan(MemoryBits, PageBits + 2);
         ArgumentOutOfRangeException.ThrowIfLessThan(SegmentBits, PageBits);
-        ArgumentOutOfRangeException.ThrowIfLessThan(IndexBytes, 64 << 10);
     }
 }

@@ -10,8 +10,12 @@ namespace EtcdNet.Storage.Faster;
 /// </summary>
 internal ref struct RawRecords(StoreDevice device, Span<byte> bytes, long address)
 {
-    private const int LengthOffset = 8 + RevisionKey.Bytes;
-    private const int HeaderBytes = LengthOffset + sizeof(int);
+    /// <summary>What stands before our bytes.</summary>
+    public const int HeaderBytes = LengthOffset + sizeof(int);
+
+    /// <summary>Where FASTER's value begins, with its length.</summary>
+    public const int LengthOffset = 8 + RevisionKey.Bytes;
+
     private const long LinkMask = (1L << 48) - 1;
     private const long LockBits = 0xFFL << 48;
     private const long ValidBit = 1L << 56;
@@ -43,6 +47,13 @@ internal ref struct RawRecords(StoreDevice device, Span<byte> bytes, long addres
     public static RawRecords Read(StoreDevice device, long address, Span<byte> buffer) => device.ReadAt(address, buffer) < buffer.Length
         ? throw device.Damaged(address, "the file is missing or ends too early")
         : new RawRecords(device, buffer, address);
+
+    /// <summary>What a record says of itself, untested. False when no record can begin so.</summary>
+    public static bool TryReadHeader(ReadOnlySpan<byte> record, out RevisionKey key, out int storedBytes)
+    {
+        (key, storedBytes) = record.Length < HeaderBytes ? default : (MemoryMarshal.Read<RevisionKey>(record[8..]), BinaryPrimitives.ReadInt32LittleEndian(record[LengthOffset..]));
+        return storedBytes is >= RecordCodec.HeaderBytes and <= RecordCodec.HeaderBytes + RecordCodec.PartBytesMax;
+    }
 
     /// <summary>Goes to the next record and clears its passing bits in the buffer. False at the end.</summary>
     /// <exception cref="StoreDamagedException">The record is not what was written.</exception>

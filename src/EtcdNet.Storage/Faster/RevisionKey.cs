@@ -9,6 +9,8 @@ namespace EtcdNet.Storage.Faster;
 internal struct RevisionKey(Revision revision, int part)
 {
     internal const int Bytes = 16;
+    internal const int TagBits = 14;
+    private const int HashBits = 40;
     internal long Main = revision.Main;
     internal int Sub = revision.Sub;
     internal int Part = part;
@@ -16,19 +18,25 @@ internal struct RevisionKey(Revision revision, int part)
     internal readonly Revision Revision => new(Main, Sub);
 
     /// <summary>
-    /// Hashes and compares keys. Revisions are dense numbers, so the hash has to spread them over all bits. It is part of the data format: it decides which
-    /// records are linked on the disk (<see cref="UnlinkedRecords"/>).
+    /// 40 bits: the lowest are the tag in an index of FASTER's, the others its bucket. It is part of the data format (<see cref="RecordLinks"/>).
     /// </summary>
+    internal readonly ulong Hash
+    {
+        get
+        {
+            ulong hash = (ulong)Main * 0x9E3779B97F4A7C15;
+            hash = (hash ^ hash >> 32 ^ ((ulong)(uint)Sub << 32 | (uint)Part)) * 0xD6E8FEB86659FD93;
+            return ulong.RotateLeft(hash ^ hash >> 32, TagBits) & ((1UL << HashBits) - 1);
+        }
+    }
+
+    internal readonly bool Is(in RevisionKey other) => Main == other.Main && Sub == other.Sub && Part == other.Part;
+
+    /// <summary>Compares keys for FASTER. Every read gives it an address from the <see cref="RecordIndex"/>, so all keys share one entry of its own index.</summary>
     internal sealed class Comparer : IFasterEqualityComparer<RevisionKey>
     {
-        public long GetHashCode64(ref RevisionKey key)
-        {
-            ulong hash = (ulong)key.Main * 0x9E3779B97F4A7C15;
-            hash = (hash ^ hash >> 32 ^ ((ulong)(uint)key.Sub << 32 | (uint)key.Part)) * 0xD6E8FEB86659FD93;
-            return (long)(hash ^ hash >> 32);
-        }
+        public long GetHashCode64(ref RevisionKey key) => 0;
 
-        public bool Equals(ref RevisionKey left, ref RevisionKey right) =>
-            left.Main == right.Main && left.Sub == right.Sub && left.Part == right.Part;
+        public bool Equals(ref RevisionKey left, ref RevisionKey right) => left.Is(right);
     }
 }

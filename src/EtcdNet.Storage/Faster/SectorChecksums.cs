@@ -10,11 +10,7 @@ namespace EtcdNet.Storage.Faster;
 /// </summary>
 internal sealed class SectorChecksums(int segmentBits, int sectorBytes)
 {
-    private static long s_last;
     private readonly ConcurrentDictionary<int, uint[]> _checksums = new();
-
-    /// <summary>Never 0, and no other store's in this process.</summary>
-    internal long Id { get; } = Interlocked.Increment(ref s_last);
 
     /// <summary>Notes whole sectors from an offset on.</summary>
     internal void Note(int segment, long offset, ReadOnlySpan<byte> bytes)
@@ -60,10 +56,6 @@ internal sealed class SectorChecksums(int segmentBits, int sectorBytes)
         return first;
     }
 
-    /// <summary>True when a sector was written, and last with this checksum.</summary>
-    internal bool IsKnown(int segment, long offset, uint checksum) =>
-        _checksums.TryGetValue(segment, out uint[]? checksums) && offset < 1L << segmentBits && Volatile.Read(ref checksums[offset / sectorBytes]) == checksum;
-
     // 0 says "never written".
-    internal static uint ChecksumOf(ReadOnlySpan<byte> bytes, int count) => Math.Max(1, Crc32C.Compute(bytes[..Math.Min(count, bytes.Length)]));
+    private static uint ChecksumOf(ReadOnlySpan<byte> bytes, int count) => Math.Max(1, Crc32C.Compute(bytes[..Math.Min(count, bytes.Length)]));
 }

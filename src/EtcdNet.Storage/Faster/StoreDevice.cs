@@ -13,6 +13,7 @@ namespace EtcdNet.Storage.Faster;
 internal sealed class StoreDevice : StorageDeviceBase
 {
     internal const int Sector = 4096;
+    internal const string NotWhatWasWritten = "it does not hold what was written there";
     private readonly IDisk _disk;
     private readonly string _directory;
     private readonly ConcurrentDictionary<int, IDiskFile> _files = new();
@@ -27,9 +28,6 @@ internal sealed class StoreDevice : StorageDeviceBase
     // FASTER cannot be told of a read that failed; whoever made it call here asks afterwards. All its reads end in the call.
     [ThreadStatic]
     private static StoreDamagedException? t_readFailure;
-    [ThreadStatic]
-    private static ReadAhead? t_ahead;
-    private readonly ReadAhead.ReadFile _readFile;
     private readonly Func<bool> _isUrgent;
     private bool _isUrgentNow;
     private int _firstKept;
@@ -41,7 +39,6 @@ internal sealed class StoreDevice : StorageDeviceBase
     {
         (_disk, _directory, SegmentBits) = (disk, directory, segmentBits);
         _checksums = new SectorChecksums(segmentBits, Sector);
-        _readFile = Read;
         _isUrgent = () => IsUrgent;
         _writeOut = new WriteOutQueue(Fail);
         foreach (string name in disk.List(directory))
@@ -128,6 +125,9 @@ internal sealed class StoreDevice : StorageDeviceBase
         return failure;
     }
 
+    /// <summary>Keeps a failure of this thread for <see cref="TakeReadFailure"/>.</summary>
+    internal static void NoteReadFailure(StoreDamagedException failure) => t_readFailure ??= failure;
+
     /// <summary>Takes what a start has verified as what is written.</summary>
     /// <param name="address">Start of a sector.</param>
     /// <param name="bytes">Whole sectors.</param>
@@ -208,7 +208,7 @@ internal sealed class StoreDevice : StorageDeviceBase
         PunchHole(first, address);
     }
 
-    /// <summary>Reads by address, for checks that do not go through FASTER.</summary>
+    /// <summary>Reads by address, for those who test the bytes themselves.</summary>
     /// <exception cref="StoreDamagedException">The disk cannot read it.</exception>
     internal int ReadAt(long address, Span<byte> target)
     {
@@ -288,8 +288,6 @@ internal sealed class StoreDevice : StorageDeviceBase
     // zeros then, finds no record, and looks again.
     private void ReadProven(int segment, long offset, Span<byte> target)
     {
-        if (TryReadAhead(segment, offset, target))
-            return;
         long wrong = TryRead(segment, offset, target);
         if (wrong < 0)
             return;
@@ -297,22 +295,7 @@ internal sealed class StoreDevice : StorageDeviceBase
         lock (_writing)
             wrong = TryRead(segment, offset, target);
         if (wrong >= 0)
-            t_readFailure ??= new StoreDamagedException(PathOf(segment), wrong, "it does not hold what was written there");
-    }
-
-    // Whatever is odd about it is left to the other way of reading.
-    private bool TryReadAhead(int segment, long offset, Span<byte> target)
-    {
-        ReadAhead ahead = t_ahead ??= new ReadAhead(Sector);
-        try
-        {
-            return ahead.TryTake(_checksums, segment, offset, target)
-                || (ahead.TryFill(_checksums, segment, offset, target.Length, _readFile) && ahead.TryTake(_checksums, segment, offset, target));
-        }
-        catch (IOException)
-        {
-            return false;
-        }
+            t_readFailure ??= new StoreDamagedException(PathOf(segment), wrong, NotWhatWasWritten);
     }
 
     private long TryRead(int segment, long offset, Span<byte> target)

@@ -1,30 +1,40 @@
 using System.Buffers;
 using EtcdNet.StateMachine;
+using EtcdNet.Storage.Checkpoints;
 using EtcdNet.Storage.Records;
 using RecordInfo = EtcdNet.StateMachine.RecordInfo;
 
 namespace EtcdNet.Storage.Faster;
 
 /// <summary>
-/// The records of a checkpoint straight from the files, without FASTER: several times cheaper than its scan, and while FASTER
-/// makes its hash index on another processor. Each record is tested again on the way.
+/// The records of a checkpoint straight from the files, without FASTER: several times cheaper than its scan, and while the
+/// hash index is made on another processor. Each record is tested again on the way.
 /// </summary>
-internal sealed class StoreFileRecords(StoreDevice device, int pageBits, long begin, long tail, FasterBackend backend) : IRecordSource
+internal sealed class StoreFileRecords(StoreDevice device, Checkpoint checkpoint, FasterBackend backend) : IRecordSource
 {
+    /// <summary>Gets a part of a record.</summary>
+    internal delegate void PartVisitor(in RawRecords record);
+
     /// <inheritdoc/>
     public void Scan(RecordVisitor visitor)
     {
-        byte[] page = ArrayPool<byte>.Shared.Rent(1 << pageBits);
+        var assembled = new ArrayBufferWriter<byte>();
+        Walk(device, checkpoint, (in record) => Visit(record, assembled, visitor));
+    }
+
+    /// <summary>Visits all parts in the order of the log.</summary>
+    /// <exception cref="StoreDamagedException">One is not what was written.</exception>
+    internal static void Walk(StoreDevice device, Checkpoint checkpoint, PartVisitor visitor)
+    {
+        byte[] page = ArrayPool<byte>.Shared.Rent(1 << checkpoint.PageBits);
         try
         {
-            var assembled = new ArrayBufferWriter<byte>();
-            long end;
-            for (long from = begin; from < tail; from = end)
+            for (long from = checkpoint.BeginAddress, end; from < checkpoint.TailAddress; from = end)
             {
-                end = Math.Min(tail, ((from >> pageBits) + 1) << pageBits);
+                end = Math.Min(checkpoint.TailAddress, ((from >> checkpoint.PageBits) + 1) << checkpoint.PageBits);
                 RawRecords records = RawRecords.Read(device, from, page.AsSpan(0, (int)(end - from)));
                 while (records.MoveNext())
-                    Visit(records, assembled, visitor);
+                    visitor(records);
             }
         }
         finally

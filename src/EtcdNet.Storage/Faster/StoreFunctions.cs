@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.Buffers.Binary;
+using System.Runtime.CompilerServices;
 using EtcdNet.StateMachine;
 using EtcdNet.Storage.Records;
 using FASTER.core;
@@ -70,6 +71,12 @@ internal sealed class StoreFunctions : FunctionsBase<RevisionKey, SpanByte, Empt
     /// </summary>
     internal ulong HeaderOfPart { get; set; }
 
+    /// <summary>What the record that is written <see cref="RecordLinks">links to</see>.</summary>
+    internal long Link { get; set; }
+
+    /// <summary>Where the last record was written.</summary>
+    internal long WrittenAt { get; private set; }
+
     public override bool SingleReader(ref RevisionKey key, ref Empty input, ref SpanByte value, ref ReadSink dst, ref ReadInfo readInfo)
     {
         dst.Take(key, value.AsReadOnlySpan());
@@ -85,6 +92,9 @@ internal sealed class StoreFunctions : FunctionsBase<RevisionKey, SpanByte, Empt
     public override bool SingleWriter(
         ref RevisionKey key, ref Empty input, ref SpanByte src, ref SpanByte dst, ref ReadSink output, ref UpsertInfo upsertInfo, WriteReason reason)
     {
+        // The value is in the log, behind the record's word and key.
+        Unsafe.As<SpanByte, FASTER.core.RecordInfo>(ref Unsafe.SubtractByteOffset(ref dst, RawRecords.LengthOffset)).PreviousAddress = Link;
+        WrittenAt = upsertInfo.Address;
         if (HeaderOfPart == 0)
         {
             src.CopyTo(ref dst);

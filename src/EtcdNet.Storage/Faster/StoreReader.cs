@@ -6,83 +6,115 @@ using FASTER.core;
 namespace EtcdNet.Storage.Faster;
 
 /// <summary>A FASTER session with its buffer; one thread at a time.</summary>
-internal sealed class StoreReader(
-    ClientSession<RevisionKey, SpanByte, Empty, ReadSink, Empty, StoreFunctions> session, StoreFunctions functions, UnlinkedRecords unlinked) : IDisposable
+internal sealed class StoreReader : IDisposable
 {
+    private readonly LogAccessor<RevisionKey, SpanByte> _log;
+    private readonly RecordIndex _index;
+    private readonly StoreDevice _device;
     private ReadSink _sink = new();
+    private RecordFileReader? _files;
+    private bool _isInEpoch;
 
-    internal ClientSession<RevisionKey, SpanByte, Empty, ReadSink, Empty, StoreFunctions> Session => session;
+    /// <summary>Begins a session.</summary>
+    internal StoreReader(FasterKV<RevisionKey, SpanByte> store, RecordIndex index, StoreDevice device)
+    {
+        (_log, _index, _device) = (store.Log, index, device);
+        Session = store.For(Functions).NewSession<StoreFunctions>();
+    }
+
+    internal ClientSession<RevisionKey, SpanByte, Empty, ReadSink, Empty, StoreFunctions> Session { get; }
 
     internal ReadSink Sink => _sink;
 
     /// <summary>What FASTER calls for this session.</summary>
-    internal StoreFunctions Functions => functions;
-
-    /// <summary>Begins a session.</summary>
-    internal static StoreReader Open(FasterKV<RevisionKey, SpanByte> store, UnlinkedRecords unlinked)
-    {
-        var functions = new StoreFunctions();
-        return new StoreReader(store.For(functions).NewSession<StoreFunctions>(), functions, unlinked);
-    }
+    internal StoreFunctions Functions { get; } = new();
 
     /// <summary>Reads one part into <see cref="Sink"/>.</summary>
     internal bool Read(RevisionKey key)
     {
-        _sink.Found = false;
-        var input = default(Empty);
-        Status status = session.Read(ref key, ref input, ref _sink);
-        if (status.IsPending)
-            session.CompletePending(wait: true);
-        return _sink.Found || (unlinked.TryGetAddress(key, out long address) && ReadAt(key, address));
+        try
+        {
+            return Find(key);
+        }
+        finally
+        {
+            LeaveEpoch();
+        }
     }
 
-    /// <summary>Reads records of one part each, for as long as the index leads to them and they are valid and taken.</summary>
+    /// <summary>Reads records of one part each, for as long as they are there, valid and taken.</summary>
     /// <returns>How many were taken.</returns>
     internal int ReadMany(ReadOnlySpan<Revision> revisions, IRecordTaker taker)
     {
-        // One entry into FASTER's epoch for all of them: it costs as much as a read.
-        UnsafeContext<RevisionKey, SpanByte, Empty, ReadSink, Empty, StoreFunctions> context = session.UnsafeContext;
         _sink.Taker = taker;
-        context.BeginUnsafe();
-        bool isInside = true;
         try
         {
+            // One entry into FASTER's epoch for all of them: it costs as much as a read.
             for (int taken = 0; taken < revisions.Length; taken++)
             {
-                _sink.Found = false;
                 var key = new RevisionKey(revisions[taken], 0);
-                var input = default(Empty);
-                if (context.Read(ref key, ref input, ref _sink).IsPending)
-                {
-                    isInside = false;
-                    context.EndUnsafe();
-                    session.CompletePending(wait: true);
-                    context.BeginUnsafe();
-                    isInside = true;
-                }
-                if (!_sink.Found)
+                if (!ReadAt(key, _index.Find(key.Hash)))
                     return taken;
             }
             return revisions.Length;
         }
         finally
         {
-            if (isInside)
-                context.EndUnsafe();
+            LeaveEpoch();
             _sink.Taker = null;
         }
     }
 
-    public void Dispose() => session.Dispose();
+    public void Dispose() => Session.Dispose();
 
-    private bool ReadAt(RevisionKey key, long address)
+    private bool Find(RevisionKey key)
     {
+        for (RecordPlace place = _index.Find(key.Hash); place.Address != 0; place = _index.Find(key.Hash, below: place.Address))
+        {
+            if (ReadAt(key, place))
+                return true;
+        }
+        return false;
+    }
+
+    private bool ReadAt(RevisionKey key, RecordPlace place)
+    {
+        _sink.Found = false;
+        long head = _log.HeadAddress;
+        if (place.Address < _log.BeginAddress)
+            return false;
+        if (place.Address >= head)
+        {
+            ReadInMemory(key, place.Address);
+        }
+        else
+        {
+            LeaveEpoch();
+            (_files ??= new RecordFileReader(_device, _sink)).Read(key, place, finalUntil: head);
+        }
+        return _sink.Found;
+    }
+
+    private void ReadInMemory(RevisionKey key, long address)
+    {
+        if (!_isInEpoch)
+            Session.UnsafeContext.BeginUnsafe();
+        _isInEpoch = true;
         var input = default(Empty);
         var options = default(ReadOptions);
         SetStartAddress(ref options, address);
-        if (session.Read(ref key, ref input, ref _sink, ref options, out _).IsPending)
-            session.CompletePending(wait: true);
-        return _sink.Found;
+        if (!Session.UnsafeContext.Read(ref key, ref input, ref _sink, ref options).IsPending)
+            return;
+        // Its page has just left the memory.
+        LeaveEpoch();
+        Session.CompletePending(wait: true);
+    }
+
+    private void LeaveEpoch()
+    {
+        if (_isInEpoch)
+            Session.UnsafeContext.EndUnsafe();
+        _isInEpoch = false;
     }
 
     // FASTER's reads take the address, but its setter is not public.

@@ -30,9 +30,6 @@ internal sealed class StoreVerifier
         _until = Math.Max(FirstAddress, _firstPage << pageBits);
     }
 
-    /// <summary>How many records it has tested, live or dead.</summary>
-    internal long Records { get; private set; }
-
     /// <summary>
     /// Reads on up to the tail of a checkpoint and forgets the checksums of pages before the one of <paramref name="begin"/>.
     /// </summary>
@@ -66,7 +63,10 @@ internal sealed class StoreVerifier
         Span<byte> bytes = ReadPart(_until, pieceEnd, learn);
         var records = new RawRecords(_device, bytes, _until) { IsPiece = pieceEnd < end };
         while (records.MoveNext())
-            Records++;
+        {
+            // Each step tests a record.
+        }
+
         Add((int)((_until >> _pageBits) - _firstPage), bytes[..(int)(records.NextAddress - _until)]);
         return records.NextAddress;
     }

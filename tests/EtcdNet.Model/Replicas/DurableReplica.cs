@@ -39,7 +39,7 @@ public sealed class DurableReplica : IReplica
         {
             CatchUpEntries = 5,
             Wal = new WalOptions { SegmentBytes = Math.Max(64 << 10, (2 * largestEntry) & -4096), PrepareAhead = false },
-            Faster = new FasterOptions { PageBits = 21, MemoryBits = 23, SegmentBits = 21, IndexBytes = 64 << 10 },
+            Faster = new FasterOptions { PageBits = 21, MemoryBits = 23, SegmentBits = 21 },
         };
         _files = Open();
     }

@@ -41,7 +41,7 @@ internal sealed class ClusterMember(int port, IReadOnlyList<int> cluster) : IAsy
             {
                 Name = $"m{port}", DataDirectory = _files.At("data"), PeerUrls = [Url(port)], ClientUrls = ["http://127.0.0.1:1"],
                 InitialCluster = [.. cluster.Select(p => (IReadOnlyList<string>)[Url(p)])],
-                Store = new FasterOptions { PageBits = 21, MemoryBits = 23, SegmentBits = 24, IndexBytes = 1 << 20 },
+                Store = new FasterOptions { PageBits = 21, MemoryBits = 23, SegmentBits = 24 },
             },
             e => _fatal = e, TimeProvider.System, Logger.None);
         var status = _member.Status.Current;

@@ -178,7 +178,7 @@ internal sealed class ClusterWorld : IAsyncDisposable
         CatchUpEntries = 5,
         SnapshotCount = 5,
         CheckpointAfterBytes = 200_000,
-        Store = new FasterOptions { PageBits = 21, MemoryBits = 23, SegmentBits = 21, IndexBytes = 1 << 20 },
+        Store = new FasterOptions { PageBits = 21, MemoryBits = 23, SegmentBits = 21 },
     });
 
     private void OnFatal(Exception error)

@@ -43,7 +43,7 @@ internal static class MemberYard
     {
         Name = "m", DataDirectory = "/data", ClientUrls = ["http://127.0.0.1:2379"], PeerUrls = ["http://127.0.0.1:2380"],
         HeartbeatInterval = TimeSpan.FromMilliseconds(10), ElectionTimeout = TimeSpan.FromMilliseconds(100),
-        Store = new FasterOptions { PageBits = 21, MemoryBits = 23, SegmentBits = 21, IndexBytes = 1 << 20 },
+        Store = new FasterOptions { PageBits = 21, MemoryBits = 23, SegmentBits = 21 },
         LogSegmentBytes = 512 << 10, CheckpointAfterBytes = 600 << 10, CollectDeadBytesMin = 300_000,
         CatchUpEntries = 20, SnapshotCount = 50,
     };

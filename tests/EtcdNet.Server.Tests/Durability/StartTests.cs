@@ -23,7 +23,7 @@ public sealed class StartTests(ITestOutputHelper output)
         // So long that the first batch of the log needs several sectors.
         PeerUrls = [$"http://127.0.0.1:2380/{new string('p', 1500)}"],
         HeartbeatInterval = TimeSpan.FromMilliseconds(10), ElectionTimeout = TimeSpan.FromMilliseconds(100),
-        Store = new FasterOptions { PageBits = 21, MemoryBits = 23, SegmentBits = 21, IndexBytes = 1 << 20 },
+        Store = new FasterOptions { PageBits = 21, MemoryBits = 23, SegmentBits = 21 },
     };
 
     private readonly Warnings _warnings = new();

@@ -17,7 +17,7 @@ public sealed class EtcdTakeoverTests
     private static readonly MemberOptions s_options = new()
     {
         Name = "m", DataDirectory = EtcdOnDisk.Root, ClientUrls = [], PeerUrls = ["http://7:2380"],
-        Store = new FasterOptions { PageBits = 21, MemoryBits = 23, SegmentBits = 21, IndexBytes = 1 << 20 },
+        Store = new FasterOptions { PageBits = 21, MemoryBits = 23, SegmentBits = 21 },
     };
 
     [Fact]

@@ -96,7 +96,7 @@ public sealed class CollectionTests
     {
         var disk = new SimDisk();
         disk.CreateDirectory("/store");
-        using FasterBackend backend = FasterBackend.Create(disk, "/store", new FasterOptions { PageBits = 21, MemoryBits = 23, SegmentBits = 21, IndexBytes = 1 << 20 });
+        using FasterBackend backend = FasterBackend.Create(disk, "/store", new FasterOptions { PageBits = 21, MemoryBits = 23, SegmentBits = 21 });
         var large = new Revision(2, 0);
         backend.Put(large, false, new byte[3 << 20]);
         for (int main = 3; main < 30; main++)

@@ -26,7 +26,7 @@ internal sealed class Life : IDisposable
         {
             CatchUpEntries = 5,
             Wal = new WalOptions { SegmentBytes = 6 << 20, PrepareAhead = false },
-            Faster = new FasterOptions { PageBits = 21, MemoryBits = 23, SegmentBits = segmentBits, IndexBytes = 1 << 20 },
+            Faster = new FasterOptions { PageBits = 21, MemoryBits = 23, SegmentBits = segmentBits },
         });
         try
         {

@@ -17,7 +17,7 @@ public sealed class DamagedReadTests(ITestOutputHelper output)
     private const string Directory = "/store";
     private const int Records = 2600;
     private const int MeanBytes = 6540;
-    private static readonly FasterOptions s_options = new() { PageBits = 21, MemoryBits = 23, SegmentBits = 22, IndexBytes = 1 << 20 };
+    private static readonly FasterOptions s_options = new() { PageBits = 21, MemoryBits = 23, SegmentBits = 22 };
 
     [Fact]
     public void Every_damage_hits_only_the_records_under_it()
