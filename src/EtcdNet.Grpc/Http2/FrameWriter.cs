@@ -48,6 +48,9 @@ internal sealed class FrameWriter
     /// <summary>The window that each new stream begins with. Used by the connection's reading side.</summary>
     public int InitialWindow { get; private set; } = DefaultWindow;
 
+    /// <summary>Whether <see cref="RoomForRepliesAsync"/> would not have waited a moment ago.</summary>
+    public bool HasRoomForReplies => _buffer.Count <= RepliesBytesMax;
+
     /// <summary>Writes a frame of a few bytes.</summary>
     public void Write(FrameType type, byte flags, int stream, ReadOnlySpan<byte> payload)
     {

@@ -34,6 +34,7 @@ internal sealed class Http2Connection : IThreadPoolWorkItem
     private readonly ReceiveWindow _window = new(WindowBytes);
     private readonly TaskCompletionSource _drained = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private IHttpConnectionFeature? _ends;
+    private Exception? _bypassError;
     private int _isFlushAsked;
     private volatile bool _isClosing;
     private volatile bool _isClosed;
@@ -165,23 +166,33 @@ internal sealed class Http2Connection : IThreadPoolWorkItem
     private async Task<Exception?> ReadAsync()
     {
         PipeReader input = _connection.Transport.Input;
+        PipeBypass? bypass = (_connection.Transport as SocketConnection)?.Bypass;
+        bypass?.Reader = ReadBypassed;
         try
         {
-            while (!_isClosing || _streams.Count > 0)
+            for (long consumed = 0; !_isClosing || _streams.Count > 0;)
             {
-                ReadResult read = await input.ReadAsync().ConfigureAwait(false);
-                _keepalive.Heard();
+                bypass?.Open(consumed);
+                ReadResult read;
+                try
+                {
+                    read = await input.ReadAsync().ConfigureAwait(false);
+                }
+                finally
+                {
+                    await (bypass?.CloseAsync() ?? Task.CompletedTask).ConfigureAwait(false);
+                }
                 ReadOnlySequence<byte> left = read.Buffer;
                 try
                 {
-                    _reader.Read(ref left);
+                    if (_bypassError is not null)
+                        return _bypassError;
+                    consumed += ReadFrames(ref left);
                 }
                 finally
                 {
                     input.AdvanceTo(left.Start, read.Buffer.End);
                 }
-                if (_reader.TakeHasReplied())
-                    Output.Flush();
                 await Output.RoomForRepliesAsync().ConfigureAwait(false);
                 if (read.IsCompleted)
                     return new ConnectionResetException("the client has closed the connection");
@@ -192,6 +203,35 @@ internal sealed class Http2Connection : IThreadPoolWorkItem
         {
             return error;
         }
+    }
+
+    /// <summary>Whatever may have to wait, or ends the connection, is left to <see cref="ReadAsync"/>.</summary>
+    private int ReadBypassed(ReadOnlyMemory<byte> bytes)
+    {
+        if (_isClosing || _bypassError is not null || !Output.HasRoomForReplies)
+            return 0;
+        try
+        {
+            var left = new ReadOnlySequence<byte>(bytes);
+            return (int)ReadFrames(ref left);
+        }
+        catch (Exception error)
+        {
+            // The bytes go into the pipe, which ends the wait for it.
+            _bypassError = error;
+            return 0;
+        }
+    }
+
+    /// <summary>Gives how many bytes were used.</summary>
+    private long ReadFrames(ref ReadOnlySequence<byte> bytes)
+    {
+        long length = bytes.Length;
+        _keepalive.Heard();
+        _reader.Read(ref bytes);
+        if (_reader.TakeHasReplied())
+            Output.Flush();
+        return length - bytes.Length;
     }
 
     private async Task EndAsync(Exception? error)

@@ -18,7 +18,7 @@ internal sealed class SendBuffer(Lock gate, Func<ReadOnlyMemory<byte>, ValueTask
     private bool _isSending;
     private TaskCompletionSource? _allSent;
 
-    /// <summary>Bytes that have not left yet. Under the lock.</summary>
+    /// <summary>Bytes that have not left yet. Exact under the lock.</summary>
     public int Count => _gatheredCount + _sendingCount;
 
     /// <summary>Whether nobody is there to take them. Under the lock.</summary>

@@ -73,6 +73,9 @@ internal sealed partial class SocketConnection : ConnectionContext, IConnectionS
 
     public PipeReader Input => _input.Reader;
 
+    /// <summary>For the only consumer of <see cref="Input"/>.</summary>
+    public PipeBypass Bypass { get; } = new();
+
     /// <summary>HTTP/2 without TLS does not need it.</summary>
     public PipeWriter Output => _output.Value.Writer;
 
@@ -161,8 +164,8 @@ internal sealed partial class SocketConnection : ConnectionContext, IConnectionS
                 End(error == 0 ? null : new ConnectionResetException(new Win32Exception(error).Message));
                 return true;
             }
-            _input.Writer.Write(buffer.AsSpan(0, (int)count));
-            ValueTask<FlushResult> flushing = _input.Writer.FlushAsync();
+            ReadOnlyMemory<byte> left = Bypass.Offer(buffer.AsMemory(0, (int)count));
+            ValueTask<FlushResult> flushing = left.IsEmpty ? default : WriteAsync(left.Span);
             if (!flushing.IsCompleted)
             {
                 _ = GoOnAsync(flushing);
@@ -177,6 +180,12 @@ internal sealed partial class SocketConnection : ConnectionContext, IConnectionS
         }
         End(null);
         return true;
+    }
+
+    private ValueTask<FlushResult> WriteAsync(ReadOnlySpan<byte> bytes)
+    {
+        _input.Writer.Write(bytes);
+        return _input.Writer.FlushAsync();
     }
 
     private async Task GoOnAsync(ValueTask<FlushResult> flushing)
