@@ -9,15 +9,15 @@ namespace EtcdNet.StateMachine;
 
 /// <summary>
 /// CRC-32C (Castagnoli) with the processor's instruction, 8 bytes a step. The instruction takes three cycles but one can begin in each,
-/// so three pieces are summed up side by side, and put together by a carry-less multiplication: long ones, and short ones for records.
+/// so three pieces are summed up side by side, and put together by a carry-less multiplication.
 /// </summary>
 public static class Crc32C
 {
     // Three of these and two words are a sector of the store.
-    private const int LongLaneWords = 170;
+    private const int LaneWordsMax = 170;
 
-    // Three of these are a record of a few hundred bytes.
-    private const int ShortLaneWords = 12;
+    // Shorter ones are not worth the multiplications.
+    private const int LaneWordsMin = 4;
 
     // The highest power is in the lowest bit.
     private const uint Polynomial = 0x82F63B78;
@@ -25,10 +25,8 @@ public static class Crc32C
 
     // x^(bits - 33) modulo the polynomial: the product of such a factor and a register has 33 bits too few, and those are what summing
     // its 64 bits up (which multiplies by x^32 and reduces), with both numbers' bits in reverse order (which loses one more), makes good.
-    private static readonly uint _pastOneLongLane = PowerOfX((LongLaneWords * 64) - 33);
-    private static readonly uint _pastTwoLongLanes = PowerOfX((2 * LongLaneWords * 64) - 33);
-    private static readonly uint _pastOneShortLane = PowerOfX((ShortLaneWords * 64) - 33);
-    private static readonly uint _pastTwoShortLanes = PowerOfX((2 * ShortLaneWords * 64) - 33);
+    // For each number of words up to two lanes.
+    private static readonly uint[] _pastWords = FactorsOfWords();
 
     private static readonly uint[] _zeros = FactorsOfZeros();
 
@@ -46,10 +44,8 @@ public static class Crc32C
         int at = 0;
         if (Sse42.X64.IsSupported && Pclmulqdq.IsSupported)
         {
-            for (; words.Length - at >= 3 * LongLaneWords; at += 3 * LongLaneWords)
-                register = UpdateLanes(register, ref Unsafe.Add(ref MemoryMarshal.GetReference(words), at), LongLaneWords, _pastOneLongLane, _pastTwoLongLanes);
-            for (; words.Length - at >= 3 * ShortLaneWords; at += 3 * ShortLaneWords)
-                register = UpdateLanes(register, ref Unsafe.Add(ref MemoryMarshal.GetReference(words), at), ShortLaneWords, _pastOneShortLane, _pastTwoShortLanes);
+            for (int lane; (lane = Math.Min((words.Length - at) / 3, LaneWordsMax)) >= LaneWordsMin; at += 3 * lane)
+                register = UpdateLanes(register, ref Unsafe.Add(ref MemoryMarshal.GetReference(words), at), lane, _pastWords[lane], _pastWords[2 * lane]);
             // Here the processor has been asked once, and not for each word.
             for (; at < words.Length; at++)
                 register = (uint)Sse42.X64.Crc32(register, words[at]);
@@ -119,6 +115,16 @@ public static class Crc32C
     }
 
     private static uint TimesX(uint polynomial) => (polynomial >> 1) ^ ((polynomial & 1) != 0 ? Polynomial : 0);
+
+    private static uint[] FactorsOfWords()
+    {
+        uint[] factors = new uint[(2 * LaneWordsMax) + 1];
+        uint word = PowerOfX(64);
+        factors[1] = PowerOfX(64 - 33);
+        for (int words = 2; words < factors.Length; words++)
+            factors[words] = Multiply(factors[words - 1], word);
+        return factors;
+    }
 
     // x^(8 * 2^i)
     private static uint[] FactorsOfZeros()

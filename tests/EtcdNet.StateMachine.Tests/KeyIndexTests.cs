@@ -7,6 +7,8 @@ namespace EtcdNet.StateMachine.Tests;
 /// <summary>The tree against a sorted dictionary; published roots never change.</summary>
 public sealed class KeyIndexTests
 {
+    private static readonly VersionTable s_versions = new();
+
     [Theory]
     [InlineData(1)]
     [InlineData(2)]
@@ -130,7 +132,7 @@ public sealed class KeyIndexTests
     }
 
     internal static KeyHistory New(string key, long revision) =>
-        new(Encoding.Latin1.GetBytes(key), new KeyVersion(revision, 0, revision, 1, false));
+        new(Encoding.Latin1.GetBytes(key), new KeyVersion(revision, 0, revision, 1, false), s_versions);
 
     private readonly struct Walker() : IKeyVisitor
     {

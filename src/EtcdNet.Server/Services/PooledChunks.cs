@@ -38,7 +38,7 @@ internal sealed class PooledChunks : IPooledBufferWriter, IDisposable
     }
 
     /// <inheritdoc/>
-    public Span<byte> GetSpan(int sizeHint = 0) => GetMemory(sizeHint).Span;
+    public Span<byte> GetSpan(int sizeHint = 0) => _current is not null && _current.Length - _written > sizeHint ? _current.AsSpan(_written) : GetMemory(sizeHint).Span;
 
     /// <inheritdoc/>
     public void Append(byte[] rented, int count)

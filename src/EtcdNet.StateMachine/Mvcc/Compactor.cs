@@ -131,6 +131,7 @@ public sealed class Compactor
         if (_currentDead == item.Count)
         {
             _store.Index.Remove(item.Key);
+            item.Remove();
             return true;
         }
         if (_currentDead > 0)

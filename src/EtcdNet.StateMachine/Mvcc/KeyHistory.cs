@@ -1,3 +1,5 @@
+using System.Runtime.CompilerServices;
+
 namespace EtcdNet.StateMachine.Mvcc;
 
 /// <summary>
@@ -18,26 +20,32 @@ internal sealed class KeyHistory
     // A compaction may prune most keys. With a new array for each of them the garbage collector would stop everybody to move the arrays.
     private const int DroppedMax = 2;
 
-    private readonly long _firstMainAndSize;
+    private const long Removed = -1;
+
+    private readonly VersionTable _table;
     private readonly uint _firstSub;
+
+    // Revision and size of the only version; then, with the bits of NoVersion, the number of the array in the table; in the end Removed.
+    private long _firstOrNumber;
 
     // Places in use, how many of the first ones hold a change that was removed, and whether the key is queued.
     private uint _state;
-    private PackedVersion[]? _items;
 
     /// <summary>A key with one change.</summary>
-    public KeyHistory(byte[] key, in KeyVersion first)
+    public KeyHistory(byte[] key, in KeyVersion first, VersionTable table)
     {
         Key = key;
+        _table = table;
         _state = 1;
         if (first.Version == 1 && first.Create == first.Main)
         {
-            _firstMainAndSize = PackedVersion.PackMain(first);
+            _firstOrNumber = PackedVersion.PackMain(first);
             _firstSub = PackedVersion.PackSub(first);
             return;
         }
-        _items = new PackedVersion[1];
-        Store(_items, 0, first);
+        var items = new PackedVersion[1];
+        Store(items, 0, first);
+        Replace(items, 1);
     }
 
     /// <summary>The key; never changed.</summary>
@@ -60,25 +68,21 @@ internal sealed class KeyHistory
     public bool IsPrunable => Count > 1 || Last.IsTombstone;
 
     /// <summary>A change by its place. Writer only.</summary>
-    public KeyVersion At(int index) => _items is { } items ? items[Dropped + index].Unpack(items[Dropped + index].MainAndSize) : First;
+    public KeyVersion At(int index) => ReadItems(out long first) is { } items ? items[Dropped + index].Unpack(items[Dropped + index].MainAndSize) : First(first);
 
     private int Places => (int)(_state & ~(QueuedFlag | DroppedMask));
 
     private int Dropped => (int)((_state & DroppedMask) >> DroppedShift);
 
-    private KeyVersion First => new(
-        FirstMain, PackedVersion.SubOf(_firstSub), FirstMain, 1, PackedVersion.HasLeaseIn(_firstSub), PackedVersion.SizeOf(_firstMainAndSize));
-
-    private long FirstMain => PackedVersion.MainOf(_firstMainAndSize);
-
     /// <summary>Newest change at or before a main revision. Any thread.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public bool TryGet(long revision, out KeyVersion version)
     {
-        PackedVersion[]? items = Volatile.Read(ref _items);
+        PackedVersion[]? items = ReadItems(out long first);
         if (items is null)
         {
-            version = First;
-            return FirstMain <= revision;
+            version = First(first);
+            return PackedVersion.MainOf(first) <= revision;
         }
         int index = LastAtOrBefore(items, revision);
         version = index < 0 ? default : items[index].Unpack(items[index].MainAndSize);
@@ -88,23 +92,22 @@ internal sealed class KeyHistory
     /// <summary>True when the key exists at a main revision. Any thread.</summary>
     public bool IsLiveAt(long revision)
     {
-        PackedVersion[]? items = Volatile.Read(ref _items);
+        PackedVersion[]? items = ReadItems(out long first);
         if (items is null)
-            return FirstMain <= revision;
+            return PackedVersion.MainOf(first) <= revision;
         int index = LastAtOrBefore(items, revision);
         return index >= 0 && !items[index].IsTombstone;
     }
 
     /// <summary>A stable view for readers that walk through the changes. Any thread.</summary>
-    public VersionList Versions => new(Volatile.Read(ref _items), First);
+    public VersionList Versions => ReadItems(out long first) is { } items ? new(items, default) : new(null, First(first));
 
     /// <summary>Adds a change. Invisible to readers whose revision is older. Writer only.</summary>
     public void Append(in KeyVersion version)
     {
         Invariant.Check(Last.Revision < version.Revision);
-        if (_items is null || _items.Length == Places)
-            Grow();
-        Store(_items!, Places, version);
+        PackedVersion[] items = ReadItems(out _) is { } known && known.Length > Places ? known : Grow();
+        Store(items, Places, version);
         _state++;
     }
 
@@ -113,7 +116,7 @@ internal sealed class KeyHistory
 
     /// <summary>How many of the oldest changes a compaction at a revision removes. Writer only.</summary>
     public int PrunableAt(long compactRevision) =>
-        _items is null ? 0 : PrunableAt(new VersionList(_items, default), compactRevision) - Dropped;
+        ReadItems(out _) is { } items ? PrunableAt(new VersionList(items, default), compactRevision) - Dropped : 0;
 
     /// <summary>
     /// The rule of compaction, in places: the newest change at or before it stays, unless it is a tombstone; a tombstone exactly at
@@ -132,33 +135,65 @@ internal sealed class KeyHistory
     public void Drop(int count)
     {
         int left = Count - count;
-        Invariant.Check(left > 0 && _items is not null);
+        PackedVersion[]? items = ReadItems(out _);
+        Invariant.Check(left > 0 && items is not null);
         int dropped = Dropped;
         if (dropped + count > DroppedMax)
         {
-            Replace(_items.AsSpan(dropped + count, left).ToArray(), left);
+            Replace(items.AsSpan(dropped + count, left).ToArray(), left);
             return;
         }
 
         for (int i = 0; i < count; i++)
-            _items[dropped + i].Drop();
+            items[dropped + i].Drop();
         _state += (uint)count << DroppedShift;
     }
 
-    private void Grow()
+    /// <summary>A compaction has removed all changes. Who still finds the key in an older tree sees none. Writer only.</summary>
+    public void Remove()
+    {
+        long number = _firstOrNumber;
+        Invariant.Check(IsNumber(number) && number != Removed);
+        Volatile.Write(ref _firstOrNumber, Removed);
+        _table.Free((int)number);
+    }
+
+    private static bool IsNumber(long word) => (word & PackedVersion.NoVersion) == PackedVersion.NoVersion;
+
+    /// <summary>The changes; null while there is only a first one, of which <paramref name="word"/> then has revision and size.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    private PackedVersion[]? ReadItems(out long word)
+    {
+        word = Volatile.Read(ref _firstOrNumber);
+        if (!IsNumber(word))
+            return null;
+        PackedVersion[]? items = word == Removed ? null : _table[(int)word];
+        // The number may have gone to another key meanwhile.
+        return Volatile.Read(ref _firstOrNumber) == Removed ? [] : items;
+    }
+
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    private KeyVersion First(long word) => new(
+        PackedVersion.MainOf(word), PackedVersion.SubOf(_firstSub), PackedVersion.MainOf(word), 1, PackedVersion.HasLeaseIn(_firstSub), PackedVersion.SizeOf(word));
+
+    private PackedVersion[] Grow()
     {
         int count = Count;
         var grown = new PackedVersion[count < 4 ? count + 2 : count + (count >> 1)];
-        if (_items is null)
-            Store(grown, 0, First);
+        if (ReadItems(out long first) is { } items)
+            items.AsSpan(Dropped, count).CopyTo(grown);
         else
-            _items.AsSpan(Dropped, count).CopyTo(grown);
+            Store(grown, 0, First(first));
         Replace(grown, count);
+        return grown;
     }
 
     private void Replace(PackedVersion[] items, int count)
     {
-        Volatile.Write(ref _items, items);
+        if (IsNumber(_firstOrNumber))
+            _table[(int)_firstOrNumber] = items;
+        else
+            Volatile.Write(ref _firstOrNumber, PackedVersion.NoVersion | (uint)_table.Add(items));
         _state = (_state & QueuedFlag) | (uint)count;
     }
 

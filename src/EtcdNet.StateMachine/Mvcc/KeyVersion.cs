@@ -24,9 +24,13 @@ internal readonly record struct KeyVersion(long Main, int Sub, long Create, long
 internal struct PackedVersion
 {
     public const long MaxRevision = (1L << 50) - 1;
+
+    /// <summary>All bits of the size in a word of revision and size: no version has them all.</summary>
+    public const long NoVersion = ~MaxRevision;
+
     public const int MaxSub = (1 << 30) - 1;
     private const long MaxVersion = (1L << 46) - 1;
-    private const int SizeMax = (1 << 14) - 1;
+    private const int SizeMax = (1 << 14) - 2;
     private const int MainBits = 50;
     private const int TombstoneFlag = 1;
     private const int LeaseFlag = 2;

@@ -98,6 +98,7 @@ public sealed partial class MvccStore
             PruneQueue.Enqueue(item);
         IsPruning = false;
         Index.Load(other.Index.Root);
+        VersionTable = other.VersionTable;
         (RecordCount, RecordCrcSum) = (other.RecordCount, other.RecordCrcSum);
         (WorkingRevision, WorkingCompactRevision, PrunedTo) = (other.WorkingRevision, other.WorkingCompactRevision, other.PrunedTo);
         _scheduled.Clear();

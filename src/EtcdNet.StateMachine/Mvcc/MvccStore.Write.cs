@@ -23,6 +23,9 @@ public sealed partial class MvccStore
     /// <summary>Latest compaction, published or not; −1 for none.</summary>
     internal long WorkingCompactRevision { get; private set; } = -1;
 
+    /// <summary>Where new keys keep their versions.</summary>
+    internal VersionTable VersionTable { get; private set; } = new();
+
     /// <summary>Keys that a compaction may find something to prune in.</summary>
     internal Queue<KeyHistory> PruneQueue { get; } = new();
 

@@ -1,3 +1,4 @@
+using System.Runtime.InteropServices;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Mvccpb;
 using EtcdNet.StateMachine.Mvcc.Index;
@@ -15,7 +16,7 @@ namespace EtcdNet.StateMachine.Mvcc;
 internal sealed class RangeReader(RecordReader records)
 {
     /// <summary>A key that exists at the read revision.</summary>
-    internal readonly record struct Found(KeyHistory Item, KeyVersion Version);
+    internal record struct Found(KeyHistory Item, KeyVersion Version);
 
     /// <summary>Answers a request. The caller checks afterwards that compaction has not overtaken the view.</summary>
     /// <param name="request">What is asked.</param>
@@ -193,7 +194,13 @@ internal sealed class RangeReader(RecordReader records)
         public bool Visit(KeyHistory item)
         {
             if (item.TryGet(revision, out KeyVersion version) && !version.IsTombstone)
-                found.Add(new Found(item, version));
+            {
+                // Filled in place: a copy of the whole would go through the garbage collector's slow barrier.
+                CollectionsMarshal.SetCount(found, found.Count + 1);
+                ref Found added = ref CollectionsMarshal.AsSpan(found)[^1];
+                added.Item = item;
+                added.Version = version;
+            }
             return found.Count < most;
         }
     }

@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using EtcdNet.Protocol.Mvccpb;
 using EtcdNet.Protocol.Wire;
 using Google.Protobuf;
@@ -46,6 +47,48 @@ internal static class RecordCodec
             }
         }
         return true;
+    }
+
+    /// <summary>
+    /// Whether a record is a version of a key, with its fields in the order in which they are always written. Quicker than <see cref="TryDecode"/>, which also takes other orders.
+    /// </summary>
+    public static bool IsExactly(ReadOnlySpan<byte> record, ReadOnlySpan<byte> key, in KeyVersion version)
+    {
+        int at = SkipField(record, 0, KeyValue.KeyFieldNumber << 3 | (int)WireFormat.WireType.LengthDelimited, key.Length);
+        if (at < 0 || !record[at..].StartsWith(key))
+            return false;
+        at = SkipField(record, at + key.Length, KeyValue.CreateRevisionFieldNumber << 3, version.Create);
+        at = SkipField(record, at, KeyValue.ModRevisionFieldNumber << 3, version.Main);
+        at = SkipField(record, at, KeyValue.VersionFieldNumber << 3, version.Version);
+        if (at < 0)
+            return false;
+        if (at < record.Length && record[at] == (KeyValue.ValueFieldNumber << 3 | (int)WireFormat.WireType.LengthDelimited))
+        {
+            var value = new FieldReader(record[(at + 1)..]);
+            if (!value.TryReadBytes(out _))
+                return false;
+            at += 1 + value.Position;
+        }
+        return version.HasLease ? IsLease(new FieldReader(record[at..])) : at == record.Length;
+    }
+
+    private static bool IsLease(FieldReader rest) =>
+        rest.TryReadTag(out uint tag) && tag == KeyValue.LeaseFieldNumber << 3 && rest.TryReadVarint(out ulong lease) && lease != 0 && rest.AtEnd;
+
+    /// <summary>The position behind a tag and a number; −1 when they are not at a position, or that is −1.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    private static int SkipField(ReadOnlySpan<byte> record, int at, int tag, long number)
+    {
+        if ((uint)at >= (uint)record.Length || record[at] != tag)
+            return -1;
+        for (at++; (uint)at < (uint)record.Length; at++, number >>= 7)
+        {
+            if (number < 0x80)
+                return record[at] == number ? at + 1 : -1;
+            if (record[at] != (byte)(number | 0x80))
+                break;
+        }
+        return -1;
     }
 
     private static void SetNumber(ref RecordFields fields, int field, long number)

@@ -70,14 +70,14 @@ internal sealed class RecordReader(IBackend backend)
     public void Verify(KeyHistory item, in KeyVersion version, RecordBuffer buffer) => ReadFields(item, version, buffer);
 
     /// <summary>
-    /// Reads the records of several puts for a taker that judges each with <see cref="IsMeant"/>; <see cref="Verify"/> tells what is wrong with one that it refuses.
+    /// Reads the records of several puts for a taker that judges each with <see cref="IsMeant"/>; <see cref="Verify"/> has the last word on one that it refuses.
     /// </summary>
     /// <returns>How many the taker has taken.</returns>
     public int ReadMany(ReadOnlySpan<Revision> revisions, IRecordTaker taker) => backend.ReadMany(revisions, taker);
 
     /// <summary>Whether a stored record is the put that the index means.</summary>
     public static bool IsMeant(KeyHistory item, in KeyVersion version, bool isTombstone, ReadOnlySpan<byte> record) =>
-        !isTombstone && RecordCodec.TryDecode(record, out RecordFields fields) && Matches(item, version, fields);
+        !isTombstone && RecordCodec.IsExactly(record, item.Key, version);
 
     private RecordFields ReadFields(KeyHistory item, in KeyVersion version, RecordBuffer buffer)
     {

@@ -120,7 +120,7 @@ internal sealed class WriteTxn(MvccStore store, IBackend backend)
     {
         if (item is null)
         {
-            item = new KeyHistory(key.ToByteArray(), version);
+            item = new KeyHistory(key.ToByteArray(), version, store.VersionTable);
             store.Index.Insert(item, version.Main);
             return item;
         }

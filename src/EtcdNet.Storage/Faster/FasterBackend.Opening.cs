@@ -86,7 +86,7 @@ public sealed partial class FasterBackend
     private static FasterKV<RevisionKey, SpanByte> Build(FasterOptions options, StoreDevice device, NoCheckpointManager manager)
     {
         FasterKV<RevisionKey, SpanByte> store = New(options, device, manager);
-        EmptyPages.Release(store);
+        new LogPages(store, options.PageBits).ReleaseEmpty();
         device.FinalUntil = () => store.Log.SafeReadOnlyAddress;
         return store;
     }

@@ -95,6 +95,7 @@ public sealed partial class FasterBackend : IBackend, IRecordSource, IDisposable
         }
 
         Interlocked.Add(ref _sizeInUse, RecordSize.Of(keyValue.Length));
+        _index.Prefetch(new RevisionKey(revision.Sub == 0 ? new Revision(revision.Main + 1, 0) : revision with { Sub = revision.Sub + 1 }, 0).Hash);
         return crc;
     }
 
@@ -205,7 +206,7 @@ public sealed partial class FasterBackend : IBackend, IRecordSource, IDisposable
 
     private static BackendDamagedException Mismatch(Revision revision) => new(revision, "its checksum does not match");
 
-    private StoreReader NewReader() => new(Store, _index, _device);
+    private StoreReader NewReader() => new(Store, Options.PageBits, _index, _device);
 
     // Its bytes go into the log from where they are.
     private unsafe uint AppendPart(Revision revision, int part, int parts, bool tombstone, ReadOnlySpan<byte> bytes)

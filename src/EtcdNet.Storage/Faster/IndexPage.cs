@@ -1,4 +1,6 @@
+using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
+using System.Runtime.Intrinsics.X86;
 
 namespace EtcdNet.Storage.Faster;
 
@@ -13,8 +15,7 @@ internal sealed class IndexPage
     private const int SlotBits = 12;
     private const int LastSlot = (1 << SlotBits) - 1;
 
-    // Pinned, so that the garbage collector never copies it.
-    private readonly Slot[] _slots = GC.AllocateArray<Slot>(1 << SlotBits, pinned: true);
+    private Slots _slots;
 
     /// <summary>How many of the lowest bits all its hashes share. Writer only.</summary>
     internal int Depth { get; private set; }
@@ -25,14 +26,14 @@ internal sealed class IndexPage
     /// <summary>Empties it. Who is still searching it finds nonsense, and has to notice.</summary>
     internal void Reset(int depth)
     {
-        Array.Clear(_slots);
+        _slots[..].Clear();
         (Depth, Count) = (depth, 0);
     }
 
     /// <summary>The newest record below an address whose hash has the same bits under a mask; address 0 for none.</summary>
     internal RecordPlace Find(ulong hash, ulong mask, long below)
     {
-        Slot[] slots = _slots;
+        Span<Slot> slots = _slots;
         RecordPlace newest = default;
         for (int at = HomeOf(hash); slots[at].IsFilled; at = (at + 1) & LastSlot)
         {
@@ -40,6 +41,16 @@ internal sealed class IndexPage
                 newest = place;
         }
         return newest;
+    }
+
+    /// <summary>Has the processor fetch the first slots of a search. Should the page move meanwhile, it fetches in vain.</summary>
+    internal unsafe void Prefetch(ulong hash)
+    {
+        if (!Sse.IsSupported)
+            return;
+        byte* home = (byte*)Unsafe.AsPointer(ref _slots[HomeOf(hash)]);
+        Sse.Prefetch0(home);
+        Sse.Prefetch0(home + 64);
     }
 
     /// <summary>Adds a record to a page that is not full.</summary>
@@ -56,7 +67,7 @@ internal sealed class IndexPage
     internal int CountFrom(long address)
     {
         int count = 0;
-        foreach (ref Slot slot in _slots.AsSpan())
+        foreach (ref Slot slot in _slots)
             count += slot.IsFilled && slot.Place.Address >= address ? 1 : 0;
         return count;
     }
@@ -64,7 +75,7 @@ internal sealed class IndexPage
     /// <summary>Adds those to one of two pages, by the first bit that they do not share.</summary>
     internal void CopyFrom(long address, IndexPage withoutBit, IndexPage withBit)
     {
-        foreach (ref Slot slot in _slots.AsSpan())
+        foreach (ref Slot slot in _slots)
         {
             if (slot.IsFilled && slot.Place.Address >= address)
                 ((slot.Hash >> Depth & 1) == 0 ? withoutBit : withBit).Add(slot.Hash, slot.Place);
@@ -73,6 +84,12 @@ internal sealed class IndexPage
 
     // By the bits that linked records share, so that one search meets them all.
     private static int HomeOf(ulong hash) => (int)((hash & RecordLinks.MaskMin) * 0x9E3779B97F4A7C15 >> (64 - SlotBits));
+
+    [InlineArray(1 << SlotBits)]
+    private struct Slots
+    {
+        private Slot _first;
+    }
 
     /// <summary>12 bytes: 40 bits of hash, and in units of 8 bytes 45 bits of address and 11 of length.</summary>
     [StructLayout(LayoutKind.Sequential, Pack = 4)]

@@ -51,7 +51,9 @@ internal ref struct RawRecords(StoreDevice device, Span<byte> bytes, long addres
     /// <summary>What a record says of itself, untested. False when no record can begin so.</summary>
     public static bool TryReadHeader(ReadOnlySpan<byte> record, out RevisionKey key, out int storedBytes)
     {
-        (key, storedBytes) = record.Length < HeaderBytes ? default : (MemoryMarshal.Read<RevisionKey>(record[8..]), BinaryPrimitives.ReadInt32LittleEndian(record[LengthOffset..]));
+        bool isWhole = record.Length >= HeaderBytes;
+        key = isWhole ? MemoryMarshal.Read<RevisionKey>(record[8..]) : default;
+        storedBytes = isWhole ? BinaryPrimitives.ReadInt32LittleEndian(record[LengthOffset..]) : 0;
         return storedBytes is >= RecordCodec.HeaderBytes and <= RecordCodec.HeaderBytes + RecordCodec.PartBytesMax;
     }
 

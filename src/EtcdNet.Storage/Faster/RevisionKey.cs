@@ -32,7 +32,7 @@ internal struct RevisionKey(Revision revision, int part)
 
     internal readonly bool Is(in RevisionKey other) => Main == other.Main && Sub == other.Sub && Part == other.Part;
 
-    /// <summary>Compares keys for FASTER. Every read gives it an address from the <see cref="RecordIndex"/>, so all keys share one entry of its own index.</summary>
+    /// <summary>Compares keys for FASTER. Records are found by the <see cref="RecordIndex"/>, so all keys share one entry of its own index.</summary>
     internal sealed class Comparer : IFasterEqualityComparer<RevisionKey>
     {
         public long GetHashCode64(ref RevisionKey key) => 0;

@@ -1,4 +1,3 @@
-using System.Runtime.CompilerServices;
 using EtcdNet.StateMachine;
 using EtcdNet.StateMachine.Mvcc;
 using FASTER.core;
@@ -11,18 +10,20 @@ internal sealed class StoreReader : IDisposable
     private readonly LogAccessor<RevisionKey, SpanByte> _log;
     private readonly RecordIndex _index;
     private readonly StoreDevice _device;
-    private ReadSink _sink = new();
+    private readonly LogPages _pages;
+    private readonly ReadSink _sink = new();
     private RecordFileReader? _files;
     private bool _isInEpoch;
 
     /// <summary>Begins a session.</summary>
-    internal StoreReader(FasterKV<RevisionKey, SpanByte> store, RecordIndex index, StoreDevice device)
+    internal StoreReader(FasterKV<RevisionKey, SpanByte> store, int pageBits, RecordIndex index, StoreDevice device)
     {
         (_log, _index, _device) = (store.Log, index, device);
+        _pages = new LogPages(store, pageBits);
         Session = store.For(Functions).NewSession<StoreFunctions>();
     }
 
-    internal ClientSession<RevisionKey, SpanByte, Empty, ReadSink, Empty, StoreFunctions> Session { get; }
+    internal ClientSession<RevisionKey, SpanByte, Empty, Empty, Empty, StoreFunctions> Session { get; }
 
     internal ReadSink Sink => _sink;
 
@@ -49,6 +50,8 @@ internal sealed class StoreReader : IDisposable
         _sink.Taker = taker;
         try
         {
+            foreach (Revision revision in revisions)
+                _index.Prefetch(new RevisionKey(revision, 0).Hash);
             // One entry into FASTER's epoch for all of them: it costs as much as a read.
             for (int taken = 0; taken < revisions.Length; taken++)
             {
@@ -77,37 +80,28 @@ internal sealed class StoreReader : IDisposable
         return false;
     }
 
-    private bool ReadAt(RevisionKey key, RecordPlace place)
+    private bool ReadAt(in RevisionKey key, RecordPlace place)
     {
         _sink.Found = false;
-        long head = _log.HeadAddress;
         if (place.Address < _log.BeginAddress)
             return false;
-        if (place.Address >= head)
+        if (!_isInEpoch && place.Address >= _log.HeadAddress)
         {
-            ReadInMemory(key, place.Address);
+            Session.UnsafeContext.BeginUnsafe();
+            _isInEpoch = true;
         }
-        else
+        // A page that is above the head now stays until this thread leaves the epoch.
+        long head = _log.HeadAddress;
+        if (!_isInEpoch || place.Address < head)
         {
             LeaveEpoch();
             (_files ??= new RecordFileReader(_device, _sink)).Read(key, place, finalUntil: head);
+            return _sink.Found;
         }
+        ReadOnlySpan<byte> record = _pages.From(place.Address);
+        if (RawRecords.TryReadHeader(record, out RevisionKey found, out int length) && found.Is(key))
+            _sink.Take(key, record.Slice(RawRecords.HeaderBytes, length));
         return _sink.Found;
-    }
-
-    private void ReadInMemory(RevisionKey key, long address)
-    {
-        if (!_isInEpoch)
-            Session.UnsafeContext.BeginUnsafe();
-        _isInEpoch = true;
-        var input = default(Empty);
-        var options = default(ReadOptions);
-        SetStartAddress(ref options, address);
-        if (!Session.UnsafeContext.Read(ref key, ref input, ref _sink, ref options).IsPending)
-            return;
-        // Its page has just left the memory.
-        LeaveEpoch();
-        Session.CompletePending(wait: true);
     }
 
     private void LeaveEpoch()
@@ -116,8 +110,4 @@ internal sealed class StoreReader : IDisposable
             Session.UnsafeContext.EndUnsafe();
         _isInEpoch = false;
     }
-
-    // FASTER's reads take the address, but its setter is not public.
-    [UnsafeAccessor(UnsafeAccessorKind.Method, Name = "set_StartAddress")]
-    private static extern void SetStartAddress(ref ReadOptions options, long address);
 }

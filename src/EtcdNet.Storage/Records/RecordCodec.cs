@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using System.Numerics;
 using EtcdNet.StateMachine;
 using EtcdNet.StateMachine.Mvcc;
 
@@ -83,11 +84,8 @@ internal static class RecordCodec
 
     private static uint Checksum(Revision revision, int part, uint flags, ReadOnlySpan<byte> bytes)
     {
-        Span<byte> head = stackalloc byte[20];
-        BinaryPrimitives.WriteInt64LittleEndian(head, revision.Main);
-        BinaryPrimitives.WriteInt32LittleEndian(head[8..], revision.Sub);
-        BinaryPrimitives.WriteInt32LittleEndian(head[12..], part);
-        BinaryPrimitives.WriteUInt32LittleEndian(head[16..], flags);
-        return ~Crc32C.Update(Crc32C.Update(~0u, head), bytes);
+        uint head = BitOperations.Crc32C(~0u, (ulong)revision.Main);
+        head = BitOperations.Crc32C(head, (uint)revision.Sub | (ulong)(uint)part << 32);
+        return ~Crc32C.Update(BitOperations.Crc32C(head, flags), bytes);
     }
 }

@@ -111,13 +111,15 @@ public sealed class CollisionTests : IDisposable
             comparer: new EarlierComparer(),
             variableLengthStructSettings: new VariableLengthStructSettings<RevisionKey, SpanByte> { valueLength = new SpanByteVarLenStruct() });
         store.Recover(default, manager.Offer(last.BeginAddress, last.TailAddress));
-        using var reader = new StoreReader(store, new RecordIndex(), device);
+        using var session = store.For(new StoreFunctions()).NewSession<StoreFunctions>();
         return [.. keys.Where(key =>
         {
-            var sink = new ReadSink();
-            reader.Session.Read(ref key, ref sink);
-            reader.Session.CompletePending(wait: true);
-            return !sink.IsValid;
+            Status status = session.Read(key).status;
+            if (!status.IsPending)
+                return !status.Found;
+            session.CompletePendingWithOutputs(out var outputs, wait: true);
+            using (outputs)
+                return !outputs.Next() || !outputs.Current.Status.Found;
         }).Select(static key => key.Revision)];
     }
 

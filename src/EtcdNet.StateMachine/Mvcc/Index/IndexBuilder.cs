@@ -101,7 +101,7 @@ internal sealed class IndexBuilder(long currentRevision, long finishedCompactRev
             Row row = _rows[_chain[i]];
             KeyVersion version = row.Version;
             if (history is null)
-                history = new KeyHistory(key, version);
+                history = new KeyHistory(key, version, store.VersionTable);
             else
                 history.Append(version);
             RecordCount++;
@@ -172,10 +172,10 @@ internal sealed class IndexBuilder(long currentRevision, long finishedCompactRev
         const int fill = IndexNode.Capacity * 7 / 8;
         for (int from = 0; from < sorted.Length; from += fill)
         {
-            var leaf = new LeafNode { Items = sorted.AsSpan(from, Math.Min(fill, sorted.Length - from)).ToArray() };
-            leaf.Count = leaf.Items.Length;
-            foreach (KeyHistory item in leaf.Items)
+            var leaf = new LeafNode();
+            foreach (KeyHistory item in sorted.AsSpan(from, Math.Min(fill, sorted.Length - from)))
             {
+                leaf.InsertAt(leaf.Count, item);
                 KeyVersion last = item.Last;
                 leaf.Live += last.IsTombstone ? 0 : 1;
                 leaf.LastChange = Math.Max(leaf.LastChange, last.IsTombstone ? last.Main : last.Create);
@@ -188,10 +188,8 @@ internal sealed class IndexBuilder(long currentRevision, long finishedCompactRev
             foreach ((IndexNode Node, byte[] Lower)[] part in level.Chunk(fill))
             {
                 var inner = new InnerNode();
-                foreach ((IndexNode node, byte[] lower) in part)
-                    inner.InsertAt(inner.Count, node, lower);
+                inner.Append(Array.ConvertAll(part, static child => child.Node), Array.ConvertAll(part, static child => child.Lower));
                 KeyIndex.Recount(inner);
-                inner.PackKeys();
                 upper.Add((inner, part[0].Lower));
             }
             level = upper;

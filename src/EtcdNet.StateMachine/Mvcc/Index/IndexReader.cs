@@ -12,11 +12,10 @@ internal static class IndexReader
 {
     public static KeyHistory? Find(IndexNode node, ReadOnlySpan<byte> key)
     {
+        byte fingerprint = LeafNode.FingerprintOf(key);
         while (node is InnerNode inner)
             node = inner.Children[inner.ChildOf(key)];
-        var leaf = (LeafNode)node;
-        int slot = leaf.LowerBound(key, out bool equal);
-        return equal ? leaf.Items[slot] : null;
+        return ((LeafNode)node).Find(key, fingerprint);
     }
 
     /// <summary>

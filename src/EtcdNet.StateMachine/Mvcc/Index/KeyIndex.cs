@@ -99,11 +99,9 @@ internal sealed class KeyIndex
         }
         // Ascending keys fill their leaves: a full leaf stays full when the new key goes behind its end.
         int keep = slot == leaf.Count ? leaf.Count : leaf.Count / 2;
-        var right = new LeafNode { Batch = _batch, LastChange = leaf.LastChange, Items = new KeyHistory[IndexNode.Capacity] };
-        for (int i = keep; i < leaf.Count; i++)
-            right.Items[right.Count++] = leaf.Items[i];
-        leaf.Items.AsSpan(keep, leaf.Count - keep).Clear();
-        leaf.Count = keep;
+        var right = new LeafNode { Batch = _batch, LastChange = leaf.LastChange };
+        right.Append(leaf, keep);
+        leaf.Truncate(keep);
         if (slot < keep)
             leaf.InsertAt(slot, item);
         else
@@ -123,18 +121,14 @@ internal sealed class KeyIndex
         }
         int keep = slot == inner.Count ? inner.Count : inner.Count / 2;
         var right = new InnerNode { Batch = _batch };
-        for (int i = keep; i < inner.Count; i++)
-            right.InsertAt(right.Count, inner.Children[i], inner.Lower[i]);
-        while (inner.Count > keep)
-            inner.RemoveAt(inner.Count - 1);
+        right.Append(inner.Children[keep..inner.Count], inner.Lower[keep..]);
+        inner.Truncate(keep);
         if (slot < keep || (slot == keep && right.Count > 0))
             inner.InsertAt(slot, child, lower);
         else
             right.InsertAt(slot - keep, child, lower);
         Recount(inner);
         Recount(right);
-        inner.PackKeys();
-        right.PackKeys();
         lower = right.Lower[0];
         return right;
     }
@@ -170,19 +164,10 @@ internal sealed class KeyIndex
     {
         IndexNode left = inner.Children[place] = Own(inner.Children[place]);
         IndexNode right = inner.Children[place + 1];
-        if (left is LeafNode leftLeaf)
-        {
-            var rightLeaf = (LeafNode)right;
-            for (int i = 0; i < rightLeaf.Count; i++)
-                leftLeaf.InsertAt(leftLeaf.Count, rightLeaf.Items[i]);
-        }
+        if (right is InnerNode rightInner)
+            ((InnerNode)left).Append(rightInner.Children[..right.Count], [inner.Lower[place + 1], .. rightInner.Lower[1..]]);
         else
-        {
-            var leftInner = (InnerNode)left;
-            var rightInner = (InnerNode)right;
-            for (int i = 0; i < rightInner.Count; i++)
-                leftInner.InsertAt(leftInner.Count, rightInner.Children[i], i == 0 ? inner.Lower[place + 1] : rightInner.Lower[i]);
-        }
+            ((LeafNode)left).Append((LeafNode)right, 0);
         left.Live += right.Live;
         left.LastChange = Math.Max(left.LastChange, right.LastChange);
         inner.RemoveAt(place + 1);

@@ -3,7 +3,7 @@ using FASTER.core;
 
 namespace EtcdNet.Storage.Tests;
 
-public sealed class EmptyPagesTests
+public sealed class LogPagesTests
 {
     private const int PageBits = 21;
 
@@ -18,6 +18,6 @@ public sealed class EmptyPagesTests
             comparer: new RevisionKey.Comparer(),
             variableLengthStructSettings: new VariableLengthStructSettings<RevisionKey, SpanByte> { valueLength = new SpanByteVarLenStruct() });
         int bytes = 2 << PageBits;
-        Assert.InRange(EmptyPages.Release(store), bytes - (3 * Environment.SystemPageSize), bytes + (3 * Environment.SystemPageSize));
+        Assert.InRange(new LogPages(store, PageBits).ReleaseEmpty(), bytes - (3 * Environment.SystemPageSize), bytes + (3 * Environment.SystemPageSize));
     }
 }
