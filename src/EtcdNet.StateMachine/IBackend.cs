@@ -20,6 +20,7 @@ public interface IBackend
     /// <summary>Reads a record; appends its KeyValue bytes to <paramref name="destination"/>. Any thread.</summary>
     /// <returns>False when there is no such record.</returns>
     /// <exception cref="BackendDamagedException">The record is there but its checksum does not match.</exception>
+    /// <exception cref="RecordMissingException">Only its beginning is there, which was appended.</exception>
     bool TryRead(Revision revision, IBufferWriter<byte> destination, out RecordInfo info);
 
     /// <summary>
@@ -53,6 +54,13 @@ public interface IRecordTaker
 
 /// <summary>What is known of a record besides its bytes.</summary>
 public readonly record struct RecordInfo(bool Tombstone, uint Crc);
+
+/// <summary>A record is not in the backend: compacted away under a reader, or else lost.</summary>
+public sealed class RecordMissingException(Revision revision) : Exception($"record of revision {revision} is missing")
+{
+    /// <summary>The record that was wanted.</summary>
+    public Revision Revision { get; } = revision;
+}
 
 /// <summary>A stored record does not match its checksum. Only this record is affected.</summary>
 public sealed class BackendDamagedException(Revision revision, string detail)

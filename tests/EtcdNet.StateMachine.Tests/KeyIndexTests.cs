@@ -84,6 +84,64 @@ public sealed class KeyIndexTests
         Assert.Equal(keys.Order(StringComparer.Ordinal), items.Select(item => Encoding.Latin1.GetString(item.Key)));
     }
 
+    /// <summary>Inner nodes know four bytes behind a common prefix, and leaves one byte of a hash.</summary>
+    [Theory]
+    [InlineData(7)]
+    [InlineData(8)]
+    public void Keys_that_differ_late_or_only_in_length_are_told_apart(int seed)
+    {
+        var random = new Random(seed);
+        string[] parts = ["a", "/registry/pods/", "\0", "\0\0\0\0\0", "\u00ff", "\u00ff\u00ff\u00ff\u00ff"];
+        var index = new KeyIndex();
+        var model = new SortedSet<string>(StringComparer.Ordinal);
+        string AnyKey() => string.Concat(random.GetItems(parts, random.Next(1, 9)));
+        for (long revision = 1; revision <= 40_000; revision++)
+        {
+            string key = AnyKey();
+            Assert.Equal(model.Contains(key), index.Find(Encoding.Latin1.GetBytes(key)) is not null);
+            if (model.Add(key))
+                index.Insert(New(key, revision), revision);
+        }
+
+        foreach (string key in model.OrderBy(_ => random.Next()).ToArray())
+        {
+            byte[] bytes = Encoding.Latin1.GetBytes(key);
+            index.Find(bytes)!.Append(new KeyVersion(50_000, 0, 0, 0, false));
+            index.ChangeLiveness(bytes, -1, 50_000);
+            index.Remove(bytes);
+            model.Remove(key);
+            if (random.Next(50) > 0)
+                continue;
+            index.Seal();
+            string from = AnyKey();
+            long count = IndexReader.Count(index.Root, KeyRange.Of(Encoding.Latin1.GetBytes(from), new byte[1]), 50_000);
+            Assert.Equal(model.Count(other => string.CompareOrdinal(other, from) >= 0), count);
+        }
+    }
+
+    [Fact]
+    public void A_removed_key_does_not_show_the_versions_of_the_key_that_has_its_slot()
+    {
+        var table = new VersionTable();
+        var removed = new KeyHistory([1], new KeyVersion(2, 0, 2, 1, false), table);
+        removed.Append(new KeyVersion(3, 0, 0, 0, false));
+        removed.Remove();
+        var next = new KeyHistory([2], new KeyVersion(5, 0, 4, 2, false), table);
+        Assert.NotNull(table[0]);
+        Assert.True(next.IsLiveAt(5));
+        Assert.False(removed.IsLiveAt(5) || removed.TryGet(5, out _));
+    }
+
+    [Theory]
+    [InlineData(16_382, 16_382)]
+    [InlineData(16_383, 0)]
+    [InlineData(16_384, 0)]
+    public void No_size_of_a_record_is_taken_for_a_slot(int size, int known)
+    {
+        var first = new KeyVersion(2, 0, 2, 1, false, size);
+        Assert.Equal(first with { Size = known }, new KeyHistory([1], first, s_versions).Last);
+    }
+
     private static void Change(
         Random random, KeyIndex index, SortedDictionary<string, List<(long Revision, bool Live)>> model, long revision)
     {

@@ -39,11 +39,18 @@ internal sealed class RecordReader(IBackend backend)
     public KeyValue? TryRead(Revision revision)
     {
         RecordBuffer buffer = TakeBuffer();
-        KeyValue? pair = backend.TryRead(revision, buffer, out RecordInfo info) && !info.Tombstone
-            ? KeyValue.Parser.ParseFrom(buffer.WrittenSpan)
-            : null;
-        GiveBack(buffer);
-        return pair;
+        try
+        {
+            return backend.TryRead(revision, buffer, out RecordInfo info) && !info.Tombstone ? KeyValue.Parser.ParseFrom(buffer.WrittenSpan) : null;
+        }
+        catch (RecordMissingException)
+        {
+            return null;
+        }
+        finally
+        {
+            GiveBack(buffer);
+        }
     }
 
     /// <summary>How long the stored bytes of a put are.</summary>
@@ -116,10 +123,4 @@ internal sealed class RecordReader(IBackend backend)
             buffer.Dispose();
         s_buffer = buffer;
     }
-}
-
-/// <summary>A record that the index names is not in the backend.</summary>
-internal sealed class RecordMissingException(Revision revision) : Exception($"record of revision {revision} is missing")
-{
-    public Revision Revision { get; } = revision;
 }

@@ -106,8 +106,9 @@ public sealed partial class FasterBackend : IBackend, IRecordSource, IDisposable
             reader = NewReader();
         try
         {
+            // Collection takes the parts of a dead record one by one. Whether it should be alive, only the caller knows.
             bool found = TryReadParts(reader, revision, destination, out info, out int missing);
-            return found || missing == 0 ? found : throw new BackendDamagedException(revision, $"part {missing} is missing");
+            return found || missing == 0 ? found : throw new RecordMissingException(revision);
         }
         finally
         {
@@ -301,10 +302,12 @@ public sealed partial class FasterBackend : IBackend, IRecordSource, IDisposable
             do
             {
                 begin = Store.Log.BeginAddress;
+                Volatile.ReadBarrier();
                 StoreDevice.TakeReadFailure();
                 bool found = reader.Read(new RevisionKey(revision, part));
                 StoreDamagedException? failure = StoreDevice.TakeReadFailure();
-                // What was read for nothing may fail: a guess at the length reaches into the records behind.
+                Volatile.ReadBarrier();
+                // What failed may have been another record of the same hash.
                 if (found && reader.Sink.IsValid)
                     return true;
                 if (failure is not null && begin == Store.Log.BeginAddress)

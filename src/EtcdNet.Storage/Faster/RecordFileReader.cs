@@ -18,9 +18,14 @@ internal sealed class RecordFileReader(StoreDevice device, ReadSink sink)
     {
         try
         {
-            if (IsIntact(key, place, _ahead.Read(place, finalUntil)))
-                return;
-            _ahead.Forget();
+            // The first time it may be what was read long ago, or read wrongly.
+            for (int attempt = 0; attempt < 2; attempt++)
+            {
+                if (IsIntact(key, place, _ahead.Read(place, finalUntil)))
+                    return;
+                sink.Found = false;
+                _ahead.Forget();
+            }
             StoreDevice.NoteReadFailure(device.Damaged(place.Address, StoreDevice.NotWhatWasWritten));
         }
         catch (StoreDamagedException failure)

@@ -1,5 +1,6 @@
 using EtcdNet.StateMachine;
 using EtcdNet.StateMachine.Mvcc;
+using EtcdNet.Storage.Disk;
 using FASTER.core;
 
 namespace EtcdNet.Storage.Faster;
@@ -63,8 +64,8 @@ internal sealed class StoreReader : IDisposable
         }
         finally
         {
-            LeaveEpoch();
             _sink.Taker = null;
+            LeaveEpoch();
         }
     }
 
@@ -86,10 +87,7 @@ internal sealed class StoreReader : IDisposable
         if (place.Address < _log.BeginAddress)
             return false;
         if (!_isInEpoch && place.Address >= _log.HeadAddress)
-        {
-            Session.UnsafeContext.BeginUnsafe();
-            _isInEpoch = true;
-        }
+            EnterEpoch();
         // A page that is above the head now stays until this thread leaves the epoch.
         long head = _log.HeadAddress;
         if (!_isInEpoch || place.Address < head)
@@ -104,10 +102,29 @@ internal sealed class StoreReader : IDisposable
         return _sink.Found;
     }
 
+    // FASTER announces both with plain stores, hence the barriers. Both may write pages that have waited; when that fails the thread is left inside.
+    private void EnterEpoch()
+    {
+        _isInEpoch = true;
+        Session.UnsafeContext.BeginUnsafe();
+        Interlocked.MemoryBarrier();
+    }
+
     private void LeaveEpoch()
     {
-        if (_isInEpoch)
-            Session.UnsafeContext.EndUnsafe();
-        _isInEpoch = false;
+        Volatile.ReadBarrier();
+        while (_isInEpoch)
+        {
+            try
+            {
+                _isInEpoch = false;
+                Session.UnsafeContext.EndUnsafe();
+            }
+            catch (DiskFailedException)
+            {
+                // The device has told the member, and what was read is right.
+                _isInEpoch = true;
+            }
+        }
     }
 }

@@ -107,7 +107,8 @@ public sealed class CollectionTests
         RecordLiveness isLive = (revision, _) => revision == large && live;
         Assert.True(backend.CollectStep(isLive, 1).MovedBytes > 0);
         live = false;
-        long moved = 0;
+        long moved = backend.CollectStep(isLive, 2 << 20).MovedBytes + backend.CollectStep(isLive, 2 << 20).MovedBytes;
+        Assert.Throws<StateMachine.RecordMissingException>(() => backend.TryRead(large, new ArrayBufferWriter<byte>(), out _));
         for (int main = 30; main < 90; main++)
         {
             backend.Put(new Revision(main, 0), false, new byte[FillerBytes]);
