@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.IO.Pipelines;
+using EtcdNet.Grpc.Http2;
 using Google.Protobuf;
 using Grpc.AspNetCore.Server.Model;
 using Grpc.Core;
@@ -58,17 +59,21 @@ internal sealed class UnaryMethod<TRequest, TResponse>(
     private async Task RunAsync(GrpcCall call, PipeReader requests, ReadOnlySequence<byte> body, HostState host)
     {
         HttpResponse response = call.Http.Response;
+        PipeWriter output = response.BodyWriter;
         response.ContentType = GrpcApplication.ContentType;
         try
         {
             TRequest request = Read(body.Slice(MessagePrefix.Size), host);
             requests.AdvanceTo(body.End);
             call.Enter();
-            if (Checked(call, await handler(request, call).ConfigureAwait(false)) is { } answer)
+            ValueTask<TResponse?> answering = handler(request, call);
+            Http2Stream? waiting = host.IsCrowded && !answering.IsCompleted ? (output as Http2Response)?.Owner : null;
+            if (Checked(call, await answering.ConfigureAwait(false)) is { } answer)
             {
+                waiting?.Prefetch();
                 // From here on the status is a trailer.
                 await response.StartAsync().ConfigureAwait(false);
-                int size = MessagePrefix.WriteWith(response.BodyWriter, answer);
+                int size = MessagePrefix.WriteWith(output, answer);
                 host.Observer?.MessageSent(this, size);
             }
             call.Complete(Status.DefaultSuccess);

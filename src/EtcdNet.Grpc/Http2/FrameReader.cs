@@ -219,6 +219,8 @@ internal sealed class FrameReader(Http2Connection connection, StreamTable stream
         LastStream = header.Stream;
         if (!streams.TryTakeSpare(out Http2Stream? stream))
             stream = new Http2Stream(connection, connection.Output);
+        else if (connection.IsCrowded)
+            Prefetcher.FetchWithParts(stream);
         stream.Begin(header.Stream, connection.Output.InitialWindow);
         _headers.Decode(block, stream.Request);
         bool hasBody = !header.Has(FrameFlags.EndStream);

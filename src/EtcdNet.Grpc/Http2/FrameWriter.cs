@@ -94,6 +94,13 @@ internal sealed class FrameWriter
         }
     }
 
+    /// <summary>Whether this answer waits for the connection, and no other does: who sends now is not kept busy with those of others.</summary>
+    public bool IsAloneInQueue(Http2Response response)
+    {
+        lock (_gate)
+            return response.Send.IsQueued && _queue.Count == 1;
+    }
+
     /// <summary>Takes the last of an answer. True when that closed the stream.</summary>
     public bool End(Http2Response response, long bytes)
     {

@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.IO.Pipelines;
 using System.Threading.Tasks.Sources;
+using EtcdNet.Grpc.Transport.Sockets;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.Net.Http.Headers;
@@ -11,9 +12,6 @@ namespace EtcdNet.Grpc.Http2;
 internal sealed class Http2Response(Http2Stream stream, FrameWriter output)
     : PipeWriter, IHttpResponseFeature, IHttpResponseBodyFeature, IHttpResponseTrailersFeature, IValueTaskSource<FlushResult>
 {
-    /// <summary>Up to this size an answer that runs out of room sends at once, and mostly goes on without a change of threads. A larger one lets others have their turn.</summary>
-    private const int SentAtOnceBytesMax = 2 << 20;
-
     private readonly HeaderFields _headers = new();
     private readonly HeaderFields _trailers = new();
     private ManualResetValueTaskSourceCore<FlushResult> _flush = new() { RunContinuationsAsynchronously = true };
@@ -22,7 +20,6 @@ internal sealed class Http2Response(Http2Stream stream, FrameWriter output)
     private List<(Func<object, Task> Callback, object State)>? _onCompleted;
     private Stream? _stream;
     private long _unflushed;
-    private long _flushed;
 
     public Http2Stream Owner => stream;
 
@@ -70,7 +67,7 @@ internal sealed class Http2Response(Http2Stream stream, FrameWriter output)
     {
         _headers.Reset();
         _trailers.Reset();
-        (_onStarting, _onCompleted, _unflushed, _flushed) = (null, null, 0, 0);
+        (_onStarting, _onCompleted, _unflushed) = (null, null, 0);
         (StatusCode, ReasonPhrase, HasStarted) = (StatusCodes.Status200OK, null, false);
         Send.Reset(window);
     }
@@ -159,12 +156,13 @@ internal sealed class Http2Response(Http2Stream stream, FrameWriter output)
         if (!HasStarted)
             Start();
         _flush.Reset();
-        _flushed += _unflushed;
-        bool hasRoom = output.Write(this, TakeUnflushed());
-        if (hasRoom || _flushed > SentAtOnceBytesMax)
-            stream.Flush();
-        else
+        long bytes = TakeUnflushed();
+        bool hasRoom = output.Write(this, bytes);
+        // Sending makes room, so that the handler goes on without a change of threads.
+        if (LoopThread.Spend(bytes) && !hasRoom && output.IsAloneInQueue(this))
             output.Flush();
+        else
+            stream.Flush();
         if (hasRoom)
             return ValueTask.FromResult(new FlushResult(isCanceled: false, isCompleted: stream.IsAborted));
         if (cancellationToken.CanBeCanceled)

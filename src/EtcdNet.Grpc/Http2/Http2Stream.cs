@@ -103,6 +103,13 @@ internal sealed class Http2Stream : IHttpRequestLifetimeFeature, IHttpResetFeatu
     /// <summary>The last frame has been written, or none will be.</summary>
     public void Closed() => EndPart();
 
+    /// <summary>The answer is about to be written, after a wait.</summary>
+    public void Prefetch()
+    {
+        Prefetcher.FetchWithParts(this);
+        Prefetcher.FetchWithParts(_connection);
+    }
+
     public void Abort() => Reset((int)Http2Error.Internal);
 
     public void Reset(int errorCode)

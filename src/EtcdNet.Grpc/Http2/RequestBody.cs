@@ -104,8 +104,7 @@ internal sealed class RequestBody(MemoryPool<byte> memory, PipeScheduler handler
     /// <summary>The handler has ended: what it has not read is taken back.</summary>
     public void Close()
     {
-        if (_whole is not null)
-            ArrayPool<byte>.Shared.Return(_whole);
+        ReleaseWhole();
         (_whole, _shown) = (null, default);
         Return(long.MaxValue, closes: true);
         ReleasePipe();
@@ -150,6 +149,8 @@ internal sealed class RequestBody(MemoryPool<byte> memory, PipeScheduler handler
         _shown = default;
         if (_whole is null)
             _pipe!.Reader.AdvanceTo(consumed, examined);
+        else if (_consumed == _wholeLength)
+            ReleaseWhole();
         Return(seen, closes: false);
     }
 
@@ -167,7 +168,7 @@ internal sealed class RequestBody(MemoryPool<byte> memory, PipeScheduler handler
 
     private ReadResult ReadWhole()
     {
-        _shown = new ReadOnlySequence<byte>(_whole!, (int)_consumed, _wholeLength - (int)_consumed);
+        _shown = _consumed == _wholeLength ? ReadOnlySequence<byte>.Empty : new ReadOnlySequence<byte>(_whole!, (int)_consumed, _wholeLength - (int)_consumed);
         return new ReadResult(_shown, isCanceled: false, isCompleted: true);
     }
 
@@ -201,6 +202,15 @@ internal sealed class RequestBody(MemoryPool<byte> memory, PipeScheduler handler
         }
         if (count > 0)
             taken(count);
+    }
+
+    /// <summary>As soon as it is read: the pool has no arrays for a thousand requests that wait for the disk.</summary>
+    private void ReleaseWhole()
+    {
+        if (_whole is not { Length: > 0 } whole)
+            return;
+        _whole = [];
+        ArrayPool<byte>.Shared.Return(whole);
     }
 
     /// <summary>Gives back the memory of what nobody has read.</summary>

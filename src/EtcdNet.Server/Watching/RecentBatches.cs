@@ -6,6 +6,9 @@ namespace EtcdNet.Server.Watching;
 /// </summary>
 internal sealed class RecentBatches(int revisionsMax, long bytesMax)
 {
+    // While nobody is behind, only a new watcher could use them; and what is kept here outlives collections of young objects.
+    private const int RevisionsMaxWhileSynced = 128;
+
     private readonly Queue<EventBatch> _batches = new();
     private long _bytes;
 
@@ -13,11 +16,12 @@ internal sealed class RecentBatches(int revisionsMax, long bytesMax)
     public int Count => _batches.Count;
 
     /// <summary>Adds the next revision; the oldest ones make room, but the newest always stays.</summary>
-    public void Add(EventBatch batch)
+    public void Add(EventBatch batch, bool isAnyoneBehind)
     {
+        int countMax = isAnyoneBehind ? revisionsMax : Math.Min(revisionsMax, RevisionsMaxWhileSynced);
         _batches.Enqueue(batch);
         _bytes += batch.ApproximateSize;
-        while (_batches.Count > 1 && (_batches.Count > revisionsMax || _bytes > bytesMax))
+        while (_batches.Count > 1 && (_batches.Count > countMax || _bytes > bytesMax))
             _bytes -= _batches.Dequeue().ApproximateSize;
     }
 

@@ -9,7 +9,7 @@ namespace EtcdNet.Server.Watching;
 /// <param name="Slice">Events of one revision; null with an answer.</param>
 internal readonly record struct QueuedResponse(object Target, EventSlice? Slice);
 
-/// <summary>Responses in order. Thousands of streams have one each, so its memory is shared with the others as soon as it is empty.</summary>
+/// <summary>Responses in order. Thousands of streams have one each, so all but the least memory is shared with the others as soon as it is empty.</summary>
 internal sealed class ResponseQueue
 {
     private const int CapacityMin = 16;
@@ -31,8 +31,13 @@ internal sealed class ResponseQueue
     /// <summary>Forgets them all.</summary>
     public void Clear()
     {
-        Return();
-        (_items, Count) = ([], 0);
+        if (_items.Length > CapacityMin)
+        {
+            Return();
+            (_items, Count) = ([], 0);
+        }
+        _items.AsSpan(0, Count).Clear();
+        Count = 0;
     }
 
     private void Grow()

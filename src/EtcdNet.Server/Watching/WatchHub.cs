@@ -390,7 +390,7 @@ public sealed class WatchHub : IWatchSink
                 _recent.Clear();
                 continue;
             }
-            _recent.Add(batch);
+            _recent.Add(batch, isAnyoneBehind: _unsynced > 0);
             _hits.Clear();
             _synced.Match(batch.Source, _hits);
             foreach (WatcherBucket<HubWatcher> bucket in _hits)

@@ -39,7 +39,7 @@ public sealed class WatchOptions
     /// <summary>Answers to creates, cancels and progress requests that may wait before requests are read no further. Default 4096.</summary>
     public int QueuedControlMax { get; init; } = 4096;
 
-    /// <summary>Revisions kept in memory for watchers that are a little behind. Default 1024.</summary>
+    /// <summary>Revisions kept in memory while watchers are behind. Default 1024.</summary>
     public int RecentRevisionsMax { get; init; } = 1024;
 
     /// <summary>Bytes of events kept in memory for watchers that are a little behind. Default 8 MiB.</summary>

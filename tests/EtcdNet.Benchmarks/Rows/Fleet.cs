@@ -8,6 +8,8 @@ namespace EtcdNet.Benchmarks.Rows;
 /// <summary>The members of one cluster, or a server alone, freshly started on loopback; all of them are paid for together. Not thread-safe.</summary>
 internal sealed class Fleet : IAsyncDisposable
 {
+    private const int LooksMax = 10;
+    private static readonly TimeSpan _quiet = TimeSpan.FromMilliseconds(250);
     private static readonly TimeSpan _startLimit = TimeSpan.FromSeconds(60);
     private static readonly TimeSpan _afterwards = TimeSpan.FromMilliseconds(200);
     private readonly TestCertificates? _authority;
@@ -54,6 +56,7 @@ internal sealed class Fleet : IAsyncDisposable
     /// <summary>Plays a load and says what it cost, with what the members still do right after it.</summary>
     public async Task<Measurement> MeasureAsync(int requests, Func<Task<Played>> play)
     {
+        await UntilQuietAsync();
         double cpu = CpuSeconds();
         Played played = await play();
         using (var timer = new PeriodicTimer(_afterwards))
@@ -92,6 +95,19 @@ internal sealed class Fleet : IAsyncDisposable
         foreach (ServerProcess member in _members)
             await member.DisposeAsync();
         _authority?.Dispose();
+    }
+
+    /// <summary>This process compiles what the last round has made hot, on a core that server and client need.</summary>
+    private static async Task UntilQuietAsync()
+    {
+        using var timer = new PeriodicTimer(_quiet);
+        for (int look = 0; look < LooksMax; look++)
+        {
+            TimeSpan before = Environment.CpuUsage.TotalTime;
+            await timer.WaitForNextTickAsync();
+            if (Environment.CpuUsage.TotalTime - before < _quiet / 20)
+                return;
+        }
     }
 
     private async Task StartAsync(int count)

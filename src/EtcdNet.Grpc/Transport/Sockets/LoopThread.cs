@@ -7,6 +7,9 @@ internal sealed class LoopThread(LoopQueues queues)
     /// <summary>What is read at a time.</summary>
     public const int BufferBytes = 64 << 10;
 
+    /// <summary>What answers may take of one turn: about a millisecond, and any single value.</summary>
+    private const int TurnBytesMax = 2 << 20;
+
     [ThreadStatic]
     private static LoopThread? s_current;
 
@@ -16,6 +19,7 @@ internal sealed class LoopThread(LoopQueues queues)
     private IThreadPoolWorkItem? _running;
     private long _turns;
     private long _turnsSeen;
+    private long _turnBytes;
 
     /// <summary>Whether this thread is one: somebody notices when it is held up.</summary>
     public static bool IsCurrent => s_current is not null;
@@ -45,6 +49,9 @@ internal sealed class LoopThread(LoopQueues queues)
             ThreadPool.UnsafeQueueUserWorkItem(work, preferLocal: false);
     }
 
+    /// <summary>Counts bytes of answers. False when other connections have waited for long enough, or this thread is none.</summary>
+    public static bool Spend(long bytes) => s_current is { } thread && (thread._turnBytes += bytes) <= TurnBytesMax;
+
     /// <summary>This thread is it from now on.</summary>
     public void Enter() => s_current = this;
 
@@ -52,6 +59,7 @@ internal sealed class LoopThread(LoopQueues queues)
     public void SetBusy(bool isBusy)
     {
         _turns++;
+        _turnBytes = 0;
         IsBusy = isBusy;
     }
 

@@ -10,8 +10,6 @@ namespace EtcdNet.Grpc.Transport.Sockets;
 /// <param name="memory">For what clients have sent and nobody has used yet.</param>
 internal sealed class SocketTransport(Func<EndPoint, Socket> bind, IMemoryPoolFactory<byte> memory) : IConnectionListenerFactory, IDisposable
 {
-    private const int Backlog = 512;
-
     // The other processors are for what the requests set going.
     private readonly SocketLoop?[] _loops = new SocketLoop?[Math.Max(1, Environment.ProcessorCount / 2)];
     private readonly MemoryPool<byte> _memory = memory.Create();
@@ -44,7 +42,8 @@ internal sealed class SocketTransport(Func<EndPoint, Socket> bind, IMemoryPoolFa
     {
         try
         {
-            socket.Listen(Backlog);
+            // As many may wait as the system allows: one that finds no room tries again only a second later.
+            socket.Listen();
             return new SocketListener(socket, _memory, NextLoop);
         }
         catch

@@ -1,0 +1,26 @@
+using System.Runtime.CompilerServices;
+using System.Runtime.Intrinsics.X86;
+
+namespace EtcdNet.Grpc.Http2;
+
+/// <summary>
+/// Among hundreds of busy connections each has left the processor's cache when its turn comes, and a request would wait for some forty small objects one after
+/// the other. Those that a constructor made lie behind their owner, and the garbage collector keeps that order, so they can be asked for at once.
+/// </summary>
+internal static class Prefetcher
+{
+    private const int LineBytes = 64;
+
+    // About what a connection takes, and a stream.
+    private const int Bytes = 2 << 10;
+
+    /// <summary>Only a hint: nothing is read, and any address is harmless.</summary>
+    public static unsafe void FetchWithParts(object owner)
+    {
+        if (!Sse.IsSupported)
+            return;
+        byte* start = (byte*)Unsafe.As<object, nint>(ref owner);
+        for (int at = 0; at < Bytes; at += LineBytes)
+            Sse.Prefetch1(start + at);
+    }
+}
