@@ -242,7 +242,10 @@ internal sealed class LogArchive(BackupOwner owner, IBackupTarget target, EntryL
         NotBefore(backups.Max(static backup => backup.Time));
         // Requests have ids that never come again; other entries may look alike.
         IReadOnlyList<Entry> piece = await ReadAsync(last, cancellation).ConfigureAwait(false);
-        return piece.LastOrDefault(static entry => entry is { Type: EntryType.Normal, Data.IsEmpty: false }) is { Index: > 0 } known && Has(known) && Has(piece[^1]) ? last : null;
+        if (piece.LastOrDefault(static entry => entry is { Type: EntryType.Normal, Data.IsEmpty: false }) is { Index: > 0 } known && Has(known) && Has(piece[^1]))
+            return last;
+        _log.Warning("the log does not go on where its copy in the backups ends; from entry {Index} on revisions can be restored again after the next backup", last.Last + 1);
+        return null;
     }
 
     private async Task<IReadOnlyList<Entry>> ReadAsync(LogName name, CancellationToken cancellation)

@@ -7,7 +7,9 @@ using EtcdNet.Storage.Records;
 using EtcdNet.Storage.WriteAhead;
 using EtcdNet.Testing;
 using Google.Protobuf;
+using Serilog;
 using Serilog.Core;
+using Serilog.Events;
 
 namespace EtcdNet.Server.Tests.Backups;
 
@@ -121,9 +123,12 @@ public sealed class LogArchiveTests : IDisposable
 
         // The same indexes in the log of another cluster.
         var other = new EntryLog(default, new ConfState(), default, [new Entry(EntryType.Normal, 1, 1, "other"u8.ToArray()), new Entry(EntryType.Normal, 1, 2, "other"u8.ToArray())]);
-        var stranger = new LogArchive(s_owner, _target, other, _holds, _state, TimeProvider.System, Logger.None);
+        var lines = new Lines();
+        using Logger log = new LoggerConfiguration().WriteTo.Sink(lines).CreateLogger();
+        var stranger = new LogArchive(s_owner, _target, other, _holds, _state, TimeProvider.System, log);
         await stranger.ResumeAsync(default);
         Assert.True(stranger.NeedsBackup);
+        Assert.Contains("from entry 3 on revisions can be restored again after the next backup", Assert.Single(lines), StringComparison.Ordinal);
     }
 
     [Fact]
@@ -326,5 +331,10 @@ public sealed class LogArchiveTests : IDisposable
         Assert.Null(_machine.Apply(entry.Index, entry.Term, request).Error);
         _state.PublishApplied(entry.Index, entry.Term);
         _state.PublishReported(entry.Index);
+    }
+
+    private sealed class Lines : List<string>, ILogEventSink
+    {
+        public void Emit(LogEvent logEvent) => Add(logEvent.RenderMessage());
     }
 }
