@@ -67,6 +67,10 @@ internal sealed class Fleet : IAsyncDisposable
             _members.Sum(static member => ProcessMeter.ResidentMebibytes(member.Id)));
     }
 
+    /// <summary>Reads the files of the stores. Some virtual machines drop pages that were idle for a minute, however much memory is free.</summary>
+    public Task WarmPageCacheAsync() => Command.RunAsync(
+        "sh", ["-c", "find \"$@\" -name wal -prune -o -type f -exec cat {} + >/dev/null", "sh", .. _members.Select(static member => member.DataDirectory)], limit: TimeSpan.FromMinutes(5));
+
     /// <summary>How many calls of a gRPC method the members have answered with OK.</summary>
     public async Task<long> HandledAsync(string path)
     {

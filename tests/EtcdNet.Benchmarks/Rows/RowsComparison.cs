@@ -20,13 +20,17 @@ internal static class RowsComparison
         (ServerTarget etcd, ServerTarget etcdNet) = (ServerTarget.Baseline, ServerTarget.EtcdNet);
         Report report = Report.Empty(etcd, etcdNet).With(options.Json);
         Console.Error.WriteLine($"{report.Machine}\n{report.Etcd}\n{report.EtcdNet}");
-        foreach ((int number, Row row) in options.Rows.Index())
+        Row[][] series = [.. options.Rows.GroupBy(static row => row.Scale?.Of ?? row.Word).Select(static rows => rows.ToArray())];
+        foreach ((int number, Row[] rows) in series.Index())
         {
-            Console.Error.Write($"{number + 1}/{options.Rows.Count} {row.Title} ");
-            Result[] results = await MeasureAsync(row, etcd, etcdNet, options);
-            Console.Error.WriteLine(string.Join(", ", results.Select(static result =>
-                $"{result.Figure} {ReportTable.Format(result.Etcd)} → {ReportTable.Format(result.EtcdNet)} ({ReportTable.Format(result.Ratio)})")));
-            report = report.With(row, results);
+            Console.Error.Write($"{number + 1}/{series.Length} {string.Join("; ", rows.Select(static row => row.Title))} ");
+            foreach ((Row row, Result[] results) in rows.Zip(await MeasureAsync(rows, etcd, etcdNet, options)))
+            {
+                Console.Error.WriteLine(string.Join(", ", results.Select(static result =>
+                    $"{result.Figure} {ReportTable.Format(result.Etcd)} → {ReportTable.Format(result.EtcdNet)} ({ReportTable.Format(result.Ratio)})")));
+                report = report.With(row, results);
+            }
+
             if (options.Json is not null)
                 report.Save(options.Json);
             if (options.Svg is not null)
@@ -37,28 +41,49 @@ internal static class RowsComparison
         return 0;
     }
 
-    private static async Task<Result[]> MeasureAsync(Row row, ServerTarget etcd, ServerTarget etcdNet, RowsOptions options)
+    /// <summary>The steps of a growth are compared with each other, so they take turns as the two servers do: the machine's speed changes from minute to minute.</summary>
+    private static async Task<Result[][]> MeasureAsync(Row[] rows, ServerTarget etcd, ServerTarget etcdNet, RowsOptions options)
     {
-        await using Fleet left = await Fleet.StartAsync(etcd, row.Members, row.IsSecured);
-        await using Fleet right = await Fleet.StartAsync(etcdNet, row.Members, row.IsSecured);
-        await row.Prepare(left);
-        await row.Prepare(right);
-        int requests = options.IsQuick ? row.Requests / QuickShare : row.Requests;
-        await row.RunAsync(left, 0, requests / WarmingShare);
-        await row.RunAsync(right, 0, requests / WarmingShare);
-        var (lefts, rights) = (new List<Measurement>(), new List<Measurement>());
-        for (int round = 1; round <= options.Rounds; round++)
+        var players = new List<Player>();
+        try
+        {
+            foreach (ServerTarget target in (ServerTarget[])[etcd, etcdNet])
+            {
+                foreach (Row row in rows)
+                    players.Add(new Player(row, await Fleet.StartAsync(target, row.Members, row.IsSecured), options.IsQuick ? row.Requests / QuickShare : row.Requests));
+            }
+
+            await PlayAsync(players, options.Rounds);
+        }
+        finally
+        {
+            foreach (Player player in players)
+                await player.Fleet.DisposeAsync();
+        }
+
+        return [.. rows.Select((row, i) =>
+            row.Bounds.Append(new Bound(Figure.Resident, 1.0)).Select(bound => Result.Of(row, bound, players[i].Rounds, players[rows.Length + i].Rounds)).ToArray())];
+    }
+
+    private static async Task PlayAsync(List<Player> players, int rounds)
+    {
+        foreach (Player player in players)
+            await player.Row.Prepare(player.Fleet);
+        foreach (Player player in players)
+            await player.Row.RunAsync(player.Fleet, 0, player.Requests / WarmingShare);
+        for (int round = 1; round <= rounds; round++)
         {
             Console.Error.Write('.');
             // Who comes first changes.
-            if (round % 2 == 0)
-                rights.Add(await row.RunAsync(right, round, requests));
-            lefts.Add(await row.RunAsync(left, round, requests));
-            if (round % 2 == 1)
-                rights.Add(await row.RunAsync(right, round, requests));
+            foreach (Player player in round % 2 == 0 ? Enumerable.Reverse(players) : players)
+                player.Rounds.Add(await player.Row.RunAsync(player.Fleet, round, player.Requests));
         }
 
         Console.Error.Write(' ');
-        return [.. row.Bounds.Append(new Bound(Figure.Resident, 1.0)).Select(bound => Result.Of(row, bound, lefts, rights))];
+    }
+
+    private sealed record Player(Row Row, Fleet Fleet, int Requests)
+    {
+        public List<Measurement> Rounds { get; } = [];
     }
 }

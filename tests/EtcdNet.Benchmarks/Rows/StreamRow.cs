@@ -46,9 +46,13 @@ internal sealed class StreamRow(string word, string title, int requests, Func<Fl
     };
 
     /// <summary>Puts and gets of random keys at the same time.</summary>
-    public static Func<Fleet, int, Task<Measurement>> Mixed(int keys) => (fleet, requests) => fleet.MeasureAsync(requests, () => TimeAsync(() => Task.WhenAll(
-        new UnaryLoad(fleet.Plain, Calls.PutPath, Connections, 5).RunAsync(requests / 2, _ => new PutRequest { Key = Filler.Key(Random.Shared.Next(keys)), Value = Calls.Value }),
-        new UnaryLoad(fleet.Plain, Calls.RangePath, Connections, 5).RunAsync(requests / 2, _ => new RangeRequest { Key = Filler.Key(Random.Shared.Next(keys)) }))));
+    public static Func<Fleet, int, Task<Measurement>> Mixed(int keys) => async (fleet, requests) =>
+    {
+        await fleet.WarmPageCacheAsync();
+        return await fleet.MeasureAsync(requests, () => TimeAsync(() => Task.WhenAll(
+            new UnaryLoad(fleet.Plain, Calls.PutPath, Connections, 5).RunAsync(requests / 2, _ => new PutRequest { Key = Filler.Key(Random.Shared.Next(keys)), Value = Calls.Value }),
+            new UnaryLoad(fleet.Plain, Calls.RangePath, Connections, 5).RunAsync(requests / 2, _ => new RangeRequest { Key = Filler.Key(Random.Shared.Next(keys)) }))));
+    };
 
     /// <summary>Nothing, for so many seconds; a request is a second of a member.</summary>
     public static Task<Measurement> IdleAsync(Fleet fleet, int seconds)
