@@ -47,6 +47,19 @@ public sealed class FrameTests
     }
 
     [Fact]
+    public async Task Frames_before_a_bad_one_are_read_once()
+    {
+        await using var host = await EchoHost.StartAsync();
+        using var client = await RawHttp2.ConnectAsync(host.Port);
+        await client.SendAsync(Call(EchoHost.Range, 1), Data(1, RawHttp2.RangeBody("a")));
+        await client.ReadRangeAsync(1);
+        await client.SendAsync(Ping, Data(2, []));
+        Assert.Equal(Frame.Ping, (await client.ReadAsync(Frame.Ping, Frame.GoAway))!.Type);
+        Assert.Equal(Frame.GoAway, (await client.ReadAsync(Frame.Ping, Frame.GoAway))!.Type);
+        Assert.Null(await client.ReadAsync());
+    }
+
+    [Fact]
     public async Task Pings_that_follow_answers_are_no_offence()
     {
         await using var host = await EchoHost.StartAsync();

@@ -59,6 +59,22 @@ public sealed class RequestBodyTests : IDisposable
         }
     }
 
+    [Fact]
+    public async Task AWholeBodyThatWasReadIsEmptyAndComplete()
+    {
+        long taken = 0;
+        RequestBody body = New(bytes => taken += bytes);
+        body.ReceiveWhole(Bytes(100));
+        foreach (int left in (int[])[100, 40, 0, 0])
+        {
+            ReadResult read = await body.ReadAsync();
+            Assert.Equal((left, true), (read.Buffer.Length, read.IsCompleted));
+            body.AdvanceTo(read.Buffer.GetPosition(Math.Min(60, left)));
+        }
+        body.Close();
+        Assert.Equal(100, taken);
+    }
+
     private static ReadOnlySequence<byte> Bytes(int count) => new(new byte[count]);
 
     private RequestBody New(Action<int>? taken = null)

@@ -10,8 +10,8 @@ namespace EtcdNet.Grpc.Http2;
 /// </summary>
 internal sealed class FrameWriter
 {
-    /// <summary>Data waits in its stream while more than this is to be sent.</summary>
-    private const int GatheredBytesMax = 128 << 10;
+    /// <summary>Data waits in its stream while more than this is to be sent. With the headers of its frames it fits an array of 64 KiB.</summary>
+    private const int GatheredBytesMax = 62 << 10;
 
     /// <summary>A handler may write so much ahead of what its client takes,</summary>
     private const int UnsentBytesMax = 64 << 10;

@@ -32,7 +32,7 @@ internal sealed class SendBuffer(Lock gate, Func<ReadOnlyMemory<byte>, ValueTask
         if (_gathered.Length - _gatheredCount < count)
         {
             // What follows a large batch is mostly as large.
-            int least = _gathered.Length == 0 ? Math.Max(BytesMin, _lastCount) : _gathered.Length * 2;
+            int least = _gathered.Length == 0 ? Math.Max(BytesMin, _lastCount) : _gathered.Length * 4;
             byte[] larger = ArrayPool<byte>.Shared.Rent(Math.Max(least, _gatheredCount + count));
             _gathered.AsSpan(0, _gatheredCount).CopyTo(larger);
             if (_gathered.Length > 0)

@@ -16,7 +16,7 @@ internal sealed class RangeAnswer : IEncodedAnswer
     public static readonly TimeSpan PinLimit = TimeSpan.FromSeconds(60);
 
     private const int PieceBytes = 32 << 10;
-    private const int KeptPieceBytes = 256 << 10;
+    private const int KeptPieceBytes = 64 << 10;
     private const int PairsPerMeasure = 1024;
     private const long KeptBytesMax = 2 << 20;
 

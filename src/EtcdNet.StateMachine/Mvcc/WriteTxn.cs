@@ -12,6 +12,9 @@ namespace EtcdNet.StateMachine.Mvcc;
 /// </summary>
 internal sealed class WriteTxn(MvccStore store, IBackend backend)
 {
+    // The tags, lengths and numbers of a pair.
+    private const int NumbersBytesMax = 64;
+
     private readonly ArrayBufferWriter<byte> _record = new(1024);
     private List<StoreEvent> _events = [];
     private long _begin;
@@ -135,6 +138,8 @@ internal sealed class WriteTxn(MvccStore store, IBackend backend)
     private int WriteRecord(in KeyVersion version, KeyValue pair)
     {
         _record.ResetWrittenCount();
+        // Room for all of it at once: grown in steps, a large value would leave as much garbage.
+        _record.GetMemory(pair.Key.Length + pair.Value.Length + NumbersBytesMax);
         pair.WriteTo(_record);
         uint crc = backend.Put(version.Revision, version.IsTombstone, _record.WrittenSpan);
         store.RecordCount++;

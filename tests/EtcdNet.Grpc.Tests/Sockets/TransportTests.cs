@@ -1,3 +1,4 @@
+using System.Globalization;
 using System.Net;
 using System.Net.Sockets;
 using EtcdNet.Grpc.Transport.Sockets;
@@ -18,6 +19,22 @@ public sealed class TransportTests
         using SocketTransport transport = SocketPair.Transport(_ => second);
         await Assert.ThrowsAsync<AddressInUseException>(async () => await transport.BindAsync(first.LocalEndPoint!));
         Assert.True(second.SafeHandle.IsClosed);
+    }
+
+    [Fact]
+    public async Task A_thousand_clients_may_wait_to_be_accepted()
+    {
+        using Socket listening = ListenSocket.Open(new IPEndPoint(IPAddress.Loopback, 0), reusePort: false);
+        using SocketTransport transport = SocketPair.Transport(_ => listening);
+        await using IConnectionListener listener = await transport.BindAsync(listening.LocalEndPoint!);
+        int allowed = int.Parse(await File.ReadAllTextAsync("/proc/sys/net/core/somaxconn"), CultureInfo.InvariantCulture);
+        for (int i = 0; i < Math.Min(1000, allowed); i++)
+        {
+            // It keeps its place in the queue when it has left.
+            using var client = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
+            await client.ConnectAsync(listener.EndPoint).WaitAsync(TimeSpan.FromSeconds(30));
+            Assert.True(client.Connected);
+        }
     }
 
     [Fact]
