@@ -271,22 +271,26 @@ internal sealed class FrameReader(Http2Connection connection, StreamTable stream
             throw WrongSize(header);
         ReadOnlySpan<byte> settings = payload.IsSingleSegment ? payload.FirstSpan : payload.ToArray();
         int window = connection.Output.InitialWindow;
+        bool shrinksTable = false;
         for (; !settings.IsEmpty; settings = settings[6..])
-            Apply(BinaryPrimitives.ReadUInt16BigEndian(settings), BinaryPrimitives.ReadUInt32BigEndian(settings[2..]), ref window);
+            Apply(BinaryPrimitives.ReadUInt16BigEndian(settings), BinaryPrimitives.ReadUInt32BigEndian(settings[2..]), ref window, ref shrinksTable);
         // Once for all that is said of it: each change goes through all streams.
         if (window != connection.Output.InitialWindow && !connection.Output.SetInitialWindow(window, streams.All))
             throw new Http2ConnectionException(Http2Error.FlowControl, $"a window of {window} bytes is too large for an open stream");
-        connection.Output.Write(FrameType.Settings, FrameFlags.Ack, 0, []);
+        connection.Output.AcknowledgeSettings(shrinksTable);
         _hasReplied = true;
     }
 
-    /// <summary>Only the window matters: nothing is pushed, no frame is larger than all must take, and the headers that leave refer to no earlier ones.</summary>
-    private static void Apply(int setting, uint value, ref int window)
+    /// <summary>Only the window and the header table matter: nothing is pushed, and no frame is larger than all must take.</summary>
+    private static void Apply(int setting, uint value, ref int window, ref bool shrinksTable)
     {
+        const int HeaderTableSize = 1;
         const int EnablePush = 2;
         const int InitialWindow = 4;
         const int FrameBytesMax = 5;
-        if (setting == InitialWindow)
+        if (setting == HeaderTableSize)
+            shrinksTable |= value < HeaderEncoder.InitialTableBytes;
+        else if (setting == InitialWindow)
             window = value <= int.MaxValue ? (int)value : throw new Http2ConnectionException(Http2Error.FlowControl, $"a window of {value} bytes");
         else if ((setting == EnablePush && value > 1) || (setting == FrameBytesMax && value is < FrameHeader.PayloadBytesMax or >= 1 << 24))
             throw Broken($"{value} for setting {setting}");

@@ -35,6 +35,7 @@ internal sealed class FrameWriter
     private readonly List<Http2Stream> _closed = [];
     private long _window = DefaultWindow;
     private long _queuedBytes;
+    private bool _owesTableSize;
 
     /// <param name="connection">Is told when headers or data leave.</param>
     /// <param name="send">Sends bytes; completes when it can take the next ones. Fails when the connection is gone.</param>
@@ -59,6 +60,16 @@ internal sealed class FrameWriter
             Span<byte> frame = _buffer.Reserve(FrameHeader.Size + payload.Length);
             new FrameHeader(payload.Length, type, flags, stream).Write(frame);
             payload.CopyTo(frame[FrameHeader.Size..]);
+        }
+    }
+
+    /// <param name="shrinksTable">The client has lowered the size of its header table. The next block must confirm that, though none uses the table (RFC 9113, 4.3.1).</param>
+    public void AcknowledgeSettings(bool shrinksTable)
+    {
+        lock (_gate)
+        {
+            new FrameHeader(0, FrameType.Settings, FrameFlags.Ack, 0).Write(_buffer.Reserve(FrameHeader.Size));
+            _owesTableSize |= shrinksTable;
         }
     }
 
@@ -343,6 +354,9 @@ internal sealed class FrameWriter
     private void WriteHeaders(Http2Response response, bool isTrailers, bool endsStream)
     {
         ReadOnlySpan<byte> block = isTrailers ? HeaderEncoder.Trailers(response, _block) : HeaderEncoder.Headers(response, _block);
+        if (_owesTableSize)
+            block = (byte[])[HeaderEncoder.NoTable, .. block];
+        _owesTableSize = false;
         byte flags = endsStream ? FrameFlags.EndStream : (byte)0;
         FrameType type = FrameType.Headers;
         do

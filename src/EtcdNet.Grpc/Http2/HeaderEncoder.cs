@@ -12,6 +12,12 @@ namespace EtcdNet.Grpc.Http2;
 /// </summary>
 internal static class HeaderEncoder
 {
+    /// <summary>The size of the dynamic table until a block announces another.</summary>
+    public const int InitialTableBytes = 4096;
+
+    /// <summary>A dynamic table size update to zero.</summary>
+    public const byte NoTable = 0x20;
+
     private const int Status200 = 8;
     private const int ContentTypeNumber = 31;
     private const byte LiteralNotKept = 0x00;
