@@ -14,7 +14,7 @@ internal enum WatcherState
 }
 
 /// <summary>What a client asked for when it created a watcher.</summary>
-internal sealed record WatchRequested(WatchRange Range)
+internal readonly record struct WatchRequested(WatchRange Range)
 {
     public WatchFilters Filters { get; init; }
 
@@ -38,7 +38,11 @@ internal sealed class HubWatcher(WatchStream stream, long id, WatchRequested req
 
     public WatchStream Stream { get; } = stream;
 
-    public WatchRequested Requested { get; } = requested;
+    public bool PreviousPair { get; } = requested.PreviousPair;
+
+    public bool Fragment { get; } = requested.Fragment;
+
+    public bool ProgressNotify { get; } = requested.ProgressNotify;
 
     public WatcherState State { get; set; }
 

@@ -12,6 +12,8 @@ internal readonly record struct QueuedResponse(object Target, EventSlice? Slice)
 /// <summary>Responses in order. Thousands of streams have one each, so all but the least memory is shared with the others as soon as it is empty.</summary>
 internal sealed class ResponseQueue
 {
+    // Most streams never have more waiting.
+    private const int FirstCapacity = 2;
     private const int CapacityMin = 16;
 
     private QueuedResponse[] _items = [];
@@ -42,7 +44,7 @@ internal sealed class ResponseQueue
 
     private void Grow()
     {
-        QueuedResponse[] larger = ArrayPool<QueuedResponse>.Shared.Rent(Math.Max(CapacityMin, 2 * Count));
+        QueuedResponse[] larger = Count == 0 ? new QueuedResponse[FirstCapacity] : ArrayPool<QueuedResponse>.Shared.Rent(Math.Max(CapacityMin, 2 * Count));
         _items.AsSpan(0, Count).CopyTo(larger);
         Return();
         _items = larger;
@@ -50,7 +52,7 @@ internal sealed class ResponseQueue
 
     private void Return()
     {
-        if (_items.Length == 0)
+        if (_items.Length < CapacityMin)
             return;
         _items.AsSpan(0, Count).Clear();
         ArrayPool<QueuedResponse>.Shared.Return(_items);

@@ -254,7 +254,7 @@ public sealed class WatchHub : IWatchSink
             DeliverUnderLock();
             foreach (HubWatcher watcher in stream.Watchers.Values)
             {
-                if (!watcher.Requested.ProgressNotify)
+                if (!watcher.ProgressNotify)
                     continue;
                 if (!watcher.Active && IsUpToDateUnderLock(watcher))
                     stream.Enqueue(answer(watcher, _revision));

@@ -29,9 +29,9 @@ internal sealed class WatchResponseWriter(
     /// <summary>Writes events for a watcher, in fragments when it asked for them and the response is too large.</summary>
     public async ValueTask WriteEventsAsync(HubWatcher watcher, EventSlice slice, long revision, CancellationToken cancellation)
     {
-        IHistory? previousFrom = watcher.Requested.PreviousPair ? history : null;
+        IHistory? previousFrom = watcher.PreviousPair ? history : null;
         int limit = hub.Options.FragmentBytes;
-        if (watcher.Requested.Fragment && slice.Count > 1 && Size(slice, previousFrom) >= limit)
+        if (watcher.Fragment && slice.Count > 1 && Size(slice, previousFrom) >= limit)
         {
             for (int first = 0; first < slice.Count;)
             {
@@ -54,12 +54,12 @@ internal sealed class WatchResponseWriter(
     /// </summary>
     public async ValueTask WriteEventsAsync(HubWatcher watcher, IReadOnlyList<EventSlice> slices, long revision, CancellationToken cancellation)
     {
-        if (watcher.Requested.Fragment || _raw is null)
+        if (watcher.Fragment || _raw is null)
         {
             await WriteEventsAsync(watcher, EventSlice.Join(slices), revision, cancellation);
             return;
         }
-        IHistory? previousFrom = watcher.Requested.PreviousPair ? history : null;
+        IHistory? previousFrom = watcher.PreviousPair ? history : null;
         await _raw.BeginRawAsync(HeadOf(watcher.Id, revision, fragment: false), slices.Sum(slice => slice.EncodedSize(previousFrom)), cancellation);
         foreach (EventSlice slice in slices)
         {

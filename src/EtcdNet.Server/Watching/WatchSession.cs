@@ -21,6 +21,7 @@ internal sealed class WatchSession(
     });
     private readonly Lock _timerGate = new();
     private ITimer? _progressTimer;
+    private Func<HubWatcher, long, WatchResponse>? _created;
 
     /// <summary>Runs until cancelled, which is no failure, or until one of the two directions fails. The client's half-close is no end.</summary>
     public async Task RunAsync(
@@ -109,7 +110,7 @@ internal sealed class WatchSession(
         try
         {
             Admission? admission = guard is null ? null : await guard.AdmitAsync(context, wanted.Range);
-            return wanted.Range.IsEmpty ? "mvcc: watcher range is empty" : hub.Create(_stream, wanted, Created, admission);
+            return wanted.Range.IsEmpty ? "mvcc: watcher range is empty" : hub.Create(_stream, wanted, _created ??= Created, admission);
         }
         catch (EtcdException refused) when (refused.Code != Protocol.GrpcStatus.Unavailable)
         {

@@ -1,3 +1,4 @@
+using System.Runtime.InteropServices;
 using EtcdNet.Protocol.Mvccpb;
 using EtcdNet.StateMachine;
 using EtcdNet.StateMachine.Mvcc;
@@ -11,9 +12,10 @@ namespace EtcdNet.Server.Watching;
 public sealed class WatcherGroup<T>
     where T : Watcher
 {
-    private readonly Dictionary<ReadOnlyMemory<byte>, Place> _keys = new(KeyComparer.Instance);
-    private readonly IntervalTree<Place> _ranges = new();
-    private readonly List<Place> _stabbed = [];
+    // Each key or range has a chain of buckets, one for each combination of filters.
+    private readonly Dictionary<ReadOnlyMemory<byte>, WatcherBucket<T>> _keys = new(KeyComparer.Instance);
+    private readonly IntervalTree<WatcherBucket<T>> _ranges = new();
+    private readonly List<WatcherBucket<T>> _stabbed = [];
     private long _round;
 
     /// <summary>Number of watchers.</summary>
@@ -29,27 +31,17 @@ public sealed class WatcherGroup<T>
             throw new InvalidOperationException("the watcher is in a group already");
         if (watcher.Range.IsEmpty)
             throw new ArgumentException("the range is empty", nameof(watcher));
-        Place? place = Find(watcher.Range);
-        if (place is null)
-        {
-            place = new Place();
-            if (watcher.Range.IsSingle)
-                _keys.Add(watcher.Range.Key, place);
-            else
-                _ranges.Add(watcher.Range, place);
-        }
-        place.Bucket(watcher.Filters).Add(watcher);
-        place.Count++;
+        FindOrAdd(watcher).For(watcher.Filters).Add(watcher);
         Count++;
     }
 
     /// <summary>Removes a watcher of this group.</summary>
     public void Remove(T watcher)
     {
-        Place place = Find(watcher.Range) ?? throw new InvalidOperationException("the watcher is not in this group");
-        place.Bucket(watcher.Filters).Remove(watcher);
+        WatcherBucket<T> chain = Find(watcher.Range) ?? throw new InvalidOperationException("the watcher is not in this group");
+        chain.For(watcher.Filters).Remove(watcher);
         Count--;
-        if (--place.Count > 0)
+        if (!chain.IsChainEmpty)
             return;
         if (watcher.Range.IsSingle)
             _keys.Remove(watcher.Range.Key);
@@ -70,39 +62,38 @@ public sealed class WatcherGroup<T>
         {
             ReadOnlyMemory<byte> key = events[i].KeyValue.Key.Memory;
             WatchFilters unwanted = events[i].Type == Event.Types.EventType.Put ? WatchFilters.NoPut : WatchFilters.NoDelete;
-            if (_keys.TryGetValue(key, out Place? exact))
-                exact.Hit(i, unwanted, _round, hits);
+            if (_keys.TryGetValue(key, out WatcherBucket<T>? exact))
+                Hit(exact, i, unwanted, hits);
             if (_ranges.Count == 0)
                 continue;
             _stabbed.Clear();
             _ranges.Stab(key, _stabbed);
-            foreach (Place place in _stabbed)
-                place.Hit(i, unwanted, _round, hits);
+            foreach (WatcherBucket<T> chain in _stabbed)
+                Hit(chain, i, unwanted, hits);
         }
     }
 
-    private Place? Find(WatchRange range) =>
+    private WatcherBucket<T>? Find(WatchRange range) =>
         range.IsSingle ? _keys.GetValueOrDefault(range.Key) : _ranges.Find(range);
 
-    /// <summary>One key or range, with a bucket for each combination of filters.</summary>
-    private sealed class Place
+    private WatcherBucket<T> FindOrAdd(T watcher)
     {
-        private readonly WatcherBucket<T>?[] _buckets = new WatcherBucket<T>?[4];
+        if (watcher.Range.IsSingle)
+            return CollectionsMarshal.GetValueRefOrAddDefault(_keys, watcher.Range.Key, out _) ??= new WatcherBucket<T>(watcher.Filters);
+        if (_ranges.Find(watcher.Range) is not { } chain)
+            _ranges.Add(watcher.Range, chain = new WatcherBucket<T>(watcher.Filters));
+        return chain;
+    }
 
-        public int Count { get; set; }
-
-        public WatcherBucket<T> Bucket(WatchFilters filters) => _buckets[(int)filters] ??= new WatcherBucket<T>();
-
-        public void Hit(int place, WatchFilters unwanted, long round, List<WatcherBucket<T>> hits)
+    private void Hit(WatcherBucket<T> chain, int place, WatchFilters unwanted, List<WatcherBucket<T>> hits)
+    {
+        for (WatcherBucket<T>? bucket = chain; bucket is not null; bucket = bucket.Next)
         {
-            for (int filters = 0; filters < _buckets.Length; filters++)
-            {
-                if (_buckets[filters] is not { Count: > 0 } bucket || ((WatchFilters)filters & unwanted) != 0)
-                    continue;
-                if (bucket.StartRound(round))
-                    hits.Add(bucket);
-                bucket.Matched.Add(place);
-            }
+            if (bucket.Count == 0 || (bucket.Filters & unwanted) != 0)
+                continue;
+            if (bucket.StartRound(_round))
+                hits.Add(bucket);
+            bucket.Matched.Add(place);
         }
     }
 }
