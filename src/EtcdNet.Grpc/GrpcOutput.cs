@@ -56,10 +56,20 @@ public sealed class GrpcOutput : IBufferWriter<byte>
         cancellation.ThrowIfCancellationRequested();
         ThrowIfBusy();
         await _response.StartAsync(CancellationToken.None).ConfigureAwait(false);
-        // Torn, unless all of it is written.
-        Missing = 1;
-        (Size, Missing) = (MessagePrefix.WriteWith(_body, message), 0);
-        _observer?.MessageSent(_method, (int)Size);
+        Add(message);
+        await FlushAsync(cancellation).ConfigureAwait(false);
+    }
+
+    /// <summary>Sends small messages together.</summary>
+    /// <exception cref="OperationCanceledException">The token fired.</exception>
+    public async ValueTask WriteAsync(IReadOnlyList<IMessage> messages, CancellationToken cancellation)
+    {
+        ArgumentNullException.ThrowIfNull(messages);
+        cancellation.ThrowIfCancellationRequested();
+        ThrowIfBusy();
+        await _response.StartAsync(CancellationToken.None).ConfigureAwait(false);
+        for (int i = 0; i < messages.Count; i++)
+            Add(messages[i]);
         await FlushAsync(cancellation).ConfigureAwait(false);
     }
 
@@ -103,6 +113,14 @@ public sealed class GrpcOutput : IBufferWriter<byte>
         _ = _call.Http;
         if (Missing > 0)
             throw new InvalidOperationException($"a message of {_method.Path} begins where {Missing} bytes of another one are missing");
+    }
+
+    private void Add(IMessage message)
+    {
+        // Torn, unless all of it is written.
+        Missing = 1;
+        (Size, Missing) = (MessagePrefix.WriteWith(_body, message), 0);
+        _observer?.MessageSent(_method, (int)Size);
     }
 
     private void Begin(long size)

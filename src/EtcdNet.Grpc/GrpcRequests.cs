@@ -12,6 +12,9 @@ namespace EtcdNet.Grpc;
 public sealed class GrpcRequests<T>
     where T : class
 {
+    /// <summary>Bounds what is parsed before the handler has seen any of it: some hundred renewals of leases.</summary>
+    private const int FollowingBytesMax = 4 << 10;
+
     private readonly GrpcCall _call;
     private readonly HostState _host;
     private readonly IRequestParser<T> _parser;
@@ -29,8 +32,11 @@ public sealed class GrpcRequests<T>
     /// </summary>
     /// <exception cref="RpcException">What has come is no message, with grpc-go's text.</exception>
     /// <exception cref="OperationCanceledException">The token fired, or the host stops.</exception>
+    public ValueTask<T?> ReadAsync(CancellationToken cancellation) => ReadAsync(following: null, cancellation);
+
+    /// <summary>As <see cref="ReadAsync(CancellationToken)"/>, and adds small messages that have arrived behind it to <paramref name="following"/>.</summary>
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
-    public async ValueTask<T?> ReadAsync(CancellationToken cancellation)
+    public async ValueTask<T?> ReadAsync(Queue<T>? following, CancellationToken cancellation)
     {
         while (true)
         {
@@ -46,7 +52,7 @@ public sealed class GrpcRequests<T>
                 return _call.ReadingBroke(error) is { } failure ? throw failure : null;
             }
             ReadOnlySequence<byte> buffer = read.Buffer;
-            if (TryTake(buffer, out T? message))
+            if (TryTake(buffer, following, out T? message))
                 return message;
             _body.AdvanceTo(buffer.Start, buffer.End);
             if (!read.IsCompleted)
@@ -59,7 +65,7 @@ public sealed class GrpcRequests<T>
     }
 
     /// <summary>Takes the first message, if it is there as a whole.</summary>
-    private bool TryTake(in ReadOnlySequence<byte> buffer, out T? message)
+    private bool TryTake(in ReadOnlySequence<byte> buffer, Queue<T>? following, out T? message)
     {
         message = null;
         if (MessagePrefix.Read(buffer) is not { } prefix)
@@ -73,15 +79,38 @@ public sealed class GrpcRequests<T>
         if (buffer.Length - MessagePrefix.Size < prefix.Length)
             return false;
         ReadOnlySequence<byte> payload = buffer.Slice(MessagePrefix.Size, prefix.Length);
+        SequencePosition end = payload.End;
         try
         {
             message = _parser.Read(prefix.Flag == 1 ? Unpack(payload, maxSize) : payload, _host);
+            if (following is not null)
+                end = buffer.GetPosition(TakeFollowing(buffer.Slice(end).First, following), end);
         }
         finally
         {
-            _body.AdvanceTo(payload.End);
+            _body.AdvanceTo(end);
         }
         return true;
+    }
+
+    /// <summary>Takes whole, uncompressed messages, and gives the number of their bytes.</summary>
+    private int TakeFollowing(ReadOnlyMemory<byte> bytes, Queue<T> following)
+    {
+        int limit = Math.Min(bytes.Length, Math.Min(FollowingBytesMax, _host.Options.MaxReceiveMessageSize));
+        int taken = 0;
+        try
+        {
+            while (limit - taken - MessagePrefix.Size is >= 0 and var room && MessagePrefix.Read(bytes.Span[taken..]) is { Flag: 0 } prefix && prefix.Length <= room)
+            {
+                following.Enqueue(_parser.Read(new ReadOnlySequence<byte>(bytes.Slice(taken + MessagePrefix.Size, (int)prefix.Length)), _host));
+                taken += MessagePrefix.Size + (int)prefix.Length;
+            }
+        }
+        catch (RpcException)
+        {
+            // The next read refuses it, after those before it are answered.
+        }
+        return taken;
     }
 
     private ReadOnlySequence<byte> Unpack(in ReadOnlySequence<byte> payload, int maxSize)

@@ -175,6 +175,37 @@ public sealed class StreamEndTests
         Assert.Equal(0, stream.Status().Code);
     }
 
+    /// <summary>Behind them is a message that is none, one that is too large, or a torn one.</summary>
+    [Theory]
+    [InlineData(new byte[] { 0, 0, 0, 0, 2, 0x0a, 0x05 }, 13)]
+    [InlineData(new byte[] { 0, 0xff, 0xff, 0xff, 0xff }, 8)]
+    [InlineData(new byte[] { 0, 0, 0, 0, 9, 1 }, 2)]
+    public async Task Messages_that_are_taken_together_are_answered_before_a_bad_one_is_refused(byte[] last, int code)
+    {
+        const int Count = 1000;
+        int largestBatch = 0;
+        await using GrpcHost host = await StartAsync(async (requests, call) =>
+        {
+            Queue<WatchRequest> following = [];
+            while (await requests.ReadAsync(following, call.Cancellation) is { } first)
+            {
+                IMessage[] answers = [.. following.Prepend(first).Select(static request => new WatchResponse { WatchId = request.CreateRequest.WatchId })];
+                following.Clear();
+                largestBatch = Math.Max(largestBatch, answers.Length);
+                await call.Output.WriteAsync(answers, call.Cancellation);
+            }
+        });
+        using var client = new GrpcClient(Url(host));
+        using GrpcStream stream = await client.OpenAsync(Path).InTimeAsync();
+        stream.WriteRaw([.. Enumerable.Range(1, Count).SelectMany(static id => GrpcClient.Frame(Watch(id).ToByteArray())), .. last]);
+        stream.End();
+        for (int id = 1; id <= Count; id++)
+            Assert.Equal(id, (await stream.ReadAsync(WatchResponse.Parser).InTimeAsync())?.WatchId);
+        Assert.Null(await stream.ReadAsync(WatchResponse.Parser).InTimeAsync());
+        Assert.Equal(code, stream.Status().Code);
+        Assert.InRange(largestBatch, 2, Count / 2);
+    }
+
     [Theory]
     [InlineData("deadline", GrpcStatusCode.DeadlineExceeded, "context deadline exceeded")]
     [InlineData("abort", GrpcStatusCode.Canceled, "context canceled")]

@@ -39,7 +39,8 @@ internal readonly record struct MessagePrefix(byte Flag, uint Length)
         return length;
     }
 
-    private static MessagePrefix Read(ReadOnlySpan<byte> prefix) => new(prefix[0], BinaryPrimitives.ReadUInt32BigEndian(prefix[1..]));
+    /// <summary>Of at least <see cref="Size"/> bytes.</summary>
+    public static MessagePrefix Read(ReadOnlySpan<byte> prefix) => new(prefix[0], BinaryPrimitives.ReadUInt32BigEndian(prefix[1..]));
 
     private static MessagePrefix? ReadPieces(in ReadOnlySequence<byte> buffer)
     {

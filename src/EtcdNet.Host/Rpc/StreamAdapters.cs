@@ -10,6 +10,8 @@ internal sealed class RequestStream<T>(GrpcRequests<T> requests) : IRequestStrea
     where T : class, IMessage<T>
 {
     public ValueTask<T?> ReadAsync(CancellationToken cancellation) => requests.ReadAsync(cancellation);
+
+    public ValueTask<T?> ReadAsync(Queue<T> following, CancellationToken cancellation) => requests.ReadAsync(following, cancellation);
 }
 
 /// <summary>The answers of a service, for a gRPC stream.</summary>
@@ -27,6 +29,12 @@ internal sealed class ResponseStream<T>(GrpcOutput output) : IResponseStream<T>,
     {
         _unflushed = 0;
         return output.WriteAsync(message, cancellation);
+    }
+
+    public ValueTask WriteAsync(IReadOnlyList<T> messages, CancellationToken cancellation)
+    {
+        _unflushed = 0;
+        return output.WriteAsync(messages, cancellation);
     }
 
     public async ValueTask WriteRawAsync(ReadOnlyMemory<byte> head, ReadOnlyMemory<byte> body, CancellationToken cancellation)

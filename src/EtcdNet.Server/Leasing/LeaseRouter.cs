@@ -2,7 +2,6 @@ using EtcdNet.Protocol;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Server.Consensus;
 using EtcdNet.Server.Membership;
-using EtcdNet.Server.Services;
 using EtcdNet.StateMachine.Errors;
 
 namespace EtcdNet.Server.Leasing;
@@ -23,13 +22,12 @@ public sealed class LeaseRouter(
 {
     /// <summary>Renews a lease.</summary>
     /// <param name="id">The lease.</param>
-    /// <param name="guard">Judges the caller, when this member is up to date or, where another one renews, as far as this one is. Null allows it.</param>
-    /// <param name="context">The caller.</param>
+    /// <param name="batch">The renewals that it has arrived with.</param>
     /// <param name="cancellation">Ends the waiting.</param>
     /// <returns>The TTL in seconds, 0 when there is no such lease.</returns>
-    /// <exception cref="EtcdException">NoLeader, NotLeader, Timeout, or what <paramref name="guard"/> throws.</exception>
-    public ValueTask<long> RenewAsync(long id, ILeaseGuard? guard, CallContext context, CancellationToken cancellation) =>
-        RouteAsync<Renewal, long>(new Renewal(this, id, guard, context), cancellation);
+    /// <exception cref="EtcdException">NoLeader, NotLeader, Timeout, or what the batch's guard throws.</exception>
+    public ValueTask<long> RenewAsync(long id, RenewalBatch batch, CancellationToken cancellation) =>
+        RouteAsync<Renewal, long>(new Renewal(this, id, batch), cancellation);
 
     /// <summary>
     /// Asks for the time that a lease still has. Null when there is no such lease. Keys only when asked for; this member has then
@@ -119,7 +117,7 @@ public sealed class LeaseRouter(
             try
             {
                 if (now.IsLeader)
-                    return await question.AskHereAsync(await ConfirmAsync(cancellation), cancellation);
+                    return await question.AskHereAsync(now.Term, cancellation);
                 if (link is not null)
                     return await AskLeaderAsync<TQuestion, T>(question, link, now, cancellation);
             }
@@ -146,15 +144,17 @@ public sealed class LeaseRouter(
     /// <summary>What this member answers when it leads, and the leader otherwise. A value: most are answered here and at once, and need no memory then.</summary>
     private interface IQuestion<T>
     {
-        ValueTask<T> AskHereAsync(Confirmation confirmed, CancellationToken cancellation);
+        ValueTask<T> AskHereAsync(ulong term, CancellationToken cancellation);
 
         ValueTask<T> AskLeaderAsync(IPeerClient link, ulong leader, CancellationToken cancellation);
     }
 
-    private readonly record struct Renewal(LeaseRouter Router, long Id, ILeaseGuard? Guard, CallContext Context) : IQuestion<long>
+    private readonly record struct Renewal(LeaseRouter Router, long Id, RenewalBatch Batch) : IQuestion<long>
     {
-        public async ValueTask<long> AskHereAsync(Confirmation confirmed, CancellationToken cancellation)
+        public async ValueTask<long> AskHereAsync(ulong term, CancellationToken cancellation)
         {
+            if (Batch.Confirmed is not { } confirmed || confirmed.Term != term)
+                Batch.Confirmed = confirmed = await Router.ConfirmAsync(cancellation);
             await CheckAsync();
             return await Router.RenewConfirmedAsync(Id, confirmed, cancellation);
         }
@@ -165,12 +165,12 @@ public sealed class LeaseRouter(
             return await link.RenewLeaseAsync(leader, Id, cancellation);
         }
 
-        private ValueTask CheckAsync() => Guard is null ? ValueTask.CompletedTask : Guard.CheckAsync(Context, LeaseAccess.Write, Router.KeysOf(Id));
+        private ValueTask CheckAsync() => Batch.Guard is not { } guard ? ValueTask.CompletedTask : guard.CheckAsync(Batch.Context, LeaseAccess.Write, Router.KeysOf(Id));
     }
 
     private readonly record struct TimeQuestion(LeaseRouter Router, LeaseTimeToLiveRequest Request) : IQuestion<LeaseTimeToLiveResponse?>
     {
-        public ValueTask<LeaseTimeToLiveResponse?> AskHereAsync(Confirmation confirmed, CancellationToken cancellation) => ValueTask.FromResult(Router.Look(Request));
+        public ValueTask<LeaseTimeToLiveResponse?> AskHereAsync(ulong term, CancellationToken cancellation) => Router.TimeToLiveHereAsync(Request, cancellation);
 
         public async ValueTask<LeaseTimeToLiveResponse?> AskLeaderAsync(IPeerClient link, ulong leader, CancellationToken cancellation)
         {
@@ -182,7 +182,4 @@ public sealed class LeaseRouter(
             return answer;
         }
     }
-
-    /// <summary>A quorum has confirmed the leadership of a term some time after it was asked to.</summary>
-    private readonly record struct Confirmation(ulong Term, long AskedAt);
 }

@@ -63,6 +63,9 @@ public interface IRequestStream<T>
 {
     /// <summary>The next message, or null when the client has half-closed or left. When it left, the call's cancellation has fired.</summary>
     ValueTask<T?> ReadAsync(CancellationToken cancellation);
+
+    /// <summary>The same. Messages that have already arrived behind it may be added to <paramref name="following"/>.</summary>
+    ValueTask<T?> ReadAsync(Queue<T> following, CancellationToken cancellation) => ReadAsync(cancellation);
 }
 
 /// <summary>
@@ -74,4 +77,11 @@ public interface IResponseStream<T>
 {
     /// <summary>Writes one message and sends it on its way.</summary>
     ValueTask WriteAsync(T message, CancellationToken cancellation);
+
+    /// <summary>Writes small messages, together where the transport can.</summary>
+    async ValueTask WriteAsync(IReadOnlyList<T> messages, CancellationToken cancellation)
+    {
+        foreach (T message in messages)
+            await WriteAsync(message, cancellation);
+    }
 }

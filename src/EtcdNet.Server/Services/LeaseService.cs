@@ -75,12 +75,23 @@ public sealed class LeaseService(
         using IDisposable? registration = context.RequireLeader ? leader.Register(lost.Cancel) : null;
         try
         {
-            while (await requests.ReadAsync(ended.Token) is { } request)
+            Queue<LeaseKeepAliveRequest> following = [];
+            List<LeaseKeepAliveResponse> answers = [];
+            while (await requests.ReadAsync(following, ended.Token) is { } request)
             {
-                // The header is made first: a client must not see a live lease together with a revision at which it was revoked.
-                ResponseHeader header = headers.Header(history.CurrentRevision);
-                long ttl = await router.RenewAsync(request.ID, guard, context, ended.Token);
-                await responses.WriteAsync(new LeaseKeepAliveResponse { Header = header, ID = request.ID, TTL = ttl }, ended.Token);
+                var batch = new RenewalBatch(guard, context);
+                do
+                {
+                    // The header is made first: a client must not see a live lease together with a revision at which it was revoked.
+                    ResponseHeader header = headers.Header(history.CurrentRevision);
+                    ValueTask<long> renewal = router.RenewAsync(request.ID, batch, ended.Token);
+                    // A renewal that waits or fails holds back no earlier answer.
+                    if (!renewal.IsCompletedSuccessfully)
+                        await SendAsync(answers, responses, ended.Token);
+                    answers.Add(new LeaseKeepAliveResponse { Header = header, ID = request.ID, TTL = await renewal });
+                }
+                while (following.TryDequeue(out request));
+                await SendAsync(answers, responses, ended.Token);
             }
         }
         catch (OperationCanceledException) when (stopping.IsCancellationRequested)
@@ -148,5 +159,12 @@ public sealed class LeaseService(
             if (id != 0 && !expirer.Store.Contains(id))
                 return id;
         }
+    }
+
+    private static async ValueTask SendAsync(List<LeaseKeepAliveResponse> answers, IResponseStream<LeaseKeepAliveResponse> responses, CancellationToken cancellation)
+    {
+        if (answers.Count > 0)
+            await responses.WriteAsync(answers, cancellation);
+        answers.Clear();
     }
 }

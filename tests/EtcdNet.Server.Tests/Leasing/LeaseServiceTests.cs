@@ -119,6 +119,60 @@ public sealed class LeaseServiceTests
     }
 
     [Fact]
+    public async Task Renewals_that_arrive_together_share_a_confirmation_and_later_ones_get_their_own()
+    {
+        using var world = Leader();
+        await GrantAsync(world, 5, 60);
+        var responses = new FakeResponses<LeaseKeepAliveResponse>();
+        int waits = world.Consensus.Waits;
+        await world.Service.LeaseKeepAliveAsync(new Renewals([5, 6, 5], [7, 5]), responses, LeaseWorld.Context).WaitAsync(Deadline.Limit);
+        Assert.Equal([(5, 60), (6, 0), (5, 60), (7, 0), (5, 60)], Answered(responses));
+        Assert.Equal(waits + 2, world.Consensus.Waits);
+    }
+
+    [Fact]
+    public async Task A_confirmation_does_not_hold_for_renewals_in_a_later_term()
+    {
+        var guard = new Guard();
+        using var world = Leader(guard);
+        await GrantAsync(world, 5, 60);
+        List<ulong> confirmed = [];
+        world.Consensus.OnWait = () =>
+        {
+            confirmed.Add(world.Consensus.Current.Term);
+            return ValueTask.CompletedTask;
+        };
+        guard.OnCheck = () =>
+        {
+            guard.OnCheck = null;
+            world.Consensus.Current = world.Consensus.Current with { Term = 4 };
+            world.Promote(TimeSpan.FromSeconds(1));
+        };
+        await world.Service.LeaseKeepAliveAsync(new Renewals([5, 5, 5]), new FakeResponses<LeaseKeepAliveResponse>(), LeaseWorld.Context).WaitAsync(Deadline.Limit);
+        Assert.Equal([2UL, 4UL], confirmed);
+    }
+
+    [Fact]
+    public async Task A_renewal_that_waits_or_is_refused_holds_back_no_earlier_answer()
+    {
+        using var world = Leader(new Guard { Refuse = true });
+        await GrantAsync(world, 5, 60);
+        await GrantAsync(world, 6, 10);
+        await GrantAsync(world, 7, 60);
+        world.Leases.Attach(7, "foreign"u8.ToArray());
+        var revoke = new TaskCompletionSource();
+        world.Proposer.Before = (_, _) => revoke.Task;
+        world.Seconds(11);
+        var responses = new FakeResponses<LeaseKeepAliveResponse>();
+        Task ended = world.Service.LeaseKeepAliveAsync(new Renewals([5, 6, 5, 7, 5]), responses, LeaseWorld.Context);
+        Assert.Equal(60, (await responses.NextAsync()).TTL);
+        revoke.SetResult();
+        var refused = await Assert.ThrowsAsync<EtcdException>(() => ended.WaitAsync(Deadline.Limit));
+        Assert.Equal(EtcdError.PermissionDenied.Message, refused.Message);
+        Assert.Equal([(6, 0), (5, 60)], Answered(responses));
+    }
+
+    [Fact]
     public async Task Time_to_live_tells_whole_seconds_keys_and_minus_one_when_gone()
     {
         using var world = Leader();
@@ -346,6 +400,14 @@ public sealed class LeaseServiceTests
         return (requests, responses, world.Service.LeaseKeepAliveAsync(requests, responses, context ?? LeaseWorld.Context));
     }
 
+    private static List<(long Id, long Ttl)> Answered(FakeResponses<LeaseKeepAliveResponse> responses)
+    {
+        List<(long, long)> answers = [];
+        while (responses.TryNext(out LeaseKeepAliveResponse? answer))
+            answers.Add((answer!.ID, answer.TTL));
+        return answers;
+    }
+
     /// <summary>Lets time pass in small steps until a task that polls on another thread is done.</summary>
     private static Task AdvanceUntilAsync(LeaseWorld world, Task task) =>
         Deadline.UntilAsync(
@@ -362,6 +424,21 @@ public sealed class LeaseServiceTests
     {
         await Deadline.UntilAsync(() => world.Time.ActiveTimers == timers, "the pauses before the next try");
         world.Seconds(new LeaseServiceOptions().LeaderPoll.TotalSeconds);
+    }
+
+    /// <summary>Renewals of these leases, each array arriving at once; then the client half-closes.</summary>
+    private sealed class Renewals(params long[][] arrivals) : IRequestStream<LeaseKeepAliveRequest>
+    {
+        private readonly Queue<long[]> _arrivals = new(arrivals);
+
+        public ValueTask<LeaseKeepAliveRequest?> ReadAsync(CancellationToken cancellation) => throw new NotSupportedException();
+
+        public ValueTask<LeaseKeepAliveRequest?> ReadAsync(Queue<LeaseKeepAliveRequest> following, CancellationToken cancellation)
+        {
+            foreach (long id in _arrivals.TryDequeue(out long[]? ids) ? ids : [])
+                following.Enqueue(new LeaseKeepAliveRequest { ID = id });
+            return ValueTask.FromResult(following.TryDequeue(out LeaseKeepAliveRequest? first) ? first : null);
+        }
     }
 
     private sealed class Forwarder : SilentClient
@@ -400,9 +477,12 @@ public sealed class LeaseServiceTests
 
         public List<LeaseAccess> Asked { get; } = [];
 
+        public Action? OnCheck { get; set; }
+
         public ValueTask CheckAsync(CallContext context, LeaseAccess access, IEnumerable<ReadOnlyMemory<byte>> keys)
         {
             Asked.Add(access);
+            OnCheck?.Invoke();
             return Refuse && keys.Any() ? throw EtcdError.PermissionDenied.ToException() : ValueTask.CompletedTask;
         }
 
