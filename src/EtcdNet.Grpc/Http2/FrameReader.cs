@@ -19,6 +19,7 @@ internal sealed class FrameReader(Http2Connection connection, StreamTable stream
     private bool _isGreeted;
     private bool _hasSettings;
     private bool _hasReplied;
+    private bool _isProbed;
 
     /// <summary>The last stream that the client has opened.</summary>
     public int LastStream { get; private set; }
@@ -65,6 +66,7 @@ internal sealed class FrameReader(Http2Connection connection, StreamTable stream
         }
         finally
         {
+            AcknowledgeProbe();
             RunArrived();
         }
     }
@@ -304,8 +306,27 @@ internal sealed class FrameReader(Http2Connection connection, StreamTable stream
         // Clients slow their pings down when they read this text.
         if (pings.PingArrived())
             throw new Http2ConnectionException(Http2Error.EnhanceYourCalm, "too_many_pings");
-        connection.Output.Write(FrameType.Ping, FrameFlags.Ack, 0, payload.IsSingleSegment ? payload.FirstSpan : payload.ToArray());
+        ReadOnlySpan<byte> data = payload.IsSingleSegment ? payload.FirstSpan : payload.ToArray();
+        AcknowledgeProbe();
+        if (data.SequenceEqual(FrameWriter.Probe))
+        {
+            _isProbed = true;
+        }
+        else
+        {
+            // Acknowledgements keep the order of their pings.
+            connection.Output.WriteOwed();
+            connection.Output.Write(FrameType.Ping, FrameFlags.Ack, 0, data);
+        }
         _hasReplied = true;
+    }
+
+    /// <summary>After the frames that came with the probe: the requests are mostly behind it.</summary>
+    private void AcknowledgeProbe()
+    {
+        if (_isProbed)
+            connection.Output.AcknowledgeProbe(areAnswersDue: _arrived.Count > 0);
+        _isProbed = false;
     }
 
     private void TakeWindowUpdate(in FrameHeader header, in ReadOnlySequence<byte> payload)

@@ -27,6 +27,9 @@ internal sealed class FrameWriter
 
     private const int DefaultWindow = 65_535;
 
+    /// <summary>Well below the two thirds of a window from which a probe makes grpc-go enlarge it.</summary>
+    private const int ProbedBytesMin = 16 << 10;
+
     private readonly Lock _gate = new();
     private readonly ConnectionState _connection;
     private readonly SendBuffer _buffer;
@@ -36,6 +39,8 @@ internal sealed class FrameWriter
     private long _window = DefaultWindow;
     private long _queuedBytes;
     private bool _owesTableSize;
+    private bool _owesProbeAck;
+    private long _dataSinceProbe;
 
     /// <param name="connection">Is told when headers or data leave.</param>
     /// <param name="send">Sends bytes; completes when it can take the next ones. Fails when the connection is gone.</param>
@@ -45,6 +50,9 @@ internal sealed class FrameWriter
         _connection = connection;
         _buffer = new SendBuffer(_gate, send, Sent, broken);
     }
+
+    /// <summary>The ping with which grpc-go estimates the bandwidth-delay product, after nearly every answer.</summary>
+    public static ReadOnlySpan<byte> Probe => [2, 4, 16, 16, 9, 14, 7, 7];
 
     /// <summary>The window that each new stream begins with. Used by the connection's reading side.</summary>
     public int InitialWindow { get; private set; } = DefaultWindow;
@@ -71,6 +79,29 @@ internal sealed class FrameWriter
             new FrameHeader(0, FrameType.Settings, FrameFlags.Ack, 0).Write(_buffer.Reserve(FrameHeader.Size));
             _owesTableSize |= shrinksTable;
         }
+    }
+
+    /// <summary>
+    /// Acknowledges a <see cref="Probe"/>. When answers are due and too little was sent for it to tell anything, that waits for the next answer or for
+    /// <see cref="WriteOwed"/>: alone it would cost both sides as many system calls as the answers do.
+    /// </summary>
+    public void AcknowledgeProbe(bool areAnswersDue)
+    {
+        lock (_gate)
+        {
+            bool waits = areAnswersDue && !_owesProbeAck && _dataSinceProbe < ProbedBytesMin;
+            WriteOwedAck();
+            (_owesProbeAck, _dataSinceProbe) = (true, 0);
+            if (!waits)
+                WriteOwedAck();
+        }
+    }
+
+    /// <summary>Writes an acknowledgement that waits for an answer. False when none does.</summary>
+    public bool WriteOwed()
+    {
+        lock (_gate)
+            return WriteOwedAck();
     }
 
     public void WriteReset(int stream, Http2Error error) => WriteNumber(FrameType.Reset, stream, (int)error);
@@ -290,6 +321,7 @@ internal sealed class FrameWriter
     /// <summary>Puts into frames what may leave of an answer.</summary>
     private void Advance(Http2Response response)
     {
+        WriteOwedAck();
         SendState send = response.Send;
         bool hasTrailers = response.Trailers.Count > 0;
         if (!send.HasSentHeaders)
@@ -317,6 +349,15 @@ internal sealed class FrameWriter
         else
             WriteData(response, 0, endsStream: true);
         send.IsClosed = true;
+    }
+
+    private bool WriteOwedAck()
+    {
+        if (!_owesProbeAck)
+            return false;
+        _owesProbeAck = false;
+        Write(FrameType.Ping, FrameFlags.Ack, 0, Probe);
+        return true;
     }
 
     private void Enqueue(Http2Response response)
@@ -348,6 +389,7 @@ internal sealed class FrameWriter
         AddUnsent(send, -count);
         send.IsClosed |= endsStream;
         _window -= count;
+        _dataSinceProbe += count;
         _connection.ServerSent();
     }
 

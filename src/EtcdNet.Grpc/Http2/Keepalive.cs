@@ -2,7 +2,7 @@ using Microsoft.AspNetCore.Connections;
 
 namespace EtcdNet.Grpc.Http2;
 
-/// <summary>Finds out whether a silent client is still there, and lets go of what an idle one does not need. Beats once a second.</summary>
+/// <summary>Finds out whether a silent client is still there, lets go of what an idle one does not need, and sends what has waited for an answer in vain. Beats once a second.</summary>
 internal sealed class Keepalive(GrpcServerOptions options, ConnectionContext connection, FrameWriter output, StreamTable streams)
 {
     /// <summary>A client that never says anything: grpc-go's limit for the handshake.</summary>
@@ -25,6 +25,8 @@ internal sealed class Keepalive(GrpcServerOptions options, ConnectionContext con
 
     public void Beat()
     {
+        if (output.WriteOwed())
+            output.Flush();
         long heardAt = Volatile.Read(ref _heardAt);
         TimeSpan silence = options.TimeProvider.GetElapsedTime(heardAt);
         if (silence > s_idle && streams.Count == 0)
