@@ -20,6 +20,12 @@ internal static class CostProfile
             return 2;
         }
 
+        if (RowList.All.FirstOrDefault(row => words.Contains(row.Word) && row.Obstacle is not null) is { } impossible)
+        {
+            Console.Error.WriteLine($"{impossible.Word} cannot be measured: {impossible.Obstacle}");
+            return 2;
+        }
+
         var columns = new List<Column>();
         foreach (string word in words.Length > 0 ? words : _usualRows)
         {

@@ -17,7 +17,7 @@ internal static class ProfileRun
     [
         "put-10x10", "put-100x1", "txn-10x10", "range-10x10", "range-100x1", "range-1000-pairs", "range-tls", "cluster-put-all", "cluster-range-all",
         "lease-one-stream", "lease-new-streams", "watch-create", "events-one-key", "events-many-keys", "json-put", "json-range", "put-one", "large-put", "kubernetes",
-        "put-1000x1", "store-100000",
+        "put-1000x1", "store-100000", "tool-put", "tool-range",
     ];
 
     /// <summary>Plays the rows and writes the file.</summary>
@@ -31,7 +31,7 @@ internal static class ProfileRun
         // Code that was compiled ahead does not count.
         Environment.SetEnvironmentVariable("DOTNET_ReadyToRun", "0");
         Environment.SetEnvironmentVariable("DOTNET_TieredPGO_InstrumentOnlyHotCode", "0");
-        foreach (Row row in RowList.All.Where(static row => _rows.Contains(row.Word)))
+        foreach (Row row in RowList.All.Where(static row => _rows.Contains(row.Word) && row.Obstacle is null))
         {
             Console.WriteLine(row.Title);
             Environment.SetEnvironmentVariable("DOTNET_PGODataPath", counted.At(row.Word));

@@ -12,9 +12,11 @@ internal static class ReportTable
         var text = new StringBuilder($"- {report.Machine}\n- {report.Etcd}\n- {report.EtcdNet}\n");
         Add(text, "work", report.Results.Where(static result => result is { IsMemory: false, Bound: not null }));
         Add(text, "memory under it", report.Results.Where(static result => result.IsMemory));
-        IEnumerable<Result> steps = report.Results.Where(static result => result.Scale is not null && result.Figure == Figure.Cpu.Name);
+        Result[] steps = [.. report.Results.Where(static result => result.Scale is not null && result.Figure == Figure.Cpu.Name)];
+        if (steps.Length > 0)
+            text.Append("\n| growth | figure | etcd | EtcdNet | ratio | EtcdNet grew | log n grew | reached |\n|---|---|---|---|---|---|---|---|\n");
         foreach (IGrouping<string, Result> growth in steps.GroupBy(static result => result.Scale!.Of))
-            Add(text, growth.Key, [.. growth.OrderBy(static step => step.Scale!.Size)]);
+            AddGrowth(text, [.. growth.OrderBy(static step => step.Scale!.Size)]);
         return text.ToString();
     }
 
@@ -33,13 +35,12 @@ internal static class ReportTable
     }
 
     /// <summary>Growth: each step beside the one before, of which it may be as many times dearer as its logarithm is larger.</summary>
-    private static void Add(StringBuilder text, string of, Result[] steps)
+    private static void AddGrowth(StringBuilder text, Result[] steps)
     {
-        text.Append($"\n| {of} | figure | etcd | EtcdNet | ratio | EtcdNet grew | log n grew | reached |\n|---|---|---|---|---|---|---|---|\n");
         for (int i = 0; i < steps.Length; i++)
         {
             Result step = steps[i];
-            text.Append($"| {step.Scale!.Size:N0} | {step.Figure} | {Format(step.Etcd)} | {Format(step.EtcdNet)} | {Format(step.Ratio)} |");
+            text.Append($"| {step.Scale!.Of}: {step.Scale.Size:N0} | {step.Figure} | {Format(step.Etcd)} | {Format(step.EtcdNet)} | {Format(step.Ratio)} |");
             if (i == 0 || steps[i - 1].Scale!.Size == 1)
             {
                 text.Append(" | | |\n");

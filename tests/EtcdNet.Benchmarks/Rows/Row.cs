@@ -27,8 +27,11 @@ internal abstract class Row(string word, string title, int requests)
     /// <summary>Of what there is more and more in rows that belong together, and how much in this one.</summary>
     public Scale? Scale { get; init; }
 
-    /// <summary>Whether it runs only when it is asked for by its whole word.</summary>
-    public bool IsOnRequest { get; init; }
+    /// <summary>Memory that the machine needs for it.</summary>
+    public int GibibytesMin { get; init; }
+
+    /// <summary>Why it cannot be measured on this machine; null when it can.</summary>
+    public virtual string? Obstacle => GC.GetGCMemoryInfo().TotalAvailableMemoryBytes >> 30 < GibibytesMin ? $"it needs {GibibytesMin} GiB of memory" : null;
 
     /// <summary>Fills a fresh cluster with what the runs need.</summary>
     public Func<Fleet, Task> Prepare { get; init; } = static _ => Task.CompletedTask;

@@ -10,7 +10,7 @@ internal static class RowList
     private static readonly Clients _tenTimesTen = new(10, 10);
 
     /// <summary>The rows.</summary>
-    public static IReadOnlyList<Row> All { get; } = [.. Requests(), .. Ranges(), .. Clusters(), .. Streams(), .. Others(), .. Stores()];
+    public static IReadOnlyList<Row> All { get; } = [.. Requests(), .. Ranges(), .. Clusters(), .. Streams(), .. Others(), .. LoadTool(), .. Stores()];
 
     private static IEnumerable<Row> Requests() =>
     [
@@ -70,10 +70,19 @@ internal static class RowList
         new StreamRow("kubernetes", "Kubernetes' mix", 5_000, KubernetesLoad.RunAsync) { Prepare = KubernetesLoad.PrepareAsync, Bounds = Cpu(0.3) },
     ];
 
+    private static IEnumerable<Row> LoadTool() =>
+    [
+        new LoadToolRow("tool-put", "Put of 256 B", 30_000, new Clients(100, 10), "put", "--val-size", "256", "--key-space-size", "10000")
+        {
+            Bounds = [.. Cpu(0.25), new Bound(Figure.P99, 0.5), new Bound(Figure.Rate, 2.5)],
+        },
+        new LoadToolRow("tool-range", "Range of one key", 30_000, _tenTimesTen, "range", Filler.Key(0).ToStringUtf8()) { Prepare = Calls.Keys(1), Bounds = Cpu(0.18) },
+    ];
+
     private static IEnumerable<Row> Stores() => new[] { 10_000, 100_000, 1_000_000, LargestStore }.Select(static keys =>
         new StreamRow($"store-{keys}", $"Put and Range among {keys:N0} keys", 40_000, StreamRow.Mixed(keys))
         {
-            Scale = new Scale("keys", keys), IsOnRequest = keys == LargestStore, Prepare = Calls.Keys(keys), Bounds = Cpu(null),
+            Scale = new Scale("keys", keys), GibibytesMin = keys == LargestStore ? 20 : 0, Prepare = Calls.Keys(keys), Bounds = Cpu(null),
         });
 
     private static Scale Connections(int count) => new("connections", count);

@@ -43,9 +43,12 @@ internal sealed record RowsOptions(IReadOnlyList<Row> Rows, int Rounds, string? 
             i++;
         }
 
-        return options with { Rows = [.. RowList.All.Where(row => IsMeant(row, words))] };
+        Row[] meant = [.. RowList.All.Where(row => words.Count == 0 || words.Any(word => IsMeant(row, word)))];
+        foreach (Row row in meant.Where(static row => row.Obstacle is not null))
+            error.WriteLine($"{row.Word} is left out: {row.Obstacle}");
+        return options with { Rows = [.. meant.Where(static row => row.Obstacle is null)] };
     }
 
-    private static bool IsMeant(Row row, List<string> words) =>
-        row.IsOnRequest ? words.Contains(row.Word) : words.Count == 0 || words.Any(word => row.Word.StartsWith(word, StringComparison.Ordinal));
+    private static bool IsMeant(Row row, string word) =>
+        RowList.All.Any(other => other.Word == word) ? row.Word == word : row.Word.StartsWith(word, StringComparison.Ordinal);
 }
