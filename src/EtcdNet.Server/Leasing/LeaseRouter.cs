@@ -72,11 +72,13 @@ public sealed class LeaseRouter(
     private async ValueTask<long> RenewConfirmedAsync(long id, Confirmation confirmed, CancellationToken cancellation)
     {
         long ttl = await expirer.RenewAsync(id, cancellation) ?? 0;
-        if (time.GetElapsedTime(confirmed.AskedAt) < options.ElectionTimeout)
+        if (IsRecent(confirmed))
             return ttl;
         Confirmation again = await ConfirmAsync(cancellation);
         return again.Term == confirmed.Term ? ttl : throw EtcdError.NotLeader.ToException();
     }
+
+    private bool IsRecent(Confirmation confirmed) => time.GetElapsedTime(confirmed.AskedAt) < options.ElectionTimeout;
 
     /// <summary>The keys of a lease, sorted. Most callers may do everything, and nobody asks for them.</summary>
     private IEnumerable<ReadOnlyMemory<byte>> KeysOf(long id)
@@ -153,7 +155,7 @@ public sealed class LeaseRouter(
     {
         public async ValueTask<long> AskHereAsync(ulong term, CancellationToken cancellation)
         {
-            if (Batch.Confirmed is not { } confirmed || confirmed.Term != term)
+            if (Batch.Confirmed is not { } confirmed || confirmed.Term != term || !Router.IsRecent(confirmed))
                 Batch.Confirmed = confirmed = await Router.ConfirmAsync(cancellation);
             await CheckAsync();
             return await Router.RenewConfirmedAsync(Id, confirmed, cancellation);

@@ -153,6 +153,23 @@ public sealed class LeaseServiceTests
     }
 
     [Fact]
+    public async Task A_confirmation_that_has_grown_old_is_replaced_for_the_renewals_that_are_left()
+    {
+        var guard = new Guard();
+        using var world = Leader(guard);
+        await GrantAsync(world, 5, 60);
+        guard.OnCheck = () =>
+        {
+            guard.OnCheck = null;
+            world.Seconds(2);
+        };
+        int waits = world.Consensus.Waits;
+        await world.Service.LeaseKeepAliveAsync(new Renewals([5, 5, 5, 5, 5]), new FakeResponses<LeaseKeepAliveResponse>(), LeaseWorld.Context).WaitAsync(Deadline.Limit);
+        // Before and after the slow one, and once for the rest.
+        Assert.Equal(waits + 3, world.Consensus.Waits);
+    }
+
+    [Fact]
     public async Task A_renewal_that_waits_or_is_refused_holds_back_no_earlier_answer()
     {
         using var world = Leader(new Guard { Refuse = true });
