@@ -76,7 +76,7 @@ internal sealed class FrameWriter
     {
         lock (_gate)
         {
-            new FrameHeader(0, FrameType.Settings, FrameFlags.Ack, 0).Write(_buffer.Reserve(FrameHeader.Size));
+            Write(FrameType.Settings, FrameFlags.Ack, 0, []);
             _owesTableSize |= shrinksTable;
         }
     }
