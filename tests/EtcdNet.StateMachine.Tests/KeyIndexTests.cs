@@ -84,17 +84,19 @@ public sealed class KeyIndexTests
         Assert.Equal(keys.Order(StringComparer.Ordinal), items.Select(item => Encoding.Latin1.GetString(item.Key)));
     }
 
-    /// <summary>Inner nodes know four bytes behind a common prefix, and leaves one byte of a hash.</summary>
+    /// <summary>Inner nodes know four bytes behind a common prefix, which they hold themselves up to 64 bytes, and leaves one byte of a hash.</summary>
     [Theory]
-    [InlineData(7)]
-    [InlineData(8)]
-    public void Keys_that_differ_late_or_only_in_length_are_told_apart(int seed)
+    [InlineData(7, 0)]
+    [InlineData(8, 0)]
+    [InlineData(9, 63)]
+    [InlineData(10, 200)]
+    public void Keys_that_differ_late_or_only_in_length_are_told_apart(int seed, int commonBytes)
     {
         var random = new Random(seed);
         string[] parts = ["a", "/registry/pods/", "\0", "\0\0\0\0\0", "\u00ff", "\u00ff\u00ff\u00ff\u00ff"];
         var index = new KeyIndex();
         var model = new SortedSet<string>(StringComparer.Ordinal);
-        string AnyKey() => string.Concat(random.GetItems(parts, random.Next(1, 9)));
+        string AnyKey() => new string('p', commonBytes) + string.Concat(random.GetItems(parts, random.Next(1, 9)));
         for (long revision = 1; revision <= 40_000; revision++)
         {
             string key = AnyKey();

@@ -1,4 +1,5 @@
 using System.Runtime.CompilerServices;
+using System.Runtime.Intrinsics.X86;
 
 namespace EtcdNet.StateMachine.Mvcc.Index;
 
@@ -9,6 +10,11 @@ internal abstract class IndexNode
 {
     /// <summary>Most slots of a node.</summary>
     public const int Capacity = 64;
+
+    private const int LineBytes = 64;
+
+    // An inner node takes a little less, a leaf three quarters.
+    private const int PrefetchedBytes = 15 * LineBytes;
 
     /// <summary>Batch that made the node.</summary>
     public long Batch;
@@ -21,6 +27,18 @@ internal abstract class IndexNode
 
     /// <summary>Keys below that exist now.</summary>
     public int Live;
+
+    /// <summary>
+    /// Asks for all of a node's memory at once: a search would wait for its header, its keys and its slots one after the other. Only a hint: nothing is
+    /// read, and an address that the garbage collector has outdated is harmless.
+    /// </summary>
+    public static unsafe IndexNode Prefetched(IndexNode node)
+    {
+        byte* start = (byte*)Unsafe.As<IndexNode, nint>(ref node);
+        for (int at = 0; Sse.IsSupported && at < PrefetchedBytes; at += LineBytes)
+            Sse.Prefetch0(start + at);
+        return node;
+    }
 
     /// <summary>A changeable copy for a batch.</summary>
     public IndexNode Copy(long batch)

@@ -11,7 +11,9 @@ internal sealed class InnerNode : IndexNode
     public Slots<IndexNode> Children;
 
     // What all lower bounds begin with, and the next four bytes of each as a number: most searches need no more of them.
-    private byte[] _prefix = [];
+    // A prefix that does not fit into the node is read from a bound.
+    private int _prefixLength;
+    private Slots<byte> _shortPrefix;
     private Slots<uint> _heads;
 
     // Shared with copies, most of which only get another child: replaced, never changed.
@@ -22,8 +24,9 @@ internal sealed class InnerNode : IndexNode
     /// <summary>The child that a key belongs to.</summary>
     public int ChildOf(ReadOnlySpan<byte> key)
     {
-        if (!key.StartsWith(_prefix))
-            return key.SequenceCompareTo(_prefix) < 0 ? 0 : Count - 1;
+        ReadOnlySpan<byte> prefix = _prefixLength <= Capacity ? _shortPrefix[.._prefixLength] : _lower[1].AsSpan(0, _prefixLength);
+        if (!key.StartsWith(prefix))
+            return key.SequenceCompareTo(prefix) < 0 ? 0 : Count - 1;
         uint head = HeadOf(key);
         int low = 1 + CountHeadsBelow(head);
         int high = low;
@@ -70,7 +73,9 @@ internal sealed class InnerNode : IndexNode
     private void SetLower(byte[][] lower)
     {
         (_lower, Count) = (lower, lower.Length);
-        _prefix = Count < 2 ? [] : lower[1][..lower[1].AsSpan().CommonPrefixLength(lower[^1])];
+        _prefixLength = Count < 2 ? 0 : lower[1].AsSpan().CommonPrefixLength(lower[^1]);
+        if (_prefixLength is > 0 and <= Capacity)
+            lower[1].AsSpan(0, _prefixLength).CopyTo(_shortPrefix);
         // The first slot and those that are not in use are below no key.
         for (int slot = 0; slot < Capacity; slot++)
             _heads[slot] = slot > 0 && slot < Count ? HeadOf(lower[slot]) : uint.MaxValue;
@@ -78,7 +83,7 @@ internal sealed class InnerNode : IndexNode
 
     private uint HeadOf(ReadOnlySpan<byte> key)
     {
-        ReadOnlySpan<byte> rest = key[_prefix.Length..];
+        ReadOnlySpan<byte> rest = key[_prefixLength..];
         if (BinaryPrimitives.TryReadUInt32BigEndian(rest, out uint head))
             return head;
         for (int i = 0; i < rest.Length; i++)
