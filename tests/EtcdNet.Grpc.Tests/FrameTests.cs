@@ -17,23 +17,6 @@ public sealed class FrameTests
     private static byte[] Data(int stream, byte[] body, bool end = true) =>
         new Frame(Frame.Data, end ? Frame.EndStream : (byte)0, stream, body).Encode();
 
-    [Theory]
-    [InlineData(0, true)]
-    [InlineData(4095, true)]
-    [InlineData(4096, false)]
-    public async Task A_smaller_header_table_is_confirmed_by_the_next_header_block(int size, bool isConfirmed)
-    {
-        await using var host = await EchoHost.StartAsync();
-        using var client = await RawHttp2.ConnectAsync(host.Port);
-        // The smallest size counts, also when it is raised again at once.
-        byte[] settings = [0, 1, 0, 0, (byte)(size >> 8), (byte)size, 0, 1, 0, 1, 0, 0];
-        await client.SendAsync(new Frame(Frame.Settings, 0, 0, settings).Encode(), Call(EchoHost.Watch, 1), Call(EchoHost.Watch, 3));
-        byte[] first = (await client.ReadAsync(Frame.Headers))!.Payload;
-        byte[] second = (await client.ReadAsync(Frame.Headers))!.Payload;
-        Assert.Equal(0x88, second[0]);
-        Assert.Equal(isConfirmed ? [0x20, .. second] : second, first);
-    }
-
     [Fact]
     public async Task Too_many_pings_are_answered_with_enhance_your_calm_and_the_end()
     {

@@ -7,8 +7,6 @@ namespace EtcdNet.Grpc.Hosting;
 /// <summary>What all calls of a host share.</summary>
 internal sealed partial class HostState : IDisposable
 {
-    private const int CachedConnectionsMax = 128;
-
     private readonly CancellationTokenSource _stopping = new();
     private readonly ILogger _log;
     private int _connections;
@@ -30,9 +28,6 @@ internal sealed partial class HostState : IDisposable
 
     /// <summary>Whether any connection is open.</summary>
     public bool HasConnections => Volatile.Read(ref _connections) > 0;
-
-    /// <summary>Whether there are more connections than the processor's cache holds.</summary>
-    public bool IsCrowded => Volatile.Read(ref _connections) > CachedConnectionsMax;
 
     public bool IsStopping => _stopping.IsCancellationRequested;
 

@@ -67,7 +67,7 @@ internal sealed class UnaryMethod<TRequest, TResponse>(
             requests.AdvanceTo(body.End);
             call.Enter();
             ValueTask<TResponse?> answering = handler(request, call);
-            Http2Stream? waiting = host.IsCrowded && !answering.IsCompleted ? (output as Http2Response)?.Owner : null;
+            Http2Stream? waiting = answering.IsCompleted ? null : (output as Http2Response)?.Owner;
             if (Checked(call, await answering.ConfigureAwait(false)) is { } answer)
             {
                 waiting?.Prefetch();

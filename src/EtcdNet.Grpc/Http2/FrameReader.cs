@@ -219,10 +219,10 @@ internal sealed class FrameReader(Http2Connection connection, StreamTable stream
             return;
         }
         LastStream = header.Stream;
-        if (!streams.TryTakeSpare(out Http2Stream? stream))
-            stream = new Http2Stream(connection, connection.Output);
-        else if (connection.IsCrowded)
+        if (streams.TryTakeSpare(out Http2Stream? stream))
             Prefetcher.FetchWithParts(stream);
+        else
+            stream = new Http2Stream(connection, connection.Output);
         stream.Begin(header.Stream, connection.Output.InitialWindow);
         _headers.Decode(block, stream.Request);
         bool hasBody = !header.Has(FrameFlags.EndStream);

@@ -1,4 +1,3 @@
-using System.Buffers;
 using System.Buffers.Binary;
 using EtcdNet.Grpc.Transport;
 
@@ -34,11 +33,10 @@ internal sealed class FrameWriter
     private readonly ConnectionState _connection;
     private readonly SendBuffer _buffer;
     private readonly LinkedList<Http2Response> _queue = new();
-    private readonly ArrayBufferWriter<byte> _block = new(256);
+    private readonly HeaderEncoder _headers = new();
     private readonly List<Http2Stream> _closed = [];
     private long _window = DefaultWindow;
     private long _queuedBytes;
-    private bool _owesTableSize;
     private bool _owesProbeAck;
     private long _dataSinceProbe;
 
@@ -71,13 +69,14 @@ internal sealed class FrameWriter
         }
     }
 
-    /// <param name="shrinksTable">The client has lowered the size of its header table. The next block must confirm that, though none uses the table (RFC 9113, 4.3.1).</param>
+    /// <param name="shrinksTable">The client has lowered the size of its header table.</param>
     public void AcknowledgeSettings(bool shrinksTable)
     {
         lock (_gate)
         {
             Write(FrameType.Settings, FrameFlags.Ack, 0, []);
-            _owesTableSize |= shrinksTable;
+            if (shrinksTable)
+                _headers.GiveUpTable();
         }
     }
 
@@ -395,10 +394,7 @@ internal sealed class FrameWriter
 
     private void WriteHeaders(Http2Response response, bool isTrailers, bool endsStream)
     {
-        ReadOnlySpan<byte> block = isTrailers ? HeaderEncoder.Trailers(response, _block) : HeaderEncoder.Headers(response, _block);
-        if (_owesTableSize)
-            block = (byte[])[HeaderEncoder.NoTable, .. block];
-        _owesTableSize = false;
+        ReadOnlySpan<byte> block = isTrailers ? _headers.Trailers(response) : _headers.Headers(response);
         byte flags = endsStream ? FrameFlags.EndStream : (byte)0;
         FrameType type = FrameType.Headers;
         do
@@ -413,7 +409,6 @@ internal sealed class FrameWriter
             (type, flags) = (FrameType.Continuation, 0);
         }
         while (!block.IsEmpty);
-        _block.ResetWrittenCount();
         _connection.ServerSent();
     }
 

@@ -71,9 +71,6 @@ internal sealed class Http2Connection : IThreadPoolWorkItem
 
     public int MaxStreams => _host.Options.MaxConcurrentStreams;
 
-    /// <inheritdoc cref="HostState.IsCrowded"/>
-    public bool IsCrowded => _host.IsCrowded;
-
     /// <summary>Serves until the client leaves, breaks the protocol, or is asked to leave and its calls have ended.</summary>
     public async Task RunAsync()
     {
@@ -211,8 +208,7 @@ internal sealed class Http2Connection : IThreadPoolWorkItem
     /// <summary>Whatever may have to wait, or ends the connection, is left to <see cref="ReadAsync"/>.</summary>
     private int ReadBypassed(ReadOnlyMemory<byte> bytes)
     {
-        if (IsCrowded)
-            Prefetcher.FetchWithParts(this);
+        Prefetcher.FetchWithParts(this);
         if (_isClosing || _bypassError is not null || !Output.HasRoomForReplies)
             return 0;
         try

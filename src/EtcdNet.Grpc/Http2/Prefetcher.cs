@@ -4,8 +4,9 @@ using System.Runtime.Intrinsics.X86;
 namespace EtcdNet.Grpc.Http2;
 
 /// <summary>
-/// Among hundreds of busy connections each has left the processor's cache when its turn comes, and a request would wait for some forty small objects one after
-/// the other. Those that a constructor made lie behind their owner, and the garbage collector keeps that order, so they can be asked for at once.
+/// Among many requests, or beside other busy programs, a connection and its streams have left the processor's cache when their turn comes, and a request would wait
+/// for some forty small objects one after the other. Those that a constructor made lie behind their owner, and the garbage collector keeps that order,
+/// so they can be asked for at once.
 /// </summary>
 internal static class Prefetcher
 {

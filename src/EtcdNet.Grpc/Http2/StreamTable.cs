@@ -10,15 +10,9 @@ internal sealed class StreamTable
     private readonly Lock _gate = new();
     private readonly Dictionary<int, Http2Stream> _open = [];
     private readonly Stack<Http2Stream> _spares = new();
+    private int _count;
 
-    public int Count
-    {
-        get
-        {
-            lock (_gate)
-                return _open.Count;
-        }
-    }
+    public int Count => Volatile.Read(ref _count);
 
     public Http2Stream[] All
     {
@@ -38,7 +32,10 @@ internal sealed class StreamTable
     public void Add(int id, Http2Stream stream)
     {
         lock (_gate)
+        {
             _open.Add(id, stream);
+            _count = _open.Count;
+        }
     }
 
     /// <summary>A stream that has ended, to begin another one with.</summary>
@@ -56,7 +53,7 @@ internal sealed class StreamTable
             _open.Remove(stream.Id);
             if (isFree && _spares.Count < SparesMax)
                 _spares.Push(stream);
-            return _open.Count;
+            return _count = _open.Count;
         }
     }
 

@@ -10,6 +10,9 @@ internal sealed partial class Epoll : IDisposable
     /// <summary>What <see cref="Call"/> is called in results.</summary>
     public const long Called = 0;
 
+    /// <summary>Most results of one <see cref="Wait(bool)"/>.</summary>
+    public const int ResultsMax = 64;
+
     private const int CloseOnExec = 0x80000;
     private const int Add = 1;
     private const int Interrupted = 4;
@@ -17,7 +20,6 @@ internal sealed partial class Epoll : IDisposable
     private const uint Urgent = 0x002; // a read ends before such data, whatever follows
     private const uint PeerHasEnded = 0x2000;
     private const uint EachChangeOnce = 1u << 31;
-    private const int ResultsMax = 64;
 
     // The kernel packs its structure on x64 only.
     private static readonly int s_nameAt = RuntimeInformation.ProcessArchitecture == Architecture.X64 ? 4 : 8;

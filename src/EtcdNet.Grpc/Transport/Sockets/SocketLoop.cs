@@ -26,6 +26,9 @@ internal sealed class SocketLoop : IDisposable
     /// <summary>How long what waits for all else may wait for it: about as long as a write to a fast disk takes.</summary>
     private static readonly TimeSpan s_lastMax = TimeSpan.FromMicroseconds(300);
 
+    /// <summary>The same while more connections wait for their turn than two looks have shown: their requests wait longer than this anyway.</summary>
+    private static readonly TimeSpan s_lastMaxWhenBehind = TimeSpan.FromMicroseconds(1500);
+
     private readonly string _name;
     private readonly Epoll _epoll = new();
     private readonly ConcurrentDictionary<long, SocketConnection> _connections = new();
@@ -36,6 +39,7 @@ internal sealed class SocketLoop : IDisposable
     private readonly Queue<(IThreadPoolWorkItem Work, long At)> _postedLast = new();
     private bool _isAllRead; // by the last look, which found nothing
     private bool _isCalled; // the thread that waits for results is being woken
+    private bool _hasBacklog; // the last two looks found as much as they can show
     private int _resultCount;
     private int _resultsTaken;
     private long _resultsAt;
@@ -84,7 +88,7 @@ internal sealed class SocketLoop : IDisposable
     /// </summary>
     public void Post(IThreadPoolWorkItem work) => Post(work, _posted);
 
-    /// <summary>As <see cref="Post(IThreadPoolWorkItem)"/>, but runs it when everything is read that has come, or has waited for <see cref="s_lastMax"/>.</summary>
+    /// <summary>As <see cref="Post(IThreadPoolWorkItem)"/>, but runs it when everything is read that has come, or when it has waited for too long.</summary>
     public void PostLast(IThreadPoolWorkItem work) => Post(work, _postedLast);
 
     private void Post(IThreadPoolWorkItem work, Queue<(IThreadPoolWorkItem Work, long At)> queue)
@@ -198,7 +202,8 @@ internal sealed class SocketLoop : IDisposable
 
     private bool TryTakePosted([NotNullWhen(true)] out IThreadPoolWorkItem? work)
     {
-        bool isLate = _postedLast.TryPeek(out (IThreadPoolWorkItem Work, long At) next) && Stopwatch.GetElapsedTime(next.At) > s_lastMax;
+        bool isLate = _postedLast.TryPeek(out (IThreadPoolWorkItem Work, long At) next)
+            && Stopwatch.GetElapsedTime(next.At) > (_hasBacklog ? s_lastMaxWhenBehind : s_lastMax);
         bool isTaken = (!isLate && _posted.TryDequeue(out next)) || ((isLate || _isAllRead || _isAwaited) && _postedLast.TryDequeue(out next));
         work = isTaken ? next.Work : null;
         return isTaken;
@@ -212,6 +217,7 @@ internal sealed class SocketLoop : IDisposable
         int count = _epoll.Wait(onlyLooks);
         Monitor.Enter(_gate);
         _isAllRead = count == 0;
+        _hasBacklog = count == Epoll.ResultsMax && _resultCount == Epoll.ResultsMax;
         (_isAwaited, _isCalled, _resultsTaken, _resultCount, _resultsAt) = (false, false, 0, count, Stopwatch.GetTimestamp());
     }
 
