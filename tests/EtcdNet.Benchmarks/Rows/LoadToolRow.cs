@@ -13,12 +13,10 @@ namespace EtcdNet.Benchmarks.Rows;
 internal sealed partial class LoadToolRow(string word, string title, int requests, Clients clients, params string[] command)
     : Row(word, $"{title}, {clients}, etcd's load tool", requests)
 {
-    private const string Variable = "ETCDNET_LOAD_TOOL";
     private static readonly TimeSpan _limit = TimeSpan.FromMinutes(5);
-    private static readonly string? _program = Environment.GetEnvironmentVariable(Variable);
 
     /// <inheritdoc/>
-    public override string? Obstacle => File.Exists(_program) ? null : $"{Variable} does not name etcd's load tool";
+    public override string? Obstacle => LoadTool.Obstacle;
 
     /// <inheritdoc/>
     public override async Task<Measurement> RunAsync(Fleet fleet, int round, int requests)
@@ -31,7 +29,7 @@ internal sealed partial class LoadToolRow(string word, string title, int request
         string report = "";
         Measurement cost = await fleet.MeasureAsync(requests, async () =>
         {
-            CommandResult result = await Command.RunAsync(_program!, arguments, limit: _limit);
+            CommandResult result = await Command.RunAsync(LoadTool.Program, arguments, limit: _limit);
             report = result.Output;
             // Failed requests leave its exit code at 0.
             return result.ExitCode == 0 && !report.Contains("Error distribution", StringComparison.Ordinal)

@@ -4,13 +4,17 @@ namespace EtcdNet.Benchmarks.Rows;
 internal static class RowList
 {
     private const int LargestStore = 10_000_000;
+
+    // As in the figures that etcd publishes for 1,000 clients. In a shorter run the time to connect them would count for much.
+    private const int ThousandClientsRequests = 100_000;
+
     private static readonly Clients _one = new(1, 1);
     private static readonly Clients _ten = new(10, 1);
     private static readonly Clients _hundred = new(100, 1);
     private static readonly Clients _tenTimesTen = new(10, 10);
 
     /// <summary>The rows.</summary>
-    public static IReadOnlyList<Row> All { get; } = [.. Requests(), .. Ranges(), .. Clusters(), .. Streams(), .. Others(), .. LoadTool(), .. Stores()];
+    public static IReadOnlyList<Row> All { get; } = [.. Requests(), .. Ranges(), .. Clusters(), .. Streams(), .. Others(), .. LoadToolRows(), .. Stores()];
 
     private static IEnumerable<Row> Requests() =>
     [
@@ -20,7 +24,7 @@ internal static class RowList
         new UnaryRow("put-one", "Put of 256 B", 3_000, _one, Calls.Put) { Bounds = [.. Cpu(0.5), new Bound(Figure.P50, 0.9)], Scale = Connections(1) },
         new UnaryRow("put-busy", "Put of 256 B beside four busy loops", 500, _one, Calls.Put) { BusyLoops = 4, Bounds = [new Bound(Figure.P50, 1.0)] },
         new UnaryRow("put-10x1", "Put of 256 B", 10_000, _ten, Calls.Put) { Bounds = Cpu(null), Scale = Connections(10) },
-        new UnaryRow("put-1000x1", "Put of 256 B", 40_000, new Clients(1000, 1), Calls.Put)
+        new UnaryRow("put-1000x1", "Put of 256 B", ThousandClientsRequests, new Clients(1000, 1), Calls.Put)
         {
             Bounds = [.. Cpu(null), new Bound(Figure.P99, 0.5), new Bound(Figure.Rate, 2.5)], Scale = Connections(1000),
         },
@@ -70,11 +74,16 @@ internal static class RowList
         new StreamRow("kubernetes", "Kubernetes' mix", 5_000, KubernetesLoad.RunAsync) { Prepare = KubernetesLoad.PrepareAsync, Bounds = Cpu(0.3) },
     ];
 
-    private static IEnumerable<Row> LoadTool() =>
+    private static IEnumerable<Row> LoadToolRows() =>
     [
-        new LoadToolRow("tool-put", "Put of 256 B", 30_000, new Clients(100, 10), "put", "--val-size", "256", "--key-space-size", "10000")
+        new LoadToolRow("tool-put", "Put of 256 B", ThousandClientsRequests, new Clients(100, 10), "put", "--val-size", "256", "--key-space-size", "10000")
         {
             Bounds = [.. Cpu(0.25), new Bound(Figure.P99, 0.5), new Bound(Figure.Rate, 2.5)],
+        },
+        // Next to no work for the server: the rate is the tool's own limit.
+        new LoadToolRow("tool-limit", "Range of a missing key", ThousandClientsRequests, new Clients(100, 10), "range", "missing")
+        {
+            Bounds = [.. Cpu(null), new Bound(Figure.Rate, null)],
         },
         new LoadToolRow("tool-range", "Range of one key", 30_000, _tenTimesTen, "range", Filler.Key(0).ToStringUtf8()) { Prepare = Calls.Keys(1), Bounds = Cpu(0.18) },
     ];
