@@ -53,7 +53,9 @@ internal sealed class StreamTable
             _open.Remove(stream.Id);
             if (isFree && _spares.Count < SparesMax)
                 _spares.Push(stream);
-            return _count = _open.Count;
+            // A full fence: either the caller sees next that the connection is closing, or whoever closes it sees this.
+            Interlocked.Exchange(ref _count, _open.Count);
+            return _open.Count;
         }
     }
 

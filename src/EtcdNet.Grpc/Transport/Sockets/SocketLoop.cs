@@ -26,7 +26,7 @@ internal sealed class SocketLoop : IDisposable
     /// <summary>How long what waits for all else may wait for it: about as long as a write to a fast disk takes.</summary>
     private static readonly TimeSpan s_lastMax = TimeSpan.FromMicroseconds(300);
 
-    /// <summary>The same while more connections wait for their turn than two looks have shown: their requests wait longer than this anyway.</summary>
+    /// <summary>The same while one look after the other finds as many connections as it can show: reading those of one takes about as long.</summary>
     private static readonly TimeSpan s_lastMaxWhenBehind = TimeSpan.FromMicroseconds(1500);
 
     private readonly string _name;
