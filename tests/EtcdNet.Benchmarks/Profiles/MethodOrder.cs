@@ -27,7 +27,7 @@ internal static class MethodOrder
         await SucceedAsync("gcc", "-shared", "-fPIC", "-o", files.At("first-calls.so"), Path.Combine(AppContext.BaseDirectory, "Profiles", "first-calls.c"));
         Environment.SetEnvironmentVariable("ETCDNET_METHODS", files.At("methods"));
         var called = new List<ulong>();
-        foreach (Row row in RowList.All.Where(static row => row.Scale is not { Size: > 100_000 } && row.Obstacle is null))
+        foreach (Row row in RowList.Possible(static row => row.Scale is not { Size: > 100_000 }, Console.Error))
         {
             Console.WriteLine(row.Title);
             Environment.SetEnvironmentVariable("ETCDNET_CALLED", files.At(row.Word));

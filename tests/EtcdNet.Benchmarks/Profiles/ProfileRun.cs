@@ -31,7 +31,7 @@ internal static class ProfileRun
         // Code that was compiled ahead does not count.
         Environment.SetEnvironmentVariable("DOTNET_ReadyToRun", "0");
         Environment.SetEnvironmentVariable("DOTNET_TieredPGO_InstrumentOnlyHotCode", "0");
-        foreach (Row row in RowList.All.Where(static row => _rows.Contains(row.Word) && row.Obstacle is null))
+        foreach (Row row in RowList.Possible(static row => _rows.Contains(row.Word), Console.Error))
         {
             Console.WriteLine(row.Title);
             Environment.SetEnvironmentVariable("DOTNET_PGODataPath", counted.At(row.Word));

@@ -6,7 +6,6 @@ namespace EtcdNet.Benchmarks.Rows;
 internal static class LoadTool
 {
     private const string Variable = "ETCDNET_LOAD_TOOL";
-    private static readonly TimeSpan _buildLimit = TimeSpan.FromMinutes(30);
     private static readonly string? _named = Environment.GetEnvironmentVariable(Variable) is { Length: > 0 } named ? named : null;
     private static readonly Lazy<string?> _obstacle = new(Obtain);
 
@@ -24,7 +23,8 @@ internal static class LoadTool
             return $"{Variable} names no file: {_named}";
         Console.Error.WriteLine("building etcd's load tool, once: 300 MB to download, about three minutes");
         string script = Path.Combine(ServerTarget.Artifacts(), "..", "tests", "EtcdNet.Benchmarks", "build-load-tool");
-        CommandResult built = Command.RunAsync(script, [Program], limit: _buildLimit).GetAwaiter().GetResult();
+        // apt gives up a download that stalls.
+        CommandResult built = Command.RunAsync(script, [Program], limit: Timeout.InfiniteTimeSpan).GetAwaiter().GetResult();
         return built.ExitCode == 0 ? null : $"etcd's load tool could not be built, and {Variable} names no other: {built.Error.Trim()}";
     }
 }

@@ -16,6 +16,9 @@ internal sealed partial class LoadToolRow(string word, string title, int request
     private static readonly TimeSpan _limit = TimeSpan.FromMinutes(5);
 
     /// <inheritdoc/>
+    public override string Series => nameof(LoadTool);
+
+    /// <inheritdoc/>
     public override string? Obstacle => LoadTool.Obstacle;
 
     /// <inheritdoc/>

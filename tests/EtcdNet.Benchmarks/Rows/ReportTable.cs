@@ -10,7 +10,7 @@ internal static class ReportTable
     public static string Of(Report report)
     {
         var text = new StringBuilder($"- {report.Machine}\n- {report.Etcd}\n- {report.EtcdNet}\n");
-        Add(text, "work", report.Results.Where(static result => result is { IsMemory: false, Bound: not null }));
+        Add(text, "work", report.Results.Where(static result => result is { IsMemory: false } and ({ Bound: not null } or { Scale: null })));
         Add(text, "memory under it", report.Results.Where(static result => result.IsMemory));
         Result[] steps = [.. report.Results.Where(static result => result.Scale is not null && result.Figure == Figure.Cpu.Name)];
         if (steps.Length > 0)

@@ -27,6 +27,9 @@ internal abstract class Row(string word, string title, int requests)
     /// <summary>Of what there is more and more in rows that belong together, and how much in this one.</summary>
     public Scale? Scale { get; init; }
 
+    /// <summary>Rows that are compared with each other have the same.</summary>
+    public virtual string Series => Scale?.Of ?? Word;
+
     /// <summary>Memory that the machine needs for it.</summary>
     public int GibibytesMin { get; init; }
 

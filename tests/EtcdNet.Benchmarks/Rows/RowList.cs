@@ -16,6 +16,15 @@ internal static class RowList
     /// <summary>The rows.</summary>
     public static IReadOnlyList<Row> All { get; } = [.. Requests(), .. Ranges(), .. Clusters(), .. Streams(), .. Others(), .. LoadToolRows(), .. Stores()];
 
+    /// <summary>Those of the chosen rows that can be measured on this machine. The others are named, with the reason.</summary>
+    public static Row[] Possible(Func<Row, bool> isChosen, TextWriter error)
+    {
+        Row[] chosen = [.. All.Where(isChosen)];
+        foreach (Row row in chosen.Where(static row => row.Obstacle is not null))
+            error.WriteLine($"{row.Word} is left out: {row.Obstacle}");
+        return [.. chosen.Where(static row => row.Obstacle is null)];
+    }
+
     private static IEnumerable<Row> Requests() =>
     [
         new UnaryRow("put-10x10", "Put of 256 B", 30_000, _tenTimesTen, Calls.Put) { Bounds = Cpu(0.25) },

@@ -20,7 +20,7 @@ internal static class RowsComparison
         (ServerTarget etcd, ServerTarget etcdNet) = (ServerTarget.Baseline, ServerTarget.EtcdNet);
         Report report = Report.Empty(etcd, etcdNet).With(options.Json);
         Console.Error.WriteLine($"{report.Machine}\n{report.Etcd}\n{report.EtcdNet}");
-        Row[][] series = [.. options.Rows.GroupBy(static row => row.Scale?.Of ?? row.Word).Select(static rows => rows.ToArray())];
+        Row[][] series = [.. options.Rows.GroupBy(static row => row.Series).Select(static rows => rows.ToArray())];
         foreach ((int number, Row[] rows) in series.Index())
         {
             Console.Error.Write($"{number + 1}/{series.Length} {string.Join("; ", rows.Select(static row => row.Title))} ");
@@ -41,7 +41,7 @@ internal static class RowsComparison
         return 0;
     }
 
-    /// <summary>The steps of a growth are compared with each other, so they take turns as the two servers do: the machine's speed changes from minute to minute.</summary>
+    /// <summary>The rows of a series, such as the steps of a growth, are compared with each other, so they take turns as the two servers do: the machine's speed changes from minute to minute.</summary>
     private static async Task<Result[][]> MeasureAsync(Row[] rows, ServerTarget etcd, ServerTarget etcdNet, RowsOptions options)
     {
         var players = new List<Player>();

@@ -43,10 +43,7 @@ internal sealed record RowsOptions(IReadOnlyList<Row> Rows, int Rounds, string? 
             i++;
         }
 
-        Row[] meant = [.. RowList.All.Where(row => words.Count == 0 || words.Any(word => IsMeant(row, word)))];
-        foreach (Row row in meant.Where(static row => row.Obstacle is not null))
-            error.WriteLine($"{row.Word} is left out: {row.Obstacle}");
-        return options with { Rows = [.. meant.Where(static row => row.Obstacle is null)] };
+        return options with { Rows = RowList.Possible(row => words.Count == 0 || words.Any(word => IsMeant(row, word)), error) };
     }
 
     private static bool IsMeant(Row row, string word) =>
