@@ -171,8 +171,10 @@ public sealed class RaftLoop
     /// <summary>Works until <see cref="Stop"/>.</summary>
     public void Run()
     {
-        while (_inbox.Wait(UntilNextTick(), WakesAt))
+        // What was committed before the start waits in the node, and nothing wakes the loop for it.
+        do
             RunOnce();
+        while (_inbox.Wait(UntilNextTick(), WakesAt));
     }
 
     /// <summary>One round in place of the loop's thread if that sleeps and little waits; time passes on that thread only.</summary>

@@ -9,11 +9,11 @@ using Xunit.Abstractions;
 
 namespace EtcdNet.Server.Tests.Consensus;
 
-/// <summary>Clients that are alone at times and beside others at times, with ticks so far apart that none makes up for a wake-up that got lost.</summary>
+/// <summary>Clients that are alone at times and beside others at times, without a tick that could make up for a lost wake-up: that write would never end.</summary>
 public sealed class StandInWakeTests(ITestOutputHelper output)
 {
     private const int Clients = 4;
-    private static readonly TimeSpan _tick = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan _tick = TimeSpan.FromHours(1);
 
     [Fact]
     public async Task No_write_waits_for_a_tick()
@@ -31,19 +31,27 @@ public sealed class StandInWakeTests(ITestOutputHelper output)
         };
         var random = new Random(seed);
         int[] written = new int[Clients];
-        TimeSpan longest = TimeSpan.Zero;
         for (int round = 0; round < Rounds; round++)
         {
             int active = random.Next(3) == 0 ? random.Next(1, Clients + 1) : 1;
             int each = random.Next(1, 200);
-            TimeSpan[] took = await Task.WhenAll(Enumerable.Range(0, active).Select(client => Task.Run(() => WriteAsync(world[1], client, each, written))));
-            longest = took.Append(longest).Max();
+            await Task.WhenAll(Enumerable.Range(0, active).Select(client => Task.Run(() => WriteAsync(world[1], client, each, written)))).WaitAsync(Deadline.Limit);
         }
 
-        output.WriteLine($"{written.Sum()} writes, {stoodIn} by the stand-in, longest {longest}");
-        Assert.InRange(longest, TimeSpan.Zero, _tick / 2);
+        output.WriteLine($"{written.Sum()} writes, {stoodIn} by the stand-in");
         Assert.InRange(stoodIn, 1, int.MaxValue);
         Assert.Equal(written.Sum() + 1, world[1].Machine.Store.CurrentRevision);
+    }
+
+    [Fact]
+    public async Task A_member_that_is_alone_starts_and_restarts_without_a_tick()
+    {
+        await using ClusterWorld world = Ticking();
+        await world.StartAllAsync();
+        await ClusterWorld.PutOnceAsync(world[1], "k", "v");
+        Assert.True(await world.AbandonAsync(1));
+        await world.StartAsync(1);
+        Assert.Equal("v", await ClusterWorld.GetAsync(world[1], "k"));
     }
 
     [Fact]
@@ -51,35 +59,24 @@ public sealed class StandInWakeTests(ITestOutputHelper output)
     {
         await using ClusterWorld world = Ticking();
         await world.StartAllAsync();
-        // One that waits for a tick is followed by one that waits for a whole one.
-        for (int round = 0; round < 2; round++)
-        {
-            using ThreadKeeper keeper = await ThreadKeeper.StartAsync(world[1]);
-            long kept = Stopwatch.GetTimestamp();
-            await Deadline.UntilAsync(() => Stopwatch.GetElapsedTime(kept) > _tick / 50, "longer than an answer takes");
-            long begun = Stopwatch.GetTimestamp();
-            await ClusterWorld.PutOnceAsync(world[1], "k", "v");
-            Assert.InRange(Stopwatch.GetElapsedTime(begun), TimeSpan.Zero, _tick / 2);
-            Assert.False(keeper.Client.IsCompleted);
-        }
+        using ThreadKeeper keeper = await ThreadKeeper.StartAsync(world[1]);
+        long kept = Stopwatch.GetTimestamp();
+        await Deadline.UntilAsync(() => Stopwatch.GetElapsedTime(kept) > TimeSpan.FromMilliseconds(100), "longer than an answer takes");
+        await ClusterWorld.PutOnceAsync(world[1], "k", "v").WaitAsync(Deadline.Limit / 2);
+        Assert.False(keeper.Client.IsCompleted);
     }
 
     private static ClusterWorld Ticking() =>
         new(1) { Adjust = static options => options with { HeartbeatInterval = _tick, ElectionTimeout = 10 * _tick, HousekeepingInterval = _tick } };
 
-    private static async Task<TimeSpan> WriteAsync(RunningMember member, int client, int count, int[] written)
+    private static async Task WriteAsync(RunningMember member, int client, int count, int[] written)
     {
-        TimeSpan longest = TimeSpan.Zero;
         for (int i = 0; i < count; i++)
         {
-            long begun = Stopwatch.GetTimestamp();
             string value = $"{++written[client]}";
             await member.Services.Kv.PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8($"k{client}"), Value = ByteString.CopyFromUtf8(value) }, new CallContext());
             // Visible to everybody before it was acknowledged.
             Assert.Equal(value, await ClusterWorld.GetAsync(member, $"k{client}", serializable: true));
-            TimeSpan took = Stopwatch.GetElapsedTime(begun);
-            longest = took > longest ? took : longest;
         }
-        return longest;
     }
 }
