@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using System.IO.Pipelines;
 using System.Security.Cryptography.X509Certificates;
 using EtcdNet.Grpc.Hosting;
 using EtcdNet.Grpc.Http2;
@@ -195,6 +196,23 @@ public sealed class GrpcCall : IServiceProvidersFeature, IServiceProvider
     {
         _status = status;
         StatusFields.Write(Http.Response, status);
+    }
+
+    /// <summary>As <see cref="Complete"/> with success, behind the message of a unary call.</summary>
+    /// <param name="output">Where that was written.</param>
+    /// <param name="size">Its bytes.</param>
+    internal void Succeed(PipeWriter output, int size)
+    {
+        _host.Observer?.MessageSent(Method, size);
+        if (output is Http2Response response && response.TrySucceed())
+        {
+            _status = Status.DefaultSuccess;
+            return;
+        }
+        // From here on the status is a trailer.
+        if (output is Http2Response { HasStarted: false } unstarted)
+            unstarted.Freeze();
+        Complete(Status.DefaultSuccess);
     }
 
     /// <summary>Tells how the call ended and lets go of the request.</summary>

@@ -89,7 +89,6 @@ public sealed class GreedyClientTests
     public void AHeaderThatComesVeryOftenIsRefusedEarly()
     {
         var request = new Http2Request(new RequestBody(MemoryPool<byte>.Shared, PipeScheduler.ThreadPool, static _ => { }));
-        request.Reset();
         for (int i = 0; i < 8000; i++)
             ((IHeaderReceiver)request).OnHeader("a", "");
         Assert.True(request.IsTooLarge);

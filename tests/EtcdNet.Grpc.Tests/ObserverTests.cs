@@ -25,7 +25,21 @@ public sealed class ObserverTests
         public void HandlerFailed(GrpcMethod method, Exception error) => Lines.Enqueue($"failed {error.Message}");
     }
 
+    private sealed class FailingObserver : IGrpcObserver
+    {
+        public void MessageSent(GrpcMethod method, int bytes) => throw new InvalidOperationException("after the message");
+    }
+
     private static RangeRequest Key(string key) => new() { Key = ByteString.CopyFromUtf8(key) };
+
+    [Fact]
+    public async Task A_failure_behind_the_message_of_a_unary_call_takes_it_back()
+    {
+        await using var host = await EchoHost.StartAsync(new GrpcServerOptions { Observer = new FailingObserver() });
+        using var client = new GrpcClient(host.Url);
+        GrpcResult<RangeResponse> result = await client.UnaryAsync(EchoHost.Range, Key("a"), RangeResponse.Parser);
+        Assert.Equal((null, (int)GrpcStatusCode.Unknown, "after the message", true), (result.Message, result.Code, result.Text, result.TrailersOnly));
+    }
 
     [Fact]
     public async Task A_unary_call_is_told_step_by_step()

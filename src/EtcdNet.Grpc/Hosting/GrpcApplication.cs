@@ -57,6 +57,7 @@ internal sealed class GrpcApplication(Calls calls, GrpcLoopback loopback, Reques
             }
         }
 
+        request.ForgetBlock();
         return FallBackAsync(context);
     }
 

@@ -4,7 +4,6 @@ using EtcdNet.Grpc.Http2;
 using Google.Protobuf;
 using Grpc.AspNetCore.Server.Model;
 using Grpc.Core;
-using Microsoft.AspNetCore.Http;
 using Microsoft.Net.Http.Headers;
 
 namespace EtcdNet.Grpc.Hosting;
@@ -48,7 +47,9 @@ internal sealed class UnaryMethod<TRequest, TResponse>(
         call.Enter(context);
         try
         {
-            return Checked(call, await handler(request, call).ConfigureAwait(false)) ?? _sent;
+            TResponse? answer = await handler(request, call).ConfigureAwait(false);
+            UnaryAnswer.Check(call, answer);
+            return answer ?? _sent;
         }
         catch (Exception error)
         {
@@ -56,36 +57,40 @@ internal sealed class UnaryMethod<TRequest, TResponse>(
         }
     }
 
-    private async Task RunAsync(GrpcCall call, PipeReader requests, ReadOnlySequence<byte> body, HostState host)
+    private Task RunAsync(GrpcCall call, PipeReader requests, in ReadOnlySequence<byte> body, HostState host)
     {
-        HttpResponse response = call.Http.Response;
-        PipeWriter output = response.BodyWriter;
-        response.ContentType = GrpcApplication.ContentType;
+        // Calls from inside the process have no stream.
+        Http2Stream? stream = (call.Http.Response.BodyWriter as Http2Response)?.Owner;
+        if (stream is null)
+            call.Http.Response.ContentType = GrpcApplication.ContentType;
+        else
+            stream.Response.IsOfCall = true;
+        ValueTask<TResponse?> answering;
         try
         {
             TRequest request = Read(body.Slice(MessagePrefix.Size), host);
             requests.AdvanceTo(body.End);
             call.Enter();
-            ValueTask<TResponse?> answering = handler(request, call);
-            Http2Stream? waiting = answering.IsCompleted ? null : (output as Http2Response)?.Owner;
-            if (Checked(call, await answering.ConfigureAwait(false)) is { } answer)
-            {
-                waiting?.Prefetch();
-                // From here on the status is a trailer.
-                await response.StartAsync().ConfigureAwait(false);
-                int size = MessagePrefix.WriteWith(output, answer);
-                host.Observer?.MessageSent(this, size);
-            }
-            call.Complete(Status.DefaultSuccess);
+            answering = handler(request, call);
         }
         catch (Exception error)
         {
-            call.Complete(call.Failed(error).Status);
+            UnaryAnswer.Fail(call, error);
+            return Task.CompletedTask;
         }
-        finally
-        {
-            call.End();
-        }
+        if (answering.IsCompleted)
+            UnaryAnswer.Finish(call, answering.ConfigureAwait(false).GetAwaiter());
+        else if (stream is null)
+            return FinishAsync(call, answering.AsTask());
+        else
+            stream.WaitFor<TResponse>().Set(call, answering);
+        return Task.CompletedTask;
+    }
+
+    private static async Task FinishAsync(GrpcCall call, Task<TResponse?> answering)
+    {
+        await ((Task)answering).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        UnaryAnswer.Finish(call, new ValueTask<TResponse?>(answering).ConfigureAwait(false).GetAwaiter());
     }
 
     /// <summary>False when nothing has come yet, or the client has left: the package then finds that out itself.</summary>
@@ -100,14 +105,5 @@ internal sealed class UnaryMethod<TRequest, TResponse>(
             read = default;
             return false;
         }
-    }
-
-    /// <summary>What is to be sent, or null when the handler has done it.</summary>
-    private TResponse? Checked(GrpcCall call, TResponse? answer)
-    {
-        call.Answer = answer;
-        if (answer is null && (!call.HasOutput || call.IsTorn))
-            throw new InvalidOperationException($"the handler of {Path} gave no response");
-        return answer;
     }
 }

@@ -147,7 +147,9 @@ internal sealed class FrameReader(Http2Connection connection, StreamTable stream
         CheckOpened(header);
         if (!window.TryTake(header.Length))
             throw new Http2ConnectionException(Http2Error.FlowControl, "more data than the connection's window takes");
-        bool isOpen = streams.TryFind(header.Stream, out Http2Stream? stream);
+        // Mostly its headers have come just before.
+        Http2Stream? stream = _arrived is [.., var last] && last.Id == header.Stream ? last : null;
+        bool isOpen = stream is not null || streams.TryFind(header.Stream, out stream);
         // Those that we have ended: the client could not know.
         if (!isOpen || stream!.IsAborted)
         {
@@ -224,9 +226,8 @@ internal sealed class FrameReader(Http2Connection connection, StreamTable stream
         else
             stream = new Http2Stream(connection, connection.Output);
         stream.Begin(header.Stream, connection.Output.InitialWindow);
-        _headers.Decode(block, stream.Request);
         bool hasBody = !header.Has(FrameFlags.EndStream);
-        stream.Request.Begin(hasBody);
+        stream.Request.Begin(block, _headers, hasBody);
         if (!hasBody)
             stream.Request.Content.ReceiveWhole(default);
         Http2Error refusal = Judge(stream.Request);

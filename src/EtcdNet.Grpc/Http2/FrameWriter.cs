@@ -322,7 +322,7 @@ internal sealed class FrameWriter
     {
         WriteOwedAck();
         SendState send = response.Send;
-        bool hasTrailers = response.Trailers.Count > 0;
+        bool hasTrailers = response.HasTrailers;
         if (!send.HasSentHeaders)
         {
             send.HasSentHeaders = true;

@@ -15,6 +15,9 @@ internal sealed class HeaderDecoder
     private readonly HeaderTable _table = new();
     private readonly RepeatedStrings _repeated = new();
 
+    /// <summary>While it stays, the same block means the same headers. A block that adds to the table or sets its size changes it.</summary>
+    public long TableVersion => _table.Version;
+
     /// <summary>Reads a complete block.</summary>
     /// <exception cref="Http2ConnectionException">It is malformed: what the client means from here on cannot be known.</exception>
     public void Decode(ReadOnlySpan<byte> block, IHeaderReceiver receiver)

@@ -41,7 +41,7 @@ internal sealed class HeaderEncoder
     /// <summary>The block at the beginning of an answer.</summary>
     public ReadOnlySpan<byte> Headers(Http2Response response)
     {
-        if (response.StatusCode == StatusCodes.Status200OK && IsOnly(response.Headers, HeaderNames.ContentType, "application/grpc"))
+        if (response.IsPlainSuccess || (response.StatusCode == StatusCodes.Status200OK && IsOnly(response.Headers, HeaderNames.ContentType, "application/grpc")))
             return WithTableSize(BlockOf(s_grpc));
         ArrayBufferWriter<byte> room = EmptyRoom();
         WriteStatus(room, response.StatusCode);
@@ -52,7 +52,7 @@ internal sealed class HeaderEncoder
     /// <summary>The block at its end.</summary>
     public ReadOnlySpan<byte> Trailers(Http2Response response)
     {
-        if (IsOnly(response.Trailers, HeaderNames.GrpcStatus, "0"))
+        if (response.IsPlainSuccess || IsOnly(response.Trailers, HeaderNames.GrpcStatus, "0"))
             return WithTableSize(BlockOf(s_ok));
         ArrayBufferWriter<byte> room = EmptyRoom();
         Write(room, response.Trailers);

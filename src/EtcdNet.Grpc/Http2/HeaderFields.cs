@@ -21,6 +21,9 @@ internal sealed class HeaderFields : IHeaderDictionary
     /// <summary>For headers that have been sent.</summary>
     public bool IsReadOnly { get; set; }
 
+    /// <summary>Set by everything that may change them; cleared by whoever wants to know.</summary>
+    public bool HasChanged { get; set; }
+
     /// <summary>All of them, for who only looks.</summary>
     public ReadOnlySpan<KeyValuePair<string, StringValues>> Fields => _fields.AsSpan(0, Count);
 
@@ -43,6 +46,7 @@ internal sealed class HeaderFields : IHeaderDictionary
     /// <summary>Another value for a name that may have one.</summary>
     public void Append(string name, string value)
     {
+        HasChanged = true;
         int at = Find(name);
         if (at < 0)
             Insert(name, value);
@@ -55,7 +59,7 @@ internal sealed class HeaderFields : IHeaderDictionary
 
     public void Add(string key, StringValues value)
     {
-        ThrowIfReadOnly();
+        BeginChange();
         if (Find(key) >= 0)
             throw new ArgumentException($"the header {key} is there already", nameof(key));
         Set(key, value);
@@ -65,7 +69,7 @@ internal sealed class HeaderFields : IHeaderDictionary
 
     public bool Remove(string key)
     {
-        ThrowIfReadOnly();
+        BeginChange();
         int at = Find(key);
         if (at < 0)
             return false;
@@ -79,7 +83,7 @@ internal sealed class HeaderFields : IHeaderDictionary
 
     public void Clear()
     {
-        ThrowIfReadOnly();
+        BeginChange();
         Array.Clear(_fields, 0, Count);
         (Count, _lengths) = (0, 0);
     }
@@ -88,7 +92,8 @@ internal sealed class HeaderFields : IHeaderDictionary
     public void Reset()
     {
         IsReadOnly = false;
-        Clear();
+        if (_lengths != 0)
+            Clear();
     }
 
     public bool TryGetValue(string key, [MaybeNullWhen(false)] out StringValues value)
@@ -123,7 +128,7 @@ internal sealed class HeaderFields : IHeaderDictionary
 
     private void Set(string key, StringValues value)
     {
-        ThrowIfReadOnly();
+        BeginChange();
         foreach (string? one in value)
         {
             if (one.AsSpan().IndexOfAny('\r', '\n', '\0') >= 0)
@@ -146,9 +151,10 @@ internal sealed class HeaderFields : IHeaderDictionary
         _fields[Count++] = new(name, value);
     }
 
-    private void ThrowIfReadOnly()
+    private void BeginChange()
     {
         if (IsReadOnly)
             throw new InvalidOperationException("the headers have been sent");
+        HasChanged = true;
     }
 }

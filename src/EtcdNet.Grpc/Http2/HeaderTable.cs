@@ -28,6 +28,9 @@ internal sealed class HeaderTable
     private int _size;
     private int _limit = SizeMax;
 
+    /// <summary>Counts the changes: while it stays, each number keeps its meaning.</summary>
+    public long Version { get; private set; }
+
     /// <summary>Null for a number that stands for nothing.</summary>
     public HeaderField? Find(int number)
     {
@@ -39,6 +42,7 @@ internal sealed class HeaderTable
 
     public void Add(HeaderField field)
     {
+        Version++;
         // A field that is larger than the table empties it.
         Shrink(_limit - field.Size);
         if (field.Size > _limit)
@@ -56,6 +60,7 @@ internal sealed class HeaderTable
     {
         if (limit > SizeMax)
             return false;
+        Version++;
         _limit = limit;
         Shrink(limit);
         return true;

@@ -14,6 +14,7 @@ internal sealed class Http2Request(RequestBody body) : IHeaderReceiver, IHttpReq
     private const int HeadersMax = 1000;
 
     private readonly HeaderFields _headers = new();
+    private LastHeaderBlock _block;
     private string? _path;
     private string? _query;
     private Stream? _stream;
@@ -71,21 +72,29 @@ internal sealed class Http2Request(RequestBody body) : IHeaderReceiver, IHttpReq
 
     public bool CanHaveBody { get; private set; }
 
-    /// <summary>For the next request.</summary>
-    public void Reset()
+    /// <summary>Begins the next request.</summary>
+    /// <param name="block">Its headers.</param>
+    /// <param name="decoder">Of the connection, the same each time.</param>
+    /// <param name="hasBody">Whether more of it follows.</param>
+    /// <exception cref="Http2ConnectionException">The block is malformed.</exception>
+    public void Begin(ReadOnlySpan<byte> block, HeaderDecoder decoder, bool hasBody)
     {
         body.Reset();
+        CanHaveBody = hasBody;
+        long tableVersion = decoder.TableVersion;
+        if (!_headers.HasChanged && _block.Is(block, tableVersion))
+            return;
         _headers.Reset();
         (Scheme, Method, RawTarget, PathBase, _path, _query) = ("", "", "", "", null, null);
-        (_headerBytes, _headerCount, _hasFields, _isMalformed, IsGrpc) = (0, 0, false, false, false);
+        (_headerBytes, _headerCount, _hasFields, _isMalformed, _block) = (0, 0, false, false, default);
+        decoder.Decode(block, this);
+        IsGrpc = _headers[HeaderNames.ContentType].ToString().StartsWith("application/grpc", StringComparison.OrdinalIgnoreCase);
+        _block.Set(block, tableVersion);
+        _headers.HasChanged = false;
     }
 
-    /// <summary>The headers are complete.</summary>
-    public void Begin(bool hasBody)
-    {
-        CanHaveBody = hasBody;
-        IsGrpc = _headers[HeaderNames.ContentType].ToString().StartsWith("application/grpc", StringComparison.OrdinalIgnoreCase);
-    }
+    /// <summary>The request goes to code that may change any part of it: the next one is decoded anew.</summary>
+    public void ForgetBlock() => _block = default;
 
     void IHeaderReceiver.OnHeader(string name, string value)
     {

@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.IO.Pipelines;
 using System.Threading.Tasks.Sources;
+using EtcdNet.Grpc.Hosting;
 using EtcdNet.Grpc.Transport.Sockets;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
@@ -48,6 +49,14 @@ internal sealed class Http2Response(Http2Stream stream, FrameWriter output)
 
     public bool HasStarted { get; private set; }
 
+    /// <summary>It answers a call: its content type is gRPC's unless the headers name another.</summary>
+    public bool IsOfCall { get; set; }
+
+    /// <summary>Its headers and trailers are those of a call that has succeeded, and are not in <see cref="Headers"/> and <see cref="Trailers"/>.</summary>
+    public bool IsPlainSuccess { get; private set; }
+
+    public bool HasTrailers => IsPlainSuccess || _trailers.Count > 0;
+
     public Stream Stream => _stream ??= AsStream(leaveOpen: true);
 
     Stream IHttpResponseFeature.Body
@@ -69,7 +78,17 @@ internal sealed class Http2Response(Http2Stream stream, FrameWriter output)
         _trailers.Reset();
         (_onStarting, _onCompleted, _unflushed) = (null, null, 0);
         (StatusCode, ReasonPhrase, HasStarted) = (StatusCodes.Status200OK, null, false);
+        (IsOfCall, IsPlainSuccess) = (false, false);
         Send.Reset(window);
+    }
+
+    /// <summary>The message of a call is written, and the call has succeeded. False, and nothing happens, when there is more to say than that.</summary>
+    public bool TrySucceed()
+    {
+        if (HasStarted || StatusCode != StatusCodes.Status200OK || _headers.Count > 0 || _trailers.Count > 0)
+            return false;
+        HasStarted = IsPlainSuccess = _headers.IsReadOnly = _trailers.IsReadOnly = true;
+        return true;
     }
 
     public void OnStarting(Func<object, Task> callback, object state) => (_onStarting ??= []).Add((callback, state));
@@ -124,16 +143,26 @@ internal sealed class Http2Response(Http2Stream stream, FrameWriter output)
     public void Freeze()
     {
         HasStarted = true;
+        if (IsOfCall && !_headers.ContainsKey(HeaderNames.ContentType))
+            _headers[HeaderNames.ContentType] = GrpcApplication.ContentType;
         // Those of a call say only what they must.
         if (!stream.Request.IsGrpc && !_headers.ContainsKey(HeaderNames.Date))
             _headers[HeaderNames.Date] = DateTimeOffset.UtcNow.ToString("r", CultureInfo.InvariantCulture);
         _headers.IsReadOnly = true;
     }
 
+    /// <summary>Takes back what was written of an answer that has not started, so that an error can stand alone in the headers.</summary>
+    public void DropUnstarted()
+    {
+        if (!HasStarted)
+            DropUnflushed();
+    }
+
     /// <summary>The handler failed before it had said anything.</summary>
     public void Refuse()
     {
         _headers.Clear();
+        IsOfCall = false;
         DropUnflushed();
         StatusCode = StatusCodes.Status500InternalServerError;
         Freeze();

@@ -1,6 +1,7 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
 using EtcdNet.Grpc.Hosting;
+using Google.Protobuf;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Http.Features;
 
@@ -21,6 +22,8 @@ internal sealed class Http2Stream : IHttpRequestLifetimeFeature, IHttpResetFeatu
     private CancellationToken? _aborted;
     private TaskAwaiter _processing;
     private readonly GrpcApplication.Request _context;
+    private UnaryWait? _wait; // of the last call that had one
+    private bool _isWaitDue;
     private int _parts;
 
     public Http2Stream(Http2Connection connection, FrameWriter output)
@@ -61,11 +64,10 @@ internal sealed class Http2Stream : IHttpRequestLifetimeFeature, IHttpResetFeatu
         }
     }
 
-    /// <summary>Begins a request, whose headers come next.</summary>
+    /// <summary>Begins a call. <see cref="Http2Request.Begin"/> has to follow.</summary>
     public void Begin(int id, int window)
     {
         Id = id;
-        Request.Reset();
         Response.Reset(window);
         Window.Reset();
         (_aborting, _aborted, IsAborted) = (null, null, false);
@@ -82,10 +84,42 @@ internal sealed class Http2Stream : IHttpRequestLifetimeFeature, IHttpResetFeatu
             return;
         }
         _processing = Process().GetAwaiter();
-        if (_processing.IsCompleted)
+        if (_isWaitDue)
+        {
+            (_isWaitDue, _processing) = (false, default);
+            _wait!.Begin();
+        }
+        else if (_processing.IsCompleted)
+        {
             Processed();
+        }
         else
+        {
             _processing.UnsafeOnCompleted(_processed);
+        }
+    }
+
+    /// <summary>Within <see cref="Run"/>: the application is done when this wait is over, whatever its task says.</summary>
+    public UnaryWait<TResponse> WaitFor<TResponse>()
+        where TResponse : class, IMessage
+    {
+        if (_wait is not UnaryWait<TResponse> wait)
+            _wait = wait = new UnaryWait<TResponse>(this);
+        _isWaitDue = true;
+        return wait;
+    }
+
+    /// <summary>The application is done.</summary>
+    /// <param name="error">What it has thrown.</param>
+    public void Processed(Exception? error)
+    {
+        if (Response.NeedsTime)
+        {
+            _ = FinishSlowlyAsync(error);
+            return;
+        }
+        Finish(error);
+        Leave();
     }
 
     /// <summary>The handler has no more to say. It may go on.</summary>
@@ -175,13 +209,7 @@ internal sealed class Http2Stream : IHttpRequestLifetimeFeature, IHttpResetFeatu
             error = thrown;
         }
         _processing = default;
-        if (Response.NeedsTime)
-        {
-            _ = FinishSlowlyAsync(error);
-            return;
-        }
-        Finish(error);
-        Leave();
+        Processed(error);
     }
 
     /// <summary>Somebody wants to be asked before the headers leave, or told when all is done.</summary>

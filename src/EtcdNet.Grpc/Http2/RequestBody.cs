@@ -142,8 +142,8 @@ internal sealed class RequestBody(MemoryPool<byte> memory, PipeScheduler handler
     /// </summary>
     public override void AdvanceTo(SequencePosition consumed, SequencePosition examined)
     {
-        long consumedBytes = _shown.Slice(_shown.Start, consumed).Length;
-        long examinedBytes = _shown.Slice(_shown.Start, examined).Length;
+        long consumedBytes = consumed.Equals(_shown.End) ? _shown.Length : _shown.Slice(_shown.Start, consumed).Length;
+        long examinedBytes = examined.Equals(consumed) ? consumedBytes : _shown.Slice(_shown.Start, examined).Length;
         long seen = _consumed + Math.Max(consumedBytes, examinedBytes);
         _consumed += consumedBytes;
         _shown = default;
