@@ -26,7 +26,7 @@ internal sealed class Housekeeping : IHousekeeping
 
     private readonly MemberStorage _storage;
     private readonly MemberOptions _options;
-    private readonly LogWriter _writer;
+    private readonly MemberCore _core;
     private readonly EntryTrimmer _entries;
     private readonly Action<CheckpointResult> _checkpointed;
     private readonly ILogger _log;
@@ -54,7 +54,7 @@ internal sealed class Housekeeping : IHousekeeping
     {
         _storage = storage;
         _options = options;
-        _writer = core.Writer;
+        _core = core;
         _entries = new EntryTrimmer(storage.Entries, core.State, options.CatchUpEntries, options.SnapshotCount, options.CatchUpBytes, core.Holds)
         {
             IsArchived = options.Backups is { WithLog: true },
@@ -85,7 +85,7 @@ internal sealed class Housekeeping : IHousekeeping
     public bool IsDefragmenting => Volatile.Read(ref _defragmentation) is not null;
 
     /// <summary>A checkpoint is under way or due, or what the last one let go of has yet to be removed: soon there is more room. Any thread.</summary>
-    public bool IsMakingRoom => _isCheckpointing || _writer.IsReleasing || IsCheckpointDue;
+    public bool IsMakingRoom => _isCheckpointing || _core.Writer.IsReleasing || IsCheckpointDue;
 
     /// <summary>Clients that wait for a physical compaction.</summary>
     public CompactionWaits Compactions { get; } = new();
@@ -99,7 +99,7 @@ internal sealed class Housekeeping : IHousekeeping
     /// <inheritdoc/>
     public bool Step()
     {
-        _entries.Trim();
+        _entries.Trim(_core.Applier.IsCalm);
         FinishCheckpoint();
         _hasher.Step();
         _storage.CloseRetired();
@@ -171,7 +171,7 @@ internal sealed class Housekeeping : IHousekeeping
     private bool MayDefragment => _defragmentation is not null && _checkpoint is null && !_hasher.IsBusy && !AwaitsRelease;
 
     // The files of the log that the last checkpoint let go of may be the very room that is missing.
-    private bool AwaitsRelease => _defragmentation is not null && _writer.IsReleasing && !_collector.MayMove;
+    private bool AwaitsRelease => _defragmentation is not null && _core.Writer.IsReleasing && !_collector.MayMove;
 
     private bool Defragment(Defragmentation pass)
     {
@@ -248,7 +248,7 @@ internal sealed class Housekeeping : IHousekeeping
             return;
         _checkpoint = null;
         CheckpointResult result = finished.GetAwaiter().GetResult();
-        _writer.ReleaseBefore(result.LowestNeededIndex);
+        _core.Writer.ReleaseBefore(result.LowestNeededIndex);
         _isCheckpointing = false;
         _checkpointed(result);
         _log.Information(

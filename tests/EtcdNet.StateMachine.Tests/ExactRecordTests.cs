@@ -1,3 +1,4 @@
+using System.Buffers;
 using EtcdNet.Protocol.Mvccpb;
 using EtcdNet.StateMachine.Mvcc;
 using Google.Protobuf;
@@ -30,6 +31,27 @@ public sealed class ExactRecordTests
                 continue;
             KeyValue read = KeyValue.Parser.ParseFrom(record);
             Assert.Equal((pair.Key, VersionOf(pair)), (read.Key, VersionOf(read)));
+        }
+    }
+
+    [Theory]
+    [InlineData(1)]
+    [InlineData(2)]
+    public void A_record_has_the_bytes_that_protobuf_writes(int seed)
+    {
+        var random = new Random(seed);
+        long Number() => random.Next(4) == 0 ? 0 : random.NextInt64(long.MinValue, long.MaxValue) >> random.Next(64);
+        ByteString Bytes() => ByteString.CopyFrom(random.GetItems<byte>([0, 1, 0x80], random.Next(1 << random.Next(16))));
+        for (int round = 0; round < 5000; round++)
+        {
+            var pair = new KeyValue { Key = Bytes(), Value = Bytes(), CreateRevision = Number(), ModRevision = Number(), Version = Number(), Lease = Number() };
+            var fields = new RecordFields
+            {
+                Key = pair.Key.Span, Value = pair.Value.Span, CreateRevision = pair.CreateRevision, ModRevision = pair.ModRevision, Version = pair.Version, Lease = pair.Lease,
+            };
+            var record = new ArrayBufferWriter<byte>();
+            RecordCodec.Encode(fields, record);
+            Assert.True(record.WrittenSpan.SequenceEqual(pair.ToByteArray()), $"round {round}");
         }
     }
 

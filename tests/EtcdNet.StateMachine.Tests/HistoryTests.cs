@@ -44,6 +44,51 @@ public sealed class HistoryTests
     }
 
     [Fact]
+    public void A_sink_that_wants_no_events_hears_how_far_the_history_goes()
+    {
+        var sink = new CollectingSink { WantsEvents = false, OnRevision = revision => Assert.InRange(revision, 1, _machine.Store.CurrentRevision) };
+        _machine.Store.WatchSink = sink;
+        _machine.Put("a", "1");
+        _machine.Delete("none");
+        Batch(false, false);
+        Batch(false, true);
+        Batch(true, false);
+        _machine.Delete("a");
+        Assert.Equal([2, 4, 8, 9], sink.Skipped);
+        Assert.Equal(["6/0 Put a= 5/0", "7/0 Put a= 6/0"], sink.Events.Select(Show));
+        Assert.Equal(8, ReadAll("\0", "\0", 1, 9, 100).Count);
+
+        void Batch(params bool[] wanted)
+        {
+            _machine.State.BeginBatch();
+            foreach (bool wants in wanted)
+            {
+                sink.WantsEvents = wants;
+                _machine.Put("a");
+            }
+            _machine.State.EndBatch();
+        }
+    }
+
+    [Fact]
+    public void A_hint_of_the_next_keys_changes_nothing_whatever_became_of_them()
+    {
+        var random = new Random(1);
+        for (int i = 0; i < 6000; i++)
+        {
+            _machine.Put($"k{random.Next(5000)}", "v");
+            if (i % 7 == 0)
+                _machine.Delete($"k{random.Next(5000)}");
+            if (i % 1000 == 999)
+                _machine.Compact(_machine.Store.CurrentRevision);
+            _machine.Store.Prefetch([.. Enumerable.Range(0, random.Next(MvccStore.PrefetchedKeysMax + 1)).Select(_ => Machine.Bytes($"k{random.Next(6000)}"[random.Next(2)..]).Memory)]);
+        }
+        string before = _machine.Show("\0", "\0");
+        _machine.Store.Prefetch([Machine.Bytes("k1").Memory, ReadOnlyMemory<byte>.Empty]);
+        Assert.Equal(before, _machine.Show("\0", "\0"));
+    }
+
+    [Fact]
     public void A_batch_is_seen_whole()
     {
         var sink = new CollectingSink { OnRevision = _ => Assert.Equal(4, _machine.Store.CurrentRevision) };

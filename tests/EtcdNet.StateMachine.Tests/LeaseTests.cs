@@ -98,6 +98,16 @@ internal sealed class CollectingSink : IWatchSink
 
     public Action<long>? OnRevision { get; set; }
 
+    public List<long> Skipped { get; } = [];
+
+    public bool WantsEvents { get; set; } = true;
+
+    public void OnSkipped(long revision)
+    {
+        Skipped.Add(revision);
+        OnRevision?.Invoke(revision);
+    }
+
     public void OnEvents(long revision, IReadOnlyList<StoreEvent> events)
     {
         Assert.All(events, one => Assert.Equal(revision, one.Revision.Main));

@@ -9,6 +9,7 @@ namespace EtcdNet.Server.Consensus;
 internal sealed class AnswerBatches
 {
     private readonly Dictionary<Action<IThreadPoolWorkItem>, List<Settled>> _waiting = new(ReferenceEqualityComparer.Instance);
+    private (Action<IThreadPoolWorkItem> Post, List<Settled> Batch) _last;
 
     /// <summary>Tells them all.</summary>
     public void Tell(List<Settled> settled)
@@ -31,8 +32,8 @@ internal sealed class AnswerBatches
 
     private void Add(Action<IThreadPoolWorkItem> post, in Settled settled)
     {
-        if (!_waiting.TryGetValue(post, out List<Settled>? batch))
-            _waiting.Add(post, batch = []);
-        batch.Add(settled);
+        if (!ReferenceEquals(post, _last.Post))
+            _last = (post, CollectionsMarshal.GetValueRefOrAddDefault(_waiting, post, out _) ??= []);
+        _last.Batch.Add(settled);
     }
 }

@@ -28,6 +28,8 @@ internal sealed class Applier
     // Housekeeping is the applier's own, and follows what is applied.
     private const int StandInTurnsMax = 32;
 
+    private const int CalmBatchesMin = 32;
+
     private readonly Mailbox<ApplierWork> _inbox = new();
     private readonly List<Message> _messages = [];
     private readonly List<Settled> _settled = [];
@@ -43,6 +45,7 @@ internal sealed class Applier
     private readonly Func<Urgency> _turn;
     private StandIn? _standIn;
     private int _turnsStoodIn;
+    private long _calmBatches; // in a row
     private Settled? _settledByStandIn;
 
     public Applier(
@@ -98,6 +101,9 @@ internal sealed class Applier
 
     /// <summary>The configuration as applied. Applier's thread.</summary>
     public ConfState Configuration => _configuration;
+
+    /// <summary>The last batches had one entry each. Applier's thread.</summary>
+    public bool IsCalm => _calmBatches >= CalmBatchesMin;
 
     /// <summary>Queues committed entries.</summary>
     public void Apply(Message work) => _inbox.Post(new ApplierWork(work, null, null));
@@ -190,12 +196,15 @@ internal sealed class Applier
             count += entries.Count;
             for (int i = 0; i < entries.Count; i++)
             {
+                if (i % EntryLookahead.Entries == 0)
+                    EntryLookahead.Look(_machine.Store, entries, i);
                 bytes += entries[i].Data.Length;
                 ApplyEntry(entries[i]);
             }
             (index, term) = (entries[^1].Index, entries[^1].Term);
         }
         _machine.EndBatch();
+        _calmBatches = count == 1 ? _calmBatches + 1 : 0;
         Observer?.Committed(_time.GetElapsedTime(started));
         _state.PublishApplied(index, term);
         if (settles)

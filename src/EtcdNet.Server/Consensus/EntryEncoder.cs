@@ -22,8 +22,10 @@ internal static class EntryEncoder
 
     /// <param name="request">What is proposed, with its header.</param>
     /// <param name="size">Its size, marshalled.</param>
-    public static ReadOnlyMemory<byte> Encode(InternalRaftRequest request, int size)
+    /// <param name="isExact">The entry is known to read as the request; else <see cref="EntryReader.AsRead"/> tells.</param>
+    public static ReadOnlyMemory<byte> Encode(InternalRaftRequest request, int size, out bool isExact)
     {
+        isExact = false;
         if (request.Put is { } put
             && MemoryMarshal.TryGetMemoryManager(put.Value.Memory, out ValueWithRoom? value, out int start, out int length)
             && start == 0 && length == value.Memory.Length
@@ -32,7 +34,11 @@ internal static class EntryEncoder
             return entry;
         }
         Memory<byte> data = (s_memory ??= new EntryMemory()).Take(size);
-        request.WriteTo(data.Span);
+        isExact = PutEntry.Fits(request, size);
+        if (isExact)
+            PutEntry.Write(request, data.Span);
+        else
+            request.WriteTo(data.Span);
         return data;
     }
 

@@ -10,7 +10,11 @@ namespace EtcdNet.Server.Consensus;
 /// </summary>
 internal sealed class EntryTrimmer(EntryLog entries, ConsensusState state, ulong catchUpEntries, ulong slack, long catchUpBytes = long.MaxValue, EntryHolds? holds = null)
 {
+    // The garbage collector runs less often when more survives it: under load, keeping this much saves up to a sixth of a put.
     private const long AloneBytesMax = 1L << 20;
+
+    // For one client that saves nothing, and costs 5 MiB.
+    private const long AloneBytesMaxWhenCalm = 64 << 10;
 
     // What an entry takes besides its data: for small ones that is more.
     private const long EntryBytes = 64;
@@ -19,14 +23,17 @@ internal sealed class EntryTrimmer(EntryLog entries, ConsensusState state, ulong
     public bool IsArchived { get; init; }
 
     /// <summary>The limit in bytes with these members.</summary>
-    public static long BytesMax(ConfState configuration, long catchUpBytes, bool isArchived) =>
-        !isArchived && configuration is { Voters.Count: 1, VotersOutgoing.Count: 0, Learners.Count: 0 } ? Math.Min(AloneBytesMax, catchUpBytes) : catchUpBytes;
+    public static long BytesMax(ConfState configuration, long catchUpBytes, bool isArchived, bool isCalm = false) =>
+        !isArchived && configuration is { Voters.Count: 1, VotersOutgoing.Count: 0, Learners.Count: 0 }
+            ? Math.Min(isCalm ? AloneBytesMaxWhenCalm : AloneBytesMax, catchUpBytes)
+            : catchUpBytes;
 
     /// <summary>Drops what is older, when that is worth it.</summary>
-    public void Trim()
+    /// <param name="isCalm">Entries come one at a time (<see cref="Applier.IsCalm"/>).</param>
+    public void Trim(bool isCalm = false)
     {
         ulong entriesMax = catchUpEntries + slack;
-        long bytesMax = BytesMax(state.AppliedConfiguration, catchUpBytes, IsArchived);
+        long bytesMax = BytesMax(state.AppliedConfiguration, catchUpBytes, IsArchived, isCalm);
         // Raft looks through entries that it does not know to be applied, for configuration changes for instance.
         ulong applied = Math.Min(state.AppliedIndex, state.ReportedIndex);
         if (holds is { Lowest: var held } && HeldBytes() <= catchUpBytes)

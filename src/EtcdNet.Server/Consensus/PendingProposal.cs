@@ -1,5 +1,6 @@
 using System.Threading.Tasks.Sources;
 using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Server.Services;
 using Google.Protobuf;
 
 namespace EtcdNet.Server.Consensus;
@@ -8,10 +9,11 @@ namespace EtcdNet.Server.Consensus;
 /// A proposal whose client waits. Pooled: it goes back to the pool when the client has taken the outcome. Exactly one
 /// party settles it: the one that removes it from <see cref="PendingProposals"/>.
 /// </summary>
-internal sealed class PendingProposal : IValueTaskSource<IMessage>
+internal sealed class PendingProposal : IValueTaskSource<IMessage>, IValueTaskSource<PutResponse>
 {
     private readonly PendingProposals _owner;
     private ManualResetValueTaskSourceCore<IMessage> _core;
+    private IHeaderSource? _headers;
 
     public PendingProposal(PendingProposals owner) => _owner = owner;
 
@@ -40,6 +42,13 @@ internal sealed class PendingProposal : IValueTaskSource<IMessage>
     }
 
     public ValueTask<IMessage> Task => new(this, _core.Version);
+
+    /// <summary>Instead of <see cref="Task"/>, for a put: its answer, with the header completed.</summary>
+    public ValueTask<PutResponse> PutTask(IHeaderSource headers)
+    {
+        _headers = headers;
+        return new(this, _core.Version);
+    }
 
     public void Prepare(ulong id, InternalRaftRequest? request, ReadOnlyMemory<byte> data, long deadline, bool isClientDeadline, IProposalClient? client)
     {
@@ -77,6 +86,15 @@ internal sealed class PendingProposal : IValueTaskSource<IMessage>
             _core.Reset();
             _owner.Return(this);
         }
+    }
+
+    PutResponse IValueTaskSource<PutResponse>.GetResult(short token)
+    {
+        // Afterwards this is somebody else's.
+        IHeaderSource headers = _headers!;
+        var response = (PutResponse)GetResult(token);
+        headers.Complete(response.Header);
+        return response;
     }
 
     public ValueTaskSourceStatus GetStatus(short token) => _core.GetStatus(token);

@@ -1,6 +1,7 @@
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Raft;
 using EtcdNet.Raft.Membership;
+using EtcdNet.Server.Services;
 using EtcdNet.StateMachine.Errors;
 using Google.Protobuf;
 
@@ -27,7 +28,7 @@ public sealed record ProposerLimits
 }
 
 /// <summary>Turns a request into an entry, hands it to the loop, and lets the client wait for the applier.</summary>
-internal sealed class Proposer : IProposer, IDisposable
+internal sealed class Proposer : IPutProposer, IDisposable
 {
     private readonly ConsensusState _state;
     private readonly PendingProposals _pending;
@@ -73,7 +74,18 @@ internal sealed class Proposer : IProposer, IDisposable
     public ValueTask<IMessage> ProposeAsLeaderAsync(InternalRaftRequest request, ulong term, CancellationToken cancellation) =>
         ProposeCoreAsync(request, null, term, cancellation);
 
+    /// <inheritdoc/>
+    public ValueTask<PutResponse> PutAsync(PutRequest put, IProposalClient client, IHeaderSource headers) =>
+        Propose(new InternalRaftRequest { Put = put }, client, 0).PutTask(headers);
+
     private ValueTask<IMessage> ProposeCoreAsync(InternalRaftRequest request, IProposalClient? client, ulong term, CancellationToken cancellation)
+    {
+        PendingProposal pending = Propose(request, client, term);
+        return cancellation.CanBeCanceled ? WithCancellation(pending.Id, pending.Task, cancellation) : pending.Task;
+    }
+
+    /// <summary>What it gives is the caller's until that has taken the outcome, however soon there is one.</summary>
+    private PendingProposal Propose(InternalRaftRequest request, IProposalClient? client, ulong term)
     {
         if (_state.CommitIndex > _state.AppliedIndex + _limits.LagMax(request))
             throw EtcdError.RequestTooManyRequests.ToException();
@@ -83,18 +95,17 @@ internal sealed class Proposer : IProposer, IDisposable
         int size = request.CalculateSize();
         if (size > _limits.RequestBytesMax)
             throw EtcdError.RequestTooLarge.ToException();
-        ReadOnlyMemory<byte> data = EntryEncoder.Encode(request, size);
+        ReadOnlyMemory<byte> data = EntryEncoder.Encode(request, size, out bool isExact);
         (long deadline, bool isClientDeadline) = DeadlineOf(client);
-        InternalRaftRequest asRead = EntryReader.AsRead(request, data.Span);
+        InternalRaftRequest asRead = isExact ? request : EntryReader.AsRead(request, data.Span);
         PendingProposal pending = _pending.Add(id, asRead, data, deadline, isClientDeadline, client);
-        ValueTask<IMessage> outcome = pending.Task;
         if (isClientDeadline)
             _deadlines.Expect(deadline);
         if (term == 0 && client?.PostBatch is { } post)
             _batch.Add(id, data, asRead, post);
         else if (!(term != 0 ? _loop.ProposeAsLeader(id, data, term) : _standIn?.Propose(id, data, asRead) ?? _loop.Propose(id, data)))
             _pending.Remove(id)?.Fail(EtcdError.Stopped.ToException());
-        return cancellation.CanBeCanceled ? WithCancellation(id, outcome, cancellation) : outcome;
+        return pending;
     }
 
     /// <summary>

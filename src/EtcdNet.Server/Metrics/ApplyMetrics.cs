@@ -12,6 +12,7 @@ internal sealed class ApplyMetrics(ServerMetrics metrics, TimeSpan slow, ILogger
     private readonly ILogger _log = log.ForContext<ApplyMetrics>();
     // One thread applies, so the series are found without a lock.
     private readonly Dictionary<(string Operation, bool Success), Histogram.Child> _series = [];
+    private ((string Operation, bool Success) Key, Histogram.Child Series) _last;
     private long _slowTotal;
 
     /// <summary>Requests that took too long. Any thread.</summary>
@@ -21,9 +22,9 @@ internal sealed class ApplyMetrics(ServerMetrics metrics, TimeSpan slow, ILogger
     public void Applied(InternalRaftRequest request, in ApplyResult result, TimeSpan took)
     {
         (string, bool) key = (RequestText.Operation(request), result.Error is null);
-        if (!_series.TryGetValue(key, out Histogram.Child? series))
-            _series[key] = series = metrics.Consensus.ApplyDuration.WithLabels(key.Item1, key.Item2 ? "true" : "false", "v3");
-        series.Observe(took);
+        if (key != _last.Key)
+            _last = (key, SeriesOf(key));
+        _last.Series.Observe(took);
         if (result.Response is LeaseGrantResponse lease)
             metrics.Lease.LeaseTtl.Observe(lease.TTL);
         if (took >= slow)
@@ -32,6 +33,13 @@ internal sealed class ApplyMetrics(ServerMetrics metrics, TimeSpan slow, ILogger
 
     /// <inheritdoc/>
     public void Committed(TimeSpan took) => metrics.Disk.BackendCommit.Observe(took);
+
+    private Histogram.Child SeriesOf((string Operation, bool Success) key)
+    {
+        if (!_series.TryGetValue(key, out Histogram.Child? series))
+            _series[key] = series = metrics.Consensus.ApplyDuration.WithLabels(key.Operation, key.Success ? "true" : "false", "v3");
+        return series;
+    }
 
     private void Warn(InternalRaftRequest request, in ApplyResult result, TimeSpan took)
     {

@@ -35,7 +35,7 @@ public sealed class KvService
     private readonly MvccStore _store;
     private readonly TxnApplier _txns;
     private readonly AlarmStore _alarms;
-    private readonly IProposer _proposer;
+    private readonly IPutProposer _proposer;
     private readonly IReadIndexGate _reads;
     private readonly AuthGuard _guard;
     private readonly HeaderSource _headers;
@@ -56,7 +56,7 @@ public sealed class KvService
     /// <param name="txnOpsMax">Most compares, and most operations of a branch (<c>--max-txn-ops</c>).</param>
     /// <param name="time">Clock of the limits of long reads.</param>
     internal KvService(
-        StateMachine.StateMachine machine, IProposer proposer, IReadIndexGate reads, AuthGuard guard, HeaderSource headers, QuotaGuard quota,
+        StateMachine.StateMachine machine, IPutProposer proposer, IReadIndexGate reads, AuthGuard guard, HeaderSource headers, QuotaGuard quota,
         CompactionWaits compactions, int txnOpsMax, TimeProvider time)
     {
         _store = machine.Store;
@@ -148,21 +148,13 @@ public sealed class KvService
     {
         RequestChecks.Check(request);
         ValueTask room = _quota.CheckPutAsync(request, call);
-        return room.IsCompletedSuccessfully ? Answer(Propose(request, call)) : AfterRoom(room, request, call);
+        return room.IsCompletedSuccessfully && !_guard.IsOn ? _proposer.PutAsync(request, call, _headers) : AfterRoom(room, request, call);
 
-        ValueTask<IMessage> Propose(PutRequest put, CallContext context) =>
-            _guard.ProposeAsync(_proposer, new InternalRaftRequest { Put = put }, context, NotCancelled);
-
+        [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
         async ValueTask<PutResponse> AfterRoom(ValueTask wait, PutRequest put, CallContext context)
         {
             await wait.ConfigureAwait(false);
-            return await Answer(Propose(put, context)).ConfigureAwait(false);
-        }
-
-        [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
-        async ValueTask<PutResponse> Answer(ValueTask<IMessage> outcome)
-        {
-            var response = (PutResponse)await outcome.ConfigureAwait(false);
+            var response = (PutResponse)await _guard.ProposeAsync(_proposer, new InternalRaftRequest { Put = put }, context, NotCancelled).ConfigureAwait(false);
             _headers.Complete(response.Header);
             return response;
         }

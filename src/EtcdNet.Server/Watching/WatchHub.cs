@@ -34,7 +34,7 @@ public sealed class WatchHub : IWatchSink
     private AuthStore? _auth;
     private AuthView _judgedBy = AuthView.Initial;
 
-    /// <summary>Starts at the history's current revision; every later one has to be told.</summary>
+    /// <summary>Starts at the history's current revision; every later one has to be told, or skipped.</summary>
     public WatchHub(IHistory history, WatchOptions options)
     {
         _history = history;
@@ -98,14 +98,22 @@ public sealed class WatchHub : IWatchSink
     internal WatchDispatcher Dispatcher { get; }
 
     /// <inheritdoc/>
+    public bool WantsEvents => Volatile.Read(ref _watchers) != 0;
+
+    /// <inheritdoc/>
     /// <exception cref="InvalidOperationException">The revision was told before.</exception>
-    public void OnEvents(long revision, IReadOnlyList<StoreEvent> events)
+    public void OnEvents(long revision, IReadOnlyList<StoreEvent> events) => Tell(revision, WantsEvents ? new EventBatch(revision, events) : null);
+
+    /// <inheritdoc/>
+    /// <exception cref="InvalidOperationException">The revision was told before.</exception>
+    public void OnSkipped(long revision) => Tell(revision, null);
+
+    private void Tell(long revision, EventBatch? batch)
     {
-        // While nobody watches no batch is made. A watcher that is created this moment counts itself before it looks into the
-        // inbox, so either it finds the revision there or it is seen by the second look here, and reads the history.
-        EventBatch? batch = Volatile.Read(ref _watchers) == 0 ? null : new EventBatch(revision, events);
+        // While nobody watches no batch is made. A watcher that is created meanwhile counts itself before it looks into the
+        // inbox, so either it finds the revision there or it is seen by the look here, and reads the history.
         _inbox.Add(revision, batch);
-        if (Volatile.Read(ref _watchers) != 0 && Interlocked.Exchange(ref _scheduled, 1) == 0)
+        if (WantsEvents && Interlocked.Exchange(ref _scheduled, 1) == 0)
             ThreadPool.UnsafeQueueUserWorkItem(static hub => hub.Deliver(), this, preferLocal: false);
     }
 
@@ -168,7 +176,7 @@ public sealed class WatchHub : IWatchSink
             if (admission is { } by && _auth?.View is { } now && !ReferenceEquals(by.Auth, now) && WatchRights.Refusal(by.Auth, now, by.Caller.Name, requested.Range) is { } refusal)
                 throw refusal;
             stream.User = admission?.Caller.Name;
-            Interlocked.Increment(ref _watchers); // before the look into the inbox, see OnEvents
+            Interlocked.Increment(ref _watchers); // before the look into the inbox, see Tell
             DeliverUnderLock();
             // Readers may see a revision a moment before it is told here; "from now on" means after what they saw.
             long current = Math.Max(_history.CurrentRevision, _revision);

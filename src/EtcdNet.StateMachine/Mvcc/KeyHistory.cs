@@ -1,4 +1,5 @@
 using System.Runtime.CompilerServices;
+using EtcdNet.StateMachine.Mvcc.Index;
 
 namespace EtcdNet.StateMachine.Mvcc;
 
@@ -21,6 +22,8 @@ internal sealed class KeyHistory
     private const int DroppedMax = 2;
 
     private const long Removed = -1;
+
+    private const int ArrayHeaderBytes = 16;
 
     private readonly VersionTable _table;
     private readonly uint _firstSub;
@@ -109,6 +112,18 @@ internal sealed class KeyHistory
         PackedVersion[] items = ReadItems(out _) is { } known && known.Length > Places ? known : Grow();
         Store(items, Places, version);
         _state++;
+    }
+
+    /// <summary>Has the processor fetch the key, the newest change and the place behind it. Writer only.</summary>
+    public void Prefetch()
+    {
+        IndexPrefetcher.Fetch(Key, ArrayHeaderBytes);
+        if (ReadItems(out _) is not { } items)
+            return;
+        nint end = ArrayHeaderBytes + ((nint)Places * Unsafe.SizeOf<PackedVersion>());
+        IndexPrefetcher.Fetch(items, 0);
+        IndexPrefetcher.Fetch(items, end - Unsafe.SizeOf<PackedVersion>());
+        IndexPrefetcher.Fetch(items, end + Unsafe.SizeOf<PackedVersion>() - 1);
     }
 
     /// <summary>The pair before the newest change, see <see cref="VersionList.PairBefore"/>. Writer only.</summary>

@@ -1,20 +1,25 @@
 using EtcdNet.StateMachine.Errors;
+using EtcdNet.StateMachine.Mvcc.Index;
 
 namespace EtcdNet.StateMachine.Mvcc;
 
 /// <summary>The applier's side: transactions, batches, publishing. One thread.</summary>
 public sealed partial class MvccStore
 {
+    /// <summary>Most keys of one <see cref="Prefetch"/>.</summary>
+    public const int PrefetchedKeysMax = IndexPrefetcher.KeysMax;
+
     // Who takes them does so between any two batches; if nobody does, nothing must grow.
     private const int ScheduledMax = 10;
 
     private readonly List<List<StoreEvent>> _pendingEvents = [];
     private readonly Queue<(long Revision, long Before)> _scheduled = new();
     private readonly Stack<List<StoreEvent>> _spareLists = new();
+    private long _skipped; // the last revision, if it has no events and the sink has yet to hear of it; else 0
     private bool _inBatch;
     private bool _dirty;
 
-    /// <summary>Told of every revision's events after it was published; null for nobody.</summary>
+    /// <summary>Told of revisions after they were published; null for nobody.</summary>
     public IWatchSink? WatchSink { get; set; }
 
     /// <summary>Revision of the last transaction, published or not.</summary>
@@ -41,10 +46,13 @@ public sealed partial class MvccStore
     /// <summary>Sum of their checksums.</summary>
     internal ulong RecordCrcSum { get; set; }
 
+    /// <summary>A hint that these keys are put next.</summary>
+    public void Prefetch(ReadOnlySpan<ReadOnlyMemory<byte>> keys) => IndexPrefetcher.Prefetch(Index.Root, keys);
+
     /// <summary>Starts a write transaction; end it before the next one starts.</summary>
     internal WriteTxn BeginTxn()
     {
-        _txn.Start(WorkingRevision, SpareList());
+        _txn.Start(WorkingRevision, WatchSink is { WantsEvents: true } ? SpareList() : null);
         return _txn;
     }
 
@@ -67,21 +75,24 @@ public sealed partial class MvccStore
     }
 
     /// <summary>Ends a transaction that changed something.</summary>
-    internal void Commit(long revision, List<StoreEvent> events)
+    internal void Commit(long revision, List<StoreEvent>? events)
     {
         Invariant.Check(revision == WorkingRevision + 1);
         WorkingRevision = revision;
         _dirty = true;
-        if (events.Count > 0)
+        _skipped = events is null ? revision : 0;
+        if (events is not null)
             _pendingEvents.Add(events);
-        else
-            _spareLists.Push(events);
         if (!_inBatch)
             Publish();
     }
 
     /// <summary>Ends a transaction that changed nothing.</summary>
-    internal void Abandon(List<StoreEvent> events) => _spareLists.Push(events);
+    internal void Abandon(List<StoreEvent>? events)
+    {
+        if (events is not null)
+            _spareLists.Push(events);
+    }
 
     /// <summary>Moves the compact revision.</summary>
     /// <exception cref="EtcdException">Compacted, FutureRev.</exception>
@@ -144,6 +155,9 @@ public sealed partial class MvccStore
         }
         if (_pendingEvents.Count > 0)
             DeliverEvents();
+        if (_skipped != 0)
+            WatchSink?.OnSkipped(_skipped);
+        _skipped = 0;
     }
 
     private void DeliverEvents()

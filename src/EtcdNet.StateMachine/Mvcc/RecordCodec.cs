@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Runtime.CompilerServices;
 using EtcdNet.Protocol.Mvccpb;
 using EtcdNet.Protocol.Wire;
@@ -17,11 +18,27 @@ internal ref struct RecordFields
 }
 
 /// <summary>
-/// Reads a marshalled mvccpb.KeyValue without making a message of it: the key is in the index already, and the value is
+/// Reads and writes a marshalled mvccpb.KeyValue without making a message of it: the key is in the index already, and the value is
 /// copied once instead of twice.
 /// </summary>
 internal static class RecordCodec
 {
+    // Six tags, and a length or a number behind each.
+    private const int NumbersBytesMax = 6 * (1 + FieldReader.VarintBytesMax);
+
+    /// <summary>Writes the bytes that generated code would: hashes of the store are compared with those of other members.</summary>
+    public static void Encode(in RecordFields fields, ArrayBufferWriter<byte> record)
+    {
+        var writer = new FieldWriter(record.GetSpan(fields.Key.Length + fields.Value.Length + NumbersBytesMax));
+        writer.WriteBytes(KeyValue.KeyFieldNumber, fields.Key);
+        writer.WriteNumber(KeyValue.CreateRevisionFieldNumber, (ulong)fields.CreateRevision);
+        writer.WriteNumber(KeyValue.ModRevisionFieldNumber, (ulong)fields.ModRevision);
+        writer.WriteNumber(KeyValue.VersionFieldNumber, (ulong)fields.Version);
+        writer.WriteBytes(KeyValue.ValueFieldNumber, fields.Value);
+        writer.WriteNumber(KeyValue.LeaseFieldNumber, (ulong)fields.Lease);
+        record.Advance(writer.Position);
+    }
+
     /// <returns>False when the bytes are no KeyValue.</returns>
     public static bool TryDecode(ReadOnlySpan<byte> record, out RecordFields fields)
     {

@@ -12,11 +12,8 @@ namespace EtcdNet.StateMachine.Mvcc;
 /// </summary>
 internal sealed class WriteTxn(MvccStore store, IBackend backend)
 {
-    // The tags, lengths and numbers of a pair.
-    private const int NumbersBytesMax = 64;
-
     private readonly ArrayBufferWriter<byte> _record = new(1024);
-    private List<StoreEvent> _events = [];
+    private List<StoreEvent>? _events;
     private long _begin;
     private int _changes;
     private int _operations;
@@ -28,7 +25,9 @@ internal sealed class WriteTxn(MvccStore store, IBackend backend)
     public ReadView View => new(store.Index.Root, Revision, store.WorkingCompactRevision);
 
     /// <summary>Starts over; the object is used again for every transaction.</summary>
-    public void Start(long revision, List<StoreEvent> events)
+    /// <param name="revision">The last one before it.</param>
+    /// <param name="events">Gets its events; null when nobody wants them.</param>
+    public void Start(long revision, List<StoreEvent>? events)
     {
         _begin = revision;
         _changes = 0;
@@ -58,18 +57,23 @@ internal sealed class WriteTxn(MvccStore store, IBackend backend)
         bool exists = item is not null && !last.IsTombstone;
         long main = _begin + 1;
         var version = new KeyVersion(main, _changes, exists ? last.Create : main, exists ? last.Version + 1 : 1, lease != 0);
-        var pair = new KeyValue
+        var fields = new RecordFields
         {
-            Key = item is null ? key : UnsafeByteOperations.UnsafeWrap(item.Key),
-            CreateRevision = version.Create, ModRevision = main, Version = version.Version, Value = value, Lease = lease,
+            Key = key.Span, CreateRevision = version.Create, ModRevision = main, Version = version.Version, Value = value.Span, Lease = lease,
         };
-        version = version with { Size = WriteRecord(version, pair) };
+        version = version with { Size = WriteRecord(version, fields) };
+        bool isNew = item is null;
         item = Append(item, key, version, exists);
         if (lease != 0)
             store.Leases.Attach(lease, item.Key);
         else if (exists && last.HasLease)
             store.Leases.Detach(item.Key);
-        Note(version, pair, item.PairBeforeLast);
+        _events?.Add(new StoreEvent(version.Revision, Event.Types.EventType.Put, new KeyValue
+        {
+            Key = isNew ? key : UnsafeByteOperations.UnsafeWrap(item.Key),
+            CreateRevision = version.Create, ModRevision = main, Version = version.Version, Value = value, Lease = lease,
+        }, item.PairBeforeLast));
+        _changes++;
         _operations++;
         store.PutTotal++;
         store.PutBytesTotal += key.Length + value.Length;
@@ -106,17 +110,16 @@ internal sealed class WriteTxn(MvccStore store, IBackend backend)
     private void Delete(in Found entry)
     {
         var version = new KeyVersion(_begin + 1, _changes, 0, 0, false);
-        ByteString key = UnsafeByteOperations.UnsafeWrap(entry.Item.Key);
-        WriteRecord(version, new KeyValue { Key = key });
+        WriteRecord(version, new RecordFields { Key = entry.Item.Key });
         entry.Item.Append(version);
         store.Index.ChangeLiveness(entry.Item.Key, -1, version.Main);
         store.QueueForPruning(entry.Item);
         if (entry.Version.HasLease)
             store.Leases.Detach(entry.Item.Key);
-        if (store.WatchSink is null)
-            _changes++;
-        else
-            Note(version, new KeyValue { Key = key, ModRevision = version.Main }, entry.Item.PairBeforeLast);
+        _events?.Add(new StoreEvent(
+            version.Revision, Event.Types.EventType.Delete,
+            new KeyValue { Key = UnsafeByteOperations.UnsafeWrap(entry.Item.Key), ModRevision = version.Main }, entry.Item.PairBeforeLast));
+        _changes++;
     }
 
     private KeyHistory Append(KeyHistory? item, ByteString key, in KeyVersion version, bool exists)
@@ -135,24 +138,13 @@ internal sealed class WriteTxn(MvccStore store, IBackend backend)
     }
 
     /// <returns>Bytes of the record.</returns>
-    private int WriteRecord(in KeyVersion version, KeyValue pair)
+    private int WriteRecord(in KeyVersion version, in RecordFields fields)
     {
         _record.ResetWrittenCount();
-        // Room for all of it at once: grown in steps, a large value would leave as much garbage.
-        _record.GetMemory(pair.Key.Length + pair.Value.Length + NumbersBytesMax);
-        pair.WriteTo(_record);
+        RecordCodec.Encode(fields, _record);
         uint crc = backend.Put(version.Revision, version.IsTombstone, _record.WrittenSpan);
         store.RecordCount++;
         store.RecordCrcSum += crc;
         return _record.WrittenCount;
-    }
-
-    private void Note(in KeyVersion version, KeyValue pair, Revision? previous)
-    {
-        _changes++;
-        if (store.WatchSink is null)
-            return;
-        Event.Types.EventType type = version.IsTombstone ? Event.Types.EventType.Delete : Event.Types.EventType.Put;
-        _events.Add(new StoreEvent(version.Revision, type, pair, previous));
     }
 }

@@ -1,5 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Reflection;
+using System.Runtime.Intrinsics.X86;
 using EtcdNet.Storage.Disk;
 using FASTER.core;
 
@@ -9,6 +10,7 @@ namespace EtcdNet.Storage.Faster;
 internal sealed class LogPages
 {
     private const BindingFlags Hidden = BindingFlags.Instance | BindingFlags.NonPublic;
+    private const int LineBytes = 64;
 
     // A ring whose length is a power of two. The pages are pinned; 0 for one that is not allocated.
     private readonly long[] _pointers;
@@ -29,6 +31,14 @@ internal sealed class LogPages
     {
         long page = _pointers[(int)(address >> _pageBits) & (_pointers.Length - 1)];
         return page == 0 ? [] : new ReadOnlySpan<byte>((void*)page, 1 << _pageBits)[((int)address & ((1 << _pageBits) - 1))..];
+    }
+
+    /// <summary>Has the processor fetch the bytes from an address on. Only a hint: nothing is read, and a page that is not there is harmless.</summary>
+    internal unsafe void Prefetch(long address, int bytes)
+    {
+        byte* start = (byte*)_pointers[(int)(address >> _pageBits) & (_pointers.Length - 1)] + ((int)address & ((1 << _pageBits) - 1));
+        for (int at = 0; Sse.IsSupported && at < bytes + LineBytes; at += LineBytes)
+            Sse.Prefetch0(start + at);
     }
 
     /// <summary>

@@ -28,6 +28,8 @@ internal sealed class StoreReader : IDisposable
 
     internal ReadSink Sink => _sink;
 
+    internal LogPages Pages => _pages;
+
     /// <summary>What FASTER calls for this session.</summary>
     internal StoreFunctions Functions { get; } = new();
 

@@ -38,5 +38,19 @@ public sealed class EntryTrimmerTests
         Assert.Equal(31UL, _entries.FirstIndex);
     }
 
+    [Theory]
+    [InlineData(1, false, 100)]
+    [InlineData(1, true, 8)]
+    [InlineData(3, true, 100)]
+    public void Only_a_calm_member_without_others_keeps_less(int voters, bool isCalm, int kept)
+    {
+        var entries = new EntryLog(default, new ConfState(), default, [.. Enumerable.Range(1, 100).Select(static index => Entry(index) with { Data = new byte[4096] })]);
+        _state.PublishAppliedConfiguration(new ConfState { Voters = [.. Enumerable.Range(1, voters).Select(static id => (ulong)id)] });
+        _state.PublishApplied(100, 1);
+        _state.PublishReported(100);
+        new EntryTrimmer(entries, _state, catchUpEntries: 5000, slack: 5).Trim(isCalm);
+        Assert.Equal((ulong)(101 - kept), entries.FirstIndex);
+    }
+
     private static Entry Entry(int index) => new(EntryType.Normal, 1, (ulong)index, default);
 }

@@ -19,6 +19,29 @@ public sealed class WatchOrderTests(ITestOutputHelper output)
     private const int WatchersPerClient = 20;
 
     [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task The_first_watcher_gets_what_was_applied_without_events_just_before_it_came(bool isEndOfBatch)
+    {
+        using var world = new WatchWorld();
+        Assert.False(world.Hub.WantsEvents);
+        WatchCall call = world.Open();
+        await call.CreateAsync("k");
+        Assert.True(world.Hub.WantsEvents);
+        world.Store.Store(new Change("k", "1"));
+        long last = world.Store.Store(new Change("k", "2")).Revision;
+        if (isEndOfBatch)
+            world.Hub.OnSkipped(last);
+        else
+            last = world.Store.Put("k", "3");
+
+        var seen = new List<long>();
+        while (!seen.Contains(last))
+            seen.AddRange((await call.EventsAsync()).Select(static one => one.Kv.ModRevision));
+        Assert.Equal(isEndOfBatch ? [2, 3] : [2, 3, 4], seen);
+    }
+
+    [Theory]
     [InlineData(11)]
     [InlineData(12)]
     [InlineData(13)]
