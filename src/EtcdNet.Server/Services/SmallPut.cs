@@ -5,7 +5,7 @@ using Google.Protobuf;
 
 namespace EtcdNet.Server.Services;
 
-/// <summary>Reads the most common request, a small put of a key and a value, at half the cost of the generated parser. All others are left to that.</summary>
+/// <summary>Reads the most common request, a small put of a key and a value, into one array. All others are left to the generated parser.</summary>
 public static class SmallPut
 {
     // Who keeps the key keeps the value, too.

@@ -22,8 +22,8 @@ public sealed class RequestBudgetTests(BudgetServer server) : IClassFixture<Budg
     };
 
     [Theory]
-    [InlineData("Put", 4600)]
-    [InlineData("Txn", 6600)]
+    [InlineData("Put", 3800)]
+    [InlineData("Txn", 5900)]
     [InlineData("Range", 1450)]
     public async Task A_request_allocates_no_more_than_its_budget(string method, double budget)
     {
