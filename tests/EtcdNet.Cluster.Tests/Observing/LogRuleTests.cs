@@ -31,7 +31,9 @@ public sealed partial class LogRuleTests
             ids[header.ClusterId] = ["cluster-id"];
         }
         Assert.Equal(4, ids.Count);
-        Assert.Equal("", string.Join('\n', cluster.Members.SelectMany(static member => Lines(member.Server.Log)).Where(IsAlarming).Select(static line => line.GetRawText())));
+        // A comparison of strings would cut them off before their text.
+        string warnings = string.Join('\n', cluster.Members.SelectMany(static member => Lines(member.Server.Log)).Where(IsAlarming).Select(static line => line.GetRawText()));
+        Assert.True(warnings.Length == 0, warnings);
 
         ClusterMember leader = await cluster.LeaderAsync();
         await leader.Server.KillAsync();
