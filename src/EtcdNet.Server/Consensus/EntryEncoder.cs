@@ -7,9 +7,9 @@ namespace EtcdNet.Server.Consensus;
 /// <summary>Makes the bytes of an entry: the marshalled request. A large value of a put that came with room around it is not copied.</summary>
 internal static class EntryEncoder
 {
-    private const byte PutTag = (InternalRaftRequest.PutFieldNumber << 3) | 2;
-    private const byte KeyTag = (PutRequest.KeyFieldNumber << 3) | 2;
-    private const byte ValueTag = (PutRequest.ValueFieldNumber << 3) | 2;
+    public const byte PutTag = (InternalRaftRequest.PutFieldNumber << 3) | 2;
+    public const byte KeyTag = (PutRequest.KeyFieldNumber << 3) | 2;
+    public const byte ValueTag = (PutRequest.ValueFieldNumber << 3) | 2;
 
     /// <summary>Most bytes before the value beyond those of the key: three tags and three lengths.</summary>
     public const int RoomBefore = 3 * (1 + 5);

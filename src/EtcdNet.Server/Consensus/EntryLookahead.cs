@@ -1,5 +1,4 @@
 using System.Runtime.CompilerServices;
-using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Wire;
 using EtcdNet.Raft;
 using EtcdNet.StateMachine.Mvcc;
@@ -11,9 +10,6 @@ internal static class EntryLookahead
 {
     /// <summary>Entries that are looked at together.</summary>
     public const int Entries = MvccStore.PrefetchedKeysMax;
-
-    private const uint PutTag = (InternalRaftRequest.PutFieldNumber << 3) | 2;
-    private const uint KeyTag = (PutRequest.KeyFieldNumber << 3) | 2;
 
     /// <summary>Looks at those from one on.</summary>
     public static void Look(MvccStore store, IReadOnlyList<Entry> entries, int first)
@@ -33,8 +29,8 @@ internal static class EntryLookahead
     internal static ReadOnlyMemory<byte> KeyOf(ReadOnlyMemory<byte> entry)
     {
         var reader = new FieldReader(entry.Span);
-        return reader.TryReadTag(out uint tag) && tag == PutTag && reader.TryReadVarint(out _)
-            && reader.TryReadTag(out tag) && tag == KeyTag && reader.TryReadBytes(out ReadOnlySpan<byte> key)
+        return reader.TryReadTag(out uint tag) && tag == EntryEncoder.PutTag && reader.TryReadVarint(out _)
+            && reader.TryReadTag(out tag) && tag == EntryEncoder.KeyTag && reader.TryReadBytes(out ReadOnlySpan<byte> key)
             ? entry.Slice(reader.Position - key.Length, key.Length)
             : default;
     }

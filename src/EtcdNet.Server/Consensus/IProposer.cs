@@ -1,5 +1,4 @@
 using EtcdNet.Protocol.Etcdserverpb;
-using EtcdNet.Server.Services;
 using Google.Protobuf;
 
 namespace EtcdNet.Server.Consensus;
@@ -32,16 +31,6 @@ public interface IProposer
     /// </summary>
     /// <exception cref="StateMachine.Errors.EtcdException">As above, and DeadlineExceeded.</exception>
     ValueTask<IMessage> ProposeAsync(InternalRaftRequest request, IProposalClient client, CancellationToken cancellation) => ProposeAsync(request, cancellation);
-}
-
-/// <summary>A proposer with a shorter way for the most common request.</summary>
-internal interface IPutProposer : IProposer
-{
-    /// <summary>
-    /// As <see cref="IProposer.ProposeAsync(InternalRaftRequest, IProposalClient, CancellationToken)"/> for a put in no user's name. The answer comes
-    /// with its type and a complete header, so that the caller need not await it itself.
-    /// </summary>
-    ValueTask<PutResponse> PutAsync(PutRequest put, IProposalClient client, IHeaderSource headers);
 }
 
 /// <summary>The client that waits for a write.</summary>

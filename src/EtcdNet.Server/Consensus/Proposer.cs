@@ -28,7 +28,7 @@ public sealed record ProposerLimits
 }
 
 /// <summary>Turns a request into an entry, hands it to the loop, and lets the client wait for the applier.</summary>
-internal sealed class Proposer : IPutProposer, IDisposable
+internal sealed class Proposer : IProposer, IDisposable
 {
     private readonly ConsensusState _state;
     private readonly PendingProposals _pending;
@@ -74,7 +74,10 @@ internal sealed class Proposer : IPutProposer, IDisposable
     public ValueTask<IMessage> ProposeAsLeaderAsync(InternalRaftRequest request, ulong term, CancellationToken cancellation) =>
         ProposeCoreAsync(request, null, term, cancellation);
 
-    /// <inheritdoc/>
+    /// <summary>
+    /// A shorter way for the most common request, a put in no user's name. The answer comes with its type and a complete header, so that the
+    /// caller need not await it itself.
+    /// </summary>
     public ValueTask<PutResponse> PutAsync(PutRequest put, IProposalClient client, IHeaderSource headers) =>
         Propose(new InternalRaftRequest { Put = put }, client, 0).PutTask(headers);
 

@@ -35,7 +35,7 @@ public sealed class KvService
     private readonly MvccStore _store;
     private readonly TxnApplier _txns;
     private readonly AlarmStore _alarms;
-    private readonly IPutProposer _proposer;
+    private readonly Proposer _proposer;
     private readonly IReadIndexGate _reads;
     private readonly AuthGuard _guard;
     private readonly HeaderSource _headers;
@@ -56,7 +56,7 @@ public sealed class KvService
     /// <param name="txnOpsMax">Most compares, and most operations of a branch (<c>--max-txn-ops</c>).</param>
     /// <param name="time">Clock of the limits of long reads.</param>
     internal KvService(
-        StateMachine.StateMachine machine, IPutProposer proposer, IReadIndexGate reads, AuthGuard guard, HeaderSource headers, QuotaGuard quota,
+        StateMachine.StateMachine machine, Proposer proposer, IReadIndexGate reads, AuthGuard guard, HeaderSource headers, QuotaGuard quota,
         CompactionWaits compactions, int txnOpsMax, TimeProvider time)
     {
         _store = machine.Store;

@@ -1,6 +1,7 @@
 using System.Buffers;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Wire;
+using EtcdNet.Server.Consensus;
 using Google.Protobuf;
 
 namespace EtcdNet.Server.Services;
@@ -11,9 +12,6 @@ public static class SmallPut
     // Who keeps the key keeps the value, too.
     private const int BytesMax = 4 << 10;
 
-    private const uint KeyTag = (PutRequest.KeyFieldNumber << 3) | 2;
-    private const uint ValueTag = (PutRequest.ValueFieldNumber << 3) | 2;
-
     /// <summary>The request; null when it is not of that form.</summary>
     /// <param name="message">A marshalled PutRequest.</param>
     public static PutRequest? TryRead(in ReadOnlySequence<byte> message)
@@ -21,7 +19,8 @@ public static class SmallPut
         if (!message.IsSingleSegment || message.FirstSpan is not { Length: <= BytesMax } bytes)
             return null;
         var reader = new FieldReader(bytes);
-        if (!TryRead(ref reader, KeyTag, out ReadOnlySpan<byte> key) || !TryRead(ref reader, ValueTag, out ReadOnlySpan<byte> value) || !reader.AtEnd)
+        if (!TryRead(ref reader, EntryEncoder.KeyTag, out ReadOnlySpan<byte> key)
+            || !TryRead(ref reader, EntryEncoder.ValueTag, out ReadOnlySpan<byte> value) || !reader.AtEnd)
             return null;
         byte[] both = new byte[key.Length + value.Length];
         key.CopyTo(both);
