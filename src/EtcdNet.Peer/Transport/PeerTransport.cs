@@ -176,7 +176,11 @@ public sealed class PeerTransport : IPeerTransport, IAsyncDisposable
                 return;
             var peers = new Dictionary<ulong, RemotePeer>(_peers);
             change(peers);
+            RemotePeer[] added = [.. peers.Values.Except(_peers.Values)];
             _peers = peers;
+            // Only now: a member that is dialled dials back, and must not be refused as unknown.
+            foreach (RemotePeer peer in added)
+                peer.Start();
             _ending.RemoveAll(t => t.IsCompleted);
         }
     }
@@ -187,7 +191,6 @@ public sealed class PeerTransport : IPeerTransport, IAsyncDisposable
         var peer = new RemotePeer(link, Metrics, isStranger);
         peers[id] = peer;
         Metrics.KnownPeers.WithLabels(PeerHeaders.Hex(Options.MemberId), link.Name).Set(1);
-        peer.Start();
         string[] shown = [.. urls.Select(PeerUri.Text)];
         if (isStranger)
             _log.Information("added remote peer {RemotePeerId:x}, which is no member yet, at {RemotePeerUrls}", id, shown);
