@@ -62,12 +62,11 @@ public sealed class BudgetServer : IAsyncLifetime
         return double.Parse(text[at..text.IndexOf('\n', at)], CultureInfo.InvariantCulture);
     }
 
-    /// <summary>How often each thread of the server, without those of the pool, has gone to wait for something (a voluntary context switch).</summary>
-    public Dictionary<int, (string Name, long Waits)> Waits() => Directory.GetDirectories($"/proc/{Server.Id}/task")
-        .Select(static directory => (Id: int.Parse(Path.GetFileName(directory), CultureInfo.InvariantCulture), Status: File.ReadAllLines(Path.Combine(directory, "status"))))
-        .Select(static thread => (thread.Id, Name: Field(thread.Status, "Name"), Waits: Field(thread.Status, "voluntary_ctxt_switches")))
-        .Where(static thread => thread.Name != PoolThread)
-        .ToDictionary(static thread => thread.Id, static thread => (thread.Name, long.Parse(thread.Waits, CultureInfo.InvariantCulture)));
-
-    private static string Field(string[] status, string name) => status.First(line => line.StartsWith($"{name}:", StringComparison.Ordinal))[(name.Length + 1)..].Trim();
+    /// <summary>How often each thread of the server, without those of the pool, leaves its processor during <see cref="SendAsync"/>.</summary>
+    public async Task<ThreadSwitches[]> SwitchesAsync(string method, int requests)
+    {
+        Dictionary<string, ThreadSwitches> before = ThreadSwitches.Of(Server.Id);
+        await SendAsync(method, requests);
+        return [.. ThreadSwitches.Of(Server.Id).Select(thread => thread.Value.Since(before.GetValueOrDefault(thread.Key))).Where(static thread => thread.Name != PoolThread)];
+    }
 }

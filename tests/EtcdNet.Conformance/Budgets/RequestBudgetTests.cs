@@ -42,13 +42,14 @@ public sealed class RequestBudgetTests(BudgetServer server) : IClassFixture<Budg
     public async Task A_request_wakes_threads_no_more_often_than_its_budget(string method)
     {
         Dictionary<string, double> budget = _wakes[method];
-        Dictionary<int, (string Name, long Waits)> before = server.Waits();
-        await server.SendAsync(method, Requests);
-        Dictionary<string, double> wakes = server.Waits()
-            .GroupBy(thread => budget.ContainsKey(thread.Value.Name) ? thread.Value.Name : OtherThreads)
-            .ToDictionary(static group => group.Key, group => group.Sum(thread => thread.Value.Waits - before.GetValueOrDefault(thread.Key).Waits) / (double)Requests);
+        ThreadSwitches[] threads = await server.SwitchesAsync(method, Requests);
+        Dictionary<string, double> wakes = threads
+            .GroupBy(thread => budget.ContainsKey(thread.Name) ? thread.Name : OtherThreads)
+            .ToDictionary(static group => group.Key, static group => group.Sum(static thread => thread.Waits) / (double)Requests);
 
         Assert.Empty(wakes.Where(thread => thread.Value > budget[thread.Key]).Select(static thread => $"{thread.Key}: {thread.Value:0.00} times a request"));
-        Assert.True(wakes[BudgetServer.SocketThread] > 0.5, "the requests did not reach the threads that were looked at");
+        // A client on the server's processor preempts it with each answer, and has asked again before the server gets to wait.
+        long turns = threads.Where(static thread => thread.Name == BudgetServer.SocketThread).Sum(static thread => thread.Waits + thread.Preemptions);
+        Assert.True(turns > Requests / 2, $"{Requests} requests did not reach the threads that were looked at: they ran {turns} times");
     }
 }
