@@ -119,13 +119,12 @@ public sealed class PeerTransport : IPeerTransport, IAsyncDisposable
         {
             foreach (var peer in peers.Values.ToList())
                 End(peers, peer);
+            // In the same step: nobody would end a peer that is added later.
+            _isDisposed = true;
         });
         Task[] ending;
         lock (_gate)
-        {
-            _isDisposed = true;
             ending = [.. _ending];
-        }
 
         await Task.WhenAll(ending).ConfigureAwait(false);
         _http.Dispose();
