@@ -1,3 +1,5 @@
+using EtcdNet.Testing.Processes;
+
 namespace EtcdNet.Conformance.Budgets;
 
 /// <summary>

@@ -24,8 +24,9 @@ public sealed class SnapshotTests(ITestOutputHelper output) : IDisposable
         var history = await FillAsync(client);
         string file = _directory.At("saved.db");
         await SnapshotTool.SaveAsync(server, file);
+        await Deadline.UntilAsync(
+            () => Task.FromResult(server.Log.Contains("successfully sent database snapshot to client", StringComparison.Ordinal)), TimeSpan.FromMinutes(1));
         Assert.Contains("sending database snapshot to client", server.Log, StringComparison.Ordinal);
-        Assert.Contains("successfully sent database snapshot to client", server.Log, StringComparison.Ordinal);
         SnapshotStatus status = await SnapshotTool.StatusAsync(file);
         Assert.Equal(history.Last, status.Revision);
         Assert.InRange(status.TotalKeys, 3000, 20_000);
@@ -172,6 +173,6 @@ public sealed class SnapshotTests(ITestOutputHelper output) : IDisposable
     [
         .. Directory.EnumerateDirectories(server.DataDirectory, "*", SearchOption.AllDirectories).Order(StringComparer.Ordinal),
         .. Directory.EnumerateFiles(server.DataDirectory, "*.tmp", SearchOption.AllDirectories),
-        .. Directory.EnumerateFiles($"/proc/{server.Id}/fd").Select(static path => File.ResolveLinkTarget(path, false)?.FullName ?? "").Where(static name => name.EndsWith("(deleted)", StringComparison.Ordinal)),
+        .. Directory.EnumerateFiles($"/proc/{server.Id}/fd").Select(static path => new FileInfo(path).LinkTarget ?? "").Where(static name => name.EndsWith("(deleted)", StringComparison.Ordinal)),
     ];
 }

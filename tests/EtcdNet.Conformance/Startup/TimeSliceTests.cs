@@ -20,9 +20,9 @@ public sealed class TimeSliceTests
         ServerPlace place = ServerPlace.OnLoopback("default") with { Launcher = ["nice", "-n", "3"] };
         await using ServerProcess server = ServerProcess.Create(ServerTarget.UnderTest, place);
         await server.StartAsync();
-        string[] consensus = [.. Directory.GetDirectories($"/proc/{server.Id}/task")
-            .Where(static thread => File.ReadAllText(Path.Combine(thread, "comm")).Trim() is "raft-loop" or "log-writer" or "applier")
-            .Select(static thread => Path.Combine(thread, "sched"))];
+        string[] consensus = [.. ThreadSwitches.Of(server.Id)
+            .Where(static thread => thread.Value.Name is "raft-loop" or "log-writer" or "applier")
+            .Select(thread => $"/proc/{server.Id}/task/{thread.Key}/sched")];
         Assert.Equal(3, consensus.Length);
         Assert.All(consensus, static thread => Assert.Equal([Shortest], Values(thread, Slice)));
         Assert.All(consensus, thread => Assert.Equal([$"{own + 3}"], Values(thread, Priority)));

@@ -44,7 +44,7 @@ public sealed class HeldUpTests
                 answered.Add(frame.Stream);
         }
         Assert.Equal([3, 5], answered.Order());
-        Assert.Equal(1, host.OpenWaits);
+        await Eventually.TrueAsync(() => host.OpenWaits == 1, "the request that keeps a thread");
         host.Gate.SetResult();
     }
 

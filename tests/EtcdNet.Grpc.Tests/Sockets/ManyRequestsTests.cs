@@ -29,7 +29,7 @@ public sealed class ManyRequestsTests
             Assert.NotEqual(3, frame.Stream);
             answered += (frame.Flags & Frame.EndStream) != 0 ? 1 : 0;
         }
-        Assert.Equal(1, host.OpenWaits);
+        await Eventually.TrueAsync(() => host.OpenWaits == 1, "the request that keeps a thread");
         host.Gate.SetResult();
     }
 

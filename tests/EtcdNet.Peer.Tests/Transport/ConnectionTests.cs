@@ -137,9 +137,10 @@ public sealed class ConnectionTests
         using var fake = new FakeMember();
         peer.Knows((FakeMember.Id, fake.Url));
         using var old = await fake.DialStreamAsync(peer.Url, "message", Self);
+        // A connection is answered before it is put to use.
+        await Wait.UntilAsync(() => peer.Transport.ActiveSince(FakeMember.Id) is not null);
         using var current = await fake.DialStreamAsync(peer.Url, "message", Self);
         Assert.True(await old.IsClosedAsync());
-        await Wait.UntilAsync(() => peer.Transport.ActiveSince(FakeMember.Id) is not null);
         peer.Transport.Send(new Message { Type = MessageType.TimeoutNow, From = Self, To = FakeMember.Id, Term = 1 });
         Assert.Equal(0x0e, (await current.ReadBodyAsync(10))[9]);
     }
@@ -152,6 +153,7 @@ public sealed class ConnectionTests
         peer.Knows((FakeMember.Id, fake.Url));
         using var messages = await fake.DialStreamAsync(peer.Url, "message", Self);
         using var appends = await fake.DialStreamAsync(peer.Url, "msgapp", Self);
+        await Wait.UntilAsync(() => peer.Transport.HasStreamsTo(FakeMember.Id));
         await Wait.UntilAsync(() => peer.MetricsText().Contains("etcd_network_active_peers{Local=\"71405583d3e2d5ce\",Remote=\"321b4ccd5c32edea\"} 1", StringComparison.Ordinal));
 
         // The fake reads no entry, so they fill the network and then the buffer; what does not fit is dropped and reported.

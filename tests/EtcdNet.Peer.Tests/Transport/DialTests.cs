@@ -19,7 +19,6 @@ public sealed class DialTests
         await first.ConnectAsync(new UnixDomainSocketEndPoint(path));
 
         var handler = BoundDialer.NewHandler(null, null, static socket => new NetworkStream(socket, ownsSocket: true));
-        handler.ConnectTimeout = TimeSpan.FromMilliseconds(100);
         using var http = new HttpClient(handler);
         await Assert.ThrowsAsync<HttpRequestException>(() => http.GetAsync(PeerUri.Parse($"unix://{path}")).WaitAsync(Wait.Limit));
         File.Delete(path);

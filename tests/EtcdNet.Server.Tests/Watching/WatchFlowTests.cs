@@ -186,7 +186,7 @@ public sealed class WatchFlowTests
             }
         }
         Assert.InRange(bodies.Count, 1, Environment.ProcessorCount); // threads may marshal the first time at once
-        Assert.Equal(2 * Streams * PerStream, world.Hub.EventsTotal);
+        await Deadline.UntilAsync(() => world.Hub.EventsTotal == 2 * Streams * PerStream, "the events to be counted");
     }
 
     [Fact]

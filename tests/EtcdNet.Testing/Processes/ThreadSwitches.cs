@@ -1,6 +1,6 @@
 using System.Globalization;
 
-namespace EtcdNet.Conformance.Budgets;
+namespace EtcdNet.Testing.Processes;
 
 /// <summary>How often a thread has left its processor.</summary>
 /// <param name="Name">Of the thread.</param>
