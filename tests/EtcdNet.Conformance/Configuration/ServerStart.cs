@@ -54,6 +54,7 @@ internal static class ServerStart
         {
             WorkingDirectory = directory,
         };
+        InheritedSettings.RemoveFrom(start);
         foreach ((string name, string value) in configuration.Environment)
             start.Environment[name] = place.Fill(value, directory);
         // The runtime would listen for debuggers.

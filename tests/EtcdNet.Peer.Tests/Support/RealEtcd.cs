@@ -44,6 +44,7 @@ internal sealed class RealEtcd : IAsyncDisposable
                 "--listen-peer-urls", PeerUrl, "--initial-advertise-peer-urls", PeerUrl, "--initial-cluster-token", Token,
                 "--initial-cluster", $"etcd={PeerUrl},ours={otherUrl}", "--log-level", "error",
             ]) { RedirectStandardOutput = true, RedirectStandardError = true };
+        InheritedSettings.RemoveFrom(start);
         _process = Process.Start(start)!;
         _process.BeginOutputReadLine();
         _process.BeginErrorReadLine();

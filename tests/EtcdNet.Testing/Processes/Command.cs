@@ -55,6 +55,7 @@ public sealed class Command : IAsyncDisposable
             RedirectStandardOutput = true,
             RedirectStandardError = true,
         };
+        InheritedSettings.RemoveFrom(start);
         foreach (var (name, value) in environment ?? new Dictionary<string, string>())
             start.Environment[name] = value;
         return new Command(Process.Start(start)!);

@@ -156,6 +156,7 @@ public sealed partial class ServerProcess : IAsyncDisposable
         _ready = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         string[] commandLine = [.. _place.Launcher, Target.Binary, .. Arguments];
         var start = new ProcessStartInfo(commandLine[0], commandLine[1..]) { RedirectStandardOutput = true, RedirectStandardError = true };
+        InheritedSettings.RemoveFrom(start);
         foreach (var (name, value) in _place.Environment)
             start.Environment[name] = value;
         // 3.4 writes plain lines by default; the text awaited below is in both formats.
