@@ -63,7 +63,8 @@ internal sealed class PatroniMember : IAsyncDisposable
 
         // Not runuser: it stays as the parent of what it runs, and a kill of the one is not a kill of the other.
         string[] launcher = root ? ["setpriv", "--reuid=postgres", "--regid=postgres", "--init-groups", "--"] : [];
-        string[] commandLine = [.. launcher, "/usr/bin/patroni", Settings];
+        // In its own folder: the user postgres may not be able to enter the checkout.
+        string[] commandLine = [.. launcher, "env", "-C", _folder, "/usr/bin/patroni", Settings];
         var environment = new Dictionary<string, string> { ["HOME"] = _folder };
         _patroni = Command.Start(commandLine[0], commandLine[1..], environment);
     }
