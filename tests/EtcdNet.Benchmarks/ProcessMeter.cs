@@ -15,20 +15,6 @@ internal static partial class ProcessMeter
             : throw new InvalidOperationException($"process {pid} has ended");
     }
 
-    /// <summary>A counter in the status of a thread, for all that the process has now.</summary>
-    public static long SumOfThreads(int pid, string name) => Directory.GetDirectories($"/proc/{pid}/task").Sum(thread =>
-    {
-        try
-        {
-            return Field(Path.Combine(thread, "status"), name);
-        }
-        catch (IOException)
-        {
-            // It has ended.
-            return 0;
-        }
-    });
-
     /// <summary>Resident memory in MiB.</summary>
     public static double ResidentMebibytes(int pid) => Status(pid, "VmRSS:");
 
@@ -44,12 +30,10 @@ internal static partial class ProcessMeter
     /// <summary>Sets the peak back to what is resident now.</summary>
     public static void ResetPeak(int pid) => File.WriteAllText($"/proc/{pid}/clear_refs", "5");
 
-    private static double Status(int pid, string name) => Field($"/proc/{pid}/status", name) / 1024.0;
-
-    private static long Field(string file, string name)
+    private static double Status(int pid, string name)
     {
-        var line = File.ReadLines(file).First(l => l.StartsWith(name, StringComparison.Ordinal));
-        return long.Parse(line.Split((char[]?)null, StringSplitOptions.RemoveEmptyEntries)[1], CultureInfo.InvariantCulture);
+        var line = File.ReadLines($"/proc/{pid}/status").First(l => l.StartsWith(name, StringComparison.Ordinal));
+        return long.Parse(line.Split((char[]?)null, StringSplitOptions.RemoveEmptyEntries)[1], CultureInfo.InvariantCulture) / 1024.0;
     }
 
     [LibraryImport("libc", EntryPoint = "clock_getcpuclockid")]

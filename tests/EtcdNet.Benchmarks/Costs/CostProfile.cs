@@ -66,8 +66,9 @@ internal static class CostProfile
     private static async Task<Counts> CountAsync(ServerProcess member)
     {
         string allocated = (await Fleet.MetricsAsync(member)).Split('\n').First(static line => line.StartsWith("etcdnet_gc_allocated_bytes_total ", StringComparison.Ordinal));
-        long waits = ProcessMeter.SumOfThreads(member.Id, "voluntary_ctxt_switches:");
-        return new Counts(double.Parse(allocated.Split(' ')[1], CultureInfo.InvariantCulture), waits, waits + ProcessMeter.SumOfThreads(member.Id, "nonvoluntary_ctxt_switches:"));
+        ThreadSwitches[] threads = [.. ThreadSwitches.Of(member.Id).Values];
+        long waits = threads.Sum(static thread => thread.Waits);
+        return new Counts(double.Parse(allocated.Split(' ')[1], CultureInfo.InvariantCulture), waits, waits + threads.Sum(static thread => thread.Preemptions));
     }
 
     private sealed record Column(string Title, string[] Samples, Counts Counts);
