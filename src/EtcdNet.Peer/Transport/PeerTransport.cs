@@ -140,7 +140,7 @@ public sealed class PeerTransport : IPeerTransport, IAsyncDisposable
     /// </summary>
     internal void AddStranger(ulong id, string? urls)
     {
-        if (id == 0 || id == Options.MemberId || string.IsNullOrEmpty(urls) || _peers.ContainsKey(id) || _receiver.IsRemoved(id))
+        if (id == 0 || id == Options.MemberId || string.IsNullOrEmpty(urls) || _peers.ContainsKey(id))
             return;
         List<Uri> parsed = Parse(urls.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries));
         // The sockets of this machine are not for whoever asks.
@@ -148,7 +148,8 @@ public sealed class PeerTransport : IPeerTransport, IAsyncDisposable
             return;
         Change(peers =>
         {
-            if (!peers.ContainsKey(id) && peers.Values.Count(p => p.IsStranger) < StrangersMax)
+            // Asked under the lock: a removal that is applied later finds the stranger and ends it.
+            if (!peers.ContainsKey(id) && !_receiver.IsRemoved(id) && peers.Values.Count(p => p.IsStranger) < StrangersMax)
                 Begin(peers, id, parsed, isStranger: true);
         });
     }

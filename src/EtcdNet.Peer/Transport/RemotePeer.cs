@@ -78,7 +78,8 @@ internal sealed class RemotePeer : IAsyncDisposable
         await _stop.CancelAsync().ConfigureAwait(false);
         _messages.Stop();
         _appends.Stop();
-        await _running.ConfigureAwait(false);
+        // The store is closed after the transport, and a snapshot reads from it.
+        await Task.WhenAll(_running, _snapshots.Sending).ConfigureAwait(false);
         _stop.Dispose();
     }
 

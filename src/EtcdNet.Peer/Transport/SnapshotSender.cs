@@ -14,15 +14,31 @@ namespace EtcdNet.Peer.Transport;
 /// </summary>
 internal sealed class SnapshotSender(PeerLink link, PeerMetrics metrics)
 {
-    private int _isBusy;
+    private readonly Lock _gate = new();
+    private Task _sending = Task.CompletedTask;
+    private volatile bool _isBusy;
+
+    /// <summary>The last transfer. After the cancellation none begins, so that no state is read once this task has ended.</summary>
+    public Task Sending
+    {
+        get
+        {
+            lock (_gate)
+                return _sending;
+        }
+    }
 
     /// <summary>Starts sending and disposes the state in the end. A second one while the first is under way is reported as failed.</summary>
     public void Send(Message message, IOutgoingSnapshot state, CancellationToken cancellation)
     {
-        if (Interlocked.Exchange(ref _isBusy, 1) == 0)
+        lock (_gate)
         {
-            _ = Task.Run(() => SendAsync(message, state, cancellation), CancellationToken.None);
-            return;
+            if (!_isBusy && !cancellation.IsCancellationRequested)
+            {
+                _isBusy = true;
+                _sending = Task.Run(() => SendAsync(message, state, cancellation), CancellationToken.None);
+                return;
+            }
         }
 
         state.Dispose();
@@ -53,7 +69,7 @@ internal sealed class SnapshotSender(PeerLink link, PeerMetrics metrics)
 
         metrics.SnapshotSendsInFlight.WithLabels(link.Name).Dec();
         (ok ? metrics.SnapshotSends : metrics.SnapshotSendFailures).WithLabels(link.Name).Inc();
-        Volatile.Write(ref _isBusy, 0);
+        _isBusy = false;
         if (!ok)
             link.Receiver.ReportUnreachable(link.Id);
         link.Receiver.ReportSnapshot(link.Id, ok);
@@ -72,7 +88,7 @@ internal sealed class SnapshotSender(PeerLink link, PeerMetrics metrics)
         }
 
         EtcdSnapshot? etcd = null;
-        await BlockingThread.RunAsync("snapshot-measure", () => etcd = state.ToEtcd()).ConfigureAwait(false);
+        await BlockingThread.RunAsync("snapshot-measure", () => etcd = state.ToEtcd(cancellation)).ConfigureAwait(false);
         using (etcd)
             await PostAsync(With(message, etcd!.V2Store), etcd.WriteTo, cancellation).ConfigureAwait(false);
     }

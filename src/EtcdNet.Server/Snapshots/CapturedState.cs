@@ -15,7 +15,7 @@ internal sealed class CapturedState(SnapshotMetadata metadata, StateImage image,
     public void WriteTo(Stream stream) => StateStream.Write(stream, image, records);
 
     /// <inheritdoc/>
-    public EtcdSnapshot ToEtcd() => new(pinned);
+    public EtcdSnapshot ToEtcd(CancellationToken cancellation) => new(pinned, cancellation);
 
     /// <inheritdoc/>
     public void Dispose()

@@ -11,12 +11,21 @@ public sealed class EtcdSnapshot : IDisposable
 
     /// <summary>Reads everything once to learn how large the file is, which may take seconds.</summary>
     /// <param name="state">Has to stay pinned.</param>
-    internal EtcdSnapshot(PinnedState state)
+    /// <param name="cancellation">Ends the reading.</param>
+    internal EtcdSnapshot(PinnedState state, CancellationToken cancellation)
     {
         V2Store = EtcdV2Store.Of(state);
         _file = EtcdDatabase.Of(state);
-        while (_file.MeasureNext(PieceBytes))
+        try
         {
+            do
+                cancellation.ThrowIfCancellationRequested();
+            while (_file.MeasureNext(PieceBytes));
+        }
+        catch
+        {
+            _file.Dispose();
+            throw;
         }
     }
 

@@ -30,7 +30,8 @@ public interface IOutgoingSnapshot : IDisposable
     void WriteTo(Stream stream);
 
     /// <summary>The same for a member that runs etcd; to be used before this one is disposed. Any one thread; may take seconds.</summary>
-    EtcdSnapshot ToEtcd();
+    /// <exception cref="OperationCanceledException">It was cancelled meanwhile.</exception>
+    EtcdSnapshot ToEtcd(CancellationToken cancellation);
 }
 
 /// <summary>A state that was received and proven. It goes through <see cref="MakeDurable"/> and <see cref="Install"/>, or <see cref="Abandon"/>.</summary>

@@ -100,6 +100,44 @@ public sealed class SnapshotTests
     }
 
     [Fact]
+    public async Task The_transport_ends_only_after_the_state_is_no_longer_read()
+    {
+        await using var peer = await TestPeer.StartAsync(Self);
+        using var fake = new FakeMember();
+        peer.Knows((FakeMember.Id, fake.Url));
+        using var goOn = new SemaphoreSlim(0);
+        var state = new FakeState(stream =>
+        {
+            stream.Write("x"u8);
+            stream.Flush();
+            goOn.Wait(Wait.Limit);
+        });
+        peer.Transport.SendSnapshot(Snap, state);
+        using var request = await fake.AcceptAsync("POST /raft/snapshot ");
+        await request.ReadBodyAsync(1);
+
+        Task ending = peer.Transport.DisposeAsync().AsTask();
+        Assert.True(await request.IsClosedAsync());
+        Assert.False(ending.IsCompleted);
+        goOn.Release();
+        await ending.WaitAsync(Wait.Limit);
+        Assert.Equal((1, false), (state.Disposals, Assert.Single(peer.Receiver.SnapshotReports).Ok));
+    }
+
+    [Fact]
+    public async Task A_peer_that_has_ended_begins_no_snapshot()
+    {
+        await using var peer = await TestPeer.StartAsync(Self);
+        using var fake = new FakeMember();
+        peer.Knows((FakeMember.Id, fake.Url));
+        var found = peer.Transport.FindMember(FakeMember.Id)!;
+        await peer.Transport.DisposeAsync();
+        var state = new FakeState(_ => Assert.Fail("it must not be read"));
+        found.SendSnapshot(Snap, state);
+        Assert.Equal((1, false), (state.Disposals, Assert.Single(peer.Receiver.SnapshotReports).Ok));
+    }
+
+    [Fact]
     public async Task A_large_state_arrives_as_it_was_beside_other_messages()
     {
         await using var one = await TestPeer.StartAsync(1);
@@ -215,7 +253,7 @@ public sealed class SnapshotTests
 
         public void WriteTo(Stream stream) => write(stream);
 
-        public EtcdSnapshot ToEtcd() => throw new NotSupportedException("the other member is one of ours");
+        public EtcdSnapshot ToEtcd(CancellationToken cancellation) => throw new NotSupportedException("the other member is one of ours");
 
         public void Dispose() => Interlocked.Increment(ref _disposals);
     }

@@ -84,7 +84,7 @@ internal sealed class LocalNetwork
                 return (message, stream.ToArray());
             }
 
-            using EtcdSnapshot etcd = state.ToEtcd();
+            using EtcdSnapshot etcd = state.ToEtcd(CancellationToken.None);
             etcd.WriteTo(stream);
             Snapshot snapshot = message.Snapshot! with { Data = etcd.V2Store };
             return (new Message { Type = message.Type, To = message.To, From = message.From, Term = message.Term, Snapshot = snapshot }, stream.ToArray());

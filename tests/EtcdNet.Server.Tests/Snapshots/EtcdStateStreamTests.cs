@@ -33,7 +33,7 @@ public sealed class EtcdStateStreamTests(ITestOutputHelper output) : IAsyncLifet
         await LiveAsync(_disk, static _ => Task.CompletedTask);
         using (MemberStorage sender = MemberStorage.Open(MemberYard.Options, leader, TimeProvider.System, Logger.None, null))
         using (IOutgoingSnapshot sent = sender.Capture(sender.Configuration)!)
-        using (EtcdSnapshot etcd = sent.ToEtcd())
+        using (EtcdSnapshot etcd = sent.ToEtcd(CancellationToken.None))
         {
             var stream = new MemoryStream();
             etcd.WriteTo(stream);
