@@ -10,6 +10,9 @@ namespace EtcdNet.Peer.Transport;
 /// </summary>
 internal sealed class RemotePeer : IAsyncDisposable
 {
+    /// <summary>Only a read from a disk that stands still takes so long to notice the end, and must not keep a failed member alive.</summary>
+    private static readonly TimeSpan s_snapshotPatience = TimeSpan.FromSeconds(30);
+
     private readonly Pipeline _pipeline;
     private readonly SnapshotSender _snapshots;
     private readonly IncomingStream _incomingMessages;
@@ -79,7 +82,8 @@ internal sealed class RemotePeer : IAsyncDisposable
         _messages.Stop();
         _appends.Stop();
         // The store is closed after the transport, and a snapshot reads from it.
-        await Task.WhenAll(_running, _snapshots.Sending).ConfigureAwait(false);
+        await _snapshots.Sending.WaitAsync(s_snapshotPatience).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await _running.ConfigureAwait(false);
         _stop.Dispose();
     }
 
