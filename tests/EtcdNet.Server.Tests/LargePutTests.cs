@@ -36,7 +36,7 @@ public sealed class LargePutTests
             RequestHeader header = new() { ID = (ulong)random.NextInt64(), Username = new string('u', random.Next(250)), AuthRevision = (ulong)random.Next(3) };
             var proposed = new InternalRaftRequest { Header = header, Put = read };
             byte[] expected = new InternalRaftRequest { Header = header, Put = request }.ToByteArray();
-            ReadOnlyMemory<byte> entry = EntryEncoder.Encode(proposed, proposed.CalculateSize(), out _);
+            ReadOnlyMemory<byte> entry = EntryEncoder.Encode(proposed, proposed.CalculateSize());
             Assert.True(entry.Span.SequenceEqual(expected), $"seed {seed}, round {round}");
             Assert.True(read.Equals(request), $"seed {seed}, round {round}: the value changed");
         }
@@ -103,7 +103,7 @@ public sealed class LargePutTests
     private static ReadOnlyMemory<byte> Encode(PutRequest put, ulong id)
     {
         var request = new InternalRaftRequest { Header = new RequestHeader { ID = id }, Put = put };
-        return EntryEncoder.Encode(request, request.CalculateSize(), out _);
+        return EntryEncoder.Encode(request, request.CalculateSize());
     }
 
     private static PutRequest Some(Random random)

@@ -36,26 +36,37 @@ public sealed class SmallPutTests
     }
 
     [Fact]
-    public void An_entry_has_the_bytes_of_generated_code_and_is_exact_without_text_or_unknown_fields()
+    public void The_entry_of_a_put_without_unknown_fields_has_the_bytes_of_generated_code()
     {
         for (int round = 0; round < Rounds; round++)
         {
-            var request = new InternalRaftRequest { Put = Some(), Header = new RequestHeader { ID = Number() } };
-            byte[] unknown = [0xf8, 0x07, 1];
-            int oddity = _random.Next(12);
-            switch (oddity)
-            {
-                case 0: request.Header.Username = "u"; break;
-                case 1: request.Header.AuthRevision = 1; break;
-                case 2: request.ID = 1; break;
-                case 3: request.MergeFrom(unknown); break;
-                case 4: request.Put.MergeFrom(unknown); break;
-                case 5: request.Header.MergeFrom(unknown); break;
-            }
-            ReadOnlyMemory<byte> entry = EntryEncoder.Encode(request, request.CalculateSize(), out bool isExact);
-            Assert.True(entry.Span.SequenceEqual(request.ToByteArray()) && isExact == oddity > 5, $"seed {_seed}, round {round}");
-            Assert.True(!isExact || request.Equals(EntryReader.Read(entry.Span)), $"seed {_seed}, round {round}");
+            (PutRequest put, ulong id) = (Some(), Number());
+            Assert.True(PutEntry.Fits(put), $"seed {_seed}, round {round}");
+            byte[] entry = new byte[PutEntry.SizeOf(put, id)];
+            PutEntry.Write(put, id, entry);
+            var request = new InternalRaftRequest { Put = put, Header = new RequestHeader { ID = id } };
+            Assert.True(entry.AsSpan().SequenceEqual(request.ToByteArray()) && request.Equals(EntryReader.Read(entry)), $"seed {_seed}, round {round}");
+            put.MergeFrom(new byte[] { 0xf8, 0x07, 1 });
+            Assert.False(PutEntry.Fits(put), $"seed {_seed}, round {round}");
         }
+    }
+
+    [Fact]
+    public void An_answer_has_the_bytes_of_generated_code_or_is_left_to_it()
+    {
+        byte[] room = new byte[PutAnswer.BytesMax];
+        for (int round = 0; round < Rounds; round++)
+        {
+            var answer = new PutResponse { Header = new ResponseHeader { ClusterId = Number(), MemberId = Number(), Revision = (long)Number(), RaftTerm = Number() } };
+            Assert.True(room.AsSpan(0, PutAnswer.TryWrite(answer, room)!.Value).SequenceEqual(answer.ToByteArray()), $"seed {_seed}, round {round}");
+            Assert.Null(PutAnswer.TryWrite(answer, room.AsSpan(1)));
+            answer.PrevKv = new();
+            Assert.Null(PutAnswer.TryWrite(answer, room));
+        }
+        var longest = new PutResponse { Header = new ResponseHeader { ClusterId = ulong.MaxValue, MemberId = ulong.MaxValue, Revision = -1, RaftTerm = ulong.MaxValue } };
+        Assert.Equal(longest.CalculateSize(), PutAnswer.TryWrite(longest, room));
+        // A field that is added to either message has to be written there too.
+        Assert.Equal((2, 4), (PutResponse.Descriptor.Fields.InDeclarationOrder().Count, ResponseHeader.Descriptor.Fields.InDeclarationOrder().Count));
     }
 
     [Fact]

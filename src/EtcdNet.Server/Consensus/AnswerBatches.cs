@@ -16,7 +16,7 @@ internal sealed class AnswerBatches
     {
         foreach (Settled one in CollectionsMarshal.AsSpan(settled))
         {
-            if (one.Pending is { Client.PostAnswer: { } post, Request: { Put: not null } or { Txn: not null } or { DeleteRange: not null } })
+            if (one.Pending.PostAnswer is { } post)
                 Add(post, one);
             else
                 one.Tell();

@@ -22,25 +22,21 @@ internal static class EntryEncoder
 
     /// <param name="request">What is proposed, with its header.</param>
     /// <param name="size">Its size, marshalled.</param>
-    /// <param name="isExact">The entry is known to read as the request; else <see cref="EntryReader.AsRead"/> tells.</param>
-    public static ReadOnlyMemory<byte> Encode(InternalRaftRequest request, int size, out bool isExact)
+    public static ReadOnlyMemory<byte> Encode(InternalRaftRequest request, int size)
     {
-        isExact = false;
-        if (request.Put is { } put
-            && MemoryMarshal.TryGetMemoryManager(put.Value.Memory, out ValueWithRoom? value, out int start, out int length)
-            && start == 0 && length == value.Memory.Length
-            && TryEnclose(request, put, value, size, out ReadOnlyMemory<byte> entry))
-        {
+        if (request.Put is { } put && RoomOf(put) is { } value && TryEnclose(request, put, value, size, out ReadOnlyMemory<byte> entry))
             return entry;
-        }
-        Memory<byte> data = (s_memory ??= new EntryMemory()).Take(size);
-        isExact = PutEntry.Fits(request, size);
-        if (isExact)
-            PutEntry.Write(request, data.Span);
-        else
-            request.WriteTo(data.Span);
+        Memory<byte> data = Allocate(size);
+        request.WriteTo(data.Span);
         return data;
     }
+
+    /// <summary>Memory for an entry, with anything in it.</summary>
+    public static Memory<byte> Allocate(int size) => (s_memory ??= new EntryMemory()).Take(size);
+
+    /// <summary>The value of a put, if it came with room around it.</summary>
+    public static ValueWithRoom? RoomOf(PutRequest put) =>
+        MemoryMarshal.TryGetMemoryManager(put.Value.Memory, out ValueWithRoom? value, out int start, out int length) && start == 0 && length == value.Memory.Length ? value : null;
 
     private static bool TryEnclose(InternalRaftRequest request, PutRequest put, ValueWithRoom value, int size, out ReadOnlyMemory<byte> entry)
     {

@@ -1,28 +1,50 @@
 using System.Runtime.CompilerServices;
 using EtcdNet.Protocol.Wire;
 using EtcdNet.Raft;
+using EtcdNet.StateMachine;
 using EtcdNet.StateMachine.Mvcc;
 
 namespace EtcdNet.Server.Consensus;
 
-/// <summary>Tells the store which keys the next entries put. Only a hint: nothing depends on it, and what is no put is passed over. Applier's turn.</summary>
+/// <summary>
+/// Has the processor fetch what the next entries need: their keys in the store, and the requests of the clients that wait for them, which another thread has
+/// made. Only a hint: nothing depends on it. Applier's turn.
+/// </summary>
 internal static class EntryLookahead
 {
     /// <summary>Entries that are looked at together.</summary>
     public const int Entries = MvccStore.PrefetchedKeysMax;
 
-    /// <summary>Looks at those from one on.</summary>
-    public static void Look(MvccStore store, IReadOnlyList<Entry> entries, int first)
+    // Of a larger value the processor fetches the rest by itself.
+    private const int ValueBytesMax = 512;
+
+    /// <summary>Looks at those from one on. They take each step together, and so wait for memory together.</summary>
+    public static void Look(MvccStore store, PendingProposals pending, IReadOnlyList<Entry> entries, int first)
     {
-        Keys keys = default;
+        (Group<ReadOnlyMemory<byte>> keys, Group<ulong> ids, Group<PendingProposal?> found) = (default, default, default);
         int count = 0;
         for (int i = first, end = Math.Min(entries.Count, first + Entries); i < end; i++)
         {
             if (entries[i] is { Type: EntryType.Normal } entry && KeyOf(entry.Data) is { IsEmpty: false } key)
-                keys[count++] = key;
+                (keys[count], ids[count++]) = (key, EntryHeader.RequestId(entry.Data.Span));
         }
-        if (count > 1)
-            store.Prefetch(keys[..count]);
+        if (count <= 1)
+            return;
+        Span<PendingProposal?> waiting = found[..count];
+        pending.Find(ids[..count], waiting);
+        foreach (PendingProposal? one in waiting)
+            CacheHint.Fetch(one);
+        foreach (PendingProposal? one in waiting)
+        {
+            CacheHint.Fetch(one?.PlainPut);
+            CacheHint.Fetch(one?.Client);
+        }
+        store.Prefetch(keys[..count]);
+        foreach (PendingProposal? one in waiting)
+        {
+            if (one?.PlainPut is { } put)
+                CacheHint.Fetch(put.Value.Span, ValueBytesMax);
+        }
     }
 
     /// <summary>The key of an entry that begins as a put does; else empty.</summary>
@@ -36,8 +58,8 @@ internal static class EntryLookahead
     }
 
     [InlineArray(Entries)]
-    private struct Keys
+    private struct Group<T>
     {
-        private ReadOnlyMemory<byte> _first;
+        private T _first;
     }
 }

@@ -6,34 +6,50 @@ using Google.Protobuf;
 namespace EtcdNet.Server.Consensus;
 
 /// <summary>
-/// A proposal whose client waits. Pooled: it goes back to the pool when the client has taken the outcome. Exactly one
-/// party settles it: the one that removes it from <see cref="PendingProposals"/>.
+/// A proposal whose client waits. Exactly one party settles it: the one that removes it from <see cref="PendingProposals"/>. Not pooled: a new one lies beside
+/// its request in memory, and an old one that points to new objects costs the garbage collector more.
 /// </summary>
 internal sealed class PendingProposal : IValueTaskSource<IMessage>, IValueTaskSource<PutResponse>
 {
-    private readonly PendingProposals _owner;
-    private ManualResetValueTaskSourceCore<IMessage> _core;
+    // The applier must not run the code of clients.
+    private ManualResetValueTaskSourceCore<IMessage> _core = new() { RunContinuationsAsynchronously = true };
     private IHeaderSource? _headers;
 
-    public PendingProposal(PendingProposals owner) => _owner = owner;
+    /// <summary>See <see cref="PendingProposals.Add"/>.</summary>
+    public PendingProposal(ulong id, IMessage? request, ReadOnlyMemory<byte> data, long deadline, bool isClientDeadline, IProposalClient? client)
+    {
+        (Id, Data, Deadline, IsClientDeadline, Client) = (id, data, deadline, isClientDeadline, client);
+        (Request, PlainPut) = (request as InternalRaftRequest, request as PutRequest);
+        if (PlainPut is not null || Request is { Put: not null } or { Txn: not null } or { DeleteRange: not null })
+            PostAnswer = client?.PostAnswer;
+    }
 
     /// <summary>Request id in the entry's header.</summary>
-    public ulong Id { get; private set; }
+    public ulong Id { get; }
 
-    /// <summary>The request as every member reads it in the entry; spares the applier of this member from parsing the entry again. Null for a configuration change.</summary>
-    public InternalRaftRequest? Request { get; private set; }
+    /// <summary>
+    /// The request as every member reads it in the entry; spares the applier of this member from parsing the entry again. Null for a configuration change, and
+    /// beside <see cref="PlainPut"/>.
+    /// </summary>
+    public InternalRaftRequest? Request { get; }
+
+    /// <summary>The same for a <see cref="PutEntry"/>, which has nothing but this and the id.</summary>
+    public PutRequest? PlainPut { get; }
 
     /// <summary>The bytes that were proposed; with the id they prove that an entry is this proposal.</summary>
-    public ReadOnlyMemory<byte> Data { get; private set; }
+    public ReadOnlyMemory<byte> Data { get; }
 
     /// <summary>Who wants to know when the request was applied, or null.</summary>
-    public IProposalClient? Client { get; private set; }
+    public IProposalClient? Client { get; }
+
+    /// <summary>Where the client is told together with others (<see cref="AnswerBatches"/>); null when it is told alone.</summary>
+    public Action<IThreadPoolWorkItem>? PostAnswer { get; }
 
     /// <summary>When the wait ends with a time-out, in ticks of the time provider.</summary>
-    public long Deadline { get; private set; }
+    public long Deadline { get; }
 
     /// <summary>The deadline is the client's own, not the limit of this member.</summary>
-    public bool IsClientDeadline { get; private set; }
+    public bool IsClientDeadline { get; }
 
     /// <summary>The client's code goes on within the call that settles this: for threads of the pool that hold nothing. False from the start.</summary>
     public bool ContinuesHere
@@ -50,50 +66,17 @@ internal sealed class PendingProposal : IValueTaskSource<IMessage>, IValueTaskSo
         return new(this, _core.Version);
     }
 
-    public void Prepare(ulong id, InternalRaftRequest? request, ReadOnlyMemory<byte> data, long deadline, bool isClientDeadline, IProposalClient? client)
-    {
-        Data = data;
-        Id = id;
-        Request = request;
-        Deadline = deadline;
-        IsClientDeadline = isClientDeadline;
-        Client = client;
-        // The applier must not run the code of clients.
-        ContinuesHere = false;
-    }
-
     public void Complete(IMessage response) => _core.SetResult(response);
 
     public void Fail(Exception error) => _core.SetException(error);
 
-    /// <exception cref="InvalidOperationException">
-    /// The token is of an earlier use, or there is no outcome yet: a task that was awaited twice, or too early. The proposal belongs to somebody
-    /// else or still waits, and is left alone.
-    /// </exception>
-    public IMessage GetResult(short token)
-    {
-        if (_core.GetStatus(token) == ValueTaskSourceStatus.Pending)
-            throw new InvalidOperationException("the outcome of a proposal was asked for before there was one");
-        try
-        {
-            return _core.GetResult(token);
-        }
-        finally
-        {
-            Request = null;
-            Client = null;
-            Data = default;
-            _core.Reset();
-            _owner.Return(this);
-        }
-    }
+    /// <exception cref="InvalidOperationException">There is no outcome yet.</exception>
+    public IMessage GetResult(short token) => _core.GetResult(token);
 
     PutResponse IValueTaskSource<PutResponse>.GetResult(short token)
     {
-        // Afterwards this is somebody else's.
-        IHeaderSource headers = _headers!;
         var response = (PutResponse)GetResult(token);
-        headers.Complete(response.Header);
+        _headers!.Complete(response.Header);
         return response;
     }
 

@@ -1,16 +1,13 @@
-using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.StateMachine.Errors;
+using Google.Protobuf;
 
 namespace EtcdNet.Server.Consensus;
 
 /// <summary>The proposals of this member that are not applied yet, by request id.</summary>
 internal sealed class PendingProposals
 {
-    private const int PoolSizeMax = 4096;
-
     private readonly Lock _gate = new();
     private readonly Dictionary<ulong, PendingProposal> _byId = [];
-    private readonly Stack<PendingProposal> _pool = [];
     private readonly GivenUpProposals _givenUp = new();
     private Exception? _closedBy;
     private long _bytes;
@@ -32,22 +29,20 @@ internal sealed class PendingProposals
 
     /// <summary>Registers a wait.</summary>
     /// <param name="id">Id of the request.</param>
-    /// <param name="request">As proposed; null for a configuration change.</param>
+    /// <param name="request">As proposed: an InternalRaftRequest, the PutRequest of a <see cref="PutEntry"/>, or null for a configuration change.</param>
     /// <param name="data">Its bytes.</param>
     /// <param name="deadline">When the wait ends, in ticks of the clock.</param>
     /// <param name="isClientDeadline">The client has set it.</param>
     /// <param name="client">Who waits, or null.</param>
     /// <exception cref="EtcdException">The member is stopping.</exception>
     public PendingProposal Add(
-        ulong id, InternalRaftRequest? request, ReadOnlyMemory<byte> data, long deadline, bool isClientDeadline = false, IProposalClient? client = null)
+        ulong id, IMessage? request, ReadOnlyMemory<byte> data, long deadline, bool isClientDeadline = false, IProposalClient? client = null)
     {
+        var pending = new PendingProposal(id, request, data, deadline, isClientDeadline, client);
         lock (_gate)
         {
             if (_closedBy is not null)
                 throw _closedBy;
-            if (!_pool.TryPop(out PendingProposal? pending))
-                pending = new PendingProposal(this);
-            pending.Prepare(id, request, data, deadline, isClientDeadline, client);
             _byId.Add(id, pending);
             _bytes += data.Length;
             return pending;
@@ -84,6 +79,16 @@ internal sealed class PendingProposals
             if (!_givenUp.IsEmpty)
                 _bytes -= _givenUp.Remove(id);
             return null;
+        }
+    }
+
+    /// <summary>Looks up several waits, or null for each that there is not, and leaves them in their places.</summary>
+    public void Find(ReadOnlySpan<ulong> ids, Span<PendingProposal?> found)
+    {
+        lock (_gate)
+        {
+            for (int i = 0; i < ids.Length; i++)
+                _byId.TryGetValue(ids[i], out found[i]);
         }
     }
 
@@ -181,14 +186,5 @@ internal sealed class PendingProposals
         if (_byId.Remove(id, out PendingProposal? pending))
             _givenUp.Add(id, pending.Data.Length);
         return pending;
-    }
-
-    internal void Return(PendingProposal pending)
-    {
-        lock (_gate)
-        {
-            if (_pool.Count < PoolSizeMax)
-                _pool.Push(pending);
-        }
     }
 }

@@ -1,4 +1,5 @@
 using System.Threading.Tasks.Sources;
+using EtcdNet.StateMachine;
 
 namespace EtcdNet.Server.Consensus;
 
@@ -23,6 +24,9 @@ internal sealed class PendingRead(IWaitingClient client) : IValueTaskSource, IAn
         else
             _core.SetResult(true);
     }
+
+    /// <inheritdoc/>
+    public void Prefetch() => CacheHint.Fetch(this);
 
     public void GetResult(short token) => _core.GetResult(token);
 

@@ -1,4 +1,3 @@
-using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.StateMachine.Errors;
 
 namespace EtcdNet.Server.Consensus;
@@ -21,22 +20,20 @@ internal sealed class ProposalBatch(RaftLoop loop, StandIn? standIn, PendingProp
     private readonly List<Action<IThreadPoolWorkItem>> _asked = []; // to run this
     private List<RaftInput> _waiting = [];
     private List<RaftInput>? _spare;
-    private InternalRaftRequest? _last;
+    private PendingProposal? _last;
     private int _bytes;
 
     /// <summary>Proposes a request soon.</summary>
-    /// <param name="id">Its id.</param>
-    /// <param name="data">Its bytes.</param>
-    /// <param name="request">The same as a message.</param>
+    /// <param name="proposal">Registered already.</param>
     /// <param name="post">Runs this when the requests that have come together are read.</param>
-    public void Add(ulong id, ReadOnlyMemory<byte> data, InternalRaftRequest request, Action<IThreadPoolWorkItem> post)
+    public void Add(PendingProposal proposal, Action<IThreadPoolWorkItem> post)
     {
         bool isFirst, isFull;
         lock (_gate)
         {
-            _waiting.Add(RaftInput.Proposal(id, data));
-            _last = request;
-            _bytes += data.Length;
+            _waiting.Add(RaftInput.Proposal(proposal.Id, proposal.Data));
+            _last = proposal;
+            _bytes += proposal.Data.Length;
             // Of those that are read there: another place may be held up by something that takes long.
             isFirst = !_asked.Contains(post);
             if (isFirst)
@@ -53,7 +50,7 @@ internal sealed class ProposalBatch(RaftLoop loop, StandIn? standIn, PendingProp
     public void Execute()
     {
         List<RaftInput> batch;
-        InternalRaftRequest last;
+        PendingProposal last;
         lock (_gate)
         {
             if (_waiting.Count == 0)
@@ -62,7 +59,7 @@ internal sealed class ProposalBatch(RaftLoop loop, StandIn? standIn, PendingProp
             (last, _last, _bytes) = (_last!, null, 0);
             _asked.Clear();
         }
-        if (!(batch.Count == 1 && standIn is not null ? standIn.Propose(batch[0].Number, batch[0].Data, last) : loop.ProposeHere(batch)))
+        if (!(batch.Count == 1 && standIn is not null ? standIn.Propose(last) : loop.ProposeHere(batch)))
         {
             foreach (RaftInput proposal in batch)
                 pending.Remove(proposal.Number)?.Fail(EtcdError.Stopped.ToException());

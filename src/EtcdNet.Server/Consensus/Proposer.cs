@@ -79,7 +79,7 @@ internal sealed class Proposer : IProposer, IDisposable
     /// caller need not await it itself.
     /// </summary>
     public ValueTask<PutResponse> PutAsync(PutRequest put, IProposalClient client, IHeaderSource headers) =>
-        Propose(new InternalRaftRequest { Put = put }, client, 0).PutTask(headers);
+        (PutEntry.Fits(put) ? ProposePlain(put, client) : Propose(new InternalRaftRequest { Put = put }, client, 0)).PutTask(headers);
 
     private ValueTask<IMessage> ProposeCoreAsync(InternalRaftRequest request, IProposalClient? client, ulong term, CancellationToken cancellation)
     {
@@ -87,26 +87,42 @@ internal sealed class Proposer : IProposer, IDisposable
         return cancellation.CanBeCanceled ? WithCancellation(pending.Id, pending.Task, cancellation) : pending.Task;
     }
 
-    /// <summary>What it gives is the caller's until that has taken the outcome, however soon there is one.</summary>
     private PendingProposal Propose(InternalRaftRequest request, IProposalClient? client, ulong term)
     {
-        if (_state.CommitIndex > _state.AppliedIndex + _limits.LagMax(request))
-            throw EtcdError.RequestTooManyRequests.ToException();
+        CheckLag(_limits.LagMax(request));
         ulong id = _ids.Next();
         request.Header ??= new RequestHeader();
         request.Header.ID = id;
-        int size = request.CalculateSize();
-        if (size > _limits.RequestBytesMax)
-            throw EtcdError.RequestTooLarge.ToException();
-        ReadOnlyMemory<byte> data = EntryEncoder.Encode(request, size, out bool isExact);
+        ReadOnlyMemory<byte> data = EntryEncoder.Encode(request, Checked(request.CalculateSize()));
+        return Submit(id, EntryReader.AsRead(request, data.Span), data, client, term);
+    }
+
+    private PendingProposal ProposePlain(PutRequest put, IProposalClient client)
+    {
+        CheckLag(_limits.CommittedNotAppliedMax);
+        ulong id = _ids.Next();
+        Memory<byte> data = EntryEncoder.Allocate(Checked(PutEntry.SizeOf(put, id)));
+        PutEntry.Write(put, id, data.Span);
+        return Submit(id, put, data, client, term: 0);
+    }
+
+    private void CheckLag(ulong entriesMax)
+    {
+        if (_state.CommitIndex > _state.AppliedIndex + entriesMax)
+            throw EtcdError.RequestTooManyRequests.ToException();
+    }
+
+    private int Checked(int size) => size <= _limits.RequestBytesMax ? size : throw EtcdError.RequestTooLarge.ToException();
+
+    private PendingProposal Submit(ulong id, IMessage request, ReadOnlyMemory<byte> data, IProposalClient? client, ulong term)
+    {
         (long deadline, bool isClientDeadline) = DeadlineOf(client);
-        InternalRaftRequest asRead = isExact ? request : EntryReader.AsRead(request, data.Span);
-        PendingProposal pending = _pending.Add(id, asRead, data, deadline, isClientDeadline, client);
+        PendingProposal pending = _pending.Add(id, request, data, deadline, isClientDeadline, client);
         if (isClientDeadline)
             _deadlines.Expect(deadline);
         if (term == 0 && client?.PostBatch is { } post)
-            _batch.Add(id, data, asRead, post);
-        else if (!(term != 0 ? _loop.ProposeAsLeader(id, data, term) : _standIn?.Propose(id, data, asRead) ?? _loop.Propose(id, data)))
+            _batch.Add(pending, post);
+        else if (!(term != 0 ? _loop.ProposeAsLeader(id, data, term) : _standIn?.Propose(pending) ?? _loop.Propose(id, data)))
             _pending.Remove(id)?.Fail(EtcdError.Stopped.ToException());
         return pending;
     }

@@ -9,17 +9,16 @@ namespace EtcdNet.Server.Consensus;
 /// </summary>
 internal static class PutEntry
 {
-    /// <summary>Whether a request is such a put and nothing more.</summary>
-    /// <param name="request">What is proposed, with its header.</param>
-    /// <param name="size">Its size as generated code has calculated it, which counts what is not known here.</param>
-    public static bool Fits(InternalRaftRequest request, int size) => request is { Put: { } put, Header: { } header }
-        && size == FieldWriter.SizeOfMessage(InternalRaftRequest.PutFieldNumber, SizeOf(put))
-            + FieldWriter.SizeOfMessage(InternalRaftRequest.HeaderFieldNumber, SizeOf(header));
+    /// <summary>Whether a put has no unknown fields, and no value that is better left where it is (<see cref="ValueWithRoom"/>).</summary>
+    public static bool Fits(PutRequest put) => put.CalculateSize() == SizeOf(put) && EntryEncoder.RoomOf(put) is null;
 
-    /// <summary>Writes a request that <see cref="Fits"/> into exactly as many bytes as it takes.</summary>
-    public static void Write(InternalRaftRequest request, Span<byte> entry)
+    /// <summary>The size of its entry.</summary>
+    public static int SizeOf(PutRequest put, ulong id) =>
+        FieldWriter.SizeOfMessage(InternalRaftRequest.PutFieldNumber, SizeOf(put)) + FieldWriter.SizeOfMessage(InternalRaftRequest.HeaderFieldNumber, SizeOfHeader(id));
+
+    /// <summary>Writes the entry of a put that <see cref="Fits"/> into exactly as many bytes as it takes.</summary>
+    public static void Write(PutRequest put, ulong id, Span<byte> entry)
     {
-        PutRequest put = request.Put;
         var writer = new FieldWriter(entry);
         writer.BeginMessage(InternalRaftRequest.PutFieldNumber, SizeOf(put));
         writer.WriteBytes(PutRequest.KeyFieldNumber, put.Key.Span);
@@ -28,8 +27,8 @@ internal static class PutEntry
         writer.WriteNumber(PutRequest.PrevKvFieldNumber, Number(put.PrevKv));
         writer.WriteNumber(PutRequest.IgnoreValueFieldNumber, Number(put.IgnoreValue));
         writer.WriteNumber(PutRequest.IgnoreLeaseFieldNumber, Number(put.IgnoreLease));
-        writer.BeginMessage(InternalRaftRequest.HeaderFieldNumber, SizeOf(request.Header));
-        writer.WriteNumber(RequestHeader.IDFieldNumber, request.Header.ID);
+        writer.BeginMessage(InternalRaftRequest.HeaderFieldNumber, SizeOfHeader(id));
+        writer.WriteNumber(RequestHeader.IDFieldNumber, id);
         if (writer.Position != entry.Length)
             throw new InvalidOperationException($"a put of {entry.Length} bytes was marshalled into {writer.Position}");
     }
@@ -42,7 +41,7 @@ internal static class PutEntry
         + FieldWriter.SizeOfNumber(PutRequest.IgnoreValueFieldNumber, Number(put.IgnoreValue))
         + FieldWriter.SizeOfNumber(PutRequest.IgnoreLeaseFieldNumber, Number(put.IgnoreLease));
 
-    private static int SizeOf(RequestHeader header) => FieldWriter.SizeOfNumber(RequestHeader.IDFieldNumber, header.ID);
+    private static int SizeOfHeader(ulong id) => FieldWriter.SizeOfNumber(RequestHeader.IDFieldNumber, id);
 
     private static ulong Number(bool flag) => flag ? 1UL : 0;
 }

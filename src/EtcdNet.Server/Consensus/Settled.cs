@@ -20,4 +20,11 @@ internal readonly record struct Settled(PendingProposal Pending, ApplyResult Res
         Pending.ContinuesHere = true;
         Tell();
     }
+
+    /// <inheritdoc/>
+    public void Prefetch()
+    {
+        CacheHint.Fetch(Pending);
+        CacheHint.Fetch(Result.Response);
+    }
 }

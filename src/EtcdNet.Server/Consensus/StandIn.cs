@@ -58,10 +58,11 @@ internal sealed class StandIn
     public StandInThread Thread { get; } = new();
 
     /// <summary>Queues a proposal as <see cref="RaftLoop.Propose"/> does. False when the loop has stopped.</summary>
-    public bool Propose(ulong id, ReadOnlyMemory<byte> data, InternalRaftRequest request)
+    public bool Propose(PendingProposal proposal)
     {
+        (ulong id, ReadOnlyMemory<byte> data) = (proposal.Id, proposal.Data);
         long now = Environment.TickCount64;
-        if (now < Volatile.Read(ref _pausesUntil) || now > Volatile.Read(ref _tellsUntil) || !IsSmall(request, data.Length)
+        if (now < Volatile.Read(ref _pausesUntil) || now > Volatile.Read(ref _tellsUntil) || !IsSmall(proposal)
             || Interlocked.Exchange(ref _isUnderWay, 1) != 0)
             return _loop.Propose(id, data);
         _entry = data;
@@ -165,8 +166,8 @@ internal sealed class StandIn
     }
 
     /// <summary>Applying it takes little time and stack.</summary>
-    private static bool IsSmall(InternalRaftRequest request, int bytes) => bytes <= EntryBytesMax
-        && (request.Put is not null || (request.Txn is { } txn
+    private static bool IsSmall(PendingProposal proposal) => proposal.Data.Length <= EntryBytesMax
+        && ((proposal.PlainPut ?? proposal.Request?.Put) is not null || (proposal.Request?.Txn is { } txn
             && txn.Compare.Count + txn.Success.Count + txn.Failure.Count <= OperationsMax
             && AreOfOneKey(txn)));
 

@@ -1,5 +1,4 @@
 using System.Runtime.CompilerServices;
-using EtcdNet.StateMachine.Mvcc.Index;
 
 namespace EtcdNet.StateMachine.Mvcc;
 
@@ -117,13 +116,13 @@ internal sealed class KeyHistory
     /// <summary>Has the processor fetch the key, the newest change and the place behind it. Writer only.</summary>
     public void Prefetch()
     {
-        IndexPrefetcher.Fetch(Key, ArrayHeaderBytes);
+        CacheHint.Fetch(Key, ArrayHeaderBytes);
         if (ReadItems(out _) is not { } items)
             return;
         nint end = ArrayHeaderBytes + ((nint)Places * Unsafe.SizeOf<PackedVersion>());
-        IndexPrefetcher.Fetch(items, 0);
-        IndexPrefetcher.Fetch(items, end - Unsafe.SizeOf<PackedVersion>());
-        IndexPrefetcher.Fetch(items, end + Unsafe.SizeOf<PackedVersion>() - 1);
+        CacheHint.Fetch(items, 0);
+        CacheHint.Fetch(items, end - Unsafe.SizeOf<PackedVersion>());
+        CacheHint.Fetch(items, end + Unsafe.SizeOf<PackedVersion>() - 1);
     }
 
     /// <summary>The pair before the newest change, see <see cref="VersionList.PairBefore"/>. Writer only.</summary>

@@ -23,25 +23,17 @@ public sealed class PendingProposalsTests
     }
 
     [Fact]
-    public async Task A_task_that_is_awaited_twice_or_too_early_does_not_end_the_wait_of_another()
+    public async Task Neither_a_look_nor_asking_too_early_ends_a_wait()
     {
         var pending = new PendingProposals();
-        PendingProposal first = pending.Add(7, null, Request(7, "a"), deadline: 100);
-        ValueTask<IMessage> old = first.Task;
-        Assert.Throws<InvalidOperationException>(() => first.GetResult(0));
-        Assert.True(pending.Contains(7));
+        PendingProposal waiting = pending.Add(7, null, Request(7, "a"), deadline: 100);
+        ValueTask<IMessage> outcome = waiting.Task;
+        Assert.Throws<InvalidOperationException>(() => waiting.GetResult(0));
+        var found = new PendingProposal?[2];
+        pending.Find([8, 7], found);
+        Assert.Equal([null, waiting], found);
         pending.Remove(7)!.Complete(new PutResponse());
-        Assert.IsType<PutResponse>(await old);
-
-        PendingProposal second = pending.Add(8, null, Request(8, "b"), deadline: 100);
-        Assert.Same(first, second);
-        ValueTask<IMessage> current = second.Task;
-        await Assert.ThrowsAsync<InvalidOperationException>(async () => await old);
-        Assert.Equal(8UL, second.Id);
-        Assert.False(second.Data.IsEmpty);
-        Assert.NotSame(second, pending.Add(9, null, Request(9, "c"), deadline: 100));
-        pending.Remove(8)!.Complete(new RangeResponse());
-        Assert.IsType<RangeResponse>(await current);
+        Assert.IsType<PutResponse>(await outcome);
     }
 
     [Theory]

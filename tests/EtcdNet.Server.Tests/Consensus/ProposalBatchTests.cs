@@ -59,7 +59,7 @@ public sealed class ProposalBatchTests
         ulong last = _member.Loop.Node.LastIndex;
         List<IThreadPoolWorkItem> elsewhere = [];
         Add(1);
-        _batch.Add(2, new byte[] { 2 }, new InternalRaftRequest(), elsewhere.Add);
+        _batch.Add(Proposal(2, [2]), elsewhere.Add);
         Assert.Single(elsewhere).Execute();
         _member.Settle();
         Assert.Equal(last + 2, _member.Loop.Node.LastIndex);
@@ -83,5 +83,7 @@ public sealed class ProposalBatchTests
             Add(id, [id]);
     }
 
-    private void Add(int id, byte[] data) => _batch.Add((ulong)id, data, new InternalRaftRequest(), _atTheEnd.Add);
+    private void Add(int id, byte[] data) => _batch.Add(Proposal(id, data), _atTheEnd.Add);
+
+    private static PendingProposal Proposal(int id, byte[] data) => new((ulong)id, new InternalRaftRequest(), data, long.MaxValue, isClientDeadline: false, client: null);
 }

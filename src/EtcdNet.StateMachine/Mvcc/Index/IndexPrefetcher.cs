@@ -1,5 +1,4 @@
 using System.Runtime.CompilerServices;
-using System.Runtime.Intrinsics.X86;
 
 namespace EtcdNet.StateMachine.Mvcc.Index;
 
@@ -28,17 +27,10 @@ internal static class IndexPrefetcher
         for (int i = 0; i < keys.Length; i++)
         {
             items[i] = ((LeafNode)nodes[i]).Guess(LeafNode.FingerprintOf(keys[i].Span));
-            Fetch(items[i], 0);
+            CacheHint.Fetch(items[i], 0);
         }
         foreach (KeyHistory? item in items[..keys.Length])
             item?.Prefetch();
-    }
-
-    /// <summary>Asks for the line at an offset in an object. Only a hint: nothing is read, and any address is harmless.</summary>
-    public static unsafe void Fetch(object? owner, nint offset)
-    {
-        if (Sse.IsSupported)
-            Sse.Prefetch0((byte*)Unsafe.As<object?, nint>(ref owner) + offset);
     }
 
     /// <summary>Goes one level down. False when all are leaves.</summary>
