@@ -35,12 +35,12 @@ public sealed class GrpcCall : IServiceProvidersFeature, IServiceProvider
     private GrpcOutput? _output;
     private volatile bool _hasLeft;
 
-    internal GrpcCall(HostState host, GrpcMethod method, HttpContext http, TimeSpan? timeout)
+    internal GrpcCall(HostState host, GrpcMethod method, HttpContext http, Http2Stream? stream, TimeSpan? timeout)
     {
-        (_host, Method, _http, _timeout) = (host, method, http, timeout);
-        _headers = http.Request.Headers;
-        if (method.Kind == MethodType.DuplexStreaming && http.Request.BodyReader is RequestBody requests)
-            requests.EndsWhenCut = true;
+        (_host, Method, _http, Stream, _timeout) = (host, method, http, stream, timeout);
+        _headers = stream?.Request.Headers ?? http.Request.Headers;
+        if (method.Kind == MethodType.DuplexStreaming)
+            stream?.Request.Content.EndsWhenCut = true;
         if (IsStream)
             Ended();
     }
@@ -99,6 +99,12 @@ public sealed class GrpcCall : IServiceProvidersFeature, IServiceProvider
         get => this;
         set => throw new NotSupportedException();
     }
+
+    /// <summary>Null for a call from inside the process, and when the call has ended.</summary>
+    internal Http2Stream? Stream { get; private set; }
+
+    /// <summary>See <see cref="Http2Request.IsPlainCall"/>.</summary>
+    internal bool IsPlain => Stream is { Request.IsPlainCall: true };
 
     internal HttpContext Http => _http ?? throw new ObjectDisposedException(nameof(GrpcCall), "the call has ended");
 
@@ -166,7 +172,7 @@ public sealed class GrpcCall : IServiceProvidersFeature, IServiceProvider
         if (IsOverdue)
             throw new RpcException(new Status(StatusCode.DeadlineExceeded, GrpcTexts.DeadlineExceeded));
         // As grpc-go does: the answer has the subtype of the request (application/grpc+proto).
-        if (Metadata(HeaderNames.ContentType) is { } type && type != GrpcApplication.ContentType)
+        if (!IsPlain && Metadata(HeaderNames.ContentType) is { } type && type != GrpcApplication.ContentType)
             Http.Response.ContentType = type;
     }
 
@@ -223,7 +229,7 @@ public sealed class GrpcCall : IServiceProvidersFeature, IServiceProvider
         // Waits for one that is under way: the request's objects are those of the next one from here on.
         _deadline.Dispose();
         _ended?.Dispose();
-        _http = null;
+        (_http, Stream) = (null, null);
     }
 
     /// <summary>Made when somebody listens: most calls have a deadline, and are answered without anybody waiting for it. Any thread.</summary>

@@ -15,6 +15,12 @@ namespace EtcdNet.Grpc;
 public delegate T? GrpcMessageReader<out T>(in ReadOnlySequence<byte> message)
     where T : class;
 
+/// <summary>Marshals the small answers of a method that it can marshal faster than generated code, which gets those for which it gives null.</summary>
+/// <param name="message">An answer.</param>
+/// <param name="room">Gets its bytes.</param>
+/// <returns>How many they are.</returns>
+public delegate int? GrpcMessageWriter<in T>(T message, Span<byte> room);
+
 /// <summary>
 /// One RPC: its path and what runs for it. Made by the factories below; immutable but for <see cref="Tag"/> and shared by all calls.
 /// </summary>
@@ -60,17 +66,18 @@ public abstract class GrpcMethod
     /// reader, if there is one and it can.
     /// </summary>
     public static GrpcMethod Unary<TRequest, TResponse>(
-        string path, MessageParser<TRequest> parser, Func<TRequest, GrpcCall, ValueTask<TResponse>> handler, GrpcMessageReader<TRequest>? reader = null)
+        string path, MessageParser<TRequest> parser, Func<TRequest, GrpcCall, ValueTask<TResponse>> handler, GrpcMessageReader<TRequest>? reader = null,
+        GrpcMessageWriter<TResponse>? writer = null)
         where TRequest : class, IMessage<TRequest>, new()
         where TResponse : class, IMessage<TResponse>, new() =>
-        new UnaryMethod<TRequest, TResponse>(path, parser, handler!, reader);
+        new UnaryMethod<TRequest, TResponse>(path, parser, handler!, reader, writer);
 
     /// <summary>The same, for a handler that may send its answer itself, through <see cref="GrpcCall.Output"/>, and then gives null.</summary>
     public static GrpcMethod LargeUnary<TRequest, TResponse>(
         string path, MessageParser<TRequest> parser, Func<TRequest, GrpcCall, ValueTask<TResponse?>> handler, GrpcMessageReader<TRequest>? reader = null)
         where TRequest : class, IMessage<TRequest>, new()
         where TResponse : class, IMessage<TResponse>, new() =>
-        new UnaryMethod<TRequest, TResponse>(path, parser, handler, reader);
+        new UnaryMethod<TRequest, TResponse>(path, parser, handler, reader, writer: null);
 
     /// <summary>A method that answers one request with many messages, through <see cref="GrpcCall.Output"/>.</summary>
     public static GrpcMethod ServerStreaming<TRequest, TResponse>(
@@ -93,6 +100,9 @@ public abstract class GrpcMethod
     /// arrived whole, or there is something about it.
     /// </summary>
     internal virtual Task? TryRun(GrpcCall call, HostState host) => null;
+
+    /// <summary>Writes an answer with its prefix; gives the size of the message.</summary>
+    internal virtual int WriteAnswer(IBufferWriter<byte> output, IMessage message) => MessagePrefix.WriteWith(output, message);
 
     /// <summary>Tells the package of it.</summary>
     internal abstract void AddTo(ServiceMethodProviderContext<GrpcCall> methods, HostState host);

@@ -75,7 +75,7 @@ public sealed class RequestBodyTests : IDisposable
         Assert.Equal(100, taken);
     }
 
-    private static ReadOnlySequence<byte> Bytes(int count) => new(new byte[count]);
+    private static byte[] Bytes(int count) => new byte[count];
 
     private RequestBody New(Action<int>? taken = null)
     {

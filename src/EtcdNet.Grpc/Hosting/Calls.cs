@@ -1,3 +1,4 @@
+using EtcdNet.Grpc.Http2;
 using Grpc.Core;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
@@ -11,13 +12,15 @@ internal sealed class Calls(HostState host, MethodTable methods)
     /// <summary>Runs one to its end. Never faults.</summary>
     /// <param name="http">The request.</param>
     /// <param name="path">Its path as sent.</param>
-    public Task RunAsync(HttpContext http, string path)
+    /// <param name="stream">That it came on; null inside the process.</param>
+    public Task RunAsync(HttpContext http, string path, Http2Stream? stream)
     {
-        if (Refusal(http, out TimeSpan? timeout) is { } refusal)
+        TimeSpan? timeout = null;
+        if ((stream is not { Request.IsPlainCall: true } || host.IsStopping) && Refusal(http, out timeout) is { } refusal)
             return Refuse(http, refusal);
         if (!methods.TryFind(path, out GrpcMethod? method, out RequestDelegate? endpoint))
             return Refuse(http, methods.WhyNot(path));
-        var call = new GrpcCall(host, method, http, timeout);
+        var call = new GrpcCall(host, method, http, stream, timeout);
         host.Observer?.CallStarted(call);
         return method.TryRun(call, host) ?? RunAsync(call, endpoint!, http);
     }

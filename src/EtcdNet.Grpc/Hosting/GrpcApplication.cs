@@ -42,17 +42,16 @@ internal sealed class GrpcApplication(Calls calls, GrpcLoopback loopback, Reques
     /// <summary>Kestrel's requests are of HTTP/1.</summary>
     public Task ProcessRequestAsync(Request context) => FallBackAsync(context);
 
-    public Task ProcessRequestAsync(Request context, Http2Request request)
+    public Task ProcessRequestAsync(Request context, Http2Stream stream)
     {
-        HttpContext http = context.Http;
+        (HttpContext http, Http2Request request) = (context.Http, stream.Request);
         if (context.Connection is not { ServesGrpc: false })
         {
-            string contentType = request.Headers.ContentType.ToString();
-            if (IsGrpc(contentType))
-                return calls.RunAsync(http, request.RawTarget);
+            if (request.IsPlainCall || IsGrpc(request.Headers.ContentType.ToString()))
+                return calls.RunAsync(http, request.RawTarget, stream);
             if (context.Connection is { IsCleartext: true } or { ServesHttp: false })
             {
-                RefuseContentType(http.Response, contentType);
+                RefuseContentType(http.Response, request.Headers.ContentType.ToString());
                 return Task.CompletedTask;
             }
         }

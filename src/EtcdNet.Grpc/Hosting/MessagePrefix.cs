@@ -51,7 +51,8 @@ internal readonly record struct MessagePrefix(byte Flag, uint Length)
         return Read(prefix);
     }
 
-    private static void Write(Span<byte> prefix, int length)
+    /// <summary>That of a message that is not compressed.</summary>
+    public static void Write(Span<byte> prefix, int length)
     {
         prefix[0] = 0;
         BinaryPrimitives.WriteInt32BigEndian(prefix[1..], length);

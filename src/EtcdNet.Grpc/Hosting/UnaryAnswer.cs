@@ -1,6 +1,5 @@
 using System.IO.Pipelines;
 using System.Runtime.CompilerServices;
-using EtcdNet.Grpc.Http2;
 using Google.Protobuf;
 using Grpc.Core;
 
@@ -37,7 +36,7 @@ internal static class UnaryAnswer
     {
         try
         {
-            (call.Http.Response.BodyWriter as Http2Response)?.DropUnstarted();
+            call.Stream?.Response.DropUnstarted();
             call.Complete(call.Failed(error).Status);
         }
         finally
@@ -56,7 +55,7 @@ internal static class UnaryAnswer
 
     private static void Send(GrpcCall call, IMessage message)
     {
-        PipeWriter output = call.Http.Response.BodyWriter;
-        call.Succeed(output, MessagePrefix.WriteWith(output, message));
+        PipeWriter output = call.Stream?.Response ?? call.Http.Response.BodyWriter;
+        call.Succeed(output, call.Method.WriteAnswer(output, message));
     }
 }

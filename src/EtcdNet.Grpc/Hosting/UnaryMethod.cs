@@ -10,7 +10,8 @@ namespace EtcdNet.Grpc.Hosting;
 
 /// <summary>One request, one response.</summary>
 internal sealed class UnaryMethod<TRequest, TResponse>(
-    string path, MessageParser<TRequest> parser, Func<TRequest, GrpcCall, ValueTask<TResponse?>> handler, GrpcMessageReader<TRequest>? reader)
+    string path, MessageParser<TRequest> parser, Func<TRequest, GrpcCall, ValueTask<TResponse?>> handler, GrpcMessageReader<TRequest>? reader,
+    GrpcMessageWriter<TResponse>? writer)
     : TypedMethod<TRequest, TResponse>(path, MethodType.Unary, parser, reader)
     where TRequest : class, IMessage<TRequest>, new()
     where TResponse : class, IMessage<TResponse>, new()
@@ -23,17 +24,34 @@ internal sealed class UnaryMethod<TRequest, TResponse>(
 
     internal override Task? TryRun(GrpcCall call, HostState host)
     {
+        if (!call.IsPlain && call.Metadata(HeaderNames.GrpcEncoding) is not null)
+            return null;
+        if (call.Stream?.Request.Content.Whole is { Count: >= MessagePrefix.Size } whole)
+        {
+            return IsAll(MessagePrefix.Read(whole), whole.Count, host)
+                ? RunAsync(call, new ReadOnlySequence<byte>(whole.Array!, MessagePrefix.Size, whole.Count - MessagePrefix.Size), pipe: null, host)
+                : null;
+        }
         PipeReader requests = call.Http.Request.BodyReader;
-        if (call.Metadata(HeaderNames.GrpcEncoding) is not null || !TryRead(requests, out ReadResult read))
+        if (!TryRead(requests, out ReadResult read))
             return null;
         ReadOnlySequence<byte> body = read.Buffer;
-        if (read.IsCompleted && MessagePrefix.Read(body) is { Flag: 0 } prefix
-            && prefix.Length == body.Length - MessagePrefix.Size && prefix.Length <= host.Options.MaxReceiveMessageSize)
-        {
-            return RunAsync(call, requests, body, host);
-        }
+        if (read.IsCompleted && MessagePrefix.Read(body) is { } prefix && IsAll(prefix, body.Length, host))
+            return RunAsync(call, body.Slice(MessagePrefix.Size), requests, host);
         requests.AdvanceTo(body.Start);
         return null;
+    }
+
+    internal override int WriteAnswer(IBufferWriter<byte> output, IMessage message)
+    {
+        if (writer is null)
+            return base.WriteAnswer(output, message);
+        Span<byte> room = output.GetSpan(BodyBuffer.OwnBytes);
+        if (writer((TResponse)message, room[MessagePrefix.Size..]) is not { } size)
+            return base.WriteAnswer(output, message);
+        MessagePrefix.Write(room, size);
+        output.Advance(MessagePrefix.Size + size);
+        return size;
     }
 
     protected override void Write(TResponse message, SerializationContext context, HostState host)
@@ -57,10 +75,17 @@ internal sealed class UnaryMethod<TRequest, TResponse>(
         }
     }
 
-    private Task RunAsync(GrpcCall call, PipeReader requests, in ReadOnlySequence<byte> body, HostState host)
+    /// <summary>Whether a body is one message, not compressed and not too large.</summary>
+    private static bool IsAll(MessagePrefix prefix, long bodyBytes, HostState host) =>
+        prefix.Flag == 0 && prefix.Length == bodyBytes - MessagePrefix.Size && prefix.Length <= host.Options.MaxReceiveMessageSize;
+
+    /// <param name="call">The call.</param>
+    /// <param name="message">Its request.</param>
+    /// <param name="pipe">Where that was read from; null for a body that came whole.</param>
+    /// <param name="host">Of the call.</param>
+    private Task RunAsync(GrpcCall call, in ReadOnlySequence<byte> message, PipeReader? pipe, HostState host)
     {
-        // Calls from inside the process have no stream.
-        Http2Stream? stream = (call.Http.Response.BodyWriter as Http2Response)?.Owner;
+        Http2Stream? stream = call.Stream;
         if (stream is null)
             call.Http.Response.ContentType = GrpcApplication.ContentType;
         else
@@ -68,8 +93,11 @@ internal sealed class UnaryMethod<TRequest, TResponse>(
         ValueTask<TResponse?> answering;
         try
         {
-            TRequest request = Read(body.Slice(MessagePrefix.Size), host);
-            requests.AdvanceTo(body.End);
+            TRequest request = Read(message, host);
+            if (pipe is null)
+                stream!.Request.Content.ConsumeWhole();
+            else
+                pipe.AdvanceTo(message.End);
             call.Enter();
             answering = handler(request, call);
         }

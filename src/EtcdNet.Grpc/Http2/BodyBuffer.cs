@@ -8,9 +8,14 @@ namespace EtcdNet.Grpc.Http2;
 /// </summary>
 internal sealed class BodyBuffer
 {
+    /// <summary>Enough for the answer to a write.</summary>
+    public const int OwnBytes = 64;
+
     private const int BlockBytesMin = 4 << 10;
     private const int BlockBytesMax = 64 << 10;
 
+    // For a body that begins with little: it lies beside its stream, and costs no visit to the pool.
+    private readonly Block _own = new(new byte[OwnBytes]);
     private Block? _head;
     private Block? _tail;
     private int _written; // in the tail
@@ -43,8 +48,9 @@ internal sealed class BodyBuffer
             Volatile.Write(ref _taken, _taken + count);
             if (next is not null && head.Start == head.End)
             {
-                _head = next;
-                ArrayPool<byte>.Shared.Return(head.Bytes);
+                // The own block stays, and must not keep all that came after it.
+                (_head, head.Next) = (next, null);
+                GiveBack(head);
             }
         }
     }
@@ -61,8 +67,9 @@ internal sealed class BodyBuffer
     public void Release()
     {
         for (Block? block = _head; block is not null; block = block.Next)
-            ArrayPool<byte>.Shared.Return(block.Bytes);
+            GiveBack(block);
         _head = _tail = null;
+        (_own.Start, _own.Next) = (0, null);
         (_written, _full, _taken) = (0, 0, 0);
     }
 
@@ -72,7 +79,7 @@ internal sealed class BodyBuffer
         _full += _written;
         long waiting = _full - Volatile.Read(ref _taken);
         int size = (int)Math.Clamp(waiting, BlockBytesMin, BlockBytesMax);
-        var block = new Block(ArrayPool<byte>.Shared.Rent(Math.Max(size, sizeHint)));
+        Block block = _tail is null && sizeHint <= OwnBytes ? _own : new Block(ArrayPool<byte>.Shared.Rent(Math.Max(size, sizeHint)));
         if (_tail is { } tail)
         {
             tail.End = _written;
@@ -84,6 +91,12 @@ internal sealed class BodyBuffer
         }
         _tail = block;
         _written = 0;
+    }
+
+    private void GiveBack(Block block)
+    {
+        if (block != _own)
+            ArrayPool<byte>.Shared.Return(block.Bytes);
     }
 
     private sealed class Block(byte[] bytes)

@@ -1,4 +1,3 @@
-using System.Buffers;
 using System.Buffers.Binary;
 
 namespace EtcdNet.Grpc.Http2;
@@ -38,16 +37,7 @@ internal readonly record struct FrameHeader(int Length, FrameType Type, byte Fla
 
     public bool Has(byte flag) => (Flags & flag) != 0;
 
-    public static FrameHeader Read(in ReadOnlySequence<byte> buffer)
-    {
-        if (buffer.FirstSpan.Length >= Size)
-            return Read(buffer.FirstSpan);
-        Span<byte> bytes = stackalloc byte[Size];
-        buffer.Slice(0, Size).CopyTo(bytes);
-        return Read(bytes);
-    }
-
-    private static FrameHeader Read(ReadOnlySpan<byte> bytes) => new(
+    public static FrameHeader Read(ReadOnlySpan<byte> bytes) => new(
         (bytes[0] << 16) | BinaryPrimitives.ReadUInt16BigEndian(bytes[1..]),
         (FrameType)bytes[3],
         bytes[4],

@@ -52,23 +52,60 @@ internal sealed class FrameReader(Http2Connection connection, StreamTable stream
         requests.Hold();
         try
         {
-            while (buffer.Length >= FrameHeader.Size)
-            {
-                FrameHeader header = FrameHeader.Read(buffer);
-                if (header.Length > FrameHeader.PayloadBytesMax)
-                    throw new Http2ConnectionException(Http2Error.FrameSize, $"a frame of {header.Length} bytes");
-                if (buffer.Length < FrameHeader.Size + header.Length)
-                    break;
-                ReadOnlySequence<byte> payload = buffer.Slice(FrameHeader.Size, header.Length);
-                buffer = buffer.Slice(payload.End);
-                Take(header, payload);
-            }
+            TakeAll(ref buffer);
         }
         finally
         {
             AcknowledgeProbe();
             RunArrived();
         }
+    }
+
+    private void TakeAll(ref ReadOnlySequence<byte> buffer)
+    {
+        bool isLastPiece;
+        do
+        {
+            isLastPiece = buffer.IsSingleSegment;
+            buffer = buffer.Slice(TakeWhole(buffer.FirstSpan));
+        }
+        while (!isLastPiece && TryTakeSplit(ref buffer));
+    }
+
+    /// <summary>Takes the frames that are complete in one piece of memory; gives their size.</summary>
+    private int TakeWhole(ReadOnlySpan<byte> bytes)
+    {
+        ReadOnlySpan<byte> left = bytes;
+        while (left.Length >= FrameHeader.Size && ReadHeader(left) is var header && left.Length >= FrameHeader.Size + header.Length)
+        {
+            Take(header, left.Slice(FrameHeader.Size, header.Length));
+            left = left[(FrameHeader.Size + header.Length)..];
+        }
+        return bytes.Length - left.Length;
+    }
+
+    /// <summary>Joins and takes a frame that lies in several pieces. False when it is not complete.</summary>
+    private bool TryTakeSplit(ref ReadOnlySequence<byte> buffer)
+    {
+        if (buffer.Length < FrameHeader.Size)
+            return false;
+        Span<byte> first = stackalloc byte[FrameHeader.Size];
+        buffer.Slice(0, FrameHeader.Size).CopyTo(first);
+        FrameHeader header = ReadHeader(first);
+        if (buffer.Length < FrameHeader.Size + header.Length)
+            return false;
+        byte[] payload = ArrayPool<byte>.Shared.Rent(header.Length);
+        buffer.Slice(FrameHeader.Size, header.Length).CopyTo(payload);
+        buffer = buffer.Slice(FrameHeader.Size + header.Length);
+        Take(header, payload.AsSpan(0, header.Length));
+        ArrayPool<byte>.Shared.Return(payload);
+        return true;
+    }
+
+    private static FrameHeader ReadHeader(ReadOnlySpan<byte> bytes)
+    {
+        FrameHeader header = FrameHeader.Read(bytes);
+        return header.Length <= FrameHeader.PayloadBytesMax ? header : throw new Http2ConnectionException(Http2Error.FrameSize, $"a frame of {header.Length} bytes");
     }
 
     private bool ReadGreeting(ref ReadOnlySequence<byte> buffer)
@@ -94,7 +131,7 @@ internal sealed class FrameReader(Http2Connection connection, StreamTable stream
         requests.Release();
     }
 
-    private void Take(in FrameHeader header, in ReadOnlySequence<byte> payload)
+    private void Take(in FrameHeader header, ReadOnlySpan<byte> payload)
     {
         if (!_hasSettings && (header.Type != FrameType.Settings || header.Has(FrameFlags.Ack)))
             throw Broken("the first frame is not SETTINGS");
@@ -142,7 +179,7 @@ internal sealed class FrameReader(Http2Connection connection, StreamTable stream
         }
     }
 
-    private void TakeData(in FrameHeader header, in ReadOnlySequence<byte> payload)
+    private void TakeData(in FrameHeader header, ReadOnlySpan<byte> payload)
     {
         CheckOpened(header);
         if (!window.TryTake(header.Length))
@@ -164,26 +201,26 @@ internal sealed class FrameReader(Http2Connection connection, StreamTable stream
         }
         if (!stream.Window.TryTake(header.Length))
             throw new Http2ConnectionException(Http2Error.FlowControl, $"more data than the window of stream {header.Stream} takes");
-        ReadOnlySequence<byte> data = Unpad(header, payload, 0);
+        ReadOnlySpan<byte> data = Unpad(header, payload, 0);
         if (header.Length > data.Length)
-            stream.Taken(header.Length - (int)data.Length);
+            stream.Taken(header.Length - data.Length);
         Deliver(stream, data, header.Has(FrameFlags.EndStream));
     }
 
-    private void Deliver(Http2Stream stream, in ReadOnlySequence<byte> data, bool isLast)
+    private void Deliver(Http2Stream stream, ReadOnlySpan<byte> data, bool isLast)
     {
         RequestBody body = stream.Request.Content;
         if (isLast && stream.IsWaiting && body.IsUntouched)
             body.ReceiveWhole(data);
         else if (!body.Receive(data, isLast))
-            connection.Taken((int)data.Length);
+            connection.Taken(data.Length);
     }
 
-    private void TakeHeaders(in FrameHeader header, in ReadOnlySequence<byte> fragment)
+    private void TakeHeaders(in FrameHeader header, ReadOnlySpan<byte> fragment)
     {
         if (header.Has(FrameFlags.EndHeaders))
         {
-            TakeBlock(header, fragment.IsSingleSegment ? fragment.FirstSpan : fragment.ToArray());
+            TakeBlock(header, fragment);
             return;
         }
         _blockBegin = header;
@@ -192,7 +229,7 @@ internal sealed class FrameReader(Http2Connection connection, StreamTable stream
         Gather(header, fragment);
     }
 
-    private void TakeContinuation(in FrameHeader header, in ReadOnlySequence<byte> fragment)
+    private void TakeContinuation(in FrameHeader header, ReadOnlySpan<byte> fragment)
     {
         if (_block is not { } block)
             throw Broken("a header block goes on that has not begun");
@@ -203,14 +240,13 @@ internal sealed class FrameReader(Http2Connection connection, StreamTable stream
         TakeBlock(_blockBegin, block.WrittenSpan);
     }
 
-    private void Gather(in FrameHeader header, in ReadOnlySequence<byte> fragment)
+    private void Gather(in FrameHeader header, ReadOnlySpan<byte> fragment)
     {
         // Empty frames count too.
         _blockBytes += FrameHeader.Size + header.Length;
         if (_blockBytes > BlockBytesMax)
             throw new Http2ConnectionException(Http2Error.EnhanceYourCalm, "a header block is too large");
-        foreach (ReadOnlyMemory<byte> part in fragment)
-            _block!.Write(part.Span);
+        _block!.Write(fragment);
     }
 
     private void TakeBlock(in FrameHeader header, ReadOnlySpan<byte> block)
@@ -222,7 +258,7 @@ internal sealed class FrameReader(Http2Connection connection, StreamTable stream
         }
         LastStream = header.Stream;
         if (streams.TryTakeSpare(out Http2Stream? stream))
-            Prefetcher.FetchWithParts(stream);
+            Prefetcher.FetchWithParts(stream, Prefetcher.StreamBytes);
         else
             stream = new Http2Stream(connection, connection.Output);
         stream.Begin(header.Stream, connection.Output.InitialWindow);
@@ -263,7 +299,7 @@ internal sealed class FrameReader(Http2Connection connection, StreamTable stream
             Deliver(stream, default, isLast: true);
     }
 
-    private void TakeSettings(in FrameHeader header, in ReadOnlySequence<byte> payload)
+    private void TakeSettings(in FrameHeader header, ReadOnlySpan<byte> payload)
     {
         if (header.Has(FrameFlags.Ack))
         {
@@ -272,10 +308,9 @@ internal sealed class FrameReader(Http2Connection connection, StreamTable stream
         }
         if (header.Length % 6 != 0)
             throw WrongSize(header);
-        ReadOnlySpan<byte> settings = payload.IsSingleSegment ? payload.FirstSpan : payload.ToArray();
         int window = connection.Output.InitialWindow;
         bool shrinksTable = false;
-        for (; !settings.IsEmpty; settings = settings[6..])
+        for (ReadOnlySpan<byte> settings = payload; !settings.IsEmpty; settings = settings[6..])
             Apply(BinaryPrimitives.ReadUInt16BigEndian(settings), BinaryPrimitives.ReadUInt32BigEndian(settings[2..]), ref window, ref shrinksTable);
         // Once for all that is said of it: each change goes through all streams.
         if (window != connection.Output.InitialWindow && !connection.Output.SetInitialWindow(window, streams.All))
@@ -299,7 +334,7 @@ internal sealed class FrameReader(Http2Connection connection, StreamTable stream
             throw Broken($"{value} for setting {setting}");
     }
 
-    private void TakePing(in FrameHeader header, in ReadOnlySequence<byte> payload)
+    private void TakePing(in FrameHeader header, ReadOnlySpan<byte> payload)
     {
         CheckSize(header, 8);
         if (header.Has(FrameFlags.Ack))
@@ -307,9 +342,8 @@ internal sealed class FrameReader(Http2Connection connection, StreamTable stream
         // Clients slow their pings down when they read this text.
         if (pings.PingArrived())
             throw new Http2ConnectionException(Http2Error.EnhanceYourCalm, "too_many_pings");
-        ReadOnlySpan<byte> data = payload.IsSingleSegment ? payload.FirstSpan : payload.ToArray();
         AcknowledgeProbe();
-        if (data.SequenceEqual(FrameWriter.Probe))
+        if (payload.SequenceEqual(FrameWriter.Probe))
         {
             _isProbed = true;
         }
@@ -317,7 +351,7 @@ internal sealed class FrameReader(Http2Connection connection, StreamTable stream
         {
             // Acknowledgements keep the order of their pings.
             connection.Output.WriteOwed();
-            connection.Output.Write(FrameType.Ping, FrameFlags.Ack, 0, data);
+            connection.Output.Write(FrameType.Ping, FrameFlags.Ack, 0, payload);
         }
         _hasReplied = true;
     }
@@ -330,12 +364,10 @@ internal sealed class FrameReader(Http2Connection connection, StreamTable stream
         _isProbed = false;
     }
 
-    private void TakeWindowUpdate(in FrameHeader header, in ReadOnlySequence<byte> payload)
+    private void TakeWindowUpdate(in FrameHeader header, ReadOnlySpan<byte> payload)
     {
         CheckSize(header, 4);
-        Span<byte> number = stackalloc byte[4];
-        payload.CopyTo(number);
-        int bytes = BinaryPrimitives.ReadInt32BigEndian(number) & int.MaxValue;
+        int bytes = BinaryPrimitives.ReadInt32BigEndian(payload) & int.MaxValue;
         _hasReplied = true;
         if (header.Stream == 0)
         {
@@ -367,19 +399,19 @@ internal sealed class FrameReader(Http2Connection connection, StreamTable stream
             throw Broken($"a {header.Type} frame for a stream that has not begun");
     }
 
-    private static ReadOnlySequence<byte> Unpad(in FrameHeader header, in ReadOnlySequence<byte> payload, int skip)
+    private static ReadOnlySpan<byte> Unpad(in FrameHeader header, ReadOnlySpan<byte> payload, int skip)
     {
         int padding = 0;
         if (header.Has(FrameFlags.Padded))
         {
             if (payload.IsEmpty)
                 throw WrongSize(header);
-            padding = payload.FirstSpan.IsEmpty ? payload.ToArray()[0] : payload.FirstSpan[0];
+            padding = payload[0];
             skip++;
         }
         if (skip + padding > payload.Length)
             throw Broken("the padding is longer than its frame");
-        return skip + padding == 0 ? payload : payload.Slice(skip, payload.Length - skip - padding);
+        return payload[skip..^padding];
     }
 
     private static void CheckSize(in FrameHeader header, int size)

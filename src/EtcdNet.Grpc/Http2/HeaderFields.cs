@@ -13,7 +13,7 @@ namespace EtcdNet.Grpc.Http2;
 /// </summary>
 internal sealed class HeaderFields : IHeaderDictionary
 {
-    private KeyValuePair<string, StringValues>[] _fields = new KeyValuePair<string, StringValues>[8];
+    private KeyValuePair<string, StringValues>[] _fields = []; // most answers have none
     private ulong _lengths; // a bit for the length of each name: most that are asked for are not there
 
     public int Count { get; private set; }
@@ -120,7 +120,7 @@ internal sealed class HeaderFields : IHeaderDictionary
         for (int at = 0; at < Count; at++)
         {
             string key = _fields[at].Key;
-            if (ReferenceEquals(key, name) || (key.Length == name.Length && key.Equals(name, StringComparison.OrdinalIgnoreCase)))
+            if (key.Length == name.Length && (key == name || key.Equals(name, StringComparison.OrdinalIgnoreCase)))
                 return at;
         }
         return -1;
@@ -146,7 +146,7 @@ internal sealed class HeaderFields : IHeaderDictionary
     private void Insert(string name, StringValues value)
     {
         if (Count == _fields.Length)
-            Array.Resize(ref _fields, Count * 2);
+            Array.Resize(ref _fields, Math.Max(8, Count * 2));
         _lengths |= 1UL << name.Length;
         _fields[Count++] = new(name, value);
     }

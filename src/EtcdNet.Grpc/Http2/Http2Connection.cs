@@ -69,6 +69,9 @@ internal sealed class Http2Connection : IThreadPoolWorkItem
 
     public MemoryPool<byte> Memory { get; }
 
+    /// <summary>Whether something was written a moment ago, and waits for what others are about to write.</summary>
+    public bool IsFlushAsked => Volatile.Read(ref _isFlushAsked) != 0;
+
     public int MaxStreams => _host.Options.MaxConcurrentStreams;
 
     /// <summary>Serves until the client leaves, breaks the protocol, or is asked to leave and its calls have ended.</summary>
@@ -208,7 +211,7 @@ internal sealed class Http2Connection : IThreadPoolWorkItem
     /// <summary>Whatever may have to wait, or ends the connection, is left to <see cref="ReadAsync"/>.</summary>
     private int ReadBypassed(ReadOnlyMemory<byte> bytes)
     {
-        Prefetcher.FetchWithParts(this);
+        Prefetcher.FetchWithParts(this, Prefetcher.ConnectionBytes);
         if (_isClosing || _bypassError is not null || !Output.HasRoomForReplies)
             return 0;
         try

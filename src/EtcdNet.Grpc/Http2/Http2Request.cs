@@ -1,4 +1,5 @@
 using System.IO.Pipelines;
+using EtcdNet.Grpc.Hosting;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.Net.Http.Headers;
@@ -27,6 +28,9 @@ internal sealed class Http2Request(RequestBody body) : IHeaderReceiver, IHttpReq
 
     /// <summary>Whether it is a call of gRPC.</summary>
     public bool IsGrpc { get; private set; }
+
+    /// <summary>Whether its headers need no further look: a POST of the usual content type, without a deadline and not compressed.</summary>
+    public bool IsPlainCall { get; private set; }
 
     public bool IsTooLarge => _headerBytes > HeaderBytesMax || _headerCount > HeadersMax;
 
@@ -88,7 +92,10 @@ internal sealed class Http2Request(RequestBody body) : IHeaderReceiver, IHttpReq
         (Scheme, Method, RawTarget, PathBase, _path, _query) = ("", "", "", "", null, null);
         (_headerBytes, _headerCount, _hasFields, _isMalformed, _block) = (0, 0, false, false, default);
         decoder.Decode(block, this);
-        IsGrpc = _headers[HeaderNames.ContentType].ToString().StartsWith("application/grpc", StringComparison.OrdinalIgnoreCase);
+        string contentType = _headers[HeaderNames.ContentType].ToString();
+        IsGrpc = contentType.StartsWith(GrpcApplication.ContentType, StringComparison.OrdinalIgnoreCase);
+        IsPlainCall = contentType == GrpcApplication.ContentType && Method == "POST"
+            && !_headers.ContainsKey(HeaderNames.GrpcTimeout) && !_headers.ContainsKey(HeaderNames.GrpcEncoding);
         _block.Set(block, tableVersion);
         _headers.HasChanged = false;
     }

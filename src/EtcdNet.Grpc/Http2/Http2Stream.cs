@@ -140,8 +140,10 @@ internal sealed class Http2Stream : IHttpRequestLifetimeFeature, IHttpResetFeatu
     /// <summary>The answer is about to be written, after a wait.</summary>
     public void Prefetch()
     {
-        Prefetcher.FetchWithParts(this);
-        Prefetcher.FetchWithParts(_connection);
+        Prefetcher.FetchWithParts(this, Prefetcher.StreamBytes);
+        // The first of its answers that are written together has asked for it.
+        if (!_connection.IsFlushAsked)
+            Prefetcher.FetchWithParts(_connection, Prefetcher.ConnectionBytes);
     }
 
     public void Abort() => Reset((int)Http2Error.Internal);
@@ -189,7 +191,7 @@ internal sealed class Http2Stream : IHttpRequestLifetimeFeature, IHttpResetFeatu
         try
         {
             _context.Connection?.StreamStarted();
-            return _connection.Application.ProcessRequestAsync(_context, Request);
+            return _connection.Application.ProcessRequestAsync(_context, this);
         }
         catch (Exception error)
         {

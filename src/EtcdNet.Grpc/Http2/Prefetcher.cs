@@ -12,16 +12,19 @@ internal static class Prefetcher
 {
     private const int LineBytes = 64;
 
-    // About what a connection takes, and a stream.
-    private const int Bytes = 2 << 10;
+    /// <summary>About what the parts of a connection take that each request needs.</summary>
+    public const int ConnectionBytes = 2 << 10;
+
+    /// <summary>The same of a stream.</summary>
+    public const int StreamBytes = 1280;
 
     /// <summary>Only a hint: nothing is read, and any address is harmless.</summary>
-    public static unsafe void FetchWithParts(object owner)
+    public static unsafe void FetchWithParts(object owner, int bytes)
     {
         if (!Sse.IsSupported)
             return;
         byte* start = (byte*)Unsafe.As<object, nint>(ref owner);
-        for (int at = 0; at < Bytes; at += LineBytes)
+        for (int at = 0; at < bytes; at += LineBytes)
             Sse.Prefetch1(start + at);
     }
 }

@@ -41,6 +41,9 @@ internal sealed class RequestBody(MemoryPool<byte> memory, PipeScheduler handler
     /// <summary>Whether nothing of it has come yet.</summary>
     public bool IsUntouched => _received == 0;
 
+    /// <summary>A body that came whole and has not been read from; else empty. <see cref="ConsumeWhole"/> ends its use.</summary>
+    public ArraySegment<byte> Whole => _whole is { } whole && _consumed == 0 ? new(whole, 0, _wholeLength) : default;
+
     /// <summary>Whether somebody waits for more of it.</summary>
     public bool IsAwaited => Volatile.Read(ref _isAwaited);
 
@@ -54,9 +57,9 @@ internal sealed class RequestBody(MemoryPool<byte> memory, PipeScheduler handler
     }
 
     /// <summary>Takes all of a body whose handler has not begun yet.</summary>
-    public void ReceiveWhole(in ReadOnlySequence<byte> payload)
+    public void ReceiveWhole(ReadOnlySpan<byte> payload)
     {
-        _wholeLength = (int)payload.Length;
+        _wholeLength = payload.Length;
         _whole = ArrayPool<byte>.Shared.Rent(_wholeLength);
         payload.CopyTo(_whole);
         _received = _wholeLength;
@@ -64,7 +67,7 @@ internal sealed class RequestBody(MemoryPool<byte> memory, PipeScheduler handler
     }
 
     /// <summary>Takes the next bytes. False when nobody will read them.</summary>
-    public bool Receive(in ReadOnlySequence<byte> payload, bool isLast)
+    public bool Receive(ReadOnlySpan<byte> payload, bool isLast)
     {
         // The handler may cut its stream, or end, at any time.
         lock (_gate)
@@ -73,8 +76,7 @@ internal sealed class RequestBody(MemoryPool<byte> memory, PipeScheduler handler
                 return false;
             _received += payload.Length;
             PipeWriter writer = OpenPipe().Writer;
-            foreach (ReadOnlyMemory<byte> part in payload)
-                writer.Write(part.Span);
+            writer.Write(payload);
             Volatile.Write(ref _isComplete, isLast);
             if (isLast)
             {
@@ -108,6 +110,14 @@ internal sealed class RequestBody(MemoryPool<byte> memory, PipeScheduler handler
         (_whole, _shown) = (null, default);
         Return(long.MaxValue, closes: true);
         ReleasePipe();
+    }
+
+    /// <summary>All of <see cref="Whole"/> has been read. Before the handler runs, when no other thread has to do with it.</summary>
+    public void ConsumeWhole()
+    {
+        _consumed = _returned = _wholeLength;
+        ReleaseWhole();
+        taken(_wholeLength);
     }
 
     public override bool TryRead(out ReadResult result)

@@ -1,4 +1,3 @@
-using System.Collections.Frozen;
 using EtcdNet.Grpc;
 using EtcdNet.Host.Rpc;
 using EtcdNet.Host.Telemetry;
@@ -17,7 +16,6 @@ internal sealed class CallObserver : IGrpcObserver
     private readonly SlowCalls _slow;
     private readonly CallTracing? _tracing;
     private readonly ILogger _log;
-    private readonly FrozenDictionary<EtcdNet.Grpc.GrpcMethod, Action<GrpcStatusCode, TimeSpan>> _special;
 
     public CallObserver(
         IReadOnlyList<EtcdNet.Grpc.GrpcMethod> methods, CollectorRegistry registry, ServerMetrics metrics, bool extensive, SlowCalls slow, CallTracing? tracing, ILogger log)
@@ -28,10 +26,9 @@ internal sealed class CallObserver : IGrpcObserver
         _log = log.ForContext<CallObserver>();
         var labels = methods.ToDictionary(method => method, method => new GrpcMethod(method.Service, method.Name, TypeOf(method.Kind)));
         var series = new GrpcServerMetrics(registry.Factory(), labels.Values, extensive);
-        foreach (EtcdNet.Grpc.GrpcMethod method in methods)
-            method.Tag = series[labels[method]];
         Dictionary<string, Action<GrpcStatusCode, TimeSpan>> special = Special(metrics);
-        _special = methods.Where(method => special.ContainsKey(method.Path)).ToFrozenDictionary(method => method, method => special[method.Path]);
+        foreach (EtcdNet.Grpc.GrpcMethod method in methods)
+            method.Tag = new MethodSeries(series[labels[method]], special.GetValueOrDefault(method.Path));
     }
 
     /// <summary>etcd's own series for single RPCs. Its duration of a range begins after the wait for the quorum, ours before it.</summary>
@@ -68,10 +65,9 @@ internal sealed class CallObserver : IGrpcObserver
 
     public void CallHandled(GrpcCall call, GrpcStatusCode code, string message, TimeSpan elapsed)
     {
-        EtcdNet.Grpc.GrpcMethod method = call.Method;
-        Of(method).Handled((GrpcStatus)code, elapsed);
-        if (_special.TryGetValue(method, out Action<GrpcStatusCode, TimeSpan>? special))
-            special(code, elapsed);
+        var series = (MethodSeries)call.Method.Tag!;
+        series.Common.Handled((GrpcStatus)code, elapsed);
+        series.Special?.Invoke(code, elapsed);
         if (_tracing is not null)
             CallTracing.End(call, code, message);
         _slow.Note(call, code, message, elapsed);
@@ -80,7 +76,7 @@ internal sealed class CallObserver : IGrpcObserver
     public void HandlerFailed(EtcdNet.Grpc.GrpcMethod method, Exception error) =>
         _log.ForContext("method", method.Path).Error(error, "handler failed");
 
-    private static GrpcMethodMetrics Of(EtcdNet.Grpc.GrpcMethod method) => (GrpcMethodMetrics)method.Tag!;
+    private static GrpcMethodMetrics Of(EtcdNet.Grpc.GrpcMethod method) => ((MethodSeries)method.Tag!).Common;
 
     private static string TypeOf(MethodType kind) => kind switch
     {
@@ -89,4 +85,6 @@ internal sealed class CallObserver : IGrpcObserver
         MethodType.ServerStreaming => "server_stream",
         _ => "bidi_stream",
     };
+
+    private sealed record MethodSeries(GrpcMethodMetrics Common, Action<GrpcStatusCode, TimeSpan>? Special);
 }
