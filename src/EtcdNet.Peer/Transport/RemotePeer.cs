@@ -82,7 +82,10 @@ internal sealed class RemotePeer : IAsyncDisposable
         _messages.Stop();
         _appends.Stop();
         // The store is closed after the transport, and a snapshot reads from it.
-        await _snapshots.Sending.WaitAsync(s_snapshotPatience).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        Task sending = _snapshots.Sending;
+        await sending.WaitAsync(s_snapshotPatience, Link.Options.Time).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (!sending.IsCompleted)
+            Link.Log.Warning("a snapshot is still being read {Patience} after it was cancelled; the disk may be stalled", s_snapshotPatience);
         await _running.ConfigureAwait(false);
         _stop.Dispose();
     }

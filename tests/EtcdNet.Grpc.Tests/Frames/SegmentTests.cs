@@ -7,8 +7,10 @@ namespace EtcdNet.Grpc.Tests.Frames;
 /// <summary>What has come through a pipe lies in blocks of memory, which may end anywhere.</summary>
 public sealed class SegmentTests
 {
-    [Fact]
-    public async Task A_call_is_answered_wherever_the_blocks_end()
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_call_is_answered_wherever_the_blocks_end(bool isLastBlockLate)
     {
         int[] cuts = [];
         await using var host = await EchoHost.StartAsync(null, new GrpcEndpoint
@@ -17,11 +19,14 @@ public sealed class SegmentTests
             Serves = GrpcEndpointServes.Grpc,
             Secure = listen => listen.Use(next => connection =>
             {
-                connection.Transport = new Transport(new CutReader(connection.Transport.Input, () => Volatile.Read(ref cuts)), connection.Transport.Output);
+                var input = new CutReader(connection.Transport.Input, () => Interlocked.Exchange(ref cuts, []), isLastBlockLate);
+                connection.Transport = new Transport(input, connection.Transport.Output);
                 return next(connection);
             }),
         });
         using RawHttp2 client = await RawHttp2.ConnectAsync(host.Port);
+        // Room for all answers.
+        await client.SendAsync(new Frame(Frame.WindowUpdate, 0, 0, [0x10, 0, 0, 0]));
         byte[] block = RawHttp2.HeaderBlock(EchoHost.Range, "a", huffman: false, representation: 0x01);
         byte[] body = RawHttp2.RangeBody("a");
         int stream = 1;
@@ -57,8 +62,8 @@ public sealed class SegmentTests
         }
     }
 
-    /// <summary>Shows what has come in blocks that end at the given offsets; some may be empty.</summary>
-    private sealed class CutReader(PipeReader input, Func<int[]> cuts) : PipeReader
+    /// <summary>Shows what has come in blocks that end at the given offsets; some may be empty. A late block is shown by the next read.</summary>
+    private sealed class CutReader(PipeReader input, Func<int[]> takeCuts, bool isLastBlockLate) : PipeReader
     {
         private ReadOnlySequence<byte> _read;
         private ReadOnlySequence<byte> _shown;
@@ -70,7 +75,8 @@ public sealed class SegmentTests
             byte[] bytes = _read.ToArray();
             Segment? first = null, last = null;
             int from = 0;
-            foreach (int to in cuts().Where(cut => cut <= bytes.Length).Append(bytes.Length))
+            int[] cuts = [.. takeCuts().Where(cut => cut <= bytes.Length)];
+            foreach (int to in isLastBlockLate && cuts.Length > 0 ? cuts : [.. cuts, bytes.Length])
             {
                 last = new Segment(last, bytes.AsMemory(from..to));
                 (first, from) = (first ?? last, to);
