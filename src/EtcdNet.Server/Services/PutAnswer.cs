@@ -3,7 +3,7 @@ using EtcdNet.Protocol.Wire;
 
 namespace EtcdNet.Server.Services;
 
-/// <summary>Marshals the usual answer to a put, which is a header alone, in a third of the time that generated code takes.</summary>
+/// <summary>Marshals the usual answer to a put, which is a header alone. Generated code would calculate the size of the header twice before it writes it.</summary>
 public static class PutAnswer
 {
     /// <summary>Tag and length of the header, and its four numbers with their tags.</summary>
