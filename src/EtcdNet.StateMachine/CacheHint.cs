@@ -10,6 +10,7 @@ public static class CacheHint
     public const int LineBytes = 64;
 
     /// <summary>Asks for the line at an offset in an object.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public static unsafe void Fetch(object? owner, nint offset)
     {
         if (Sse.IsSupported)

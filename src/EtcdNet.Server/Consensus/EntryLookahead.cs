@@ -22,16 +22,19 @@ internal static class EntryLookahead
     public static void Look(MvccStore store, PendingProposals pending, IReadOnlyList<Entry> entries, int first)
     {
         (Group<ReadOnlyMemory<byte>> keys, Group<ulong> ids, Group<PendingProposal?> found) = (default, default, default);
+        // Nobody waits in a replay, or at a follower that only follows.
+        bool hasClients = pending.Bytes > 0;
         int count = 0;
         for (int i = first, end = Math.Min(entries.Count, first + Entries); i < end; i++)
         {
             if (entries[i] is { Type: EntryType.Normal } entry && KeyOf(entry.Data) is { IsEmpty: false } key)
-                (keys[count], ids[count++]) = (key, EntryHeader.RequestId(entry.Data.Span));
+                (keys[count], ids[count++]) = (key, hasClients ? EntryHeader.RequestId(entry.Data.Span) : 0);
         }
         if (count <= 1)
             return;
-        Span<PendingProposal?> waiting = found[..count];
-        pending.Find(ids[..count], waiting);
+        Span<PendingProposal?> waiting = found[..(hasClients ? count : 0)];
+        if (hasClients)
+            pending.Find(ids[..count], waiting);
         foreach (PendingProposal? one in waiting)
             CacheHint.Fetch(one);
         foreach (PendingProposal? one in waiting)

@@ -1,5 +1,4 @@
 using System.Runtime.CompilerServices;
-using System.Runtime.Intrinsics.X86;
 
 namespace EtcdNet.StateMachine.Mvcc.Index;
 
@@ -11,10 +10,8 @@ internal abstract class IndexNode
     /// <summary>Most slots of a node.</summary>
     public const int Capacity = 64;
 
-    private const int LineBytes = 64;
-
     // An inner node takes a little less, a leaf three quarters.
-    private const int PrefetchedBytes = 15 * LineBytes;
+    private const int PrefetchedBytes = 15 * CacheHint.LineBytes;
 
     /// <summary>Batch that made the node.</summary>
     public long Batch;
@@ -29,14 +26,12 @@ internal abstract class IndexNode
     public int Live;
 
     /// <summary>
-    /// Asks for all of a node's memory at once: a search would wait for its header, its keys and its slots one after the other. Only a hint: nothing is
-    /// read, and an address that the garbage collector has outdated is harmless.
+    /// Asks for all of a node's memory at once: a search would wait for its header, its keys and its slots one after the other.
     /// </summary>
-    public static unsafe IndexNode Prefetched(IndexNode node)
+    public static IndexNode Prefetched(IndexNode node)
     {
-        byte* start = (byte*)Unsafe.As<IndexNode, nint>(ref node);
-        for (int at = 0; Sse.IsSupported && at < PrefetchedBytes; at += LineBytes)
-            Sse.Prefetch0(start + at);
+        for (int at = 0; at < PrefetchedBytes; at += CacheHint.LineBytes)
+            CacheHint.Fetch(node, at);
         return node;
     }
 
