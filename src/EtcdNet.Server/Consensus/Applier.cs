@@ -48,6 +48,7 @@ internal sealed class Applier
     private int _turnsStoodIn;
     private long _calmBatches; // in a row
     private Settled? _settledByStandIn;
+    private PendingProposal? _applying; // no longer pending, and not yet settled
 
     public Applier(
         StateMachine.StateMachine machine, ConsensusState state, PendingProposals pending, RaftLoop loop,
@@ -122,8 +123,16 @@ internal sealed class Applier
     public void Run()
     {
         ReportCaughtUp();
-        while (_inbox.Wait(_housekeeping.HasWork ? TimeSpan.Zero : _housekeeping.Interval))
-            RunOnce();
+        try
+        {
+            while (_inbox.Wait(_housekeeping.HasWork ? TimeSpan.Zero : _housekeeping.Interval))
+                RunOnce();
+        }
+        catch
+        {
+            FailClients();
+            throw;
+        }
         if (!_isAbandoned)
             _housekeeping.Finish();
     }
@@ -270,7 +279,7 @@ internal sealed class Applier
         }
         // The proposer of this very entry still has it in parsed form, and has made sure that all others read the same in it.
         ulong id = EntryHeader.RequestId(entry.Data.Span);
-        PendingProposal? pending = id == 0 ? null : _pending.Remove(id, entry.Data.Span);
+        PendingProposal? pending = _applying = id == 0 ? null : _pending.Remove(id, entry.Data.Span);
         InternalRaftRequest request = pending?.PlainPut is { } put ? Enclose(put, id) : pending?.Request ?? EntryReader.Read(entry.Data.Span);
         long started = _time.GetTimestamp();
         ApplyResult result = _machine.Apply(entry.Index, entry.Term, request, isAwaited: pending is not null);
@@ -281,6 +290,7 @@ internal sealed class Applier
             return;
         pending.Client?.Applied(started, took);
         _settled.Add(new Settled(pending, result));
+        _applying = null;
     }
 
     /// <summary>The request of a plain put, until the next one: neither the state machine nor the observer keeps a request.</summary>
@@ -312,8 +322,23 @@ internal sealed class Applier
 
     private void Settle()
     {
-        _answers.Tell(_settled);
-        _settled.Clear();
+        try
+        {
+            _answers.Tell(_settled);
+        }
+        finally
+        {
+            // Also after a failure: nobody may be told twice.
+            _settled.Clear();
+        }
+    }
+
+    /// <summary>Ends the waits that a failed batch has taken over, in this thread's turn or a stand-in's. No deadline would end them.</summary>
+    private void FailClients()
+    {
+        _applying?.Fail(EtcdError.Stopped.ToException());
+        foreach (Settled untold in _settled)
+            untold.Pending.Fail(EtcdError.Stopped.ToException());
     }
 
     private void Respond(Message message)

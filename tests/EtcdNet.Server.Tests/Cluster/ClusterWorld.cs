@@ -148,6 +148,20 @@ internal sealed class ClusterWorld : IAsyncDisposable
         }
     }
 
+    /// <summary>Waits for a member to report that it cannot continue, which then does not fail the test.</summary>
+    public async Task<Exception> TakeFailureAsync()
+    {
+        Exception? failure = null;
+        await Deadline.UntilAsync(TryTake, "a failure");
+        return failure!;
+
+        bool TryTake()
+        {
+            lock (_fatal)
+                return (failure = _fatal.FirstOrDefault()) is not null && _fatal.Remove(failure);
+        }
+    }
+
     public async ValueTask DisposeAsync()
     {
         foreach (RunningMember member in _members.Values)
