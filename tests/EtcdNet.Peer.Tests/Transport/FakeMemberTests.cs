@@ -237,6 +237,25 @@ public sealed class FakeMemberTests
         Assert.Equal("HTTP/1.1 200 OK", stream.StartLine);
     }
 
+    [Fact]
+    public async Task A_member_that_is_removed_while_it_asks_does_not_stay_as_a_stranger()
+    {
+        var receiver = new LateReceiver();
+        await using var peer = await TestPeer.StartAsync(Self, receiver: receiver);
+        using var fake = new FakeMember();
+        var removal = new Thread(() => peer.Transport.MembersChanged([peer.Member], [FakeMember.Id]));
+        receiver.Meanwhile = () =>
+        {
+            removal.Start();
+            Assert.True(SpinWait.SpinUntil(() => (removal.ThreadState & (ThreadState.Stopped | ThreadState.WaitSleepJoin)) != 0, Wait.Limit));
+        };
+
+        peer.Transport.AddStranger(FakeMember.Id, fake.Url.ToString());
+
+        Assert.True(removal.Join(Wait.Limit));
+        Assert.Contains($"etcd_network_known_peers{{Local=\"{Self:x}\",Remote=\"{FakeMember.Id:x}\"}} 0", peer.MetricsText(), StringComparison.Ordinal);
+    }
+
     private static Message Proposal(string text) => new()
     {
         Type = MessageType.Prop, To = FakeMember.Id, From = Self, Entries = [new Entry(EntryType.Normal, 0, 0, System.Text.Encoding.ASCII.GetBytes(text))],
@@ -271,4 +290,17 @@ public sealed class FakeMemberTests
     {
         Type = MessageType.App, To = FakeMember.Id, From = Self, Term = 2, LogTerm = logTerm, Index = index, Commit = commit, Entries = entries,
     };
+
+    /// <summary>Says that a member is not removed, which is no longer true when the answer is given.</summary>
+    private sealed class LateReceiver : SilentReceiver
+    {
+        public Action? Meanwhile { get; set; }
+
+        public override bool IsRemoved(ulong member)
+        {
+            (Action? once, Meanwhile) = (Meanwhile, null);
+            once?.Invoke();
+            return once is null;
+        }
+    }
 }

@@ -125,6 +125,37 @@ public sealed class SnapshotTests
     }
 
     [Fact]
+    public async Task A_read_that_stands_still_keeps_the_transport_for_half_a_minute_only()
+    {
+        var (time, lines) = (new Testing.ManualTimeProvider(), new LogLines());
+        await using var peer = await TestPeer.StartAsync(Self, o => new() { MemberId = Self, ClusterId = o.ClusterId, AdvertisedUrls = o.AdvertisedUrls, Time = time }, log: lines.NewLogger());
+        using var fake = new FakeMember();
+        peer.Knows((FakeMember.Id, fake.Url));
+        var goOn = new TaskCompletionSource();
+        var state = new FakeState(stream =>
+        {
+            stream.Write("x"u8);
+            stream.Flush();
+            goOn.Task.Wait(2 * Wait.Limit);
+        });
+        peer.Transport.SendSnapshot(Snap, state);
+        using var request = await fake.AcceptAsync("POST /raft/snapshot ");
+        await request.ReadBodyAsync(1);
+
+        Task ending = peer.Transport.DisposeAsync().AsTask();
+        await Wait.UntilAsync(() =>
+        {
+            time.Advance(TimeSpan.FromSeconds(10));
+            return ending.IsCompleted;
+        });
+        await ending;
+        Assert.Equal(0, state.Disposals);
+        Assert.Single(lines.Texts, static text => text.Contains("still being read 00:00:30 after it was cancelled", StringComparison.Ordinal));
+        goOn.SetResult();
+        await Wait.UntilAsync(() => state.Disposals == 1);
+    }
+
+    [Fact]
     public async Task A_peer_that_has_ended_begins_no_snapshot()
     {
         await using var peer = await TestPeer.StartAsync(Self);
