@@ -123,16 +123,8 @@ internal sealed class Applier
     public void Run()
     {
         ReportCaughtUp();
-        try
-        {
-            while (_inbox.Wait(_housekeeping.HasWork ? TimeSpan.Zero : _housekeeping.Interval))
-                RunOnce();
-        }
-        catch
-        {
-            FailClients();
-            throw;
-        }
+        while (_inbox.Wait(_housekeeping.HasWork ? TimeSpan.Zero : _housekeeping.Interval))
+            RunOnce();
         if (!_isAbandoned)
             _housekeeping.Finish();
     }
@@ -145,6 +137,20 @@ internal sealed class Applier
     {
         _isAbandoned = true;
         Stop();
+    }
+
+    /// <summary>
+    /// After the applier's thread has ended: ends the waits that a failed batch had taken over, which no deadline would. Not sooner, or the member's own
+    /// proposals would report "server stopped" before the cause is known.
+    /// </summary>
+    public void FailClients()
+    {
+        EtcdException stopped = EtcdError.Stopped.ToException();
+        _applying?.Fail(stopped);
+        _applying = null;
+        foreach (Settled untold in _settled)
+            untold.Pending.Fail(stopped);
+        _settled.Clear();
     }
 
     /// <summary>Applies the stand-in's entry in place of the applier's thread, if that sleeps and nothing else waits.</summary>
@@ -309,8 +315,9 @@ internal sealed class Applier
         Switch(change.After);
         change.Apply(_machine);
         _loop.ConfChangeApplied(change.ForRaft);
-        if (change.Single is { Id: not 0 } single && _pending.Remove(single.Id, entry.Data.Span) is { } pending)
+        if (change.Single is { Id: not 0 } single && (_applying = _pending.Remove(single.Id, entry.Data.Span)) is { } pending)
             _settled.Add(new Settled(pending, new ApplyResult(single, change.Refusal?.ToException())));
+        _applying = null;
     }
 
     /// <summary>Before the members change: a removed one must not be sent away while it has a vote in a joint configuration.</summary>
@@ -331,14 +338,6 @@ internal sealed class Applier
             // Also after a failure: nobody may be told twice.
             _settled.Clear();
         }
-    }
-
-    /// <summary>Ends the waits that a failed batch has taken over, in this thread's turn or a stand-in's. No deadline would end them.</summary>
-    private void FailClients()
-    {
-        _applying?.Fail(EtcdError.Stopped.ToException());
-        foreach (Settled untold in _settled)
-            untold.Pending.Fail(EtcdError.Stopped.ToException());
     }
 
     private void Respond(Message message)

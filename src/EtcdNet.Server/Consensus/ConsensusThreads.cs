@@ -45,6 +45,7 @@ internal sealed class ConsensusThreads
         Join("log-writer");
         _applier.Stop();
         Join("applier");
+        _applier.FailClients();
         _standIn.Stop();
     }
 
@@ -58,7 +59,10 @@ internal sealed class ConsensusThreads
         _writer.Stop();
         _applier.Abandon();
         _standIn.Stop();
-        return _threads.TrueForAll(thread => thread.Join(patience));
+        bool haveEnded = _threads.TrueForAll(thread => thread.Join(patience));
+        if (Find("applier") is { IsAlive: false })
+            _applier.FailClients();
+        return haveEnded;
     }
 
     private Thread Start(string name, Action run, int stackBytes = 0)
@@ -68,7 +72,9 @@ internal sealed class ConsensusThreads
         return thread;
     }
 
-    private void Join(string name) => _threads.Find(thread => thread.Name == name)?.Join();
+    private Thread? Find(string name) => _threads.Find(thread => thread.Name == name);
+
+    private void Join(string name) => Find(name)?.Join();
 
     private void RunGuarded(string name, Action run)
     {

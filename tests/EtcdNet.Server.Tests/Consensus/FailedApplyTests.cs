@@ -18,24 +18,20 @@ public sealed class FailedApplyTests
     {
         await using var world = new ClusterWorld(1) { RequestTimeout = 3 * Deadline.Limit };
         await world.StartAllAsync();
-        RunningMember member = world[1];
-        using var goOn = new ManualResetEventSlim();
-        var isHeld = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-        member.RunOnApplier(() =>
-        {
-            isHeld.SetResult();
-            goOn.Wait(Deadline.Limit);
-        });
-        await isHeld.Task.WaitAsync(Deadline.Limit);
-        ulong committed = member.Status.Current.CommitIndex;
-        Task[] puts = [PutAsync(member, new CallContext()), PutAsync(member, new FailingCall(static () => true)), PutAsync(member, new CallContext())];
-        await Deadline.UntilAsync(() => member.Status.Current.CommitIndex >= committed + 3, "three commits");
-        // The commit index is published before the entries are handed to the applier. A later commit shows that they have been.
-        puts = [.. puts, PutAsync(member, new CallContext())];
-        await Deadline.UntilAsync(() => member.Status.Current.CommitIndex >= committed + 4, "another commit");
-        goOn.Set();
+        Task[] puts = await PutTogetherAsync(world[1], new CallContext(), new FailingCall(static () => true), new CallContext());
 
         await AssertStoppedAsync(world, puts);
+    }
+
+    [Fact]
+    public async Task A_client_that_was_told_before_the_failure_is_not_told_again()
+    {
+        await using var world = new ClusterWorld(1);
+        await world.StartAllAsync();
+        Task[] puts = await PutTogetherAsync(world[1], new CallContext(), new UnreachableCall());
+
+        await AssertStoppedAsync(world);
+        await puts[0].WaitAsync(Deadline.Limit);
     }
 
     [Fact]
@@ -56,9 +52,31 @@ public sealed class FailedApplyTests
 
     private static Task<PutResponse> PutAsync(RunningMember member, CallContext call) => member.Services.Kv.PutAsync(s_put, call).AsTask();
 
+    /// <summary>Has the puts applied in one batch, and gives their outcomes.</summary>
+    private static async Task<Task[]> PutTogetherAsync(RunningMember member, params CallContext[] calls)
+    {
+        var isHeld = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        var goOn = new TaskCompletionSource();
+        member.RunOnApplier(() =>
+        {
+            isHeld.SetResult();
+            goOn.Task.Wait(Deadline.Limit);
+        });
+        await isHeld.Task.WaitAsync(Deadline.Limit);
+        ulong last = member.Status.Current.CommitIndex + (ulong)calls.Length;
+        Task[] puts = [.. calls.Select(call => PutAsync(member, call))];
+        await Deadline.UntilAsync(() => member.Status.Current.CommitIndex >= last, "the commits");
+        // The commit index is published before the entries are handed to the applier. A later commit shows that they have been.
+        _ = PutAsync(member, new CallContext());
+        await Deadline.UntilAsync(() => member.Status.Current.CommitIndex > last, "another commit");
+        goOn.SetResult();
+        return puts;
+    }
+
     private static async Task AssertStoppedAsync(ClusterWorld world, params Task[] writes)
     {
         Assert.Equal(Planted, (await world.TakeFailureAsync()).Message);
+        Assert.DoesNotContain(writes, static write => write.IsCompleted);
         Assert.True(await world.AbandonAsync(1));
         foreach (Task write in writes)
             Assert.Equal(EtcdError.Stopped.Message, (await Assert.ThrowsAsync<EtcdException>(() => write.WaitAsync(Deadline.Limit))).Message);
@@ -72,5 +90,11 @@ public sealed class FailedApplyTests
             if (fails())
                 throw new IOException(Planted);
         }
+    }
+
+    /// <summary>Throws in the applier's turn, while the clients of a batch are told.</summary>
+    private sealed class UnreachableCall : CallContext
+    {
+        public override Action<IThreadPoolWorkItem>? PostAnswer => static _ => throw new IOException(Planted);
     }
 }
