@@ -35,8 +35,7 @@ public sealed class MistakeTests(ITestOutputHelper output)
             List<Step> script = Generator.Script(seed, ModelRun.StepsPerScript);
             if (Run(script) is not { } failure)
                 continue;
-            output.WriteLine($"{mistake}:\n{ModelRun.Report(seed, failure, Run)}");
-            (List<Step> shortest, _) = new Shrinker(Run).Shrink(script);
+            output.WriteLine($"{mistake}:\n{ModelRun.Report(seed, failure, Run, out List<Step> shortest)}");
             Assert.InRange(shortest.Count, 1, StepsMax);
             Assert.True(Session.Run(shortest) is null, "without the mistake the short script must pass");
             return;

@@ -43,14 +43,13 @@ public sealed class ModelRun
             worker.Start();
         foreach (Thread worker in workers)
             worker.Join();
-        return _failure is null ? null : Report(_failedSeed, _failure);
+        return _failure is null ? null : Report(_failedSeed, _failure, static script => Session.Run(script), out _);
     }
 
     /// <summary>The failure of one script as a report: its seed, its shortest form, and what went wrong.</summary>
-    public static string Report(int seed, Failure failure, Func<IReadOnlyList<Step>, Failure?>? run = null)
+    public static string Report(int seed, Failure failure, Func<IReadOnlyList<Step>, Failure?> run, out List<Step> script)
     {
-        run ??= static script => Session.Run(script);
-        List<Step> script = Generator.Script(seed, StepsPerScript).GetRange(0, failure.Step + 1);
+        script = Generator.Script(seed, StepsPerScript).GetRange(0, failure.Step + 1);
         var text = new StringBuilder($"seed {seed}, step {failure.Step}: {failure.Reason}\n");
         var shrinker = new Shrinker(run);
         try
