@@ -7,7 +7,7 @@ using Google.Protobuf;
 
 namespace EtcdNet.Server.Tests.Consensus;
 
-/// <summary>A member inside another application outlives its applier, and no client may be left waiting then.</summary>
+/// <summary>A member inside another application outlives its applier, so the clients of an entry that fails to apply need an answer.</summary>
 public sealed class FailedApplyTests
 {
     private const string Planted = "planted";
@@ -26,7 +26,7 @@ public sealed class FailedApplyTests
     [Fact]
     public async Task A_client_that_was_told_before_the_failure_is_not_told_again()
     {
-        await using var world = new ClusterWorld(1);
+        await using var world = new ClusterWorld(1) { RequestTimeout = 3 * Deadline.Limit };
         await world.StartAllAsync();
         Task[] puts = await PutTogetherAsync(world[1], new CallContext(), new UnreachableCall());
 
