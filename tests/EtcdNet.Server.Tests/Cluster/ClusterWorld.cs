@@ -56,7 +56,7 @@ internal sealed class ClusterWorld : IAsyncDisposable
 
     public async Task StopAsync(int number)
     {
-        Network.Leave(IdOf(number));
+        await Network.LeaveAsync(IdOf(number));
         _members.Remove(number, out RunningMember? member);
         await member!.DisposeAsync();
     }
@@ -64,7 +64,7 @@ internal sealed class ClusterWorld : IAsyncDisposable
     /// <summary>Ends a member like a killed process. False when a thread of it does not end.</summary>
     public async Task<bool> AbandonAsync(int number)
     {
-        Network.Leave(IdOf(number));
+        await Network.LeaveAsync(IdOf(number));
         _members.Remove(number, out RunningMember? member);
         return await member!.AbandonAsync();
     }
@@ -165,7 +165,10 @@ internal sealed class ClusterWorld : IAsyncDisposable
     public async ValueTask DisposeAsync()
     {
         foreach (RunningMember member in _members.Values)
+        {
+            await Network.LeaveAsync(member.Peers.MemberId);
             await member.DisposeAsync();
+        }
         lock (_fatal)
             Assert.Empty(_fatal);
     }

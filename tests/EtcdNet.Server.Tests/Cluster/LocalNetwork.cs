@@ -13,6 +13,7 @@ internal sealed class LocalNetwork
 {
     private readonly ConcurrentDictionary<ulong, RunningMember> _members = new();
     private readonly ConcurrentDictionary<ulong, bool> _cut = new();
+    private readonly ConcurrentDictionary<ulong, int> _hashesUnderWay = new();
     private Action<byte[]>? _damageOnce;
     private int _snapshots;
 
@@ -34,7 +35,12 @@ internal sealed class LocalNetwork
         member.Connect(new Transport(this, member.Peers), new Client(this, member.Peers.MemberId));
     }
 
-    public void Leave(ulong id) => _members.TryRemove(id, out _);
+    /// <summary>As a listener that closes: completes when the member answers nobody any more.</summary>
+    public Task LeaveAsync(ulong id)
+    {
+        _members.TryRemove(id, out _);
+        return Deadline.UntilAsync(() => _hashesUnderWay.GetValueOrDefault(id) == 0, "the hashes that were asked for");
+    }
 
     public void Cut(ulong id) => _cut[id] = true;
 
@@ -104,6 +110,7 @@ internal sealed class LocalNetwork
 
         public override async ValueTask<MemberHash?> AskHashAsync(ulong member, long revision, CancellationToken cancellation)
         {
+            network._hashesUnderWay.AddOrUpdate(member, 1, static (_, count) => count + 1);
             try
             {
                 if (network.FindMember(self, member) is not { } asked)
@@ -115,6 +122,10 @@ internal sealed class LocalNetwork
             catch (EtcdException)
             {
                 return null;
+            }
+            finally
+            {
+                network._hashesUnderWay.AddOrUpdate(member, 0, static (_, count) => count - 1);
             }
         }
     }
