@@ -37,6 +37,7 @@ internal sealed class Housekeeping : IHousekeeping
     private ulong _checkpointIndex;
     private readonly ulong _recoveredIndex;
     private long _logBytesAtCheckpoint;
+    private long _logBytesBetweenCheckpoints;
     private bool _collecting;
     private volatile bool _isCheckpointing;
     private Defragmentation? _defragmentation;
@@ -85,7 +86,8 @@ internal sealed class Housekeeping : IHousekeeping
     public bool IsDefragmenting => Volatile.Read(ref _defragmentation) is not null;
 
     /// <summary>A checkpoint is under way or due, or what the last one let go of has yet to be removed: soon there is more room. Any thread.</summary>
-    public bool IsMakingRoom => _isCheckpointing || _core.Writer.IsReleasing || IsCheckpointDue;
+    /// <remarks>Asked in the order in which one leads to the next, so that no step falls between two questions.</remarks>
+    public bool IsMakingRoom => IsCheckpointDue || _isCheckpointing || _core.Writer.IsReleasing;
 
     /// <summary>Clients that wait for a physical compaction.</summary>
     public CompactionWaits Compactions { get; } = new();
@@ -157,7 +159,10 @@ internal sealed class Housekeeping : IHousekeeping
     }
 
     private bool IsCheckpointDue =>
-        _storage.Log.WrittenBytes - _logBytesAtCheckpoint >= _options.CheckpointAfterBytes && HasNews && CanCheckpoint;
+        ((_storage.Log.WrittenBytes - _logBytesAtCheckpoint >= _options.CheckpointAfterBytes && HasNews) || KeepsTooMuchLog) && CanCheckpoint;
+
+    // The log is kept from the older checkpoint on, which may be far back after a slow one. On a disk that fills up, the writes that would bring the next one are refused.
+    private bool KeepsTooMuchLog => _logBytesBetweenCheckpoints / 2 >= _options.CheckpointAfterBytes && !_collector.HasAmpleRoom;
 
     private bool HasNews => _storage.Machine.ConsistentIndex >= Math.Max(_recoveredIndex, _checkpointIndex + 1);
 
@@ -233,7 +238,8 @@ internal sealed class Housekeeping : IHousekeeping
     private void BeginCheckpoint()
     {
         _isCheckpointing = true;
-        _logBytesAtCheckpoint = _storage.Log.WrittenBytes;
+        long written = _storage.Log.WrittenBytes;
+        (_logBytesBetweenCheckpoints, _logBytesAtCheckpoint) = (written - _logBytesAtCheckpoint, written);
         _checkpointIndex = _storage.Machine.ConsistentIndex;
         _log.Information("checkpoint begins; applied index {AppliedIndex}", _checkpointIndex);
         _collector.CheckpointBegins();
