@@ -108,7 +108,7 @@ internal sealed class Housekeeping : IHousekeeping
         TellOfGrowth();
         // Who writes would soon have to wait for what it gives back.
         _storage.Checkpointer.IsUrgent = !_collector.HasAmpleRoom;
-        if (_checkpoint is null && (IsCheckpointDue || IsReleaseDue))
+        if (MayBeginCheckpoint && (IsCheckpointDue || IsReleaseDue))
             BeginCheckpoint();
         // A snapshot on its way to another member needs its records.
         return !_storage.IsPinned && _pace.Rest == TimeSpan.Zero && WorkASlice();
@@ -158,6 +158,9 @@ internal sealed class Housekeeping : IHousekeeping
         return true;
     }
 
+    // Only two checkpoints are kept. A second one of the old state would push out that of a leader's snapshot, which the log may count on already.
+    private bool MayBeginCheckpoint => _checkpoint is null && !_core.Loop.Incoming.IsInstalling;
+
     private bool IsCheckpointDue =>
         ((_storage.Log.WrittenBytes - _logBytesAtCheckpoint >= _options.CheckpointAfterBytes && HasNews) || KeepsTooMuchLog) && CanCheckpoint;
 
@@ -173,7 +176,7 @@ internal sealed class Housekeeping : IHousekeeping
     private bool CanCheckpoint => _storage.Machine.ConsistentIndex > 0 && _storage.Space.HasBytes(_storage.Backend.UnwrittenBytes + ManifestBytesMax);
 
     // A compaction that was asked for before is part of it.
-    private bool MayDefragment => _defragmentation is not null && _checkpoint is null && !_hasher.IsBusy && !AwaitsRelease;
+    private bool MayDefragment => _defragmentation is not null && MayBeginCheckpoint && !_hasher.IsBusy && !AwaitsRelease;
 
     // The files of the log that the last checkpoint let go of may be the very room that is missing.
     private bool AwaitsRelease => _defragmentation is not null && _core.Writer.IsReleasing && !_collector.MayMove;

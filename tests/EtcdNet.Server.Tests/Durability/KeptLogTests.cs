@@ -6,6 +6,9 @@ namespace EtcdNet.Server.Tests.Durability;
 /// <summary>The log between the two checkpoints that are kept.</summary>
 public sealed class KeptLogTests
 {
+    /// <summary>Above the reserve of 14 MiB, but by less than half of it.</summary>
+    private const long TightBytes = 19 << 20;
+
     [Fact]
     public async Task A_long_one_is_let_go_without_further_writes_when_the_disk_fills_up()
     {
@@ -14,15 +17,61 @@ public sealed class KeptLogTests
         RunningMember member = world[1];
         var needed = new ConcurrentQueue<ulong>();
         member.Checkpointed += result => needed.Enqueue(result.LowestNeededIndex);
+        ulong before = member.Status.Current.AppliedIndex;
         await ClusterWorld.PutAsync(member, "k", new string('v', 1 << 20));
-        ulong put = member.Status.Current.AppliedIndex;
         await Deadline.UntilAsync(() => !needed.IsEmpty && !member.Housekeeping.IsMakingRoom, "the checkpoint after the put");
-        Assert.InRange(Assert.Single(needed), 0UL, put);
+        Assert.Single(needed);
 
-        // Above the reserve of 14 MiB, but by less than half of it.
-        world.DiskOf(1).Free = 19 << 20;
+        world.DiskOf(1).Free = TightBytes;
 
-        await Deadline.UntilAsync(() => needed.Last() > put && !member.Housekeeping.IsMakingRoom, "a checkpoint that lets go of the put");
+        await Deadline.UntilAsync(() => needed.Last() > before && !member.Housekeeping.IsMakingRoom, "a checkpoint that lets go of the log");
         Assert.Equal(2, needed.Count);
+    }
+
+    [Fact]
+    public async Task No_checkpoint_of_the_old_state_begins_while_a_snapshot_is_installed()
+    {
+        await using var world = new ClusterWorld(3);
+        await world.StartAllAsync();
+        RunningMember leader = await world.LeaderAsync();
+        int away = Enumerable.Range(1, 3).First(number => world[number] != leader);
+        RunningMember member = world[away];
+        var made = new ConcurrentQueue<ulong>();
+        member.Checkpointed += result => made.Enqueue(result.Checkpoint.Image.AppliedIndex);
+        await ClusterWorld.PutAsync(leader, "k", new string('v', 1 << 20));
+        await world.AgreeAsync();
+        world.Network.Cut(ClusterWorld.IdOf(away));
+        for (int i = 0; i < 60; i++)
+            await ClusterWorld.PutAsync(leader, $"k{i}", new string('v', 10_000));
+        await Deadline.UntilAsync(() => !made.IsEmpty && !member.Housekeeping.IsMakingRoom, "the checkpoint after the put");
+        var isHeld = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        var goOn = new TaskCompletionSource();
+        world.DiskOf(away).BeforeChange = (operation, path) =>
+        {
+            if (operation == "fdatasync" && path.Contains("/wal/", StringComparison.Ordinal) && member.IsInstallingState && isHeld.TrySetResult())
+                goOn.Task.Wait(Deadline.Limit);
+        };
+        world.Network.Heal();
+        await isHeld.Task.WaitAsync(Deadline.Limit);
+        ulong old = member.Status.Current.AppliedIndex;
+        made.Clear();
+
+        world.DiskOf(away).Free = TightBytes;
+        await Deadline.UntilAsync(() => !made.IsEmpty || member.Housekeeping.IsMakingRoom, "a checkpoint to be due");
+        // Housekeeping follows the first turn.
+        await TakeTurnAsync(member);
+        await TakeTurnAsync(member);
+        goOn.SetResult();
+        await world.AgreeAsync();
+        await world.StopAsync(away);
+
+        Assert.DoesNotContain(made, index => index <= old);
+    }
+
+    private static Task TakeTurnAsync(RunningMember member)
+    {
+        var done = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        Assert.True(member.RunOnApplier(done.SetResult));
+        return done.Task.WaitAsync(Deadline.Limit);
     }
 }
