@@ -39,14 +39,17 @@ internal sealed class MemberParts : IDisposable
         Housekeeping = (Housekeeping)core.Housekeeping;
         Headers = new HeaderSource(core.State);
         var alarm = new NoSpaceAlarm(storage.MemberId, machine.Alarms, core.Proposer, log, stopping);
+        WalRetention = new WalRetentionGuard(storage.Log, core.Writer, storage.Space.FindLowWalSpace, time, log);
+        // Segments may have been retained before the restart. Holds that are added by this constructor still apply.
+        core.Writer.ReleaseBefore(storage.Checkpointer.LowestNeededIndex);
         Quota = new QuotaGuard(machine.Backend, storage.Space, () => core.Pending.Bytes, options.QuotaBytes, alarm.Raise, time)
         {
             // Once there is the alarm, writes are refused anyway.
-            IsRoomComing = () => !machine.Alarms.HasNoSpace && Housekeeping.IsMakingRoom,
+            IsRoomComing = () => !machine.Alarms.HasNoSpace && (WalRetention.Reclaim() || Housekeeping.IsMakingRoom),
         };
         // The applier may be far behind the log, and the disk must not be full before it has seen that.
-        core.Writer.Grew = () => Quota.CheckGrowth(storage.Entries.BytesBehind(core.State.AppliedIndex));
-        Housekeeping.StoreGrew = () => Quota.CheckGrowth(0);
+        core.Writer.Grew = () => CheckGrowth(storage.Entries.BytesBehind(core.State.AppliedIndex));
+        Housekeeping.StoreGrew = () => CheckGrowth(0);
         WatchHub = new WatchHub(machine.Store, options.ForWatches());
         machine.Store.WatchSink = WatchHub;
         WatchHub.Obey(machine.Auth);
@@ -91,6 +94,8 @@ internal sealed class MemberParts : IDisposable
 
     public QuotaGuard Quota { get; }
 
+    public WalRetentionGuard WalRetention { get; }
+
     public WatchHub WatchHub { get; }
 
     public AuthGuard Guard { get; }
@@ -119,6 +124,7 @@ internal sealed class MemberParts : IDisposable
     public void Stop()
     {
         _autoCompactor?.Dispose();
+        WalRetention.Dispose();
         Leases.Dispose();
         _leaderMonitor.Dispose();
     }
@@ -134,6 +140,13 @@ internal sealed class MemberParts : IDisposable
         _ownHash.Dispose();
         foreach (BackupSchedule backups in Backups)
             backups.Target.Dispose();
+    }
+
+    // Retained WAL segments are freed before a lack of space raises the alarm.
+    private void CheckGrowth(long unappliedBytes)
+    {
+        if (!WalRetention.Reclaim())
+            Quota.CheckGrowth(unappliedBytes);
     }
 
     private MemberServices MakeServices(

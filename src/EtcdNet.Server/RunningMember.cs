@@ -132,6 +132,8 @@ public sealed class RunningMember : IAsyncDisposable
 
     internal QuotaGuard Quota => _parts.Quota;
 
+    internal WalRetentionGuard WalRetention => _parts.WalRetention;
+
     internal AuthGuard Guard => _parts.Guard;
 
     internal WatchHub WatchHub => _parts.WatchHub;

@@ -89,6 +89,9 @@ internal sealed class LogWriter
         _inbox.Post(new LogWork(null, index));
     }
 
+    /// <summary>Queues the removal of segments that were only kept for holds that have moved on or ended.</summary>
+    public void ReleaseUnheld() => ReleaseBefore(0);
+
     /// <summary>Works until <see cref="Stop"/>.</summary>
     public void Run()
     {

@@ -17,6 +17,14 @@ public sealed class DiskMetrics(IMetricFactory factory)
     public Gauge WalWriteBytes { get; } = factory.CreateGauge("etcd_disk_wal_write_bytes_total",
             "Total number of bytes written in WAL.");
 
+    /// <summary>The size of the WAL segments that are kept only for lagging followers or the backup log.</summary>
+    public Gauge WalRetainedBytes { get; } = factory.CreateGauge("etcdnet_wal_retained_bytes",
+            "Size of the WAL segments that are kept only for lagging followers or the backup log.");
+
+    /// <summary>How often WAL retention was abandoned because disk space was low.</summary>
+    public Counter WalHoldsDropped { get; } = factory.CreateCounter("etcdnet_wal_holds_dropped_total",
+            "Times that WAL retention for a follower or the backup log was abandoned because disk space was low.");
+
     /// <summary>The latency distributions of commit called by backend.</summary>
     public Histogram BackendCommit { get; } = factory.CreateHistogram("etcd_disk_backend_commit_duration_seconds",
             "The latency distributions of commit called by backend.", Buckets.Disk);

@@ -49,6 +49,8 @@ public static class MemberMetrics
             ReadStore(metrics.Mvcc, member);
             ReadWatches(metrics.Mvcc, member);
             ReadLeases(metrics.Lease, member);
+            metrics.Disk.WalRetainedBytes.Set(member.WalRetention.RetainedBytes);
+            metrics.Disk.WalHoldsDropped.IncTo(member.WalRetention.DroppedHolds);
             metrics.Disk.DefragInflight.Set(member.Housekeeping.IsDefragmenting ? 1 : 0);
             metrics.Consensus.SlowApplies.IncTo(member.SlowApplies + applied.SlowTotal + metrics.Consensus.SlowReads.Value);
         });

@@ -47,6 +47,18 @@ public sealed class DiskSpaceGuard(IDisk disk, IReadOnlyList<DiskReserve> reserv
         }
     }
 
+    /// <summary>
+    /// Describes the WAL's volume if it has less than one and a half times its reserve or its reserved inodes free.
+    /// Returns null otherwise. Always asks the file system.
+    /// </summary>
+    public DiskShortage? FindLowWalSpace()
+    {
+        (string directory, long reserve) = reserves[^1];
+        var found = new DiskShortage(
+            directory, disk.FreeBytes(directory), reserve + (reserve / 2), disk.FreeFiles(directory));
+        return found.FreeBytes < found.NeededBytes || found.FreeFiles < ReserveFiles * 3 / 2 ? found : null;
+    }
+
     /// <summary>Half of the store's reserve is free, as of this moment: records may be moved to make room.</summary>
     public bool HasRoomToWork => HasBytes(reserves[0].Bytes / 2);
 

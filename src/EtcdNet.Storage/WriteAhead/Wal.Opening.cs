@@ -19,7 +19,8 @@ public sealed partial class Wal
         var maker = new WalSegmentMaker(disk, directory, options);
         WalSyncedMark mark = WalSyncedMark.Open(disk, directory);
         (WalSegment segment, string name) = Begin(disk, directory, maker, OpeningBytesMax, metadata, default, 0, 1, null);
-        return new Wal(disk, directory, options, metadata, segment, maker, mark, [(0, 1, name)], default, 0);
+        var file = new WalSegmentFile(0, 1, name, segment.Capacity);
+        return new Wal(disk, directory, options, metadata, segment, maker, mark, [file], new WalIndex(), default, 0);
     }
 
     /// <summary>
@@ -45,7 +46,9 @@ public sealed partial class Wal
         WalSegment segment = reader.OpenForAppend();
         var maker = new WalSegmentMaker(disk, directory, options);
         WalSyncedMark mark = WalSyncedMark.Open(disk, directory);
-        return new Wal(disk, directory, options, contents.Metadata, segment, maker, mark, reader.Segments, contents.HardState, contents.LastIndex);
+        return new Wal(
+            disk, directory, options, contents.Metadata, segment, maker, mark, reader.Segments, reader.Index,
+            contents.HardState, contents.LastIndex);
     }
 
     /// <summary>Reads and checks a log without changing anything.</summary>

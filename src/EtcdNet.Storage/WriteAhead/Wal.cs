@@ -7,8 +7,8 @@ namespace EtcdNet.Storage.WriteAhead;
 
 /// <summary>
 /// The write-ahead log: what Raft must not forget (Raft paper §5.1, "stable storage"), in segment files of fixed size.
-/// A batch of entries and the hard state cost one write (and two for each entry of 64 KiB or more) and one fdatasync. Owned by one thread (the log writer), except
-/// that nothing else is shared with other threads.
+/// A batch of entries and the hard state cost one write (and two for each entry of 64 KiB or more) and one
+/// fdatasync. Only the log writer may call it, except for the members that are marked "Any thread".
 /// </summary>
 /// <remarks>
 /// Order within a batch: entries first, hard state last. A torn batch keeps a beginning of that, so the commit index never
@@ -34,8 +34,9 @@ public sealed partial class Wal : IDisposable
     private readonly WalSegmentMaker _maker;
     private readonly WalSegmentRemover _remover;
     private readonly WalSyncedMark _mark;
-    private readonly List<(ulong Sequence, ulong FirstIndex, string Name)> _segments;
+    private readonly WalIndex _index;
     private WalSegment _segment;
+    private string _segmentName;
     private byte[] _buffer = new byte[BufferBytesInitial];
     private int _buffered;
     private HardState _hardState;
@@ -46,15 +47,24 @@ public sealed partial class Wal : IDisposable
 
     private Wal(
         IDisk disk, string directory, WalOptions options, WalMetadata metadata, WalSegment segment, WalSegmentMaker maker,
-        WalSyncedMark mark, List<(ulong Sequence, ulong FirstIndex, string Name)> segments, HardState hardState, ulong lastIndex)
+        WalSyncedMark mark, List<WalSegmentFile> segments, WalIndex index, HardState hardState, ulong lastIndex)
     {
         (_disk, _directory, _options, _metadata, _segment, _maker) = (disk, directory, options, metadata, segment, maker);
-        (_mark, _segments, _hardState, _lastIndex) = (mark, segments, hardState, lastIndex);
+        (_mark, _index, _hardState, _lastIndex) = (mark, index, hardState, lastIndex);
+        _segmentName = segments[^1].Name;
+        Holds = new WalHolds(segments, index);
+        Reader = new WalEntryReader(disk, directory, index);
         _remover = new WalSegmentRemover(disk, directory, options);
     }
 
     /// <summary>Whose log it is.</summary>
     public WalMetadata Metadata => _metadata;
+
+    /// <summary>Reads committed entries from the segment files. Any thread.</summary>
+    public WalEntryReader Reader { get; }
+
+    /// <summary>Keeps segments that <see cref="ReleaseBefore"/> would remove. Any thread.</summary>
+    public WalHolds Holds { get; }
 
     /// <summary>Index of the last entry given to <see cref="Save"/>.</summary>
     public ulong LastIndex => _lastIndex;
@@ -69,7 +79,7 @@ public sealed partial class Wal : IDisposable
     public bool IsReleasing => _remover.IsBusy;
 
     /// <summary>Files that the log consists of now.</summary>
-    public int SegmentCount => _segments.Count;
+    public int SegmentCount => Holds.SegmentCount;
 
     /// <summary>Largest payload an entry may have. One that does not fit in a segment of the usual size gets a larger one.</summary>
     public int EntryBytesMax => Math.Max(_options.SegmentBytes, WalOptions.SegmentBytesDefault) - OpeningBytesMax;
@@ -112,6 +122,7 @@ public sealed partial class Wal : IDisposable
         WalRecord.Write(Reserve(WalRecord.SnapshotBytes), mark);
         Finish(WalRecord.SnapshotBytes, WalRecordType.Snapshot);
         _lastIndex = mark.Index;
+        _index.Reset(mark.Index);
         _hardState = hardState;
         _hardStatePending = true;
         Flush();
@@ -120,22 +131,20 @@ public sealed partial class Wal : IDisposable
 
     /// <summary>
     /// Removes whole files whose entries are all below the index. Call with the applied index of the older kept checkpoint
-    /// plus one.
+    /// plus one. Files that <see cref="Holds"/> keeps are removed by a later call, whatever its index.
     /// </summary>
     /// <returns>Number of files that go, at once or in the background (<see cref="IsReleasing"/>).</returns>
     public int ReleaseBefore(ulong index)
     {
         ThrowIfBroken();
-        int released = 0;
-        while (_segments.Count > 1 && _segments[1].FirstIndex <= index)
-        {
-            _remover.Remove(_segments[0].Name);
-            _segments.RemoveAt(0);
-            released++;
-        }
-
-        return released;
+        List<WalSegmentFile> released = Holds.TakeReleasable(index);
+        foreach (WalSegmentFile segment in released)
+            _remover.Remove(segment.Name);
+        return released.Count;
     }
+
+    /// <summary>Removes released files without pauses, because the disk is low on space. Any thread.</summary>
+    public void HurryRelease() => _remover.Hurry();
 
     /// <summary>Closes in good order: writes what is pending and a mark that lets the next start tell damage from a crash.</summary>
     /// <exception cref="DiskFailedException">The mark was not written. Nothing that was saved is lost.</exception>
@@ -181,9 +190,11 @@ public sealed partial class Wal : IDisposable
         if (entry.Index <= _hardState.Commit && entry.Index <= _lastIndex)
             throw new InvalidOperationException($"entry {entry.Index} would replace a committed one (commit index {_hardState.Commit})");
         int payloadBytes = WalRecord.EntryHeaderBytes + entry.Data.Length;
+        MakeRoom(payloadBytes);
+        _index.Add(entry.Index, _segmentName, _segment.End + _buffered);
         if (entry.Data.Length < OwnWriteBytesMin)
         {
-            WalRecord.Write(Reserve(payloadBytes), entry);
+            WalRecord.Write(ReserveInBuffer(payloadBytes), entry);
             Finish(payloadBytes, WalRecordType.Entry);
         }
         else
@@ -197,7 +208,6 @@ public sealed partial class Wal : IDisposable
     private void AppendLarge(in Entry entry, int payloadBytes)
     {
         const int BeginBytes = WalFrame.HeaderBytes + WalRecord.EntryHeaderBytes;
-        MakeRoom(payloadBytes);
         ReadOnlySpan<byte> data = entry.Data.Span;
         ReadOnlySpan<byte> padding = stackalloc byte[8];
         padding = padding[..(WalFrame.SizeOf(payloadBytes) - WalFrame.HeaderBytes - payloadBytes)];
@@ -225,6 +235,7 @@ public sealed partial class Wal : IDisposable
     {
         EncodeHardState();
         WriteAndSync();
+        _index.Publish();
         if (_segment.End > _segment.Capacity / 2)
             _maker.Prepare();
     }
@@ -313,7 +324,7 @@ public sealed partial class Wal : IDisposable
         Finish(sizeof(ulong), WalRecordType.Seal);
         WriteAndSync();
         old.Dispose();
-        _segment = next;
-        _segments.Add((next.Header.Sequence, next.Header.FirstIndex, name));
+        (_segment, _segmentName) = (next, name);
+        Holds.AddSegment(new WalSegmentFile(next.Header.Sequence, next.Header.FirstIndex, name, next.Capacity));
     }
 }

@@ -20,7 +20,10 @@ internal sealed class WalReader(IDisk disk, string directory, ulong fromIndex)
     private WalSyncedPlace? _synced;
     private readonly WalUnprovenEnd _unproven = new();
 
-    internal List<(ulong Sequence, ulong FirstIndex, string Name)> Segments { get; } = [];
+    internal List<WalSegmentFile> Segments { get; } = [];
+
+    /// <summary>The positions of all entries, including those that are not kept in memory.</summary>
+    internal WalIndex Index { get; } = new();
 
     /// <summary>What is wrong with the log although nothing is lost; otherwise null.</summary>
     internal string? Problem { get; private set; }
@@ -46,6 +49,7 @@ internal sealed class WalReader(IDisk disk, string directory, ulong fromIndex)
         Problem = problem;
         _start = Math.Max(fromIndex, Segments[0].FirstIndex);
         _last = Segments[0].FirstIndex - 1;
+        Index.Reset(_last);
         (WalSegmentHeader Header, string Name)? previous = null;
         using var window = new WalSegmentWindow();
         for (int i = 0; i < Segments.Count; i++)
@@ -54,8 +58,10 @@ internal sealed class WalReader(IDisk disk, string directory, ulong fromIndex)
             WalSegmentHeader? next = last ? null : ReadHeader(Segments[i + 1].Name);
             ReadSegment(window, Segments[i].Name, previous?.Header, next);
             previous = (_tail.Header, Segments[i].Name);
+            Segments[i] = Segments[i] with { Bytes = _tail.Capacity };
         }
 
+        Index.Publish();
         return Result();
     }
 
@@ -108,7 +114,7 @@ internal sealed class WalReader(IDisk disk, string directory, ulong fromIndex)
                 throw Damaged(name, 0, "this is no file of the log");
             if (Segments.Count > 0 && sequence != Segments[^1].Sequence + 1)
                 throw Damaged(name, 0, $"segment {Segments[^1].Sequence + 1:x16}, which comes before it, is missing");
-            Segments.Add((sequence, firstIndex, name));
+            Segments.Add(new WalSegmentFile(sequence, firstIndex, name));
         }
 
         if (Segments.Count == 0)
@@ -214,6 +220,7 @@ internal sealed class WalReader(IDisk disk, string directory, ulong fromIndex)
                 _entries.Clear();
                 _last = WalRecord.ReadSnapshot(payload).Index;
                 _start = Math.Max(fromIndex, _last + 1);
+                Index.Reset(_last);
                 break;
             default:
                 break; // seals and close marks say nothing about the state
@@ -226,6 +233,7 @@ internal sealed class WalReader(IDisk disk, string directory, ulong fromIndex)
         if (index == 0 || index > _last + 1)
             throw Damaged(name, offset, $"entry {index} follows entry {_last}");
         _last = index;
+        Index.Add(index, name, offset);
         if (index < _start)
         {
             _entries.Clear();

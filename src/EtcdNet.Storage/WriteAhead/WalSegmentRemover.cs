@@ -10,6 +10,8 @@ internal sealed class WalSegmentRemover(IDisk disk, string directory, WalOptions
 {
     private Task _running = Task.CompletedTask;
     private volatile bool _isClosing;
+    private volatile bool _isUrgent;
+    private int _pending;
 
     /// <summary>Some have yet to go. Any thread.</summary>
     internal bool IsBusy => !Volatile.Read(ref _running).IsCompleted;
@@ -18,11 +20,19 @@ internal sealed class WalSegmentRemover(IDisk disk, string directory, WalOptions
     /// <exception cref="DiskFailedException">Only without background work; with it, whoever writes next meets the failure.</exception>
     internal void Remove(string name)
     {
-        if (options.PrepareAhead)
-            Volatile.Write(ref _running, _running.ContinueWith(_ => TryRemove(name), CancellationToken.None, TaskContinuationOptions.LongRunning, TaskScheduler.Default));
-        else
+        if (!options.PrepareAhead)
+        {
             RemoveNow(name);
+            return;
+        }
+
+        Interlocked.Increment(ref _pending);
+        Volatile.Write(ref _running, _running.ContinueWith(
+            _ => TryRemove(name), CancellationToken.None, TaskContinuationOptions.LongRunning, TaskScheduler.Default));
     }
+
+    /// <summary>Removes files without pauses until the queue has drained. Any thread.</summary>
+    internal void Hurry() => _isUrgent = true;
 
     /// <summary>Returns when all are gone.</summary>
     public void Dispose()
@@ -41,6 +51,9 @@ internal sealed class WalSegmentRemover(IDisk disk, string directory, WalOptions
         {
             // The disk takes nothing any more. What stays of the file is removed at the next start.
         }
+
+        if (Interlocked.Decrement(ref _pending) == 0)
+            _isUrgent = false;
     }
 
     // The name goes first, at once: a segment that lacks its end would be damage.
@@ -52,6 +65,6 @@ internal sealed class WalSegmentRemover(IDisk disk, string directory, WalOptions
             return;
         disk.Rename(path, temporary);
         disk.SyncDirectory(directory);
-        disk.DeleteInSteps(temporary, () => _isClosing);
+        disk.DeleteInSteps(temporary, () => _isClosing || _isUrgent);
     }
 }
