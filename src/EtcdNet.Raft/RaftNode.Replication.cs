@@ -22,29 +22,49 @@ public sealed partial class RaftNode
     {
         if (member.IsPaused)
             return false;
-        var previous = member.Next - 1;
-        if (!_log.TryTerm(previous, out var previousTerm))
-            return SendSnapshot(member);
+        if (!_log.TryTerm(member.Next - 1, out var previousTerm))
+            return SendCompacted(member, sendIfEmpty);
 
         // On a full window send no entries, yet an empty append: if everything on its way was lost, the answer to this one shows it.
         var entries = EntrySlice.Empty;
         if (member.State != ProgressState.Replicate || !member.Inflights.IsFull)
         {
             if (_log.From(member.Next, _options.MaxSizePerMessage) is not { } found)
-                return SendSnapshot(member);
+                return SendCompacted(member, sendIfEmpty);
             entries = found;
         }
 
         if (entries.Count == 0 && !sendIfEmpty)
             return false;
+        SendEntries(member, previousTerm, entries);
+        return true;
+    }
+
+    /// <summary>Sends compacted entries if they are retained for the member, and otherwise a snapshot.</summary>
+    private bool SendCompacted(Progress member, bool sendIfEmpty)
+    {
+        if (_options.RetainedLog is not { } retained || !retained.Covers(member.Id, member.Next))
+            return SendSnapshot(member);
+
+        // A probe carries no entries: it is repeated with every heartbeat while the member installs its snapshot.
+        var hasRoom = member.State == ProgressState.Replicate && !member.Inflights.IsFull
+            && member.Inflights.Count < _options.MaxInflightRetainedMessages;
+        if ((!hasRoom && !sendIfEmpty) || retained.Find(member.Id, member.Next) is not { } found)
+            return false;
+        SendEntries(member, found.PreviousTerm, hasRoom ? found.Entries : EntrySlice.Empty);
+        member.IsFlowPaused |= !hasRoom;
+        return true;
+    }
+
+    private void SendEntries(Progress member, ulong previousTerm, EntrySlice entries)
+    {
         Send(new Message
         {
-            Type = MessageType.App, To = member.Id, From = _id, Term = _term, Index = previous, LogTerm = previousTerm,
-            Entries = entries, Commit = _log.Committed,
+            Type = MessageType.App, To = member.Id, From = _id, Term = _term, Index = member.Next - 1,
+            LogTerm = previousTerm, Entries = entries, Commit = _log.Committed,
         });
         member.Sent(entries.Count, EntrySize.Payload(entries.Span));
         member.SentCommit(_log.Committed);
-        return true;
     }
 
     private bool SendSnapshot(Progress member)

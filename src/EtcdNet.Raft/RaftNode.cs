@@ -140,6 +140,16 @@ public sealed partial class RaftNode
             HandleSnapshotStatus(member, ok);
     }
 
+    /// <summary>Reports that <see cref="RaftOptions.RetainedLog"/> has loaded entries for a member.</summary>
+    public void ReportRetainedEntries(ulong id)
+    {
+        if (_role != RaftRole.Leader || _tracker.Find(id) is not { } member)
+            return;
+        var probes = member.State == ProgressState.Probe;
+        while (SendAppend(member, sendIfEmpty: probes))
+            probes = false;
+    }
+
     /// <summary>A follower forgets its leader, so that it may vote without waiting; refused with lease based reads.</summary>
     public void ForgetLeader()
     {

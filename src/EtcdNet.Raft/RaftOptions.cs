@@ -43,6 +43,15 @@ public sealed class RaftOptions
     /// <summary>Most payload bytes on the way to one member; 0 means no limit, else at least <see cref="MaxSizePerMessage"/>.</summary>
     public ulong MaxInflightBytes { get; init; }
 
+    /// <summary>Supplies compacted entries to members that would otherwise need a snapshot; null for none.</summary>
+    public IRetainedLog? RetainedLog { get; init; }
+
+    /// <summary>
+    /// The most append messages in flight to a member that is served from <see cref="RetainedLog"/>. Unlike other
+    /// entries, these occupy memory only because they are being sent.
+    /// </summary>
+    public int MaxInflightRetainedMessages { get; init; } = 8;
+
     /// <summary>A leader that hears no quorum for an election timeout steps down; votes honour the leader's lease.</summary>
     public bool CheckQuorum { get; init; }
 
@@ -79,6 +88,7 @@ public sealed class RaftOptions
         Check(MaxSizePerMessage > 0 || MaxCommittedSizePerReady > 0, nameof(MaxCommittedSizePerReady),
             "must be greater than 0 when the message size is 0");
         Check(MaxInflightMessages > 0, nameof(MaxInflightMessages), "must be greater than 0");
+        Check(MaxInflightRetainedMessages > 0, nameof(MaxInflightRetainedMessages), "must be greater than 0");
         Check(MaxInflightBytes == 0 || MaxInflightBytes >= MaxSizePerMessage, nameof(MaxInflightBytes),
             "must be 0 or at least the message size");
         Check(ReadOnlyOption != ReadOnlyOption.LeaseBased || CheckQuorum, nameof(CheckQuorum), "must be on for lease based reads");

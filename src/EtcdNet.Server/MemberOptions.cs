@@ -170,6 +170,9 @@ public sealed record MemberOptions
     /// <summary>Bytes of entries that stay in memory for such a follower at most, however few entries that makes.</summary>
     public long CatchUpBytes { get; init; } = 64L << 20;
 
+    /// <summary>How long a leader retains its WAL for a follower that acknowledges nothing after a snapshot.</summary>
+    public TimeSpan CatchUpStallLimit { get; init; } = TimeSpan.FromMinutes(10);
+
     /// <summary>Ticks of silence after which a follower campaigns.</summary>
     internal int ElectionTicks => (int)Math.Round(ElectionTimeout / HeartbeatInterval);
 
@@ -185,6 +188,7 @@ public sealed record MemberOptions
         RaftLogger = new RaftLogAdapter(log),
         Proposals = Proposals,
         SlowApply = SlowApply,
+        CatchUpStallLimit = CatchUpStallLimit,
     };
 
     /// <summary>The settings of watches.</summary>

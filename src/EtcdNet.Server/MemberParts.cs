@@ -24,6 +24,7 @@ internal sealed class MemberParts : IDisposable
     private readonly MembershipChanges _changes;
     private readonly LocalKvHasher _ownHash;
     private readonly AutoCompactor? _autoCompactor;
+    private bool _isStopped;
 
     /// <param name="options">Settings.</param>
     /// <param name="storage">What was recovered.</param>
@@ -37,6 +38,7 @@ internal sealed class MemberParts : IDisposable
         StateMachine.StateMachine machine = storage.Machine;
         MemberStore members = machine.Members;
         Housekeeping = (Housekeeping)core.Housekeeping;
+        Housekeeping.Compactions.Stopped = core.Stopped;
         Headers = new HeaderSource(core.State);
         var alarm = new NoSpaceAlarm(storage.MemberId, machine.Alarms, core.Proposer, log, stopping);
         WalRetention = new WalRetentionGuard(storage.Log, core.Writer, storage.Space.FindLowWalSpace, time, log);
@@ -74,9 +76,10 @@ internal sealed class MemberParts : IDisposable
         _ownHash = new LocalKvHasher(machine, log);
         Corruption = new CorruptionCheck(machine, _ownHash, storage.MemberId, core.Reads, core.State, core.Proposer, () => core.Client, time, log);
         Receiver = new PeerReceiver(
-            core.Inbox, removed, _leaseRouter, _changes, machine, _ownHash, core.Applier.Run, () => storage.Capture(core.Applier.Configuration));
+            core.Inbox, removed, _leaseRouter, _changes, machine, _ownHash, core.Applier.Run,
+            () => storage.Capture(core.Applier.Configuration), core.Stopped);
         _autoCompactor = AutoCompactor.For(options, machine.Store, core.State, core.Proposer, time, log);
-        Snapshots = new DatabaseSnapshots(machine, core.Applier.Run, time, log);
+        Snapshots = new DatabaseSnapshots(machine, core.Applier.Run, time, log, core.Stopped);
         Backups = options.Backups is { } plan ? [.. plan.Targets.Select(target => Schedule(plan, new DetachedTarget(target, time)))] : [];
         Services = MakeServices(options, machine, core, time, log, stopping);
 
@@ -123,6 +126,9 @@ internal sealed class MemberParts : IDisposable
     /// <summary>Ends what works of its own accord; before the threads stop.</summary>
     public void Stop()
     {
+        if (_isStopped)
+            return;
+        _isStopped = true;
         _autoCompactor?.Dispose();
         WalRetention.Dispose();
         Leases.Dispose();
@@ -168,7 +174,8 @@ internal sealed class MemberParts : IDisposable
             lease,
             new ClusterService(machine.Members, core.Reads, Guard, Headers, _changes, audit),
             new MaintenanceService(
-                machine, machine.Backend, core.State, core.Proposer, core.Reads, Guard, Headers, Quota, core.Applier.Run, Housekeeping.DefragmentAsync, Leadership, health, Snapshots, audit),
+                machine, machine.Backend, core.State, core.Proposer, core.Reads, Guard, Headers, Quota,
+                core.Applier.Run, Housekeeping.DefragmentAsync, Leadership, health, Snapshots, audit, core.Stopped),
             new AuthService(machine.Auth, core.Proposer, core.Reads, Headers, Guard, _tokens, _passwords, audit, log),
             new LockService(kv, Headers, queue),
             new ElectionService(Headers, queue),

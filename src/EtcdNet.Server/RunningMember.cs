@@ -104,6 +104,8 @@ public sealed class RunningMember : IAsyncDisposable
     /// <summary>A leader's state is taking the place of this member's.</summary>
     internal bool IsInstallingState => _core.Loop.Incoming.IsInstalling;
 
+    internal FollowerCatchUps CatchUps => _core.CatchUps;
+
     internal PeerInbox Peers => _core.Inbox;
 
     internal ReadIndexGate ReadGate => _core.Reads;
@@ -233,15 +235,20 @@ public sealed class RunningMember : IAsyncDisposable
             _log.Information("skipping initial election tick advance; {ElectionTicks}", _options.ElectionTicks);
     }
 
-    /// <summary>Ends streams and waits with "server stopped", finishes what is in the log, makes a checkpoint, closes the files.</summary>
+    /// <summary>
+    /// Ends streams and waits with "server stopped", finishes what is in the log, makes a checkpoint and closes the
+    /// files. If a consensus thread has failed, or fails in the meantime, it continues as <see cref="AbandonAsync"/>.
+    /// </summary>
     public async ValueTask DisposeAsync()
     {
         await _stopping.CancelAsync().ConfigureAwait(false);
-        await _started.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        await _monitored.ConfigureAwait(false);
-        await _firstElection.ConfigureAwait(false);
+        await Task.WhenAny(WaitForJobsAsync(), _threads.Failed).ConfigureAwait(false);
         _parts.Stop();
-        _threads.Stop();
+        if (!_threads.Stop())
+        {
+            await AbandonAsync().ConfigureAwait(false);
+            return;
+        }
         _parts.StopTokens();
         _core.Dispose();
         _storage.Dispose();
@@ -257,8 +264,10 @@ public sealed class RunningMember : IAsyncDisposable
     public async ValueTask<bool> AbandonAsync()
     {
         await _stopping.CancelAsync().ConfigureAwait(false);
-        // They may wait for a thread that is dead.
-        await Task.WhenAll(_started, _monitored, _firstElection).WaitAsync(s_endPatience).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        // Clients and jobs may be waiting for a thread that has failed.
+        _core.EndWaits();
+        _threads.FailClientsOfApplier();
+        await WaitForJobsAsync().WaitAsync(s_endPatience).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         _parts.Stop();
         bool hasEnded = _threads.Abandon(s_endPatience);
         if (hasEnded)
@@ -269,6 +278,14 @@ public sealed class RunningMember : IAsyncDisposable
         _parts.Dispose();
         _stopping.Dispose();
         return hasEnded;
+    }
+
+    private async Task WaitForJobsAsync()
+    {
+        // The start comes first, because it sets the other two.
+        await _started.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await _monitored.ConfigureAwait(false);
+        await _firstElection.ConfigureAwait(false);
     }
 
     private void OnLeaderChanged(LeaderChange change)
@@ -305,6 +322,10 @@ public sealed class RunningMember : IAsyncDisposable
         catch (OperationCanceledException)
         {
             // Stopped.
+        }
+        catch (EtcdException) when (_stopping.IsCancellationRequested)
+        {
+            // The job's request was failed by the shutdown.
         }
         catch (Exception error)
         {

@@ -157,6 +157,20 @@ internal sealed class SimMember
 
     private void PlanApplier() => Plan(Part.Applier, _world.Random.Next(300));
 
+    /// <summary>Schedules a read of the WAL for a follower. The member continues in the meantime.</summary>
+    private void PlanWalRead(Action read)
+    {
+        int life = Life;
+        _world.Schedule.After(_world.Random.Next(DiskTime) + DiskDelay, () =>
+        {
+            if (life != Life)
+                return;
+            _world.Say(this, $"reads its WAL for a follower");
+            read();
+            PlanLoop(0);
+        });
+    }
+
     private void Recover()
     {
         Store = SimStore.Open(Disk, _walOptions, _world.Mutation.ForgetsReceivedState);
@@ -174,6 +188,8 @@ internal sealed class SimMember
             InflightMessagesMax = settings.InflightMessagesMax,
             UncommittedBytesMax = settings.UncommittedBytesMax,
             SlowApply = TimeSpan.MaxValue,
+            CatchUpStallLimit = TimeSpan.FromMicroseconds(50 * SimSettings.TickTime),
+            RunInBackground = PlanWalRead,
         };
         var parts = new CoreParts(Store.Wal, Store.Entries, Store.Machine, ConfStateCodec.Decode(Store.Machine.ConfState), Store);
         Core = new MemberCore(parts, core, made => new SimHousekeeping(this, made, _world), Clock, Logger.None);

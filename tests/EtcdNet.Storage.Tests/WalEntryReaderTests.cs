@@ -46,7 +46,8 @@ public sealed class WalEntryReaderTests(ITestOutputHelper output)
                     ulong first = overwrites ? Between(random, commit + 1, wal.LastIndex + 1) : wal.LastIndex + 1;
                     term += overwrites ? 1UL : 0;
                     Entry[] batch = [.. Enumerable.Range(0, random.Next(1, 8))
-                        .Select(i => model[first + (ulong)i] = NewEntry(term, first + (ulong)i, random.Next(entryBytes)))];
+                        .Select(i => first + (ulong)i)
+                        .Select(index => model[index] = NewEntry(term, index, random.Next(entryBytes)))];
                     commit = random.Next(6) == 0 ? Between(random, commit, batch[^1].Index) : commit;
                     wal.Save(new HardState(term, 0, commit), batch);
                     break;
@@ -54,8 +55,9 @@ public sealed class WalEntryReaderTests(ITestOutputHelper output)
 
             Assert.Equal(wal.LastIndex, wal.Reader.LastIndex);
             Assert.InRange(wal.Reader.FirstIndex, 1UL, needed);
+            int maxBytes = random.Next(entryBytes * 20);
             if (wal.Reader.FirstIndex <= commit)
-                AssertRead(wal, model, Between(random, wal.Reader.FirstIndex, commit), commit, random.Next(entryBytes * 20));
+                AssertRead(wal, model, Between(random, wal.Reader.FirstIndex, commit), commit, maxBytes);
             Assert.Throws<LogCompactedException>(() => wal.Reader.Read(wal.Reader.FirstIndex - 1, commit + 1, 0));
             Assert.Throws<LogUnavailableException>(() => wal.Reader.Read(commit, wal.LastIndex + 2, 0));
         }
@@ -106,7 +108,8 @@ public sealed class WalEntryReaderTests(ITestOutputHelper output)
     public void Damage_is_reported_with_its_file_after_the_entries_before_it()
     {
         using Wal wal = CreateWith(100);
-        string segment = _disk.Files().Where(static path => path.EndsWith(".log", StringComparison.Ordinal)).ElementAt(1);
+        string segment = _disk.Files()
+            .Where(static path => path.EndsWith(".log", StringComparison.Ordinal)).ElementAt(1);
         _disk.Corrupt(segment, static bytes => bytes[2000] ^= 1);
 
         ulong next = wal.Reader.Read(1, 101, ulong.MaxValue)[^1].Index + 1;

@@ -40,6 +40,7 @@ internal sealed class Applier
     private readonly ulong _catchUpTo;
     private bool _caughtUp;
     private bool _membersChanged;
+    private bool _isBatchPublished;
     private volatile bool _isAbandoned;
     private TimeSpan _requestTime;
     private readonly Func<List<ApplierWork>, bool> _isStandIns;
@@ -149,7 +150,13 @@ internal sealed class Applier
         _applying?.Fail(stopped);
         _applying = null;
         foreach (Settled untold in _settled)
-            untold.Pending.Fail(stopped);
+        {
+            // Once the batch is visible to readers, its writes have succeeded.
+            if (_isBatchPublished)
+                untold.Tell();
+            else
+                untold.Pending.Fail(stopped);
+        }
         _settled.Clear();
     }
 
@@ -205,6 +212,7 @@ internal sealed class Applier
         int count = 0;
         long bytes = 0;
         ulong index = 0, term = 0;
+        _isBatchPublished = false;
         _machine.BeginBatch();
         foreach (Message message in _messages)
         {
@@ -225,6 +233,7 @@ internal sealed class Applier
         _calmBatches = count == 1 ? _calmBatches + 1 : 0;
         Observer?.Committed(_time.GetElapsedTime(started));
         _state.PublishApplied(index, term);
+        _isBatchPublished = true;
         if (settles)
             Settle();
         Applied();
@@ -329,15 +338,9 @@ internal sealed class Applier
 
     private void Settle()
     {
-        try
-        {
-            _answers.Tell(_settled);
-        }
-        finally
-        {
-            // Also after a failure: nobody may be told twice.
-            _settled.Clear();
-        }
+        // If this throws, the list stays for FailClients.
+        _answers.Tell(_settled);
+        _settled.Clear();
     }
 
     private void Respond(Message message)

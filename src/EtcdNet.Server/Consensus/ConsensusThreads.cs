@@ -8,6 +8,8 @@ namespace EtcdNet.Server.Consensus;
 /// </summary>
 internal sealed class ConsensusThreads
 {
+    private static readonly TimeSpan s_failureCheck = TimeSpan.FromMilliseconds(50);
+
     private readonly RaftLoop _loop;
     private readonly LogWriter _writer;
     private readonly Applier _applier;
@@ -15,7 +17,9 @@ internal sealed class ConsensusThreads
     private readonly Action<Exception> _fatal;
     private readonly ILogger _log;
     private readonly List<Thread> _threads = [];
+    private readonly TaskCompletionSource _failed = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private volatile bool _isAbandoned;
+    private volatile bool _hasApplierEnded;
 
     public ConsensusThreads(RaftLoop loop, LogWriter writer, Applier applier, StandIn standIn, Action<Exception> fatal, ILogger log)
     {
@@ -27,26 +31,33 @@ internal sealed class ConsensusThreads
         _log = log.ForContext<ConsensusThreads>();
     }
 
+    /// <summary>Completes when a thread has failed, after the failure has been reported.</summary>
+    public Task Failed => _failed.Task;
+
     public void Start()
     {
         _threads.Add(Start("raft-loop", _loop.Run));
         _threads.Add(Start("log-writer", _writer.Run));
-        _threads.Add(Start("applier", _applier.Run, EntryReader.StackBytes));
+        _threads.Add(Start("applier", RunApplier, EntryReader.StackBytes));
         // Nobody waits for its end: a stage that has ended gives it no more turns, and it may run the code of a client who waits for the end of this member.
         Start(StandIn.ThreadName, _standIn.Run);
     }
 
     /// <summary>Lets each thread finish what it has, in the order of the work's way.</summary>
-    public void Stop()
+    /// <returns>False if a thread has failed, before or during the call. Call <see cref="Abandon"/> then.</returns>
+    public bool Stop()
     {
-        _loop.Stop();
-        Join("raft-loop");
-        _writer.Stop();
-        Join("log-writer");
-        _applier.Stop();
-        Join("applier");
-        _applier.FailClients();
+        if (!Stop("raft-loop", _loop.Stop) || !Stop("log-writer", _writer.Stop) || !Stop("applier", _applier.Stop))
+            return false;
         _standIn.Stop();
+        return true;
+    }
+
+    /// <summary>Responds to the clients of a batch that the applier did not finish, if its thread has ended.</summary>
+    public void FailClientsOfApplier()
+    {
+        if (_hasApplierEnded)
+            _applier.FailClients();
     }
 
     /// <summary>Stops all at once, also when one of them has failed; from now on failures are nobody's business.</summary>
@@ -60,8 +71,7 @@ internal sealed class ConsensusThreads
         _applier.Abandon();
         _standIn.Stop();
         bool haveEnded = _threads.TrueForAll(thread => thread.Join(patience));
-        if (Find("applier") is { IsAlive: false })
-            _applier.FailClients();
+        FailClientsOfApplier();
         return haveEnded;
     }
 
@@ -72,9 +82,30 @@ internal sealed class ConsensusThreads
         return thread;
     }
 
-    private Thread? Find(string name) => _threads.Find(thread => thread.Name == name);
+    private bool Stop(string name, Action stop)
+    {
+        if (Failed.IsCompleted)
+            return false;
+        stop();
+        // The thread may be waiting for one that has failed.
+        Thread? thread = _threads.Find(thread => thread.Name == name);
+        bool hasEnded = thread is null;
+        while (!hasEnded && !Failed.IsCompleted)
+            hasEnded = thread!.Join(s_failureCheck);
+        return !Failed.IsCompleted;
+    }
 
-    private void Join(string name) => Find(name)?.Join();
+    private void RunApplier()
+    {
+        try
+        {
+            _applier.Run();
+        }
+        finally
+        {
+            _hasApplierEnded = true;
+        }
+    }
 
     private void RunGuarded(string name, Action run)
     {
@@ -84,10 +115,22 @@ internal sealed class ConsensusThreads
         }
         catch (Exception error)
         {
-            if (_isAbandoned)
-                return;
-            _log.Fatal(error, "thread {Thread} failed; the member cannot continue", name);
-            _fatal(error);
+            if (!_isAbandoned)
+                Report(name, error);
         }
+    }
+
+    private void Report(string name, Exception error)
+    {
+        try
+        {
+            _log.Fatal(error, "thread {Thread} failed; the member cannot continue", name);
+        }
+        catch (OutOfMemoryException)
+        {
+            // The owner still has to learn of the failure.
+        }
+        _fatal(error);
+        _failed.TrySetResult();
     }
 }

@@ -19,6 +19,7 @@ internal sealed class MemberCore : IDisposable
     private readonly ILogger _log;
     private readonly TimeSpan _electionTimeout;
     private readonly TimeSpan _requestTimeout;
+    private readonly CancellationTokenSource _stopped = new();
     private long _leaderSince;
     private long _expired;
     private volatile LeaderStart _leaderStart = new(0, 0);
@@ -41,7 +42,10 @@ internal sealed class MemberCore : IDisposable
         State.PublishAppliedConfiguration(parts.Configuration);
         State.PublishApplied(machine.AppliedIndex, machine.ConsistentTerm);
         Ids = new RequestIdGenerator(settings.FirstRequestId);
-        Loop = new RaftLoop(new RaftNode(settings.ForRaft(identity.MemberId, machine.AppliedIndex), parts.Entries), State, Pending, settings.TickInterval, time, log);
+        Stopped = _stopped.Token;
+        CatchUps = new FollowerCatchUps(parts.Wal, parts.Entries, State, work => Loop!.Post(work), settings, time, log);
+        var node = new RaftNode(settings.ForRaft(identity.MemberId, machine.AppliedIndex, CatchUps), parts.Entries);
+        Loop = new RaftLoop(node, State, Pending, settings.TickInterval, time, log) { Stopped = Stopped };
         // Late answers to an earlier life must not be taken for those of this one, nor another member's: rounds begin at random as well.
         Reads = new ReadIndexGate(BitOperations.RotateLeft(settings.FirstRequestId, 32), State, Loop.ReadIndex, settings.Proposals.RequestTimeout, time);
         Writer = new LogWriter(parts.Wal, parts.Entries, Loop.Incoming, Deliver, Loop.Wake, time);
@@ -50,10 +54,13 @@ internal sealed class MemberCore : IDisposable
         Applier = new Applier(machine, State, Pending, Loop, Housekeeping, committed, time, log) { SlowApply = settings.SlowApply };
         StandIn = new StandIn(Loop, Writer, Applier);
         Proposer = new Proposer(State, Pending, Ids, Loop, StandIn, settings.Proposals, time);
-        _outgoing = new OutgoingSnapshots(State, () => parts.Entries.FirstIndex, Applier.Run, () => parts.States.Capture(Applier.Configuration));
+        _outgoing = new OutgoingSnapshots(
+            State, () => Math.Max(parts.Entries.FirstIndex, parts.Wal.Reader.FirstIndex), Applier.Run,
+            () => parts.States.Capture(Applier.Configuration));
         Inbox = new PeerInbox(State, Loop, machine.Members, Loop.Incoming, parts.States);
         parts.Entries.SetSnapshotSource(_outgoing.Offer);
         Loop.Outgoing = _outgoing;
+        Loop.SendingSnapshot = CatchUps.Begin;
         Loop.AppendWork = Writer.Append;
         Loop.ApplyWork = Applier.Apply;
         Loop.ReadConfirmed = Reads.Confirmed;
@@ -75,6 +82,12 @@ internal sealed class MemberCore : IDisposable
 
     /// <summary>Entries that somebody has yet to copy.</summary>
     public EntryHolds Holds { get; } = new();
+
+    /// <summary>The followers that are catching up after a snapshot from this member.</summary>
+    public FollowerCatchUps CatchUps { get; }
+
+    /// <summary>Cancelled when the member has stopped or failed, and queued work may never run.</summary>
+    public CancellationToken Stopped { get; }
 
     public RaftLoop Loop { get; }
 
@@ -105,11 +118,24 @@ internal sealed class MemberCore : IDisposable
     /// <summary>Clients that waited too long, by their own deadline or by this member's limit.</summary>
     public long ProposalsFailed => _expired + Proposer.Expired;
 
-    /// <summary>Ends all waits; after the threads have stopped.</summary>
-    public void Dispose()
+    /// <summary>
+    /// Fails all present and future proposals, reads and <see cref="StageCall"/>s with "server stopped". It may be
+    /// called more than once, and while the threads run.
+    /// </summary>
+    public void EndWaits()
     {
         Pending.Close(EtcdError.Stopped.ToException());
         Reads.Close(EtcdError.Stopped.ToException());
+        if (!_stopped.IsCancellationRequested)
+            _stopped.Cancel();
+    }
+
+    /// <summary>Ends all waits; after the threads have stopped.</summary>
+    public void Dispose()
+    {
+        EndWaits();
+        _stopped.Dispose();
+        CatchUps.Dispose();
         Proposer.Dispose();
         _outgoing.Dispose();
     }
@@ -129,6 +155,7 @@ internal sealed class MemberCore : IDisposable
         _expired += Pending.Expire(now, WhyLate);
         Pending.ForgetLost(now, (long)(_requestTimeout.TotalSeconds * _time.TimestampFrequency), Loop.Node.LastIndex, State.AppliedIndex);
         Reads.Tick();
+        CatchUps.Tick(Loop.Node);
         HandOverWhenStalled();
     }
 
@@ -239,9 +266,17 @@ internal sealed record CoreSettings
     /// <summary>Most payload bytes in the uncommitted tail.</summary>
     public ulong UncommittedBytesMax { get; init; } = 1UL << 30;
 
+    /// <summary>How long the WAL is retained for a follower that acknowledges nothing after a snapshot.</summary>
+    public required TimeSpan CatchUpStallLimit { get; init; }
+
+    /// <summary>Starts blocking disk work on its own thread, because the thread pool sends heartbeats.</summary>
+    public Action<Action> RunInBackground { get; init; } = static work =>
+        Task.Factory.StartNew(work, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+
     /// <summary>The settings of the Raft core.</summary>
-    public RaftOptions ForRaft(ulong memberId, ulong applied) => new()
+    public RaftOptions ForRaft(ulong memberId, ulong applied, IRetainedLog retainedLog) => new()
     {
+        RetainedLog = retainedLog,
         Id = memberId,
         ElectionTick = ElectionTicks,
         HeartbeatTick = 1,

@@ -14,6 +14,7 @@ internal sealed class PendingProposal : IValueTaskSource<IMessage>, IValueTaskSo
     // The applier must not run the code of clients.
     private ManualResetValueTaskSourceCore<IMessage> _core = new() { RunContinuationsAsynchronously = true };
     private IHeaderSource? _headers;
+    private bool _isCompleted;
 
     /// <summary>See <see cref="PendingProposals.Add"/>.</summary>
     public PendingProposal(ulong id, IMessage? request, ReadOnlyMemory<byte> data, long deadline, bool isClientDeadline, IProposalClient? client)
@@ -66,9 +67,19 @@ internal sealed class PendingProposal : IValueTaskSource<IMessage>, IValueTaskSo
         return new(this, _core.Version);
     }
 
-    public void Complete(IMessage response) => _core.SetResult(response);
+    /// <summary>Sets the response. Only the first outcome counts, so it is safe to repeat after a failure.</summary>
+    public void Complete(IMessage response)
+    {
+        if (!Interlocked.Exchange(ref _isCompleted, true))
+            _core.SetResult(response);
+    }
 
-    public void Fail(Exception error) => _core.SetException(error);
+    /// <summary>Sets an error. Only the first outcome counts.</summary>
+    public void Fail(Exception error)
+    {
+        if (!Interlocked.Exchange(ref _isCompleted, true))
+            _core.SetException(error);
+    }
 
     /// <exception cref="InvalidOperationException">There is no outcome yet.</exception>
     public IMessage GetResult(short token) => _core.GetResult(token);

@@ -168,9 +168,21 @@ internal sealed class PendingProposals
             foreach (PendingProposal pending in over ?? [])
                 take(pending.Id);
         }
-        foreach (PendingProposal pending in over ?? [])
-            pending.Fail(error(pending));
-        return over?.Count ?? 0;
+        if (over is null)
+            return 0;
+        try
+        {
+            foreach (PendingProposal pending in over)
+                pending.Fail(error(pending));
+        }
+        catch (Exception failure)
+        {
+            // They are no longer registered, so nothing else would end their waits.
+            foreach (PendingProposal pending in over)
+                pending.Fail(failure);
+            throw;
+        }
+        return over.Count;
     }
 
     private PendingProposal? Take(ulong id)

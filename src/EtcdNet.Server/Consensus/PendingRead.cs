@@ -8,6 +8,7 @@ internal sealed class PendingRead(IWaitingClient client) : IValueTaskSource, IAn
 {
     // Told only by threads that hold nothing.
     private ManualResetValueTaskSourceCore<bool> _core;
+    private bool _isCompleted;
 
     public IWaitingClient Client { get; } = client;
 
@@ -19,6 +20,9 @@ internal sealed class PendingRead(IWaitingClient client) : IValueTaskSource, IAn
     /// <inheritdoc/>
     public void TellHere()
     {
+        // A round whose completion failed is completed again when the member stops.
+        if (Interlocked.Exchange(ref _isCompleted, true))
+            return;
         if (Error is { } error)
             _core.SetException(error);
         else

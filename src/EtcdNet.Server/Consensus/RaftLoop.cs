@@ -81,6 +81,12 @@ public sealed class RaftLoop
     /// <summary>States of this member on their way out; set before the loop runs.</summary>
     internal OutgoingSnapshots? Outgoing { get; set; }
 
+    /// <summary>Called on the loop's thread with the receiver of each snapshot, before it is sent.</summary>
+    internal Action<ulong, SnapshotMetadata> SendingSnapshot { get; set; } = static (_, _) => { };
+
+    /// <summary>Signals that the member has stopped, so that queued work may never run.</summary>
+    internal CancellationToken Stopped { get; init; }
+
     /// <summary>Called on the loop's thread when leader or term have changed.</summary>
     internal Action<LeaderChange> LeaderChanged { get; set; } = static _ => { };
 
@@ -130,13 +136,11 @@ public sealed class RaftLoop
 
     /// <summary>Looks at the node on the loop's thread.</summary>
     /// <exception cref="StateMachine.Errors.EtcdException">Stopped.</exception>
-    internal Task<T> InspectAsync<T>(Func<RaftNode, T> look, CancellationToken cancellation)
-    {
-        var done = new TaskCompletionSource<T>(TaskCreationOptions.RunContinuationsAsynchronously);
-        return _inbox.Post(RaftInput.Run(node => done.TrySetResult(look(node))))
-            ? done.Task.WaitAsync(cancellation)
-            : Task.FromException<T>(StateMachine.Errors.EtcdError.Stopped.ToException());
-    }
+    internal Task<T> InspectAsync<T>(Func<RaftNode, T> look, CancellationToken cancellation) =>
+        StageCall.RunAsync(work => Post(_ => work()), () => look(_node), null, Stopped, cancellation);
+
+    /// <summary>Queues work that needs the node. Returns false if the loop has stopped.</summary>
+    internal bool Post(Action<RaftNode> work) => _inbox.Post(RaftInput.Run(work));
 
     /// <summary>Reports that a message to a peer was not delivered.</summary>
     internal bool ReportUnreachable(ulong peer) => _inbox.Post(RaftInput.Unreachable(peer));
@@ -373,9 +377,15 @@ public sealed class RaftLoop
         else if (message.To == LocalThreads.Apply)
             ApplyWork(message);
         else if (message.Type == MessageType.Snap)
-            Transport.SendSnapshot(message, Outgoing!.Take(message.Snapshot!));
+            SendSnapshot(message, message.Snapshot!);
         else
             Transport.Send(message);
+    }
+
+    private void SendSnapshot(Message message, Snapshot snapshot)
+    {
+        SendingSnapshot(message.To, snapshot.Metadata);
+        Transport.SendSnapshot(message, Outgoing!.Take(snapshot));
     }
 
     /// <summary>An answer to what this member did not ask is of no interest, whoever sent it.</summary>

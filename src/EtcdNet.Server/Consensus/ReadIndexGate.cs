@@ -15,6 +15,9 @@ internal sealed class ReadIndexGate : IReadIndexGate
     private readonly TimeSpan _retryInterval = TimeSpan.FromMilliseconds(500);
     private readonly Lock _gate = new();
     private readonly List<ReadRound> _waitingForApply = [];
+
+    // Every round until its reads have been notified, so that none is lost if a thread fails in between.
+    private readonly List<ReadRound> _open = [];
     private readonly StartOfNext _startOfNext;
     private ReadRound? _next;
     private ReadRound? _running;
@@ -140,6 +143,7 @@ internal sealed class ReadIndexGate : IReadIndexGate
         var cancelled = new List<PendingRead>();
         lock (_gate)
         {
+            _open.RemoveAll(static round => round.HasEnded);
             _next?.RemoveCancelled(cancelled);
             _running?.RemoveCancelled(cancelled);
             _waitingForApply.ForEach(round => round.RemoveCancelled(cancelled));
@@ -171,17 +175,27 @@ internal sealed class ReadIndexGate : IReadIndexGate
         lock (_gate)
         {
             _closedBy = error;
-            all = [.. _waitingForApply, .. new[] { _running, _next }.OfType<ReadRound>()];
+            all = [.. _open.Where(static round => !round.HasEnded)];
+            _open.Clear();
             (_running, _next) = (null, null);
             _waitingForApply.Clear();
         }
         foreach (ReadRound round in all)
-            round.End(error);
+            round.End(error, usesThreadPool: true);
     }
 
     private bool IsOver(ReadRound round) => _time.GetElapsedTime(round.Started) >= _requestTimeout;
 
-    private ReadRound NextUnderLock() => _next ??= new ReadRound(++_lastRound);
+    private ReadRound NextUnderLock()
+    {
+        if (_next is null)
+        {
+            _open.RemoveAll(static round => round.HasEnded);
+            _open.Add(new ReadRound(++_lastRound));
+            _next = _open[^1];
+        }
+        return _next;
+    }
 
     /// <summary>Starts the next round if none is running and all that come together are in it.</summary>
     /// <param name="isComplete">They are by now.</param>

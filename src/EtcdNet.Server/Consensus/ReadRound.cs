@@ -6,6 +6,7 @@ internal sealed class ReadRound(ulong number)
     private readonly List<(Action<IThreadPoolWorkItem> Post, List<PendingRead> Reads)> _places = [];
     private TaskCompletionSource? _done;
     private bool _wasSeen;
+    private volatile bool _hasEnded;
 
     public ulong Number { get; } = number;
 
@@ -14,6 +15,9 @@ internal sealed class ReadRound(ulong number)
 
     /// <summary>What has to be applied before the reads are made.</summary>
     public ulong Index { get; set; }
+
+    /// <summary>True when <see cref="End"/> has notified every read. Any thread.</summary>
+    public bool HasEnded => _hasEnded;
 
     public long Started { get; set; }
 
@@ -50,8 +54,10 @@ internal sealed class ReadRound(ulong number)
         _wasSeen = true;
     }
 
-    /// <summary>Tells all of them. Outside of the lock.</summary>
-    public void End(Exception? error = null)
+    /// <summary>Notifies all reads. Call outside of the lock. If it throws, it may be called again.</summary>
+    /// <param name="error">Why the reads fail, or null.</param>
+    /// <param name="usesThreadPool">Bypasses the clients' own dispatchers, one of which may have failed before.</param>
+    public void End(Exception? error = null, bool usesThreadPool = false)
     {
         foreach ((Action<IThreadPoolWorkItem> post, List<PendingRead> reads) in _places)
         {
@@ -59,12 +65,17 @@ internal sealed class ReadRound(ulong number)
                 continue;
             foreach (PendingRead read in reads)
                 read.Error = error;
-            post(new AnswerBatch<PendingRead>([.. reads]));
+            var batch = new AnswerBatch<PendingRead>([.. reads]);
+            if (usesThreadPool)
+                ThreadPool.UnsafeQueueUserWorkItem(batch, preferLocal: false);
+            else
+                post(batch);
         }
         if (error is null)
             _done?.TrySetResult();
         else
             _done?.TrySetException(error);
+        _hasEnded = true;
     }
 
     private static bool IsCancelled(PendingRead read, List<PendingRead> cancelled)

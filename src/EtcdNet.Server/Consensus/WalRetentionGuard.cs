@@ -27,7 +27,8 @@ internal sealed class WalRetentionGuard : IDisposable
     /// <param name="findLowSpace">Describes the WAL's volume if it is low on space, and returns null otherwise.</param>
     /// <param name="time">The clock.</param>
     /// <param name="log">The process log.</param>
-    public WalRetentionGuard(Wal wal, LogWriter writer, Func<DiskShortage?> findLowSpace, TimeProvider time, ILogger log)
+    public WalRetentionGuard(
+        Wal wal, LogWriter writer, Func<DiskShortage?> findLowSpace, TimeProvider time, ILogger log)
     {
         (_wal, _writer, _findLowSpace) = (wal, writer, findLowSpace);
         _log = log.ForContext<WalRetentionGuard>();

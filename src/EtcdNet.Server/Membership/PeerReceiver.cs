@@ -4,6 +4,7 @@ using EtcdNet.Server.Consensus;
 using EtcdNet.Server.Corruption;
 using EtcdNet.Server.Leasing;
 using EtcdNet.Server.Snapshots;
+using EtcdNet.StateMachine.Errors;
 using EtcdNet.StateMachine.Mvcc;
 using Member = EtcdNet.StateMachine.Cluster.Member;
 
@@ -21,9 +22,10 @@ namespace EtcdNet.Server.Membership;
 /// <param name="own">Hashes it.</param>
 /// <param name="runOnApplier">Runs something between two batches; false when the applier has stopped.</param>
 /// <param name="capture">Pins the state, on the applier's thread.</param>
+/// <param name="stopped">Signals that the member has stopped.</param>
 internal sealed class PeerReceiver(
     PeerInbox inbox, Action removed, LeaseRouter leases, MembershipChanges changes, StateMachine.StateMachine machine, LocalKvHasher own,
-    Func<Action, bool> runOnApplier, Func<IOutgoingSnapshot?> capture) : IPeerReceiver
+    Func<Action, bool> runOnApplier, Func<IOutgoingSnapshot?> capture, CancellationToken stopped) : IPeerReceiver
 {
     /// <inheritdoc/>
     public ReceiveResult Receive(ulong peer, Message message, Action<IThreadPoolWorkItem>? post = null) => inbox.Receive(peer, message, post);
@@ -34,17 +36,16 @@ internal sealed class PeerReceiver(
     /// <inheritdoc/>
     public async ValueTask<IOutgoingSnapshot?> CaptureAsync(CancellationToken cancellation)
     {
-        var captured = new TaskCompletionSource<IOutgoingSnapshot?>(TaskCreationOptions.RunContinuationsAsynchronously);
-        if (!runOnApplier(() => captured.SetResult(capture())))
-            return null;
         try
         {
-            return await captured.Task.WaitAsync(cancellation).ConfigureAwait(false);
+            return await StageCall
+                .RunAsync(runOnApplier, capture, static state => state?.Dispose(), stopped, cancellation)
+                .ConfigureAwait(false);
         }
-        catch (OperationCanceledException)
+        catch (EtcdException)
         {
-            _ = captured.Task.ContinueWith(static late => late.Result?.Dispose(), CancellationToken.None, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
-            throw;
+            // The member has stopped.
+            return null;
         }
     }
 

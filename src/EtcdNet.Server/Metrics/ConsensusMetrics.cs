@@ -65,6 +65,18 @@ public sealed class ConsensusMetrics(IMetricFactory factory)
     public Counter SlowApplies { get; } = factory.CreateCounter("etcd_server_slow_apply_total",
             "The total number of slow apply requests (likely overloaded from slow disk).");
 
+    /// <summary>The followers for which this leader retains its WAL.</summary>
+    public Gauge CatchUps { get; } = factory.CreateGauge("etcdnet_follower_catchups_in_progress",
+            "Followers that are receiving a snapshot from this leader or catching up after one.");
+
+    /// <summary>The catch-ups that ended before the follower kept up.</summary>
+    public Counter CatchUpsAbandoned { get; } = factory.CreateCounter("etcdnet_follower_catchups_abandoned_total",
+            "Catch-ups abandoned because the follower stalled, disk space was low or the WAL could not be read.");
+
+    /// <summary>The entries that were read from the WAL for followers.</summary>
+    public Counter CatchUpEntries { get; } = factory.CreateCounter("etcdnet_follower_catchup_wal_entries_total",
+            "Entries read from the WAL for followers that are catching up after a snapshot.");
+
     /// <summary>Reads that took too long; etcd counts them among the slow applies, and so do we.</summary>
     public Counter SlowReads { get; } = factory.CreateCounter("etcdnet_slow_reads_total",
             "Reads that took longer than --warning-apply-duration.");

@@ -84,6 +84,9 @@ public static class MemberMetrics
         metrics.SlowReadIndexes.IncTo(member.ReadGate.Slow);
         metrics.HeartbeatSendFailures.IncTo(member.LateHeartbeats);
         metrics.SnapshotApplyInProgress.Set(member.IsInstallingState ? 1 : 0);
+        metrics.CatchUps.Set(member.CatchUps.Count);
+        metrics.CatchUpsAbandoned.IncTo(member.CatchUps.Abandoned);
+        metrics.CatchUpEntries.IncTo(member.CatchUps.EntriesRead);
         metrics.QuotaBackendBytes.Set(Math.Max(0, member.Quota.QuotaBytes));
         metrics.ClusterVersion.Tell(ClusterVersion(member.Machine.Members.ClusterVersion));
     }

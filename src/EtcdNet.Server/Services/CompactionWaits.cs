@@ -1,3 +1,5 @@
+using EtcdNet.Server.Consensus;
+
 namespace EtcdNet.Server.Services;
 
 /// <summary>Lets <c>compaction --physical</c> wait until the dead revisions are really released.</summary>
@@ -6,6 +8,9 @@ internal sealed class CompactionWaits
     private readonly Lock _gate = new();
     private readonly List<(long Revision, TaskCompletionSource Done)> _waits = [];
     private long _finished;
+
+    /// <summary>Signals that the member has stopped, which fails all waits. Set before the first wait.</summary>
+    public CancellationToken Stopped { get; set; }
 
     /// <summary>Completes when the compaction at <paramref name="revision"/> has finished on this member.</summary>
     public Task WaitAsync(long revision, CancellationToken cancellation)
@@ -16,7 +21,7 @@ internal sealed class CompactionWaits
                 return Task.CompletedTask;
             var done = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
             _waits.Add((revision, done));
-            return done.Task.WaitAsync(cancellation);
+            return StageCall.WaitAsync(done.Task, Stopped, cancellation);
         }
     }
 

@@ -1,4 +1,5 @@
 using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Server.Consensus;
 using EtcdNet.StateMachine;
 using EtcdNet.StateMachine.Errors;
 using Serilog;
@@ -6,7 +7,9 @@ using Serilog;
 namespace EtcdNet.Server.Services;
 
 /// <summary>The state of this member as a database file, for clients that save it. Any number at a time.</summary>
-internal sealed class DatabaseSnapshots(StateMachine.StateMachine machine, Func<Action, bool> runOnApplier, TimeProvider time, ILogger log)
+internal sealed class DatabaseSnapshots(
+    StateMachine.StateMachine machine, Func<Action, bool> runOnApplier, TimeProvider time, ILogger log,
+    CancellationToken stopped = default)
 {
     private readonly ILogger _log = log.ForContext<DatabaseSnapshots>();
 
@@ -36,20 +39,6 @@ internal sealed class DatabaseSnapshots(StateMachine.StateMachine machine, Func<
         }
     }
 
-    private async Task<PinnedState> PinAsync(CancellationToken cancellation)
-    {
-        var pinned = new TaskCompletionSource<PinnedState>(TaskCreationOptions.RunContinuationsAsynchronously);
-        if (!runOnApplier(() => pinned.SetResult(machine.Pin())))
-            throw EtcdError.Stopped.ToException();
-        try
-        {
-            return await pinned.Task.WaitAsync(cancellation).ConfigureAwait(false);
-        }
-        catch (OperationCanceledException)
-        {
-            // It is pinned all the same, now or in a moment.
-            _ = pinned.Task.ContinueWith(static task => task.Result.Dispose(), TaskScheduler.Default);
-            throw;
-        }
-    }
+    private Task<PinnedState> PinAsync(CancellationToken cancellation) =>
+        StageCall.RunAsync(runOnApplier, machine.Pin, static state => state.Dispose(), stopped, cancellation);
 }

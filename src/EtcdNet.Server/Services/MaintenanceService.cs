@@ -30,12 +30,14 @@ public sealed class MaintenanceService
     private readonly DowngradeJob _downgrade;
     private readonly DatabaseSnapshots _snapshots;
     private readonly AuditLog _audit;
+    private readonly CancellationToken _stopped;
 
     internal MaintenanceService(
         StateMachine.StateMachine machine, IBackend backend, ConsensusState state, IProposer proposer, IReadIndexGate reads,
         AuthGuard guard, HeaderSource headers, QuotaGuard quota, Func<Action, bool> runOnApplier, Func<Task> defragment, Leadership leadership,
-        HealthService health, DatabaseSnapshots snapshots, AuditLog audit)
+        HealthService health, DatabaseSnapshots snapshots, AuditLog audit, CancellationToken stopped)
     {
+        _stopped = stopped;
         _audit = audit;
         _leadership = leadership;
         _machine = machine;
@@ -134,30 +136,15 @@ public sealed class MaintenanceService
     public async ValueTask<DefragmentResponse> DefragmentAsync(DefragmentRequest request, CallContext call)
     {
         await _guard.RequireAdminAsync(call).ConfigureAwait(false);
-        var started = new TaskCompletionSource<Task>(TaskCreationOptions.RunContinuationsAsynchronously);
-        if (!_runOnApplier(() => started.SetResult(HealthyWhenDoneAsync(_defragment()))))
-            throw EtcdError.Stopped.ToException();
-        Task done = await started.Task.WaitAsync(call.Cancellation).ConfigureAwait(false);
-        await done.WaitAsync(call.Cancellation).ConfigureAwait(false);
+        Task done = await StageCall
+            .RunAsync(_runOnApplier, () => HealthyWhenDoneAsync(_defragment()), null, _stopped, call.Cancellation)
+            .ConfigureAwait(false);
+        await StageCall.WaitAsync(done, _stopped, call.Cancellation).ConfigureAwait(false);
         return new DefragmentResponse();
     }
 
-    private async Task<PinnedHash> PinHashAsync(CancellationToken cancellation)
-    {
-        var pinned = new TaskCompletionSource<PinnedHash>(TaskCreationOptions.RunContinuationsAsynchronously);
-        bool isTaken = _runOnApplier(() =>
-        {
-            PinnedHash hash = _machine.PinHash();
-            // Nobody takes it any more when the client has left.
-            if (!pinned.TrySetResult(hash))
-                hash.Dispose();
-        });
-        if (!isTaken)
-            throw EtcdError.Stopped.ToException();
-        using CancellationTokenRegistration left = cancellation.UnsafeRegister(
-            static (state, token) => ((TaskCompletionSource<PinnedHash>)state!).TrySetCanceled(token), pinned);
-        return await pinned.Task.ConfigureAwait(false);
-    }
+    private Task<PinnedHash> PinHashAsync(CancellationToken cancellation) =>
+        StageCall.RunAsync(_runOnApplier, _machine.PinHash, static hash => hash.Dispose(), _stopped, cancellation);
 
     /// <summary>It goes on when the client that wanted it has left.</summary>
     private async Task HealthyWhenDoneAsync(Task defragmentation)

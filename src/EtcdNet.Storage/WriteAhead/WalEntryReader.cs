@@ -19,7 +19,7 @@ public sealed class WalEntryReader
     internal WalEntryReader(IDisk disk, string directory, WalIndex index) =>
         (_disk, _directory, _index) = (disk, directory, index);
 
-    /// <summary>The lowest readable index, or <see cref="LastIndex"/> + 1 if there is none. Does no IO.</summary>
+    /// <summary>The lowest readable index, or <see cref="LastIndex"/> + 1 if the WAL is empty. Does no IO.</summary>
     public ulong FirstIndex => _index.FirstIndex;
 
     /// <summary>The highest durable index. That entry is not necessarily committed. Does no IO.</summary>

@@ -29,7 +29,7 @@ internal sealed class WalIndex
     private ulong _lastAdded;
     private ulong _lastDurable;
 
-    /// <summary>The lowest index that can be located, or <see cref="LastIndex"/> + 1 if there is none.</summary>
+    /// <summary>The lowest index that can be located, or <see cref="LastIndex"/> + 1 if the WAL is empty.</summary>
     public ulong FirstIndex
     {
         get
@@ -99,7 +99,8 @@ internal sealed class WalIndex
             if (low == 0)
                 return null;
             (ulong first, string segment, long offset) = _positions[low - 1];
-            return new WalExtent(segment, offset, first, low < _positions.Count ? _positions[low].Index : ulong.MaxValue);
+            ulong end = low < _positions.Count ? _positions[low].Index : ulong.MaxValue;
+            return new WalExtent(segment, offset, first, end);
         }
     }
 }

@@ -40,6 +40,9 @@ internal sealed class ClusterWorld : IAsyncDisposable
     /// <summary>Changes the options of members that start.</summary>
     public Func<MemberOptions, MemberOptions> Adjust { get; set; } = static options => options;
 
+    /// <summary>Called with each member before it starts.</summary>
+    public Action<RunningMember> Opened { get; set; } = static _ => { };
+
     public SimDisk DiskOf(int number) => _disks[number];
 
     public int NumberOf(RunningMember member) => _members.First(entry => entry.Value == member).Key;
@@ -50,6 +53,7 @@ internal sealed class ClusterWorld : IAsyncDisposable
             _disks[number] = disk = new SimDisk();
         RunningMember member = RunningMember.Open(Options(number, joins) with { ForceNewCluster = alone }, disk, OnFatal, TimeProvider.System, Logger());
         _members[number] = member;
+        Opened(member);
         Network.Join(member);
         await member.StartAsync(CancellationToken.None).WaitAsync(s_limit);
     }

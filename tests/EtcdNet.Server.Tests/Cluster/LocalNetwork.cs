@@ -26,6 +26,12 @@ internal sealed class LocalNetwork
     /// <summary>Snapshots go as a leader sends them that runs etcd.</summary>
     public bool SendsAsEtcd { get; set; }
 
+    /// <summary>Snapshots arrive only when this task has completed.</summary>
+    public Task SnapshotTransfer { get; set; } = Task.CompletedTask;
+
+    /// <summary>Sees each message except snapshots, and returns true to lose it silently.</summary>
+    public Func<Message, bool>? Drops { get; set; }
+
     /// <summary>Changes the bytes of the next snapshot on its way.</summary>
     public void DamageNext(Action<byte[]> damage) => _damageOnce = damage;
 
@@ -55,17 +61,20 @@ internal sealed class LocalNetwork
     {
         public void Send(Message message)
         {
+            if (network.Drops?.Invoke(message) == true)
+                return;
             if (network.Find(self.MemberId, message.To)?.Receive(self.MemberId, message) is null)
                 self.ReportUnreachable(message.To);
         }
 
-        public void SendSnapshot(Message message, IOutgoingSnapshot state) => Task.Run(() =>
+        public void SendSnapshot(Message message, IOutgoingSnapshot state) => Task.Run(async () =>
         {
             bool ok = false;
             using (state)
             {
                 (message, byte[] bytes) = Form(message, state);
                 Interlocked.Exchange(ref network._damageOnce, null)?.Invoke(bytes);
+                await network.SnapshotTransfer;
                 try
                 {
                     ok = network.Find(self.MemberId, message.To)?.ReceiveSnapshot(self.MemberId, message, new MemoryStream(bytes)) == ReceiveResult.Taken;

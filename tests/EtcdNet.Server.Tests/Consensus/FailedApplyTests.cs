@@ -24,14 +24,15 @@ public sealed class FailedApplyTests
     }
 
     [Fact]
-    public async Task A_client_that_was_told_before_the_failure_is_not_told_again()
+    public async Task A_failure_while_clients_are_notified_leaves_none_without_its_result()
     {
         await using var world = new ClusterWorld(1) { RequestTimeout = 3 * Deadline.Limit };
         await world.StartAllAsync();
-        Task[] puts = await PutTogetherAsync(world[1], new CallContext(), new UnreachableCall());
+        Task[] puts = await PutTogetherAsync(
+            world[1], new CallContext(), new UnreachableCall(), new UnreachableCall(), new CallContext());
 
         await AssertStoppedAsync(world);
-        await puts[0].WaitAsync(Deadline.Limit);
+        await Task.WhenAll(puts).WaitAsync(Deadline.Limit);
     }
 
     [Fact]

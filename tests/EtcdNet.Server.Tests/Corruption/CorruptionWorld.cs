@@ -89,7 +89,9 @@ internal sealed class CorruptionWorld : IProposer
             return null;
         try
         {
-            var receiver = new PeerReceiver(null!, null!, null!, null!, _machines[member], new LocalKvHasher(_machines[member], Logger.None), static _ => false, static () => null);
+            var receiver = new PeerReceiver(
+                null!, null!, null!, null!, _machines[member], new LocalKvHasher(_machines[member], Logger.None),
+                static _ => false, static () => null, CancellationToken.None);
             HashKVResponse hash = await receiver.HashKvAsync(revision, CancellationToken.None);
             return new MemberHash(hash.Hash, hash.CompactRevision, hash.Header.Revision);
         }
