@@ -61,6 +61,17 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} cannot save its backups: its log says why"
+      - alert: EtcdBackupLogGap
+        expr: time() - etcdnet_backup_log_last_gap_timestamp_seconds{job="etcd"} < 3600
+        labels: { severity: warning }
+        annotations:
+          summary: "some revisions cannot be restored from the backups of {{ $labels.instance }}: its log says why"
+      - alert: EtcdBackupLogStalled
+        expr: time() - etcdnet_backup_log_timestamp_seconds{job="etcd"} > 300
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "recent revisions cannot be restored from the backups of {{ $labels.instance }}: its log says why"
       - alert: EtcdManyDescriptors
         expr: process_open_fds{job="etcd"} / process_max_fds{job="etcd"} > 0.8
         for: 5m

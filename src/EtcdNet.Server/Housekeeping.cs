@@ -56,10 +56,8 @@ internal sealed class Housekeeping : IHousekeeping
         _storage = storage;
         _options = options;
         _core = core;
-        _entries = new EntryTrimmer(storage.Entries, core.State, options.CatchUpEntries, options.SnapshotCount, options.CatchUpBytes, core.Holds)
-        {
-            IsArchived = options.Backups is { WithLog: true },
-        };
+        _entries = new EntryTrimmer(
+            storage.Entries, core.State, options.CatchUpEntries, options.SnapshotCount, options.CatchUpBytes);
         _checkpointed = checkpointed;
         _log = log.ForContext<Housekeeping>();
         _wake = () => core.Applier.Run(static () => { });

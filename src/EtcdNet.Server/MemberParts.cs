@@ -80,15 +80,8 @@ internal sealed class MemberParts : IDisposable
             () => storage.Capture(core.Applier.Configuration), core.Stopped);
         _autoCompactor = AutoCompactor.For(options, machine.Store, core.State, core.Proposer, time, log);
         Snapshots = new DatabaseSnapshots(machine, core.Applier.Run, time, log, core.Stopped);
-        Backups = options.Backups is { } plan ? [.. plan.Targets.Select(target => Schedule(plan, new DetachedTarget(target, time)))] : [];
+        Backups = new MemberBackups(options, storage, Snapshots, core.State, time, log);
         Services = MakeServices(options, machine, core, time, log, stopping);
-
-        BackupSchedule Schedule(BackupPlan plan, IBackupTarget target)
-        {
-            var owner = new BackupOwner(plan.Member, storage.ClusterId);
-            LogArchive? archive = plan.WithLog ? new LogArchive(owner, target, storage.Entries, core.Holds, core.State, time, log) : null;
-            return new BackupSchedule(plan, owner, target, Snapshots, archive, time, log);
-        }
     }
 
     public Housekeeping Housekeeping { get; }
@@ -116,8 +109,7 @@ internal sealed class MemberParts : IDisposable
 
     public DatabaseSnapshots Snapshots { get; }
 
-    /// <summary>One for each target.</summary>
-    public IReadOnlyList<BackupSchedule> Backups { get; }
+    public MemberBackups Backups { get; }
 
     public IPeerReceiver Receiver { get; }
 
@@ -144,8 +136,7 @@ internal sealed class MemberParts : IDisposable
         _passwords.Dispose();
         Versions.Dispose();
         _ownHash.Dispose();
-        foreach (BackupSchedule backups in Backups)
-            backups.Target.Dispose();
+        Backups.Dispose();
     }
 
     // Retained WAL segments are freed before a lack of space raises the alarm.

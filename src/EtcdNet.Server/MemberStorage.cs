@@ -101,7 +101,8 @@ internal sealed class MemberStorage : IStateStore, IDisposable
             EntryLog entries = OpenLog(store, machine, options, log);
             var space = new DiskSpaceGuard(disk, VolumeFit.Reserves(options), time, () => store.Wal.WrittenBytes);
             var storage = new MemberStorage(store, entries, machine, space, options, disk as FileDisk) { Tokens = disk is FileDisk ? OpenTokens(store, options, isNew, lastSign) : null };
-            entries.Trim(machine.AppliedIndex, ulong.MaxValue, EntryTrimmer.BytesMax(storage.Configuration, options.CatchUpBytes, options.Backups is { WithLog: true }) / 2);
+            long keptBytes = EntryTrimmer.BytesMax(storage.Configuration, options.CatchUpBytes) / 2;
+            entries.Trim(machine.AppliedIndex, ulong.MaxValue, keptBytes);
             return storage;
         }
         catch

@@ -142,7 +142,7 @@ public sealed class RunningMember : IAsyncDisposable
 
     internal DatabaseSnapshots Snapshots => _parts.Snapshots;
 
-    internal IReadOnlyList<BackupSchedule> Backups => _parts.Backups;
+    internal IReadOnlyList<BackupSchedule> Backups => _parts.Backups.Schedules;
 
     internal Housekeeping Housekeeping => _parts.Housekeeping;
 
@@ -223,7 +223,8 @@ public sealed class RunningMember : IAsyncDisposable
             await founding.RunAsync(cancellation).ConfigureAwait(false);
         var corruption = new CorruptionMonitor(_parts.Corruption, _options.CorruptCheckInterval, _options.CompactHashCheckInterval, _core.State, _time, _log);
         var defragmentation = new DefragmentationAtStart(_options.DefragmentAtStartMegabytes, Backend, RunOnApplier, Housekeeping.DefragmentAsync, _log);
-        Func<CancellationToken, Task>[] jobs = [versions.RunAsync, corruption.RunAsync, defragmentation.RunAsync, .. _parts.Backups.SelectMany(static backups => backups.Jobs)];
+        Func<CancellationToken, Task>[] jobs =
+            [versions.RunAsync, corruption.RunAsync, defragmentation.RunAsync, _parts.Backups.RunAsync];
         _monitored = Task.WhenAll(jobs.Select(MonitorAsync));
     }
 
@@ -251,6 +252,7 @@ public sealed class RunningMember : IAsyncDisposable
         }
         _parts.StopTokens();
         _core.Dispose();
+        await _parts.Backups.FinishAsync().ConfigureAwait(false);
         _storage.Dispose();
         _parts.Dispose();
         _stopping.Dispose();

@@ -55,13 +55,19 @@ internal sealed class S3Target : IBackupTarget
     public async Task<IReadOnlyList<string>> ListAsync(CancellationToken cancellation)
     {
         var names = new List<string>();
+        var tokens = new HashSet<string>();
         string? next = null;
         do
         {
             var request = new S3Request(HttpMethod.Get, "", [("list-type", "2"), ("prefix", _prefix), .. Continue(next)]);
             string page = await RunAsync("list", () => _client.AskAsync(request, cancellation)).ConfigureAwait(false);
-            names.AddRange(XmlText.All(page, "Key").Select(key => key[_prefix.Length..]));
+            if (!page.Contains("ListBucket", StringComparison.Ordinal))
+                throw new IOException($"cannot list in {Location}: the response is not an S3 listing");
+            names.AddRange(XmlText.All(page, "Key").Where(key => key.StartsWith(_prefix, StringComparison.Ordinal))
+                .Select(key => key[_prefix.Length..]));
             next = XmlText.First(page, "IsTruncated") == "true" ? XmlText.First(page, "NextContinuationToken") : null;
+            if (next is not null && !tokens.Add(next))
+                throw new IOException($"cannot list in {Location}: the store repeats a page of the listing");
         }
         while (next is not null);
         return names;
@@ -116,7 +122,10 @@ internal sealed class S3Target : IBackupTarget
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
-            throw new IOException($"cannot {action} in {Location}: {error.Message}", error);
+            string message = $"cannot {action} in {Location}: {error.Message}";
+            throw error is S3Fault { IsFull: true }
+                ? new DestinationFullException(message, error)
+                : new IOException(message, error);
         }
     }
 

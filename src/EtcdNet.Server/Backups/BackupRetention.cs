@@ -8,19 +8,24 @@ namespace EtcdNet.Server.Backups;
 /// <param name="Age">For how long; zero: for ever.</param>
 public readonly record struct BackupRetention(int Count, TimeSpan Age)
 {
-    /// <summary>What may go, the newest first.</summary>
-    /// <param name="backups">All of one member, in any order.</param>
-    /// <param name="now">The time.</param>
-    public IReadOnlyList<BackupName> Surplus(IEnumerable<BackupName> backups, DateTimeOffset now)
+    /// <summary>The backups that may be deleted, newest first.</summary>
+    /// <param name="backups">All backups of one member, in any order.</param>
+    /// <param name="now">The current time.</param>
+    /// <param name="isVerified">Only a verified backup can replace an older one. Null: all are verified.</param>
+    /// <param name="pending">How many backups about to be saved count toward <see cref="Count"/>.</param>
+    public IReadOnlyList<BackupName> Surplus(
+        IEnumerable<BackupName> backups, DateTimeOffset now, Func<BackupName, bool>? isVerified = null, int pending = 0)
     {
         var surplus = new List<BackupName>();
         long highest = -1;
-        foreach ((int newer, BackupName backup) in backups.OrderByDescending(static backup => backup.Sequence).Index())
+        int newer = pending;
+        foreach (BackupName backup in backups.OrderByDescending(static backup => backup.Sequence))
         {
-            bool isReached = backup.Revision <= highest;
-            highest = Math.Max(highest, backup.Revision);
-            if (isReached && ((Count > 0 && newer >= Count) || (Age > TimeSpan.Zero && now - backup.Time > Age)))
+            bool isExpired = (Count > 0 && newer >= Count) || (Age > TimeSpan.Zero && now - backup.Time > Age);
+            if (isExpired && backup.Revision <= highest)
                 surplus.Add(backup);
+            if (isVerified?.Invoke(backup) ?? true)
+                (highest, newer) = (Math.Max(highest, backup.Revision), newer + 1);
         }
         return surplus;
     }

@@ -1,187 +1,213 @@
 using EtcdNet.Server.Services;
-using EtcdNet.StateMachine;
-using EtcdNet.StateMachine.Errors;
-using EtcdNet.Storage.Disk;
 using Serilog;
 
 namespace EtcdNet.Server.Backups;
 
 /// <summary>
-/// Makes backups for one target, one after the other, reads each back, and removes those that are not to be kept any more. When the next one
-/// is due is told by the names that are there, so restarts neither skip nor add any. A failure is never one of the member.
+/// Saves backups to one destination, one at a time, and verifies each by reading it back. The newest verified backup
+/// determines when the next one is due, so restarts neither skip nor add backups. A failure never stops the member.
 /// </summary>
-/// <param name="plan">When and what to keep.</param>
-/// <param name="owner">Whose they are.</param>
-/// <param name="target">Where to.</param>
-/// <param name="snapshots">Where the state comes from.</param>
-/// <param name="archive">Copies the log between them; null: it is not wanted.</param>
-/// <param name="time">Clock.</param>
-/// <param name="log">Log of the process.</param>
-internal sealed class BackupSchedule(BackupPlan plan, BackupOwner owner, IBackupTarget target, DatabaseSnapshots snapshots, LogArchive? archive, TimeProvider time, ILogger log)
+internal sealed class BackupSchedule
 {
-    private static readonly TimeSpan s_retryMin = TimeSpan.FromSeconds(10);
-    private static readonly TimeSpan s_retryMax = TimeSpan.FromMinutes(10);
+    // How often an idle schedule checks that its newest backup still exists.
+    private static readonly TimeSpan s_inspectionInterval = TimeSpan.FromHours(1);
+    private static readonly Task s_never = new TaskCompletionSource().Task;
 
-    // A timer runs for 49 days at most.
-    private static readonly TimeSpan s_pauseMax = TimeSpan.FromDays(1);
+    private readonly TimeSpan _interval;
+    private readonly BackupOwner _owner;
+    private readonly TimeProvider _time;
+    private readonly ILogger _log;
+    private readonly BackupCatalog _catalog;
+    private readonly BackupPruner _pruner;
+    private readonly Backoff _retry = new();
+    private readonly Backoff _early = new();
 
-    // The log may want a backup before the next one is due, but not all the time when writes are too many for it.
-    private static readonly TimeSpan s_archiveLook = TimeSpan.FromMinutes(1);
-    private static readonly TimeSpan s_archiveGap = TimeSpan.FromMinutes(10);
+    /// <param name="plan">The interval and the retention.</param>
+    /// <param name="owner">The member whose backups these are.</param>
+    /// <param name="target">The destination.</param>
+    /// <param name="archive">Archives the log between backups; null without <c>--backup-log</c>.</param>
+    /// <param name="time">Clock.</param>
+    /// <param name="log">Log of the process.</param>
+    public BackupSchedule(
+        BackupPlan plan, BackupOwner owner, IBackupTarget target, LogArchive? archive, TimeProvider time, ILogger log)
+    {
+        (_interval, _owner, Target, Archive, _time) = (plan.Interval, owner, target, archive, time);
+        _log = log.ForContext<BackupSchedule>().ForContext("target", target.Location);
+        _catalog = new BackupCatalog(owner, target, _log);
+        _pruner = new BackupPruner(plan.Retention, owner, target, _catalog, archive, time, _log);
+    }
 
-    private readonly ILogger _log = log.ForContext<BackupSchedule>().ForContext("target", target.Location);
-    private readonly HashSet<ulong> _others = [];
+    /// <summary>The destination.</summary>
+    public IBackupTarget Target { get; }
 
-    /// <summary>Where to.</summary>
-    public IBackupTarget Target => target;
+    /// <summary>Archives the log between backups; null without <c>--backup-log</c>.</summary>
+    public LogArchive? Archive { get; }
 
-    /// <summary>Copies the log between them; null: it is not wanted.</summary>
-    public LogArchive? Archive => archive;
-
-    /// <summary>What has to run, each until it is cancelled. A directory that does not answer holds up nobody who starts them.</summary>
-    public IReadOnlyList<Func<CancellationToken, Task>> Jobs => archive is null ? [Apart(RunAsync)] : [Apart(RunAsync), Apart(archive.RunAsync)];
-
-    /// <summary>Told of each backup.</summary>
+    /// <summary>Called with the result of each attempt.</summary>
     public Action<BackupResult> Finished { get; set; } = static _ => { };
 
-    /// <summary>Goes on until it is cancelled.</summary>
-    public async Task RunAsync(CancellationToken cancellation)
+    /// <summary>Called with the newest intact backup that already existed, and its size.</summary>
+    public Action<BackupName, long> Found
     {
-        TimeSpan retry = s_retryMin;
+        set => _catalog.Found = value;
+    }
+
+    /// <summary>Whether a backup should be saved before its time, to end a log gap or replace a lost one.</summary>
+    private bool IsWantedEarly =>
+        Archive is { NeedsBackup: true } || (_catalog.LastSaved is { } saved && !_catalog.IsVerified(saved));
+
+    /// <summary>Runs until it is cancelled.</summary>
+    /// <param name="snapshots">The source of the state.</param>
+    /// <param name="cancellation">Stops the schedule.</param>
+    public async Task RunAsync(DatabaseSnapshots snapshots, CancellationToken cancellation)
+    {
         while (true)
         {
+            Task wake = Archive?.NextGap ?? s_never;
             TimeSpan pause;
             try
             {
-                IReadOnlyList<string> files = await target.ListAsync(cancellation).ConfigureAwait(false);
-                WarnOfOthers(files);
-                pause = DueIn(files);
-                if (pause <= TimeSpan.Zero)
-                {
-                    await MakeAsync(owner.NextSequence(files), cancellation).ConfigureAwait(false);
-                    await TryPruneAsync(cancellation).ConfigureAwait(false);
-                }
-                else
-                {
-                    pause = Shorter(pause, archive is null ? s_pauseMax : s_archiveLook);
-                }
-                retry = s_retryMin;
+                pause = await StepAsync(snapshots, cancellation).ConfigureAwait(false);
+                _retry.Reset();
             }
-            catch (Exception error)
+            catch (Exception error) when (!cancellation.IsCancellationRequested)
             {
-                cancellation.ThrowIfCancellationRequested();
-                pause = Shorter(retry, plan.Interval);
-                retry = Shorter(retry * 2, s_retryMax);
-                Report(error, pause);
+                (pause, wake) = (NextRetry(), s_never);
+                _log.WithError(error).ForContext("retry-after", pause).Error("failed to save a backup");
+                Finished(new BackupResult(Target, _time.GetUtcNow(), 0, 0, TimeSpan.Zero, BackupLogging.Reason(error)));
             }
-            if (pause > TimeSpan.Zero)
-                await Task.Delay(pause, time, cancellation).ConfigureAwait(false);
+            await wake.WaitAsync(pause, _time, cancellation).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            cancellation.ThrowIfCancellationRequested();
         }
     }
 
-    internal static string Reason(Exception error) =>
-        error is DiskFailedException failed ? failed.Summary : error.Message;
-
-    private static Func<CancellationToken, Task> Apart(Func<CancellationToken, Task> run) => cancellation => Task.Run(() => run(cancellation), cancellation);
-
-    private static TimeSpan Shorter(TimeSpan one, TimeSpan other) => one < other ? one : other;
-
-    private TimeSpan DueIn(IReadOnlyList<string> files)
+    /// <summary>At shutdown: saves a backup if the archived log has no verified backup to start from.</summary>
+    /// <exception cref="IOException">The backup failed.</exception>
+    public async Task EnsureLogHasBackupAsync(DatabaseSnapshots snapshots, CancellationToken cancellation)
     {
-        DateTimeOffset now = time.GetUtcNow();
-        // A clock that was set back must not keep backups waiting.
-        if (owner.BackupsIn(files) is not [.., var newest] || newest.Time > now)
-            return TimeSpan.Zero;
-        TimeSpan interval = archive is { NeedsBackup: true } ? Shorter(s_archiveGap, plan.Interval) : plan.Interval;
-        return newest.Time + interval - now;
+        if (Archive is not { NeedsBackup: true })
+            return;
+        await InspectAsync(cancellation).ConfigureAwait(false);
+        if (Archive.NeedsBackup)
+            await SaveAsync(snapshots, cancellation).ConfigureAwait(false);
     }
 
-    private void WarnOfOthers(IReadOnlyList<string> files)
+    /// <summary>Saves a backup if one is due, and returns the time until the next step.</summary>
+    private async Task<TimeSpan> StepAsync(DatabaseSnapshots snapshots, CancellationToken cancellation)
     {
-        foreach (ulong other in owner.OthersIn(files).Where(_others.Add))
+        await InspectAsync(cancellation).ConfigureAwait(false);
+        TimeSpan? age = AgeOfLastBackup();
+        TimeSpan spacing = IsWantedEarly ? Backoff.Min(_early.Delay, _interval) : _interval;
+        if (age < spacing)
+            return Backoff.Min(spacing - age.Value, s_inspectionInterval);
+        BackupName saved = await SaveOrPruneAsync(snapshots, cancellation).ConfigureAwait(false);
+        // Early backups in quick succession are spaced further and further apart.
+        if (age < Backoff.Min(_interval, 2 * Backoff.Limit))
+            _early.Next(Backoff.Limit);
+        else
+            _early.Reset();
+        await _pruner.AfterSuccessAsync(saved, cancellation).ConfigureAwait(false);
+        return TimeSpan.Zero;
+    }
+
+    private async Task InspectAsync(CancellationToken cancellation)
+    {
+        await _catalog.RefreshAsync(cancellation).ConfigureAwait(false);
+        if (Archive is not null)
+            await Archive.TryResumeAsync(_catalog.Files, cancellation).ConfigureAwait(false);
+        await _catalog.FindNewestAsync(again: false, cancellation).ConfigureAwait(false);
+        if (_catalog.Newest is { } newest)
+            Archive?.Confirm(newest);
+    }
+
+    /// <summary>Null without a backup, or if the clock was set back, which must not postpone backups.</summary>
+    private TimeSpan? AgeOfLastBackup()
+    {
+        TimeSpan? age = _time.GetUtcNow() - (_catalog.LastSaved ?? _catalog.Newest)?.Time;
+        return age >= TimeSpan.Zero ? age : null;
+    }
+
+    /// <summary>While failed attempts leave files that cannot be deleted, retries slow down to the interval.</summary>
+    private TimeSpan NextRetry()
+    {
+        bool leavesFiles = _catalog.Discarded is [var last, ..] && last.Sequence > (_catalog.Newest?.Sequence ?? 0);
+        return _retry.Next(Backoff.Min(_interval, leavesFiles ? TimeSpan.FromDays(1) : Backoff.Limit));
+    }
+
+    /// <summary>Prunes after every failure, because not every destination reports that it is full.</summary>
+    private async Task<BackupName> SaveOrPruneAsync(DatabaseSnapshots snapshots, CancellationToken cancellation)
+    {
+        for (bool isFirstAttempt = true; ; isFirstAttempt = false)
         {
-            _log.Warning(
-                "cluster {OtherClusterId:x} has backups of a member {Name} in the same place as this cluster {ClusterId:x}; they are left alone",
-                other, owner.Member, owner.Cluster);
+            try
+            {
+                return await SaveAsync(snapshots, cancellation).ConfigureAwait(false);
+            }
+            catch (IOException error) when (!cancellation.IsCancellationRequested)
+            {
+                bool isFull = error is DestinationFullException;
+                bool hasPruned = await _pruner.BeforeRetryAsync(isFull, cancellation).ConfigureAwait(false);
+                if (!(isFull && hasPruned && isFirstAttempt))
+                    throw;
+            }
         }
     }
 
-    private async Task MakeAsync(long sequence, CancellationToken cancellation)
+    private async Task<BackupName> SaveAsync(DatabaseSnapshots snapshots, CancellationToken cancellation)
     {
-        archive?.Announce(sequence);
-        long started = time.GetTimestamp();
-        // Before the state is taken: what is copied to the log behind it is never older than its name.
-        DateTimeOffset began = time.GetUtcNow();
+        long sequence = _catalog.NextSequence();
+        Archive?.Announce(sequence);
+        long started = _time.GetTimestamp();
+        // Read before the state is pinned, so that no log file with later entries has an earlier time.
+        DateTimeOffset began = _time.GetUtcNow();
         BackupName? name = null;
         BackupWriter? writer = null;
         try
         {
             await snapshots.SendAsync(state =>
             {
-                name = owner.NewName(began, state.History.Revision, sequence);
-                archive?.Begin(name, state.AppliedIndex);
-                return writer = new BackupWriter(target, name.ToString());
+                name = _owner.NewName(began, state.History.Revision, sequence);
+                Archive?.Begin(name, new Raft.EntryId(state.AppliedTerm, state.AppliedIndex));
+                return writer = new BackupWriter(Target, name.ToString());
             }, cancellation).ConfigureAwait(false);
-            await writer!.CompleteAsync(cancellation).ConfigureAwait(false);
+            if (Archive is not null)
+                await Archive.TryWriteFirstFileAsync(cancellation).ConfigureAwait(false);
+            await CommitAsync(name!, writer!, cancellation).ConfigureAwait(false);
+        }
+        catch (Exception) when (!cancellation.IsCancellationRequested)
+        {
+            Archive?.Abort(sequence);
+            throw;
         }
         finally
         {
             if (writer is not null)
                 await writer.DisposeAsync().ConfigureAwait(false);
         }
-        await ProveAsync(name!, writer.Bytes, cancellation).ConfigureAwait(false);
-        archive?.Confirm(name!);
-        TimeSpan took = time.GetElapsedTime(started);
-        _log.ForContext("file", name!.ToString()).ForContext("revision", name.Revision).ForContext("bytes", writer.Bytes).ForContext("took", took)
-            .Information("saved and verified a backup");
-        Finished(new BackupResult(target, time.GetUtcNow(), name.Revision, writer.Bytes, took, Error: null));
+        _catalog.Add(name!);
+        Archive?.Confirm(name!);
+        TimeSpan took = _time.GetElapsedTime(started);
+        _log.WithFile(name!).ForContext("revision", name!.Revision).ForContext("bytes", writer!.Bytes)
+            .ForContext("took", took).Information("saved and verified a backup");
+        Finished(new BackupResult(Target, _time.GetUtcNow(), name.Revision, writer.Bytes, took, Error: null));
+        return name;
     }
 
-    private async Task ProveAsync(BackupName name, long bytes, CancellationToken cancellation)
+    private async Task CommitAsync(BackupName name, BackupWriter writer, CancellationToken cancellation)
     {
         try
         {
-            await BackupProof.CheckAsync(target, name.ToString(), bytes, cancellation).ConfigureAwait(false);
+            await writer.CompleteAsync(cancellation).ConfigureAwait(false);
+            await BackupVerifier.VerifyAsync(Target, name.ToString(), writer.Checksum, cancellation)
+                .ConfigureAwait(false);
         }
-        catch (IOException)
+        catch (Exception) when (!cancellation.IsCancellationRequested)
         {
-            // It would count as the newest one.
-            await target.DeleteAsync(name.ToString(), cancellation).ConfigureAwait(false);
+            // The file may exist even if the commit reported a failure. The pruner retries a failed deletion.
+            _catalog.Discard(name);
+            await Target.DeleteAsync(name.ToString(), cancellation)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             throw;
         }
-    }
-
-    /// <summary>The new backup is good whatever becomes of the old ones; the next one tries again to remove them.</summary>
-    private async Task TryPruneAsync(CancellationToken cancellation)
-    {
-        try
-        {
-            await PruneAsync(cancellation).ConfigureAwait(false);
-        }
-        catch (IOException error)
-        {
-            _log.ForContext("error", Reason(error)).Warning("failed to remove old backups");
-        }
-    }
-
-    private async Task PruneAsync(CancellationToken cancellation)
-    {
-        IReadOnlyList<string> files = await target.ListAsync(cancellation).ConfigureAwait(false);
-        IReadOnlyList<BackupName> backups = owner.BackupsIn(files);
-        IReadOnlyList<BackupName> surplus = plan.Retention.Surplus(backups, time.GetUtcNow());
-        foreach (BackupName old in surplus)
-        {
-            await target.DeleteAsync(old.ToString(), cancellation).ConfigureAwait(false);
-            _log.ForContext("file", old.ToString()).Information("removed an old backup");
-        }
-        if (archive is not null && backups.Except(surplus).ToArray() is { Length: > 0 } kept)
-            await archive.PruneAsync(files, kept, cancellation).ConfigureAwait(false);
-    }
-
-    private void Report(Exception error, TimeSpan pause)
-    {
-        string reason = Reason(error);
-        _log.ForContext("error", reason).ForContext("retry-after", pause).Error("failed to save a backup");
-        Finished(new BackupResult(target, time.GetUtcNow(), Revision: 0, Bytes: 0, TimeSpan.Zero, reason));
     }
 }

@@ -16,12 +16,17 @@ internal sealed class BackupWriter(IBackupTarget target, string name) : IRespons
     /// <summary>Bytes written.</summary>
     public long Bytes { get; private set; }
 
+    /// <summary>The SHA-256 at the end of the file, once it was written.</summary>
+    public ReadOnlyMemory<byte> Checksum { get; private set; }
+
     /// <inheritdoc/>
     public async ValueTask WriteAsync(SnapshotResponse message, CancellationToken cancellation)
     {
         _file ??= await target.CreateAsync(name, (long)message.RemainingBytes + message.Blob.Length + ChecksumBytes, cancellation).ConfigureAwait(false);
         await _file.WriteAsync(message.Blob.Memory, cancellation).ConfigureAwait(false);
         Bytes += message.Blob.Length;
+        if (message is { RemainingBytes: 0, Blob.Length: ChecksumBytes })
+            Checksum = message.Blob.ToByteArray();
     }
 
     /// <summary>Everything was written.</summary>

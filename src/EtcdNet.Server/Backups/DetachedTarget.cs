@@ -13,6 +13,11 @@ internal sealed class DetachedTarget(IBackupTarget target, TimeProvider time) : 
     /// <summary>What a stop gives a place that does answer, to remove what is unfinished there.</summary>
     public static readonly TimeSpan CleanUpLimit = TimeSpan.FromSeconds(1);
 
+    /// <summary>A call that takes longer fails, so that a hung destination is reported as a failed backup.</summary>
+    public static readonly TimeSpan CallLimit = TimeSpan.FromMinutes(10);
+
+    private Task _overdue = Task.CompletedTask;
+
     /// <inheritdoc/>
     public string Location => target.Location;
 
@@ -21,16 +26,16 @@ internal sealed class DetachedTarget(IBackupTarget target, TimeProvider time) : 
 
     /// <inheritdoc/>
     public Task<IReadOnlyList<string>> ListAsync(CancellationToken cancellation) =>
-        Task.Run(() => target.ListAsync(cancellation), cancellation).WaitAsync(cancellation);
+        WaitAsync(Start(() => target.ListAsync(cancellation), cancellation), cancellation);
 
     /// <inheritdoc/>
     public async Task<IBackupFile> CreateAsync(string name, long bytes, CancellationToken cancellation)
     {
-        Task<IBackupFile> created = Task.Run(() => target.CreateAsync(name, bytes, cancellation), cancellation);
+        Task<IBackupFile> created = Start(() => target.CreateAsync(name, bytes, cancellation), cancellation);
         var file = new DetachedFile(this, created, cancellation);
         try
         {
-            await created.WaitAsync(cancellation).ConfigureAwait(false);
+            await WaitAsync(created, cancellation).ConfigureAwait(false);
             return file;
         }
         catch
@@ -49,8 +54,12 @@ internal sealed class DetachedTarget(IBackupTarget target, TimeProvider time) : 
         {
             while (true)
             {
-                next = Task.Run(() => (pieces ??= target.ReadAsync(name, cancellation).GetAsyncEnumerator(cancellation)).MoveNextAsync().AsTask(), cancellation);
-                if (!await next.WaitAsync(cancellation).ConfigureAwait(false))
+                next = Start(() =>
+                {
+                    pieces ??= target.ReadAsync(name, cancellation).GetAsyncEnumerator(cancellation);
+                    return pieces.MoveNextAsync().AsTask();
+                }, cancellation);
+                if (!await WaitAsync(next, cancellation).ConfigureAwait(false))
                     break;
                 yield return pieces!.Current;
             }
@@ -63,22 +72,50 @@ internal sealed class DetachedTarget(IBackupTarget target, TimeProvider time) : 
 
     /// <inheritdoc/>
     public Task DeleteAsync(string name, CancellationToken cancellation) =>
-        Task.Run(() => target.DeleteAsync(name, cancellation), cancellation).WaitAsync(cancellation);
+        WaitAsync(Start(() => WithResultAsync(target.DeleteAsync(name, cancellation)), cancellation), cancellation);
 
     /// <inheritdoc/>
     public void Dispose() => target.Dispose();
 
+    private static async Task<bool> WithResultAsync(Task call)
+    {
+        await call.ConfigureAwait(false);
+        return true;
+    }
+
+    /// <summary>Starts no call while an earlier one is overdue, because each would block another thread.</summary>
+    private Task<T> Start<T>(Func<Task<T>> call, CancellationToken cancellation) =>
+        Volatile.Read(ref _overdue).IsCompleted ? Task.Run(call, cancellation) : Task.FromException<T>(NotResponding());
+
+    private async Task<T> WaitAsync<T>(Task<T> call, CancellationToken cancellation)
+    {
+        try
+        {
+            return await call.WaitAsync(CallLimit, time, cancellation).ConfigureAwait(false);
+        }
+        catch (TimeoutException)
+        {
+            Volatile.Write(ref _overdue, call);
+            throw NotResponding();
+        }
+    }
+
+    private IOException NotResponding() => new($"{Location} has not responded for {CallLimit.TotalMinutes} minutes");
+
     /// <summary>Cleans up behind the last call, whenever that returns. A stop waits a moment for it.</summary>
     private async Task EndAsync(Task last, Func<ValueTask> dispose, CancellationToken cancellation)
     {
-        Task ended = Task.Run(async () =>
+        Task<bool> ended = Task.Run(async () =>
         {
             await last.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             await dispose().ConfigureAwait(false);
+            return true;
         }, CancellationToken.None);
+        if (!Volatile.Read(ref _overdue).IsCompleted)
+            return;
         try
         {
-            await ended.WaitAsync(cancellation).ConfigureAwait(false);
+            await WaitAsync(ended, cancellation).ConfigureAwait(false);
         }
         catch (OperationCanceledException) when (cancellation.IsCancellationRequested)
         {
@@ -97,10 +134,11 @@ internal sealed class DetachedTarget(IBackupTarget target, TimeProvider time) : 
         public async ValueTask DisposeAsync() =>
             await place.EndAsync(_last, () => created.IsCompletedSuccessfully ? created.Result.DisposeAsync() : ValueTask.CompletedTask, stop).ConfigureAwait(false);
 
-        private Task RunAsync(Func<IBackupFile, Task> call, CancellationToken cancellation)
+        private Task<bool> RunAsync(Func<IBackupFile, Task> call, CancellationToken cancellation)
         {
-            _last = Task.Run(() => call(created.Result), cancellation);
-            return _last.WaitAsync(cancellation);
+            Task<bool> started = place.Start(() => WithResultAsync(call(created.Result)), cancellation);
+            _last = started;
+            return place.WaitAsync(started, cancellation);
         }
     }
 }

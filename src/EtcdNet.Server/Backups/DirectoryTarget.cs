@@ -1,4 +1,5 @@
 using System.Runtime.CompilerServices;
+using System.Runtime.InteropServices;
 using EtcdNet.Storage.Disk;
 
 namespace EtcdNet.Server.Backups;
@@ -13,8 +14,14 @@ public sealed class DirectoryTarget(string directory, Func<IDisk> newDisk) : IBa
     private const string UnfinishedSuffix = ".part";
     private const int PieceBytes = 1 << 20;
 
-    // What a member needs itself when its data is on the same file system.
-    private const long ReserveBytes = 256L << 20;
+    // Two directories are taken to share a file system if their free space differs by less than this.
+    private const long SameVolumeToleranceBytes = 1 << 20;
+
+    // ENOSPC and EDQUOT.
+    private static readonly string[] s_fullReasons =
+        [Marshal.GetPInvokeErrorMessage(28), Marshal.GetPInvokeErrorMessage(122)];
+
+    private IReadOnlyList<DiskReserve> _reserves = [];
 
     /// <inheritdoc/>
     public string Location => directory;
@@ -33,16 +40,14 @@ public sealed class DirectoryTarget(string directory, Func<IDisk> newDisk) : IBa
     /// <inheritdoc/>
     public Task<IBackupFile> CreateAsync(string name, long bytes, CancellationToken cancellation)
     {
-        IDisk disk = newDisk();
-        if (!disk.DirectoryExists(directory))
-            disk.CreateDirectoryDurably(directory);
-        // Of an attempt that was killed.
-        foreach (string unfinished in disk.List(directory).Where(file => IsUnfinished(file, name)))
-            disk.Delete(Path.Combine(directory, unfinished));
-        long free = disk.FreeBytes(directory);
-        if (free < bytes + ReserveBytes)
-            throw new IOException($"there is no room in {directory}: the backup has {bytes} bytes, {free} are free, and {ReserveBytes} have to stay free");
-        return Task.FromResult<IBackupFile>(new PartFile(disk, Path.Combine(directory, name)));
+        try
+        {
+            return Task.FromResult<IBackupFile>(Create(newDisk(), name, bytes));
+        }
+        catch (DiskFailedException error) when (IsFull(error))
+        {
+            throw new DestinationFullException(error.Summary, error);
+        }
     }
 
     /// <inheritdoc/>
@@ -78,13 +83,48 @@ public sealed class DirectoryTarget(string directory, Func<IDisk> newDisk) : IBa
         // Nothing is open between two calls.
     }
 
+    /// <summary>The same directory, leaving the member's reserves free if it shares their file system.</summary>
+    internal DirectoryTarget Sparing(IReadOnlyList<DiskReserve> reserves) =>
+        new(directory, newDisk) { _reserves = reserves };
+
+    private static bool IsFull(DiskFailedException error) =>
+        s_fullReasons.Any(reason => error.Reason.StartsWith(reason, StringComparison.Ordinal));
+
+    private PartFile Create(IDisk disk, string name, long bytes)
+    {
+        if (!disk.DirectoryExists(directory))
+            disk.CreateDirectoryDurably(directory);
+        // Of an attempt that was killed.
+        foreach (string unfinished in disk.List(directory).Where(file => IsUnfinished(file, name)))
+            disk.Delete(Path.Combine(directory, unfinished));
+        // A quarter more than the reserve, so that a backup does not bring the member to the brink of NOSPACE.
+        long reserved = _reserves.Where(reserve => SharesVolume(disk, reserve.Directory))
+            .Select(static reserve => reserve.Bytes + (reserve.Bytes / 4)).DefaultIfEmpty().Max();
+        long free = disk.FreeBytes(directory);
+        if (free - reserved >= bytes)
+            return new PartFile(disk, newDisk, Path.Combine(directory, name));
+        string shared = reserved == 0 ? "" : $", {reserved} of them reserved for the member's data on the same volume";
+        throw new DestinationFullException(
+            $"not enough space in {directory}: the file needs {bytes} bytes and {free} are free{shared}; "
+            + "add space or lower --backup-retention");
+    }
+
+    /// <summary>Compares free space, not devices: overlays, subvolumes and ZFS datasets share it too.</summary>
+    private bool SharesVolume(IDisk disk, string other)
+    {
+        (long before, long theirs, long after) =
+            (disk.FreeBytes(directory), disk.FreeBytes(other), disk.FreeBytes(directory));
+        return Math.Min(before, after) - theirs < SameVolumeToleranceBytes
+            && theirs - Math.Max(before, after) < SameVolumeToleranceBytes;
+    }
+
     /// <summary>Other members may be writing there, also those of another cluster, and this one a file of the other kind.</summary>
     private static bool IsUnfinished(string file, string name) =>
         file.EndsWith(Path.GetExtension(name) + UnfinishedSuffix, StringComparison.Ordinal)
         && BackupName.OfFile(file[..^UnfinishedSuffix.Length]) is { } unfinished && BackupName.OfFile(name) is { } next
         && unfinished.Member == next.Member && unfinished.Cluster == next.Cluster;
 
-    private sealed class PartFile(IDisk disk, string path) : IBackupFile
+    private sealed class PartFile(IDisk disk, Func<IDisk> newDisk, string path) : IBackupFile
     {
         // Small enough that the member's log never waits long behind it for the same disk.
         private const long BytesPerSync = 8 << 20;
@@ -94,24 +134,22 @@ public sealed class DirectoryTarget(string directory, Func<IDisk> newDisk) : IBa
         private long _synced;
         private bool _isComplete;
 
-        public Task WriteAsync(ReadOnlyMemory<byte> bytes, CancellationToken cancellation)
+        public Task WriteAsync(ReadOnlyMemory<byte> bytes, CancellationToken cancellation) => Run(() =>
         {
             _file.Write(_length, bytes.Span);
             _length += bytes.Length;
             if (_length - _synced >= BytesPerSync)
                 Sync();
-            return Task.CompletedTask;
-        }
+        });
 
-        public Task CompleteAsync(CancellationToken cancellation)
+        public Task CompleteAsync(CancellationToken cancellation) => Run(() =>
         {
             Sync();
             _file.Dispose();
             disk.Rename(path + UnfinishedSuffix, path);
             disk.SyncDirectory(Path.GetDirectoryName(path)!);
             _isComplete = true;
-            return Task.CompletedTask;
-        }
+        });
 
         public ValueTask DisposeAsync()
         {
@@ -120,13 +158,27 @@ public sealed class DirectoryTarget(string directory, Func<IDisk> newDisk) : IBa
                 return ValueTask.CompletedTask;
             try
             {
-                disk.Delete(path + UnfinishedSuffix);
+                // A disk that has failed rejects every further change, including this one.
+                newDisk().Delete(path + UnfinishedSuffix);
             }
             catch (IOException)
             {
                 // The next attempt removes it.
             }
             return ValueTask.CompletedTask;
+        }
+
+        private static Task Run(Action change)
+        {
+            try
+            {
+                change();
+                return Task.CompletedTask;
+            }
+            catch (DiskFailedException error) when (IsFull(error))
+            {
+                throw new DestinationFullException(error.Summary, error);
+            }
         }
 
         private void Sync()

@@ -6,270 +6,337 @@ using Serilog;
 namespace EtcdNet.Server.Backups;
 
 /// <summary>
-/// Copies what is applied to the place of the backups (<c>--backup-log</c>), so that every revision between them can be restored. The entries come
-/// from memory, where they wait as long as there is room for them; when there is a gap all the same, the next backup begins a new chain.
+/// Copies applied entries from the WAL to a backup destination (<c>--backup-log</c>), so that every revision between
+/// backups can be restored. A hold keeps WAL segments until they are archived. If entries are lost anyway, the archive
+/// reports a gap and the next backup starts a new chain. Thread-safe.
 /// </summary>
-/// <param name="owner">Whose log it is.</param>
-/// <param name="target">Where to.</param>
-/// <param name="entries">The log.</param>
-/// <param name="holds">Keeps entries that are still to be copied.</param>
-/// <param name="status">Up to where it is applied.</param>
-/// <param name="time">Clock.</param>
-/// <param name="log">Log of the process.</param>
-internal sealed class LogArchive(BackupOwner owner, IBackupTarget target, EntryLog entries, EntryHolds holds, IConsensusStatus status, TimeProvider time, ILogger log)
+internal sealed class LogArchive : IDisposable
 {
-    /// <summary>What may be lost when everything but the backups is lost.</summary>
-    public static readonly TimeSpan Interval = TimeSpan.FromSeconds(10);
+    // Once this many backups have succeeded, a log file that still cannot be read is considered lost.
+    private const int BackupsBeforeAbandoningResume = 2;
+    private const string EntriesGone =
+        "the WAL no longer has entries that were not archived (replaced by a leader's snapshot, or removed to free "
+        + "disk space)";
 
-    /// <summary>A piece is written before its time when it is so large.</summary>
-    public const int PieceBytesMax = 8 << 20;
+    private static readonly TimeSpan s_backlogCheck = TimeSpan.FromSeconds(1);
 
-    private static readonly TimeSpan s_look = TimeSpan.FromSeconds(1);
+    private readonly BackupOwner _owner;
+    private readonly IBackupTarget _target;
+    private readonly Wal _wal;
+    private readonly IConsensusStatus _status;
+    private readonly TimeProvider _time;
+    private readonly ILogger _log;
 
-    private readonly ILogger _log = log.ForContext<LogArchive>().ForContext("target", target.Location);
-    private readonly EntryHolds.Hold _hold = holds.Add();
+    // Serializes resuming and copying. It is held across IO; _gate, which guards the fields below, is not.
+    private readonly SemaphoreSlim _copying = new(1);
     private readonly Lock _gate = new();
+    private readonly HashSet<BackupName> _abandoned = [];
+    private WalHold _hold;
+    private TaskCompletionSource _nextGap = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private bool _isResumed;
-    private BackupName? _chain;
-    private ulong _next;
-    private DateTimeOffset _written;
-    private long _newest;
-    private bool _isRestorable;
+    private int _backupsBeforeResume;
+    private LogChain? _chain;
+    private PendingFile? _pending;
+    private DateTimeOffset _latestTime;
+    private long _announced;
+    private long _confirmed;
 
-    /// <summary>Without a chain only a new backup makes entries worth anything.</summary>
+    /// <summary>Holds the complete WAL until it is known where the archive ends.</summary>
+    public LogArchive(
+        BackupOwner owner, IBackupTarget target, Wal wal, IConsensusStatus status, TimeProvider time, ILogger log)
+    {
+        (_owner, _target, _wal, _status, _time) = (owner, target, wal, status, time);
+        _log = log.ForContext<LogArchive>().ForContext("target", target.Location);
+        _hold = NewHold(0);
+    }
+
+    /// <summary>Whether it is known where the archive ends.</summary>
+    public bool IsResumed => Volatile.Read(ref _isResumed);
+
+    /// <summary>Whether new revisions cannot be restored until another backup is verified.</summary>
     public bool NeedsBackup
     {
         get
         {
             lock (_gate)
-                return _isResumed && _chain is null;
+                return _isResumed && (_chain is null || _confirmed < _chain.Backup.Sequence);
         }
     }
 
-    /// <summary>Told when everything that was applied at a time can be restored.</summary>
+    /// <summary>Completes when the next gap is found.</summary>
+    public Task NextGap => Volatile.Read(ref _nextGap).Task;
+
+    /// <summary>Called when everything that was applied at the given time can be restored.</summary>
     public Action<DateTimeOffset> Copied { get; set; } = static _ => { };
 
-    /// <summary>Goes on until it is cancelled.</summary>
-    public async Task RunAsync(CancellationToken cancellation)
+    /// <summary>Called with the current time when a gap is found.</summary>
+    public Action<DateTimeOffset> GapFound { get; set; } = static _ => { };
+
+    /// <summary>Copies at every interval, and sooner under heavy writes, until it is cancelled.</summary>
+    public async Task RunAsync(TimeSpan interval, CancellationToken cancellation)
     {
-        await ResumeAsync(cancellation).ConfigureAwait(false);
-        long looked = time.GetTimestamp();
+        (long copiedAt, long copiedBytes, bool hasFailed) = (_time.GetTimestamp(), _wal.WrittenBytes, false);
         while (true)
         {
-            await Task.Delay(s_look, time, cancellation).ConfigureAwait(false);
-            bool isTime = time.GetElapsedTime(looked) >= Interval;
-            if (isTime)
-                looked = time.GetTimestamp();
-            try
-            {
-                await CopyAsync(isTime, cancellation).ConfigureAwait(false);
-            }
-            catch (Exception error)
-            {
-                cancellation.ThrowIfCancellationRequested();
-                _log.ForContext("error", BackupSchedule.Reason(error)).Warning("failed to copy the log to the backups, and will try again");
-                await Task.Delay(Interval, time, cancellation).ConfigureAwait(false);
-            }
+            await Task.Delay(Backoff.Min(s_backlogCheck, interval), _time, cancellation).ConfigureAwait(false);
+            bool hasBacklog = _wal.WrittenBytes - copiedBytes >= LogChain.FileBytesMax / 2;
+            if (_time.GetElapsedTime(copiedAt) < interval && (hasFailed || !hasBacklog))
+                continue;
+            (copiedAt, copiedBytes) = (_time.GetTimestamp(), _wal.WrittenBytes);
+            hasFailed = !await TryAsync(() => CopyAsync(cancellation), cancellation).ConfigureAwait(false);
         }
     }
 
-    /// <summary>
-    /// After a restart: goes on behind the last piece, if this log has the same entries. A cluster of the same name may have been here before, with other
-    /// ones at the same indexes.
-    /// </summary>
-    public async Task ResumeAsync(CancellationToken cancellation)
+    /// <summary>Archives all applied entries, resuming first if necessary.</summary>
+    /// <exception cref="IOException">The destination failed.</exception>
+    public Task CopyAsync(CancellationToken cancellation) => ExclusivelyAsync(async () =>
     {
-        try
+        if (!_isResumed)
         {
-            if (await FindLastAsync(cancellation).ConfigureAwait(false) is { } last)
-            {
-                NotBefore(last.Time);
-                Begin(last.Chain, last.Last);
-                Confirm(last.Chain);
-            }
+            IReadOnlyList<string> files = await _target.ListAsync(cancellation).ConfigureAwait(false);
+            await ResumeAsync(files, cancellation).ConfigureAwait(false);
         }
-        catch (Exception error)
-        {
+        DateTimeOffset began = _time.GetUtcNow();
+        ulong applied = _status.Current.AppliedIndex;
+        while (await CopyNextFileAsync(applied, cancellation).ConfigureAwait(false))
             cancellation.ThrowIfCancellationRequested();
-            _log.ForContext("error", BackupSchedule.Reason(error)).Warning("cannot tell how far the log was copied to the backups; from here on revisions can be restored again after the next backup");
-        }
-        lock (_gate)
-            _isResumed = true;
-    }
+        if (!NeedsBackup)
+            Copied(began);
+    }, cancellation);
 
-    /// <summary>
-    /// The next backup is about to begin: before its state is taken. Whatever is written from now on bears its number, so that what does not can never be
-    /// something that is missing in it.
-    /// </summary>
-    /// <param name="sequence">Its number.</param>
+    /// <summary>After a restart: continues the chain of the newest backup. A failure is logged and retried.</summary>
+    /// <param name="files">A listing of the destination.</param>
+    /// <param name="cancellation">Cancels the reads.</param>
+    public Task TryResumeAsync(IReadOnlyList<string> files, CancellationToken cancellation) =>
+        IsResumed
+            ? Task.CompletedTask
+            : TryAsync(() => ExclusivelyAsync(() => ResumeAsync(files, cancellation), cancellation), cancellation);
+
+    /// <summary>Call before a backup pins its state. Files that are named from now on carry its number.</summary>
     public void Announce(long sequence)
     {
         lock (_gate)
-            _newest = Math.Max(_newest, sequence);
+        {
+            _announced = Math.Max(_announced, sequence);
+            if (_chain is null)
+                Hold(0);
+        }
     }
 
-    /// <summary>A backup begins. If there is no chain, one begins with it.</summary>
+    /// <summary>Call when a backup has pinned its state. Starts a chain unless one exists.</summary>
     /// <param name="backup">The backup.</param>
-    /// <param name="appliedIndex">The last entry in it.</param>
-    public void Begin(BackupName backup, ulong appliedIndex)
+    /// <param name="last">The last entry in it.</param>
+    public void Begin(BackupName backup, EntryId last)
     {
         lock (_gate)
         {
             NotBefore(backup.Time);
-            if (_chain is not null)
-                return;
-            Follow(backup, appliedIndex + 1);
+            EndChainIfEntriesAreGone();
+            if (_isResumed && _chain is null)
+                MoveTo(LogChain.StartAt(backup, last));
         }
     }
 
-    /// <summary>A backup is whole: the chain that was there when it began can be used from it on.</summary>
+    /// <summary>Call before a backup is committed, so that its chain can be resumed after a crash.</summary>
+    public Task TryWriteFirstFileAsync(CancellationToken cancellation) =>
+        Volatile.Read(ref _chain)?.Base is null
+            ? Task.CompletedTask
+            : TryAsync(() => ExclusivelyAsync(() => CopyNextFileAsync(0, cancellation), cancellation), cancellation);
+
+    /// <summary>Records that a backup is verified: its chain can be restored from it on.</summary>
     public void Confirm(BackupName backup)
     {
         lock (_gate)
-            _isRestorable |= _chain is not null && backup.Sequence >= _chain.Sequence;
-    }
-
-    /// <summary>Removes pieces that no backup needs any more.</summary>
-    /// <param name="files">What is there.</param>
-    /// <param name="kept">The backups that are kept.</param>
-    /// <param name="cancellation">Ends waiting.</param>
-    /// <exception cref="IOException">They cannot be removed.</exception>
-    public async Task PruneAsync(IReadOnlyCollection<string> files, IReadOnlyCollection<BackupName> kept, CancellationToken cancellation)
-    {
-        // Only a backup that is on its chain can go on with a piece, and only with those that were written behind it.
-        foreach (LogName piece in owner.PiecesIn(files).Where(piece => !kept.Any(backup => backup.Sequence >= piece.Chain.Sequence && backup.Sequence <= piece.After)))
-            await target.DeleteAsync(piece.ToString(), cancellation).ConfigureAwait(false);
-    }
-
-    /// <summary>Copies what was applied and is not there yet.</summary>
-    /// <param name="all">Also what does not fill a piece.</param>
-    /// <param name="cancellation">Ends waiting.</param>
-    /// <exception cref="IOException">It could not be written.</exception>
-    public async Task CopyAsync(bool all, CancellationToken cancellation)
-    {
-        DateTimeOffset began = time.GetUtcNow();
-        ulong applied = status.Current.AppliedIndex;
-        while (Take(applied) is (var chain, { Count: > 0 } piece))
         {
-            if (!all && piece[^1].Index == applied && piece.Sum(static entry => (long)entry.Data.Length) < PieceBytesMax / 2)
-                return;
-            await WriteAsync(NameOf(chain, piece), LogPiece.Write(piece), cancellation).ConfigureAwait(false);
-            Follow(chain, piece[^1].Index + 1);
+            if (!_isResumed && backup.Sequence > _confirmed && backup.Sequence == _announced)
+                _backupsBeforeResume++;
+            _confirmed = Math.Max(_confirmed, backup.Sequence);
         }
-        if (IsRestorable)
-            Copied(began);
     }
 
-    /// <summary>The next entries; null without a chain, which ends where entries are gone.</summary>
-    private (BackupName Chain, IReadOnlyList<Entry> Piece)? Take(ulong applied)
+    /// <summary>Records that a backup failed. A chain that it started is useless and is abandoned.</summary>
+    public void Abort(long sequence)
     {
-        (BackupName? chain, ulong next) = Position();
-        if (chain is null || next > applied)
-            return null;
+        lock (_gate)
+        {
+            if (_chain?.Backup.Sequence == sequence)
+                _abandoned.Add(_chain.Backup);
+            if (_isResumed && (_chain is null || _chain.Backup.Sequence == sequence))
+                MoveTo(null);
+        }
+    }
+
+    /// <summary>Whether the chain was started by a backup that failed in this process.</summary>
+    public bool IsAbandoned(BackupName chain)
+    {
+        lock (_gate)
+            return _abandoned.Contains(chain);
+    }
+
+    /// <summary>Whether a restart would need the file to find its position, even if no backup needs it.</summary>
+    public bool IsNeededToResume(LogName file)
+    {
+        lock (_gate)
+            return !_isResumed || (_chain is { } chain && file.Chain == chain.Backup && file.Last >= chain.HeldFrom);
+    }
+
+    /// <summary>Leaves the hold in place: the WAL must keep unarchived entries until it is closed.</summary>
+    public void Dispose() => _copying.Dispose();
+
+    private async Task ResumeAsync(IReadOnlyList<string> files, CancellationToken cancellation)
+    {
+        if (_isResumed)
+            return;
+        IReadOnlyList<BackupName> backups = _owner.BackupsIn(files);
+        IReadOnlyList<LogName> pieces = backups is [.., var newest] ? LogName.Behind(newest, files) : [];
+        LogChain? chain = await FindPositionAsync(pieces, cancellation).ConfigureAwait(false);
+        lock (_gate)
+        {
+            _announced = Math.Max(_announced, _owner.NextSequence(files) - 1);
+            NotBefore(backups.Select(static backup => backup.Time).DefaultIfEmpty().Max());
+            NotBefore(pieces.Select(static piece => piece.Time).DefaultIfEmpty().Max());
+            _isResumed = true;
+            MoveTo(chain);
+            if (chain is null && backups.Count > 0)
+            {
+                ReportGap(pieces.Count == 0
+                    ? "no log was archived for the newest backup"
+                    : $"the WAL does not continue the archived log, which ends at entry {pieces[^1].Last}");
+            }
+        }
+    }
+
+    /// <summary>The position after the last intact file. A crash can leave later files that are damaged.</summary>
+    private async Task<LogChain?> FindPositionAsync(IReadOnlyList<LogName> pieces, CancellationToken cancellation)
+    {
+        IOException? failure = null;
+        LogChain? chain = null;
+        foreach (LogName piece in pieces.Reverse().TakeWhile(piece => piece.Last + 1 >= _wal.Reader.FirstIndex))
+        {
+            try
+            {
+                if (await LogFiles.ReadAsync(_target, piece, cancellation).ConfigureAwait(false) is not { } entries)
+                    continue;
+                chain = LogChain.Resume(piece.Chain, entries, _wal);
+                break;
+            }
+            catch (IOException error)
+            {
+                failure ??= error;
+            }
+        }
+        bool mayRetry = Volatile.Read(ref _backupsBeforeResume) < BackupsBeforeAbandoningResume;
+        return chain is null && failure is not null && mayRetry ? throw failure : chain;
+    }
+
+    /// <summary>Writes one file. Returns false if there was nothing to write.</summary>
+    private async Task<bool> CopyNextFileAsync(ulong applied, CancellationToken cancellation)
+    {
+        if (NextFile(applied) is not { } file)
+            return false;
+        await LogFiles.WriteAsync(_target, file.Name, file.Entries, cancellation).ConfigureAwait(false);
+        lock (_gate)
+        {
+            if (_pending == file)
+                MoveTo(LogChain.After(file.Name.Chain, file.Entries));
+        }
+        return true;
+    }
+
+    /// <summary>A failed file is retried under the same name, so that failures do not accumulate files.</summary>
+    private PendingFile? NextFile(ulong applied)
+    {
+        LogChain? chain;
+        lock (_gate)
+        {
+            EndChainIfEntriesAreGone();
+            if ((chain = _chain) is null || _pending is not null)
+                return _pending;
+        }
         try
         {
-            return (chain, entries.Entries(next, applied + 1, PieceBytesMax));
+            IReadOnlyList<Entry> entries = chain.ReadNextFile(_wal, Math.Min(applied, _wal.Reader.LastIndex));
+            lock (_gate)
+            {
+                if (entries.Count == 0 || _chain != chain)
+                    return null;
+                DateTimeOffset time = BackupName.WholeSeconds(NotBefore(_time.GetUtcNow()));
+                var name = new LogName(chain.Backup, entries[0].Index, entries[^1].Index, time, _announced);
+                return _pending = new PendingFile(name, entries);
+            }
         }
-        catch (LogCompactedException)
-        {
-            _log.Warning("writes came faster than the log could be copied to the backups; from entry {Index} on revisions can be restored again after the next backup", next);
-            Follow(null, ulong.MaxValue);
-            return null;
-        }
-    }
-
-    private bool IsRestorable
-    {
-        get
+        catch (Exception error) when (error is LogCompactedException or IOException)
         {
             lock (_gate)
-                return _isRestorable;
+            {
+                if (_chain == chain)
+                    ReportGap(error is IOException ? error.Message : EntriesGone);
+            }
+            return null;
         }
     }
 
-    private (BackupName? Chain, ulong Next) Position()
+    private void EndChainIfEntriesAreGone()
     {
-        lock (_gate)
-            return (_chain, _next);
+        if (_chain is not null && (_pending?.Name.Last + 1 ?? _chain.Next) < _wal.Reader.FirstIndex)
+            ReportGap(EntriesGone);
     }
 
-    private void Follow(BackupName? chain, ulong next)
+    private void ReportGap(string reason)
     {
-        lock (_gate)
+        _log.ForContext("reason", reason).Warning(
+            "gap in the archived log; later revisions can be restored again after the next backup, which is now due");
+        MoveTo(null);
+        GapFound(_time.GetUtcNow());
+        Interlocked.Exchange(ref _nextGap, new(TaskCreationOptions.RunContinuationsAsynchronously)).SetResult();
+    }
+
+    private void MoveTo(LogChain? chain)
+    {
+        (_chain, _pending) = (chain, null);
+        Hold(chain?.HeldFrom ?? ulong.MaxValue);
+    }
+
+    private void Hold(ulong from)
+    {
+        _hold.Move(from);
+        if (!_hold.IsDropped)
+            return;
+        _hold.Dispose();
+        _hold = NewHold(from);
+    }
+
+    private WalHold NewHold(ulong from) => _wal.Holds.Add($"backup log for {_target.Location}", from);
+
+    /// <summary>Times in file names never decrease, even if the clock is set back.</summary>
+    private DateTimeOffset NotBefore(DateTimeOffset time) => _latestTime = time > _latestTime ? time : _latestTime;
+
+    private async Task ExclusivelyAsync(Func<Task> work, CancellationToken cancellation)
+    {
+        await _copying.WaitAsync(cancellation).ConfigureAwait(false);
+        try
         {
-            (_chain, _next, _isRestorable) = (chain, next, _isRestorable && chain is not null);
-            _hold.Move(next);
+            await work().ConfigureAwait(false);
+        }
+        finally
+        {
+            _copying.Release();
         }
     }
 
-    private LogName NameOf(BackupName chain, IReadOnlyList<Entry> piece)
-    {
-        lock (_gate)
-            return new LogName(chain, piece[0].Index, piece[^1].Index, BackupName.WholeSeconds(NotBefore(time.GetUtcNow())), _newest);
-    }
-
-    /// <summary>The order of times tells which pieces go on from a backup, whatever is done to the clock.</summary>
-    private DateTimeOffset NotBefore(DateTimeOffset moment)
-    {
-        lock (_gate)
-            return _written = moment > _written ? moment : _written;
-    }
-
-    private bool Has(Entry known)
+    private async Task<bool> TryAsync(Func<Task> work, CancellationToken cancellation)
     {
         try
         {
-            Entry here = entries.Entries(known.Index, known.Index + 1, ulong.MaxValue)[0];
-            return here.Id == known.Id && here.Data.Span.SequenceEqual(known.Data.Span);
+            await work().ConfigureAwait(false);
+            return true;
         }
-        catch (Exception e) when (e is LogCompactedException or LogUnavailableException)
+        catch (Exception error) when (!cancellation.IsCancellationRequested)
         {
+            _log.WithError(error).Warning("failed to copy the log to the backups, and will try again");
             return false;
         }
     }
 
-    /// <summary>The last piece there, if it is one of this log.</summary>
-    private async Task<LogName?> FindLastAsync(CancellationToken cancellation)
-    {
-        IReadOnlyList<string> files = await target.ListAsync(cancellation).ConfigureAwait(false);
-        if (owner.PiecesIn(files) is not [.., var last])
-            return null;
-        // The one that the chain began with may never have been finished.
-        IReadOnlyList<BackupName> backups = owner.BackupsIn(files);
-        if (backups is not [.., var newest] || newest.Sequence < last.Chain.Sequence)
-            return null;
-        Announce(newest.Sequence);
-        NotBefore(backups.Max(static backup => backup.Time));
-        // Requests have ids that never come again; other entries may look alike.
-        IReadOnlyList<Entry> piece = await ReadAsync(last, cancellation).ConfigureAwait(false);
-        if (piece.LastOrDefault(static entry => entry is { Type: EntryType.Normal, Data.IsEmpty: false }) is { Index: > 0 } known && Has(known) && Has(piece[^1]))
-            return last;
-        _log.Warning("the log does not go on where its copy in the backups ends; from entry {Index} on revisions can be restored again after the next backup", last.Last + 1);
-        return null;
-    }
-
-    private async Task<IReadOnlyList<Entry>> ReadAsync(LogName name, CancellationToken cancellation)
-    {
-        var bytes = new MemoryStream();
-        await foreach (ReadOnlyMemory<byte> part in target.ReadAsync(name.ToString(), cancellation).ConfigureAwait(false))
-            bytes.Write(part.Span);
-        try
-        {
-            return LogPiece.Read(bytes.ToArray());
-        }
-        catch (InvalidDataException)
-        {
-            return [];
-        }
-    }
-
-    private async Task WriteAsync(LogName name, byte[] bytes, CancellationToken cancellation)
-    {
-        IBackupFile file = await target.CreateAsync(name.ToString(), bytes.Length, cancellation).ConfigureAwait(false);
-        await using (file.ConfigureAwait(false))
-        {
-            await file.WriteAsync(bytes, cancellation).ConfigureAwait(false);
-            await file.CompleteAsync(cancellation).ConfigureAwait(false);
-        }
-    }
+    private sealed record PendingFile(LogName Name, IReadOnlyList<Entry> Entries);
 }

@@ -27,13 +27,17 @@ public sealed partial record LogName(BackupName Chain, ulong First, ulong Last, 
     }
 
     /// <summary>
-    /// The pieces that a backup goes on with, in order: those of the newest chain of its cluster that began with it or before. There may be others with the
-    /// same entries, of a cluster with the same id that was restored since.
+    /// The files of the chain that continues a backup, in order. That is the chain that the backup started, or else
+    /// the newest earlier chain, preferably one that was written to after the backup began. Other chains can have the
+    /// same indexes: they belong to a restored cluster with the same ID, or were started by a backup that failed.
     /// </summary>
     public static IReadOnlyList<LogName> Behind(BackupName backup, IEnumerable<string> files)
     {
         LogName[] pieces = [.. new BackupOwner(backup.Member, backup.Cluster).PiecesIn(files).Where(piece => piece.Chain.Sequence <= backup.Sequence)];
-        return [.. pieces.Where(piece => piece.Chain == pieces[^1].Chain)];
+        LogName? chosen = pieces.LastOrDefault(piece => piece.Chain == backup)
+            ?? pieces.LastOrDefault(piece => piece.IsOf(backup, index: 0) && piece.Chain.Time <= backup.Time)
+            ?? pieces.LastOrDefault();
+        return [.. pieces.Where(piece => piece.Chain == chosen!.Chain)];
     }
 
     /// <summary>
@@ -43,6 +47,9 @@ public sealed partial record LogName(BackupName Chain, ulong First, ulong Last, 
     /// <param name="backup">The backup.</param>
     /// <param name="index">The last entry in it.</param>
     public bool IsOf(BackupName backup, ulong index) => Last <= index || (After >= backup.Sequence && Time >= backup.Time);
+
+    /// <summary>Whether a restore of the backup can need this file: same chain, and written after it began.</summary>
+    internal bool IsNeededBy(BackupName backup) => backup.Sequence >= Chain.Sequence && backup.Sequence <= After;
 
     /// <summary>The file's name.</summary>
     public override string ToString() =>

@@ -27,15 +27,29 @@ internal sealed class LogReplay(StateMachine.StateMachine machine)
         machine.Import(state.ToImage(newest, state.Index, state.Term), backend);
         if (machine.Store.CurrentRevision > revision)
             throw new InvalidDataException($"the backup is of revision {machine.Store.CurrentRevision} already: take an earlier one for revision {revision}");
-        string directory = Path.GetDirectoryName(Path.GetFullPath(file))!;
-        string[] files = [.. Directory.EnumerateFiles(directory, "*.log").Select(static path => Path.GetFileName(path))];
-        IReadOnlyList<LogName> pieces = LogName.Behind(backup, files);
-        if (machine.Store.CurrentRevision < revision)
-            RefuseForeign(backup, machine.ConsistentIndex, pieces, files);
-        if (!new LogReplay(machine).TryReach(revision, pieces.SelectMany(piece => Read(Path.Combine(directory, piece.ToString())))))
-            throw new InvalidDataException($"the log beside the backup ends at revision {machine.Store.CurrentRevision}, before revision {revision}");
+        if (machine.Store.CurrentRevision < revision
+            && !new LogReplay(machine).TryReach(revision, EntriesAfter(file, backup, machine.ConsistentIndex)))
+        {
+            throw new InvalidDataException(
+                $"the log beside the backup ends at revision {machine.Store.CurrentRevision}, "
+                + $"before revision {revision}");
+        }
         StateImage image = machine.Capture();
         return (new EtcdState(image.AppliedIndex, image.AppliedTerm, state.StorageVersion, image.FinishedCompactRevision, SmallState.Parser.ParseFrom(image.SmallState.Span)), image.Revision);
+    }
+
+    /// <summary>The archived entries that continue a backup, read lazily from the files in its directory.</summary>
+    /// <param name="file">The path of the backup.</param>
+    /// <param name="backup">Its name.</param>
+    /// <param name="index">The last entry in it.</param>
+    /// <exception cref="InvalidDataException">The log files belong to another cluster.</exception>
+    public static IEnumerable<Entry> EntriesAfter(string file, BackupName backup, ulong index)
+    {
+        string directory = Path.GetDirectoryName(Path.GetFullPath(file))!;
+        string[] files = [.. Directory.EnumerateFiles(directory, "*.log").Select(static log => Path.GetFileName(log))];
+        IReadOnlyList<LogName> pieces = LogName.Behind(backup, files);
+        RefuseForeign(backup, index, pieces, files);
+        return Read(directory, pieces, index);
     }
 
     /// <summary>
@@ -67,6 +81,9 @@ internal sealed class LogReplay(StateMachine.StateMachine machine)
                 machine.ApplyEmpty(entry.Index, entry.Term);
             else
                 machine.Apply(entry.Index, entry.Term, EntryReader.Read(entry.Data.Span), isAwaited: false);
+            // Later files are not read, so damage in them does not matter.
+            if (machine.Store.CurrentRevision == revision)
+                return true;
         }
         return machine.Store.CurrentRevision == revision;
     }
@@ -79,15 +96,34 @@ internal sealed class LogReplay(StateMachine.StateMachine machine)
             throw new InvalidDataException($"there is no log that goes on from the backup: it is of cluster {backup.Cluster:x}, and {foreign} of cluster {foreign.Chain.Cluster:x}");
     }
 
-    private static IReadOnlyList<Entry> Read(string path)
+    /// <summary>
+    /// Reads the files that can have entries from an index on. Files overlap after an interrupted write, so a damaged
+    /// file is an error only if no other file has its entries.
+    /// </summary>
+    private static IEnumerable<Entry> Read(string directory, IReadOnlyList<LogName> pieces, ulong index)
     {
-        try
+        (ulong Last, InvalidDataException? Error) damaged = default;
+        ulong last = index;
+        foreach (LogName piece in pieces.Where(piece => piece.Last >= index).OrderBy(static piece => piece.First))
         {
-            return LogPiece.Read(File.ReadAllBytes(path));
+            if (piece.First > last + 1 && damaged.Last > last)
+                break;
+            string path = Path.Combine(directory, piece.ToString());
+            IReadOnlyList<Entry> entries = [];
+            try
+            {
+                entries = LogPiece.Read(File.ReadAllBytes(path));
+                last = Math.Max(last, piece.Last);
+            }
+            catch (InvalidDataException error)
+            {
+                if (piece.Last > damaged.Last)
+                    damaged = (piece.Last, new InvalidDataException($"{path}: {error.Message}", error));
+            }
+            foreach (Entry entry in entries)
+                yield return entry;
         }
-        catch (InvalidDataException error)
-        {
-            throw new InvalidDataException($"{path}: {error.Message}", error);
-        }
+        if (damaged.Last > last)
+            throw damaged.Error!;
     }
 }

@@ -8,7 +8,8 @@ namespace EtcdNet.Server.Consensus;
 /// since entries of 1 MiB are as good as any. One that is further behind gets a snapshot. A member without others keeps next
 /// to nothing: the next member to be added is new and gets a snapshot anyway. Applier's thread.
 /// </summary>
-internal sealed class EntryTrimmer(EntryLog entries, ConsensusState state, ulong catchUpEntries, ulong slack, long catchUpBytes = long.MaxValue, EntryHolds? holds = null)
+internal sealed class EntryTrimmer(
+    EntryLog entries, ConsensusState state, ulong catchUpEntries, ulong slack, long catchUpBytes = long.MaxValue)
 {
     // The garbage collector runs less often when more survives it: under load, keeping this much saves up to a sixth of a put.
     private const long AloneBytesMax = 1L << 20;
@@ -16,15 +17,9 @@ internal sealed class EntryTrimmer(EntryLog entries, ConsensusState state, ulong
     // For one client that saves nothing, and costs 5 MiB.
     private const long AloneBytesMaxWhenCalm = 64 << 10;
 
-    // What an entry takes besides its data: for small ones that is more.
-    private const long EntryBytes = 64;
-
-    /// <summary>The log goes to the backups, which follow it like another member, also before they hold anything: after a start, and when a backup begins.</summary>
-    public bool IsArchived { get; init; }
-
     /// <summary>The limit in bytes with these members.</summary>
-    public static long BytesMax(ConfState configuration, long catchUpBytes, bool isArchived, bool isCalm = false) =>
-        !isArchived && configuration is { Voters.Count: 1, VotersOutgoing.Count: 0, Learners.Count: 0 }
+    public static long BytesMax(ConfState configuration, long catchUpBytes, bool isCalm = false) =>
+        configuration is { Voters.Count: 1, VotersOutgoing.Count: 0, Learners.Count: 0 }
             ? Math.Min(isCalm ? AloneBytesMaxWhenCalm : AloneBytesMax, catchUpBytes)
             : catchUpBytes;
 
@@ -33,18 +28,10 @@ internal sealed class EntryTrimmer(EntryLog entries, ConsensusState state, ulong
     public void Trim(bool isCalm = false)
     {
         ulong entriesMax = catchUpEntries + slack;
-        long bytesMax = BytesMax(state.AppliedConfiguration, catchUpBytes, IsArchived, isCalm);
+        long bytesMax = BytesMax(state.AppliedConfiguration, catchUpBytes, isCalm);
         // Raft looks through entries that it does not know to be applied, for configuration changes for instance.
         ulong applied = Math.Min(state.AppliedIndex, state.ReportedIndex);
-        if (holds is { Lowest: var held } && HeldBytes() <= catchUpBytes)
-            applied = Math.Min(applied, held - 1);
         if (applied > entries.FirstIndex + entriesMax || entries.Bytes > bytesMax)
             entries.Trim(applied, catchUpEntries + (entries.LastIndex - applied), bytesMax / 2);
-    }
-
-    private long HeldBytes()
-    {
-        ulong first = entries.FirstIndex;
-        return entries.Bytes + ((long)(entries.LastIndex + 1 - first) * EntryBytes);
     }
 }

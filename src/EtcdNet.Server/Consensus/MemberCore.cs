@@ -80,9 +80,6 @@ internal sealed class MemberCore : IDisposable
 
     public RequestIdGenerator Ids { get; }
 
-    /// <summary>Entries that somebody has yet to copy.</summary>
-    public EntryHolds Holds { get; } = new();
-
     /// <summary>The followers that are catching up after a snapshot from this member.</summary>
     public FollowerCatchUps CatchUps { get; }
 

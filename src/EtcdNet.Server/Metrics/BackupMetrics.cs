@@ -17,18 +17,35 @@ public sealed class BackupMetrics(IMetricFactory factory)
 
     private readonly Gauge _log = factory.CreateGauge("etcdnet_backup_log_timestamp_seconds", "Up to when every revision can be restored; moves on with --backup-log only.", s_labels);
 
-    /// <summary>Shows a target before its first backup: an alert on failures needs the series.</summary>
-    public void Announce(IBackupTarget target)
+    private readonly Counter _gaps = factory.CreateCounter(
+        "etcdnet_backup_log_gaps_total", "Gaps in the archived log: revisions that cannot be restored.", s_labels);
+
+    private readonly Gauge _gapTime = factory.CreateGauge(
+        "etcdnet_backup_log_last_gap_timestamp_seconds", "When the last gap in the archived log was found.", s_labels);
+
+    /// <summary>Reports on a schedule. Series that alerts read are exported as 0 before the first event.</summary>
+    internal void Observe(BackupSchedule schedule)
     {
-        _backups.WithLabels(target.Kind);
-        _failures.WithLabels(target.Kind);
+        string target = schedule.Target.Kind;
+        _backups.WithLabels(target);
+        _failures.WithLabels(target);
+        schedule.Finished = Note;
+        schedule.Found = (backup, bytes) => NoteNewest(target, backup.Time, backup.Revision, bytes);
+        if (schedule.Archive is not { } archive)
+            return;
+        (Gauge.Child copied, Gauge.Child gapTime) = (_log.WithLabels(target), _gapTime.WithLabels(target));
+        Counter.Child gaps = _gaps.WithLabels(target);
+        archive.Copied = time => copied.Set(Seconds(time));
+        archive.GapFound = time =>
+        {
+            gaps.Inc();
+            gapTime.Set(Seconds(time));
+        };
     }
 
-    /// <summary>Notes that the log is there up to a time.</summary>
-    public void NoteLog(IBackupTarget target, DateTimeOffset time) => _log.WithLabels(target.Kind).Set(time.ToUnixTimeMilliseconds() / 1000d);
+    private static double Seconds(DateTimeOffset time) => time.ToUnixTimeMilliseconds() / 1000d;
 
-    /// <summary>Notes how a backup ended.</summary>
-    public void Note(BackupResult result)
+    private void Note(BackupResult result)
     {
         string target = result.Target.Kind;
         if (result.Error is not null)
@@ -37,9 +54,14 @@ public sealed class BackupMetrics(IMetricFactory factory)
             return;
         }
         _backups.WithLabels(target).Inc();
-        _time.WithLabels(target).Set(result.Time.ToUnixTimeMilliseconds() / 1000d);
-        _revision.WithLabels(target).Set(result.Revision);
-        _bytes.WithLabels(target).Set(result.Bytes);
         _duration.WithLabels(target).Set(result.Took.TotalSeconds);
+        NoteNewest(target, result.Time, result.Revision, result.Bytes);
+    }
+
+    private void NoteNewest(string target, DateTimeOffset time, long revision, long bytes)
+    {
+        _time.WithLabels(target).Set(Seconds(time));
+        _revision.WithLabels(target).Set(revision);
+        _bytes.WithLabels(target).Set(bytes);
     }
 }

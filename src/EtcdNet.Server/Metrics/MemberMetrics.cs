@@ -22,16 +22,7 @@ public static class MemberMetrics
         member.ApplyObserver = applied;
         member.Snapshots.Sent = metrics.Disk.BackendSnapshot.Observe;
         foreach (Backups.BackupSchedule backups in member.Backups)
-        {
-            metrics.Backups.Announce(backups.Target);
-            if (backups.Archive is { } archive)
-            {
-                // 0 until something can be restored: an alert on its age has to see that too.
-                metrics.Backups.NoteLog(backups.Target, DateTimeOffset.UnixEpoch);
-                archive.Copied = time => metrics.Backups.NoteLog(backups.Target, time);
-            }
-            backups.Finished = metrics.Backups.Note;
-        }
+            metrics.Backups.Observe(backups);
         // What etcd's log calls a snapshot is a checkpoint here; what comes from the leader has series of its own.
         member.Checkpointed = result =>
         {

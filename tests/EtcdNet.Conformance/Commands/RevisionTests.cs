@@ -52,18 +52,19 @@ public sealed partial class RevisionTests : IDisposable
         string place = _directory.At("backups");
         await using ServerProcess server = await ServerProcess.StartAsync(null, null, "--backup-interval", "1h", "--backup-log", "--backup-dir", place);
         string backup = await BackupAsync(place);
-        long last = 0;
+        long last;
         using (var client = new EtcdClient(server.ClientUrl))
         {
-            await client.PutAsync("key", "copied");
-            await UntilCopiedAsync(server);
             // More than such a member keeps in memory for others.
             for (int i = 0; i < 3; i++)
-                last = (await client.PutAsync("key", new string('x', 1_000_000))).Answer.Header.Revision;
+                await client.PutAsync("key", new string('x', 1_000_000));
         }
-        Assert.Equal(0, await server.TerminateAsync());
+        await server.KillAsync();
         await server.StartAsync();
-        await UntilCopiedAsync(server);
+        using (var client = new EtcdClient(server.ClientUrl))
+            last = (await client.PutAsync("key", "just before the shutdown")).Answer.Header.Revision;
+        Assert.Equal(0, await server.TerminateAsync());
+        Assert.DoesNotContain("gap in the archived log", server.Log, StringComparison.Ordinal);
         await EtcdNetCommand.SucceedAsync(
             ["snapshot", "restore", backup, "--to-revision", Text(last), "--data-dir", _directory.At("restored"), .. EtcdNetCommand.FlagsOf(ServerPlace.OnLoopback("restored"))]);
     }

@@ -68,6 +68,22 @@ public sealed class StoredDataTests
         Assert.Equal(0, await member.TerminateAsync());
     }
 
+    /// <summary>The fixture has two backups of one chain, and log files that end at revision 13.</summary>
+    [Theory]
+    [InlineData("*_1.db", "4")]
+    [InlineData("*_1.db", "13")]
+    [InlineData("*_10.db", "13")]
+    public async Task Backups_and_log_files_of_a_released_version_can_be_restored(string backup, string revision)
+    {
+        if (!ServerTarget.UnderTest.IsEtcdNet)
+            return;
+        using var directory = new TempDirectory();
+        await UnpackAsync("backups-a089ec9", directory.Path);
+        string file = Assert.Single(Directory.GetFiles(directory.At("backups"), backup));
+        await Commands.EtcdNetCommand.SucceedAsync(
+            "snapshot", "restore", file, "--to-revision", revision, "--data-dir", directory.At("restored"));
+    }
+
     private static async Task UnpackAsync(string fixture, string target)
     {
         await using var file = File.OpenRead(Path.Combine(Folder, fixture + ".tgz"));

@@ -2,13 +2,20 @@ using EtcdNet.Host.Backups;
 using EtcdNet.Host.Configuration;
 using EtcdNet.Server.Backups;
 using EtcdNet.Testing;
+using Microsoft.AspNetCore.Http;
 
 namespace EtcdNet.Host.Tests.Backups;
 
 /// <summary>Against a small store on the loopback interface.</summary>
 public sealed class S3TargetTests
 {
-    private static readonly Func<string, string?> s_credentials = static name => name switch { "AWS_ACCESS_KEY_ID" => "key", "AWS_SECRET_ACCESS_KEY" => "secret", _ => null };
+    private static readonly Func<string, string?> s_credentials = static name => name switch
+    {
+        "AWS_ACCESS_KEY_ID" => "key",
+        "AWS_SECRET_ACCESS_KEY" => "secret",
+        "AWS_EC2_METADATA_DISABLED" => "true",
+        _ => null,
+    };
 
     [Fact]
     public async Task Files_go_in_and_out_in_parts()
@@ -79,5 +86,41 @@ public sealed class S3TargetTests
         using var target = new S3Target(new S3Options("backups", "", store.Url, "us-east-1"), s_credentials);
         IOException error = await Assert.ThrowsAsync<IOException>(() => target.ListAsync(default));
         Assert.Equal("cannot list in s3://backups/: Access Denied (AccessDenied, 403)", error.Message);
+    }
+
+    [Theory]
+    [InlineData(507, "XMinioStorageFull")]
+    [InlineData(403, "QuotaExceeded")]
+    public async Task A_full_store_is_recognized(int status, string code)
+    {
+        await using S3Store store = await RespondingAsync(status, $"<Error><Code>{code}</Code></Error>");
+        using var target = new S3Target(new S3Options("backups", "", store.Url, "us-east-1"), s_credentials);
+        await Assert.ThrowsAsync<DestinationFullException>(() => target.CreateAsync("a.db", 1, default));
+    }
+
+    [Theory]
+    [InlineData("<html>Please sign in</html>", "the response is not an S3 listing")]
+    [InlineData(
+        "<ListBucketResult><Key>x</Key><IsTruncated>true</IsTruncated>"
+            + "<NextContinuationToken>t</NextContinuationToken></ListBucketResult>",
+        "the store repeats a page of the listing")]
+    public async Task An_invalid_listing_is_an_error(string page, string reason)
+    {
+        await using S3Store store = await RespondingAsync(200, page);
+        using var target = new S3Target(new S3Options("backups", "prod/", store.Url, "us-east-1"), s_credentials);
+        IOException error = await Assert.ThrowsAsync<IOException>(() => target.ListAsync(default));
+        Assert.EndsWith(reason, error.Message, StringComparison.Ordinal);
+    }
+
+    private static async Task<S3Store> RespondingAsync(int status, string body)
+    {
+        S3Store store = await S3Store.StartAsync();
+        store.Before = async context =>
+        {
+            context.Response.StatusCode = status;
+            await context.Response.WriteAsync(body);
+            return true;
+        };
+        return store;
     }
 }

@@ -1,3 +1,4 @@
+using EtcdNet.Raft;
 using EtcdNet.Server.Backups;
 
 namespace EtcdNet.Server.Tests.Backups;
@@ -88,5 +89,51 @@ public sealed class BackupRulesTests
         var retention = new BackupRetention(count, TimeSpan.FromHours(hours));
         Assert.Equal([2L, 1, 80, 70], retention.Surplus(backups, s_now).Select(static backup => backup.Revision));
         Assert.Contains(backups[2], retention.Surplus([.. backups, owner.NewName(s_now, revision: 90, sequence: 7)], s_now));
+    }
+
+    [Fact]
+    public void A_backup_goes_on_with_its_own_chain()
+    {
+        // A cluster of the same name was restored in between, and numbers its entries from the start.
+        BackupName first = Backup(1), second = Backup(2), third = Backup(3);
+        string[] files =
+            [$"{Piece(first, 1, 5)}", $"{Piece(first, 6, 9)}", $"{Piece(third, 4, 8)}", $"{first}", "another.log"];
+        Assert.Equal([6ul, 1], LogName.Behind(first, files).Reverse().Select(static piece => piece.First));
+        Assert.Equal([1ul, 6], LogName.Behind(second, files).Select(static piece => piece.First));
+        Assert.Equal([4ul], LogName.Behind(third, files).Select(static piece => piece.First));
+        Assert.Empty(LogName.Behind(first with { Member = "other" }, files));
+
+        static BackupName Backup(int number) => new BackupOwner("m.1_x", 0xc7)
+            .NewName(DateTimeOffset.UnixEpoch.AddMinutes(10 * number), revision: number, sequence: number);
+        static LogName Piece(BackupName chain, ulong from, ulong to) =>
+            new(chain, from, to, chain.Time.AddSeconds(10), chain.Sequence);
+    }
+
+    [Fact]
+    public void A_damaged_piece_is_refused()
+    {
+        byte[] piece = LogPiece.Write([new Entry(EntryType.Normal, 1, 2, "one"u8.ToArray())]);
+        Assert.Equal("one"u8.ToArray(), Assert.Single(LogPiece.Read(piece)).Data.ToArray());
+        for (int i = 0; i < piece.Length; i++)
+        {
+            byte[] wrong = [.. piece];
+            wrong[i] ^= 1;
+            Assert.Throws<InvalidDataException>(() => LogPiece.Read(wrong));
+        }
+        Assert.Throws<InvalidDataException>(() => LogPiece.Read(piece.AsMemory(0, 20)));
+    }
+
+    [Fact]
+    public void A_log_file_continues_only_backups_that_began_before_it_on_its_chain()
+    {
+        BackupName first = new BackupOwner("m", 1).NewName(s_now, revision: 1, sequence: 2);
+        BackupName later = first with { Time = first.Time.AddMinutes(5), Sequence = 3 };
+        var file = new LogName(first, 1, 1, first.Time, After: 2);
+        Assert.True(file.IsOf(later, 1));
+        // The number and the time each reveal it.
+        Assert.All(
+            [later, later with { Sequence = 2 }, later with { Time = first.Time }],
+            backup => Assert.False(file.IsOf(backup, 0)));
+        Assert.Equal([false, true, false], new[] { first with { Sequence = 1 }, first, later }.Select(file.IsNeededBy));
     }
 }

@@ -1,4 +1,4 @@
-using System.Runtime.CompilerServices;
+using System.Security.Cryptography;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Server.Backups;
 using EtcdNet.Server.Services;
@@ -171,23 +171,46 @@ public sealed class BackupScheduleTests : IDisposable
         Assert.Single(Files());
     }
 
-    [Fact]
-    public async Task A_disk_without_room_is_named()
+    [Theory]
+    [InlineData(1_000, 1 << 30, "and 1000 are free; add space")]
+    [InlineData(1 << 20, 1 << 30, null)]
+    [InlineData(1 << 20, 1 << 20, "1310720 of them reserved for the member's data on the same volume")]
+    [InlineData(2 << 20, 2 << 20, null)]
+    public async Task A_directory_needs_space_for_the_file_and_on_a_shared_volume_for_the_member(
+        long free, long freeForData, string? error)
     {
-        _disk.Free = 1 << 20;
-        Start();
+        _disk.FreeIn = directory => directory == Directory ? free : freeForData;
+        Start(target: new DirectoryTarget(Directory, () => _disk).Sparing([new DiskReserve("/data", 1 << 20)]));
         await ResultsAsync(1);
-        Assert.StartsWith("there is no room in /backups: the backup has", _results[0].Error, StringComparison.Ordinal);
+        Assert.Equal(error is null, _results[0].Error is null);
+        Assert.Contains(error ?? "", _results[0].Error ?? "", StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task A_write_that_runs_out_of_space_is_recognized_and_leaves_no_partial_file()
+    {
+        var target = new DirectoryTarget(Directory, () =>
+        {
+            _disk.Kill(); // a new disk object, which has not failed yet
+            return _disk;
+        });
+        IBackupFile file = await target.CreateAsync("a.db", 1, default);
+        _disk.BeforeChange = static (what, path) =>
+            throw new DiskFailedException(what, path, "No space left on device");
+        await Assert.ThrowsAsync<DestinationFullException>(() => file.WriteAsync(new byte[1], default));
+        await file.DisposeAsync();
+        Assert.Empty(Files());
     }
 
     [Fact]
     public async Task What_reads_back_otherwise_does_not_stay()
     {
-        var target = new ForgetfulTarget(new DirectoryTarget(Directory, () => _disk));
+        var target = new FaultyTarget();
+        target.Always(Fault.ReadCorrupts);
         Start(target: target);
         await ResultsAsync(1);
         Assert.EndsWith("its checksum does not match", _results[0].Error, StringComparison.Ordinal);
-        Assert.Empty(Files());
+        Assert.Empty(target.Files);
     }
 
     /// <summary>Buckets are often set up so that nobody who gets hold of the member can delete its backups.</summary>
@@ -211,39 +234,44 @@ public sealed class BackupScheduleTests : IDisposable
     }
 
     [Fact]
-    public async Task A_directory_that_does_not_answer_holds_up_nobody()
+    public async Task A_directory_that_hangs_is_reported_as_a_failure_and_blocks_only_one_thread()
     {
-        using var answer = new ManualResetEventSlim();
-        var target = new DirectoryTarget(Directory, () =>
+        using var response = new ManualResetEventSlim();
+        int calls = 0;
+        var directory = new DirectoryTarget(Directory, () =>
         {
-            answer.Wait();
+            Interlocked.Increment(ref calls);
+            response.Wait();
             return _disk;
         });
-        Task start = Task.Run(() => { _running = NewSchedule(0, target).Jobs[0](_stop.Token); });
+        Start(target: new DetachedTarget(directory, _time));
         try
         {
-            await Deadline.UntilAsync(() => start.IsCompleted, "the job to be started");
+            await Deadline.UntilAsync(() => Volatile.Read(ref calls) == 1, "the first call");
+            await WaitsAsync();
+            for (int attempt = 1; attempt <= 3; attempt++)
+            {
+                _time.Advance(DetachedTarget.CallLimit);
+                await ResultsAsync(attempt);
+                Assert.Equal("/backups has not responded for 10 minutes", _results[^1].Error);
+            }
+            Assert.Equal(1, calls);
         }
         finally
         {
-            answer.Set();
+            response.Set();
         }
-        await start;
-        await ResultsAsync(1);
     }
 
-    private void Start(int retention = 0, IBackupTarget? target = null, CancellationTokenSource? stop = null, TimeSpan? interval = null)
+    private void Start(
+        int retention = 0, IBackupTarget? target = null, CancellationTokenSource? stop = null,
+        TimeSpan? interval = null)
     {
-        BackupSchedule schedule = NewSchedule(retention, target ?? new DirectoryTarget(Directory, () => _disk), interval);
-        CancellationToken token = (stop ?? _stop).Token;
-        _running = Task.Run(() => schedule.RunAsync(token));
-    }
-
-    private BackupSchedule NewSchedule(int retention, IBackupTarget target, TimeSpan? interval = null)
-    {
-        var snapshots = new DatabaseSnapshots(_machine, static action => { action(); return true; }, _time, Logger.None);
+        target ??= new DirectoryTarget(Directory, () => _disk);
+        var snapshots = new DatabaseSnapshots(
+            _machine, static action => { action(); return true; }, new ManualTimeProvider(), Logger.None);
         var plan = new BackupPlan("m", interval ?? s_hour, new BackupRetention(retention, default), [target]);
-        return new BackupSchedule(plan, new BackupOwner("m", Cluster), target, snapshots, archive: null, _time, Logger.None)
+        var schedule = new BackupSchedule(plan, new BackupOwner("m", Cluster), target, null, _time, Logger.None)
         {
             Finished = result =>
             {
@@ -251,6 +279,8 @@ public sealed class BackupScheduleTests : IDisposable
                     _results.Add(result);
             },
         };
+        CancellationToken token = (stop ?? _stop).Token;
+        _running = Task.Run(() => schedule.RunAsync(snapshots, token));
     }
 
     private async Task ResultsAsync(int count)
@@ -273,35 +303,9 @@ public sealed class BackupScheduleTests : IDisposable
     private void Plant(object name)
     {
         _disk.CreateDirectoryDurably(Directory);
-        _disk.Open($"{Directory}/{name}", DiskOpenMode.Create).Dispose();
+        _disk.Put($"{Directory}/{name}", [1, .. SHA256.HashData([1])]);
     }
 
     private void Put(int bytes = 5000) =>
         Assert.Null(_machine.Apply(++_index, 1, new InternalRaftRequest { Put = new PutRequest { Key = ByteString.CopyFromUtf8("k"), Value = ByteString.CopyFrom(new byte[bytes]) } }).Error);
-
-    /// <summary>Gives back one byte otherwise.</summary>
-    private sealed class ForgetfulTarget(IBackupTarget inner) : IBackupTarget
-    {
-        public string Location => inner.Location;
-
-        public string Kind => inner.Kind;
-
-        public Task<IReadOnlyList<string>> ListAsync(CancellationToken cancellation) => inner.ListAsync(cancellation);
-
-        public Task<IBackupFile> CreateAsync(string name, long bytes, CancellationToken cancellation) => inner.CreateAsync(name, bytes, cancellation);
-
-        public Task DeleteAsync(string name, CancellationToken cancellation) => inner.DeleteAsync(name, cancellation);
-
-        public void Dispose() => inner.Dispose();
-
-        public async IAsyncEnumerable<ReadOnlyMemory<byte>> ReadAsync(string name, [EnumeratorCancellation] CancellationToken cancellation)
-        {
-            await foreach (ReadOnlyMemory<byte> piece in inner.ReadAsync(name, cancellation))
-            {
-                byte[] changed = piece.ToArray();
-                changed[changed.Length / 2] ^= 1;
-                yield return changed;
-            }
-        }
-    }
 }

@@ -1,340 +1,243 @@
-using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Raft;
 using EtcdNet.Server.Backups;
-using EtcdNet.Server.Consensus;
-using EtcdNet.Storage.Disk;
 using EtcdNet.Storage.Records;
-using EtcdNet.Storage.WriteAhead;
-using EtcdNet.Testing;
-using Google.Protobuf;
-using Serilog;
-using Serilog.Core;
-using Serilog.Events;
 
 namespace EtcdNet.Server.Tests.Backups;
 
-/// <summary>A log of puts that is copied, and a state that is made again from the copies.</summary>
-public sealed class LogArchiveTests : IDisposable
+/// <summary>Archiving the log from the WAL: restarts, gaps, pruning and replay.</summary>
+public sealed class LogArchiveTests : IAsyncLifetime, IAsyncDisposable
 {
-    private const string Directory = "/backups";
-    private static readonly BackupOwner s_owner = new("m", 0xc7);
-    private readonly SimDisk _disk = new();
-    private readonly DirectoryTarget _target;
-    private readonly EntryLog _entries = new(default, new ConfState(), default, []);
-    private readonly EntryHolds _holds = new();
-    private readonly ManualTimeProvider _time = new();
-    private readonly ConsensusState _state = new(1, 7);
-    private readonly StateMachine.StateMachine _machine = NewMachine();
-    private readonly BackupName _backup = s_owner.NewName(DateTimeOffset.UnixEpoch, revision: 1, sequence: 1);
+    private static readonly TimeSpan s_soon = TimeSpan.FromSeconds(10);
+    private readonly BackupWorld _world = new() { WithLog = true, Retention = new BackupRetention(2, default) };
 
-    public LogArchiveTests() => _target = new DirectoryTarget(Directory, () => _disk);
+    private FaultyTarget Target => _world.Target;
 
-    public void Dispose() => _target.Dispose();
+    public Task InitializeAsync() => _world.StartAsync();
+
+    public ValueTask DisposeAsync() => _world.DisposeAsync();
+
+    Task IAsyncLifetime.DisposeAsync() => DisposeAsync().AsTask();
 
     [Fact]
     public async Task Any_revision_can_be_reached_again()
     {
-        LogArchive archive = NewArchive();
-        Begin(archive, _backup, 0);
         for (int round = 0; round < 5; round++)
+            await PutAndCopyAsync(count: 20);
+        AssertNoGap();
+        Entry[] copied = [.. Target.LogFiles.SelectMany(file => LogPiece.Read(Target.Files[$"{file}"]))];
+        Assert.Equal(101, copied.Length);
+        Assert.False(NewReplay().TryReach(103, copied));
+        Assert.Equal(
+            "entry 1 of the log is missing: the next one is 6",
+            Assert.Throws<InvalidDataException>(() => NewReplay().TryReach(9, copied[5..])).Message);
+
+        static LogReplay NewReplay() => new(new StateMachine.StateMachine(new MemoryBackend(), minLeaseTtl: 1));
+    }
+
+    [Fact]
+    public async Task Large_entries_make_more_than_one_file()
+    {
+        await PutAndCopyAsync(count: 12, bytes: 1_500_000);
+        Assert.Equal([1ul, 6, 11, 13], Target.LogFiles.Select(static file => file.Last));
+    }
+
+    [Fact]
+    public async Task The_wal_keeps_entries_until_they_are_archived()
+    {
+        _world.WriteAndCheckpoint();
+        Assert.Equal(1ul, _world.Wal.Reader.FirstIndex);
+        await _world.CopyAsync();
+        _world.WriteAndCheckpoint();
+        Assert.InRange(_world.Wal.Reader.FirstIndex, 2ul, Target.LogFiles[^1].Last);
+        await _world.CopyAsync();
+        AssertNoGap();
+    }
+
+    [Theory]
+    [InlineData(0)]
+    [InlineData(1)]
+    public async Task A_restart_resumes_even_if_a_backup_is_due(int copies)
+    {
+        for (int i = 0; i < copies; i++)
+            await PutAndCopyAsync();
+        _world.ApplyEmpty();
+        await _world.CopyAsync();
+        _world.Put();
+        await _world.StopAsync();
+        _world.Time.Advance(BackupWorld.Hour);
+        await _world.StartAsync();
+        await PutAndCopyAsync();
+        Assert.Equal(2, Target.Backups.Length);
+        AssertNoGap();
+    }
+
+    [Theory]
+    [InlineData(Fault.ListFails)]
+    [InlineData(Fault.ReadFails)]
+    public async Task Checkpoints_release_nothing_before_the_archive_has_resumed(Fault fault)
+    {
+        Target.Always(fault);
+        await _world.StartAsync();
+        _world.WriteAndCheckpoint();
+        await Assert.ThrowsAsync<IOException>(_world.CopyAsync);
+        Target.Always();
+        await _world.CopyAsync();
+        AssertNoGap();
+    }
+
+    [Theory]
+    [InlineData(Fault.CommitStoresNothing, false)]
+    [InlineData(Fault.CommitCorrupts, false)]
+    [InlineData(Fault.CommitCorrupts, true)]
+    [InlineData(Fault.CommitFailsButStores, true)]
+    public async Task A_log_file_counts_only_once_it_is_verified(Fault fault, bool restarts)
+    {
+        Target.Always(fault);
+        for (int i = 0; i < 3; i++)
+            await Assert.ThrowsAnyAsync<IOException>(() => PutAndCopyAsync());
+        Assert.InRange(Target.LogFiles.Length, 1, 2);
+        Target.Always();
+        if (restarts)
+            await _world.StartAsync();
+        await PutAndCopyAsync();
+        AssertNoGap();
+    }
+
+    [Theory]
+    [InlineData("snapshot")]
+    [InlineData("disk space")]
+    public async Task An_unavoidable_gap_is_reported_and_followed_by_a_backup(string cause)
+    {
+        await _world.PassAsync(s_soon);
+        _world.WriteAndCheckpoint();
+        if (cause == "snapshot")
+            _world.InstallSnapshot();
+        else
+            Assert.NotNull(_world.Wal.Holds.DropOldest());
+        _world.Wal.ReleaseBefore(_world.Wal.LastIndex + 1);
+        await _world.CopyAsync();
+        await Deadline.UntilAsync(() => _world.Successes == 2, "a backup without waiting for the interval");
+        await _world.IdleAsync();
+
+        // The new chain holds the WAL again and survives a crash.
+        _world.WriteAndCheckpoint();
+        await _world.StartAsync();
+        await _world.CopyAsync();
+        _world.AssertRestorableFrom(Target.Backups[^1]);
+        Assert.Equal(1, _world.Gaps);
+        Assert.Single(_world.Log.Containing("gap in the archived log"));
+    }
+
+    [Fact]
+    public async Task Repeated_gaps_do_not_cause_backups_in_a_tight_loop()
+    {
+        for (int i = 0; i < 360; i++)
         {
-            for (int i = 0; i < 20; i++)
-                Put($"k{i % 7}", bytes: 100);
-            await archive.CopyAsync(all: true, default);
+            _world.Put();
+            _world.InstallSnapshot();
+            await _world.CopyAsync();
+            await _world.PassAsync(s_soon);
         }
-        Assert.Equal(5, _disk.List(Directory).Count);
-        Entry[] copied = Copied();
-        Assert.Equal(100, copied.Length);
-        foreach (long revision in new long[] { 2, 37, 100, 101 })
+        await Deadline.UntilAsync(() => _world.Successes > 1, "a backup");
+        Assert.InRange(_world.Successes, 2, 13);
+    }
+
+    [Fact]
+    public async Task A_cluster_with_the_same_ids_does_not_continue_the_chain()
+    {
+        await PutAndCopyAsync();
+        await _world.StopAsync();
+        await using var other = new BackupWorld { WithLog = true, Target = Target, Time = _world.Time };
+        other.Put();
+        other.Put();
+        await other.StartAsync();
+        Assert.Single(other.Log.Containing("the WAL does not continue the archived log, which ends at entry 2"));
+        await other.PassAsync(s_soon);
+        other.Put();
+        await other.CopyAsync();
+        Assert.Equal(2, Target.LogFiles.DistinctBy(static file => file.Chain).Count());
+        _world.AssertRestorableFrom(Target.Backups[0]);
+        other.AssertRestorableFrom(Target.Backups[1]);
+    }
+
+    [Fact]
+    public async Task Nothing_is_reported_as_restorable_until_the_chain_has_a_verified_backup()
+    {
+        Target.Damage(Target.Backups[0]);
+        Target.Always(Fault.CreateFails);
+        await _world.StartAsync();
+        Target.Always();
+        await PutAndCopyAsync();
+        Assert.Equal((true, 0), (_world.Archive.NeedsBackup, _world.CopiedRevision));
+        await _world.PassAsync(s_soon);
+        await PutAndCopyAsync();
+        Assert.Equal(_world.Revision, _world.CopiedRevision);
+        _world.AssertRestorableFrom(Target.Backups[^1]);
+    }
+
+    [Fact]
+    public async Task Log_files_are_deleted_when_no_backup_needs_them()
+    {
+        for (int hour = 0; hour < 4; hour++)
         {
-            StateMachine.StateMachine machine = NewMachine();
-            Assert.True(new LogReplay(machine).TryReach(revision, copied));
-            Assert.Equal(_machine.Store.Hash(revision).Hash, machine.Store.Hash(0).Hash);
+            await PutAndCopyAsync();
+            await _world.PassAsync(BackupWorld.Hour);
         }
-        Assert.False(new LogReplay(NewMachine()).TryReach(102, copied));
-        Assert.Equal("entry 1 of the log is missing: the next one is 6", Assert.Throws<InvalidDataException>(() => new LogReplay(NewMachine()).TryReach(9, copied[5..])).Message);
+        Assert.Equal([4L], Target.LogFiles.Select(static file => file.After));
+        AssertNoGap();
+
+        // No backup needs the last file now, but a restart does.
+        await _world.PassAsync(3 * BackupWorld.Hour, steps: 3);
+        _world.Put();
+        await _world.StartAsync();
+        await _world.CopyAsync();
+        AssertNoGap();
     }
 
     [Fact]
-    public async Task Large_entries_make_more_than_one_piece()
+    public async Task Another_cluster_keeps_its_log()
     {
-        LogArchive archive = NewArchive();
-        Begin(archive, _backup, 0);
-        for (int i = 0; i < 12; i++)
-            Put("k", bytes: 1_500_000);
-        await archive.CopyAsync(all: true, default);
-        Assert.Equal(3, _disk.List(Directory).Count);
-        Assert.Equal(12, Copied().Length);
+        BackupName foreign = Target.Backups[0] with { Cluster = 0xd8 };
+        string file = $"{new LogName(foreign, 1, 900, foreign.Time, After: 1)}";
+        Target.Files[file] = [1];
+        await _world.RunHoursAsync(3);
+        await _world.StartAsync();
+        await _world.CopyAsync();
+        Assert.Contains(file, Target.Files.Keys);
+        AssertNoGap();
     }
 
     [Fact]
-    public async Task Entries_wait_for_it_as_long_as_there_is_room()
+    public async Task Times_in_names_do_not_decrease_when_the_clock_was_set_back()
     {
-        LogArchive archive = NewArchive();
-        var trimmer = new EntryTrimmer(_entries, _state, catchUpEntries: 1, slack: 1, catchUpBytes: 10_000, _holds);
-        await archive.ResumeAsync(default);
-        Begin(archive, _backup, 0);
-        for (int i = 0; i < 50; i++)
-            Put("k", bytes: 100);
-        trimmer.Trim();
-        Assert.Equal(1ul, _entries.FirstIndex);
-        await archive.CopyAsync(all: true, default);
-        trimmer.Trim();
-        Assert.NotEqual(1ul, _entries.FirstIndex);
-        for (int i = 0; i < 50; i++)
-            Put("k", bytes: 1000);
-        trimmer.Trim();
-        Assert.False(archive.NeedsBackup);
-        await archive.CopyAsync(all: true, default);
-        Assert.True(archive.NeedsBackup);
-        BackupName next = _backup with { Sequence = 2, Revision = 90 };
-        Begin(archive, next, 99);
-        Put("k", bytes: 10);
-        await archive.CopyAsync(all: true, default);
-        Assert.Equal([(_backup, 1ul, 50ul), (next, 100ul, 101ul)], Names().Select(static name => (name.Chain, name.First, name.Last)));
-    }
-
-    [Fact]
-    public void Small_entries_do_not_wait_beyond_the_room_that_they_take()
-    {
-        Begin(NewArchive(), _backup, 0);
-        var trimmer = new EntryTrimmer(_entries, _state, catchUpEntries: 1, slack: 1, catchUpBytes: 10_000, _holds);
-        for (int i = 0; i < 150; i++)
-            Put("k", bytes: 1);
-        Assert.True(_entries.Bytes < 10_000);
-        trimmer.Trim();
-        Assert.NotEqual(1ul, _entries.FirstIndex);
-    }
-
-    [Fact]
-    public async Task A_restart_goes_on_in_its_own_log_only()
-    {
-        LogArchive archive = NewArchive();
-        Begin(archive, _backup, 0);
-        Put("k", bytes: 10);
-        await archive.CopyAsync(all: true, default);
-        _disk.Open($"{Directory}/{_backup}", DiskOpenMode.Create).Dispose();
-        Put("k", bytes: 11);
-
-        LogArchive again = NewArchive();
-        await again.ResumeAsync(default);
-        await again.CopyAsync(all: true, default);
-        Assert.Equal([(1ul, 1ul), (2ul, 2ul)], Names().Select(static name => (name.First, name.Last)));
-
-        // The same indexes in the log of another cluster.
-        var other = new EntryLog(default, new ConfState(), default, [new Entry(EntryType.Normal, 1, 1, "other"u8.ToArray()), new Entry(EntryType.Normal, 1, 2, "other"u8.ToArray())]);
-        var lines = new Lines();
-        using Logger log = new LoggerConfiguration().WriteTo.Sink(lines).CreateLogger();
-        var stranger = new LogArchive(s_owner, _target, other, _holds, _state, TimeProvider.System, log);
-        await stranger.ResumeAsync(default);
-        Assert.True(stranger.NeedsBackup);
-        Assert.Contains("from entry 3 on revisions can be restored again after the next backup", Assert.Single(lines), StringComparison.Ordinal);
-    }
-
-    [Fact]
-    public async Task A_restart_asks_for_a_backup_when_that_of_the_chain_was_never_finished()
-    {
-        LogArchive archive = NewArchive();
-        Begin(archive, _backup with { Sequence = 2 }, 0);
-        Put("k", bytes: 10);
-        await archive.CopyAsync(all: true, default);
-        _disk.Open($"{Directory}/{_backup}", DiskOpenMode.Create).Dispose();
-        LogArchive again = NewArchive();
-        await again.ResumeAsync(default);
-        Assert.True(again.NeedsBackup);
-    }
-
-    [Fact]
-    public async Task What_was_copied_before_a_backup_does_not_go_on_from_it()
-    {
-        LogArchive archive = NewArchive();
-        Begin(archive, _backup, 0);
-        Put("k", bytes: 10);
-        await archive.CopyAsync(all: true, default);
-        BackupName later = _backup with { Time = _time.GetUtcNow().AddMinutes(5), Sequence = 2 };
-        LogName piece = Assert.Single(Names());
-        Assert.True(piece.IsOf(later, 1));
-        // Number and time each tell it.
-        Assert.All([later, later with { Sequence = 1 }, later with { Time = _backup.Time }], backup => Assert.False(piece.IsOf(backup, 0)));
-        // Also with a clock that was set back since.
-        Begin(archive, later, 1);
-        Put("k", bytes: 10);
-        await archive.CopyAsync(all: true, default);
-        Assert.All(Names(), name => Assert.True(name.IsOf(later, 1)));
+        BackupName first = Target.Backups[0];
+        BackupName ahead = first with { Sequence = 2, Time = first.Time.AddHours(50) };
+        Target.Files[$"{ahead}"] = Target.Files[$"{first}"];
+        Target.Always(Fault.DeleteFails);
+        await _world.StartAsync();
+        await PutAndCopyAsync();
+        Assert.Equal(3, Target.Backups.Length);
+        Assert.All(Target.Backups, _world.AssertRestorableFrom);
     }
 
     [Fact]
     public void Entries_of_another_term_than_the_state_are_refused()
     {
-        Put("k", bytes: 10);
-        Entry[] entries = [.. _entries.Entries(1, 2, ulong.MaxValue).Select(static entry => entry with { Term = 2 })];
-        Assert.Contains("another cluster", Assert.Throws<InvalidDataException>(() => new LogReplay(_machine).TryReach(9, entries)).Message, StringComparison.Ordinal);
+        Entry[] entries = [_world.Wal.Reader.Read(1, 2, ulong.MaxValue)[0] with { Term = 2 }];
+        var error = Assert.Throws<InvalidDataException>(() => new LogReplay(_world.Machine).TryReach(9, entries));
+        Assert.Contains("another cluster", error.Message, StringComparison.Ordinal);
     }
 
-    [Fact]
-    public async Task Pieces_go_when_no_backup_needs_them()
+    private async Task PutAndCopyAsync(int count = 1, int bytes = 10)
     {
-        LogArchive archive = NewArchive();
-        var backups = new List<BackupName>();
-        for (int i = 0; i < 5; i++)
-        {
-            backups.Add(Begin(archive, sequence: i + 1, _time.GetUtcNow(), index: (ulong)i));
-            await CopyOneAsync(archive);
-            _time.Advance(TimeSpan.FromMinutes(1));
-        }
-        Assert.Equal(5, LogName.Behind(backups[3], _disk.List(Directory)).Count);
-        await archive.PruneAsync(_disk.List(Directory), [backups[3]], default);
-        Assert.Equal([4ul, 5], Names().Select(static name => name.First));
+        for (int i = 0; i < count; i++)
+            _world.Put(bytes);
+        await _world.CopyAsync();
     }
 
-    /// <summary>The last backup of a cluster that was founded anew stays for long, and with it only the log that goes on from it.</summary>
-    [Fact]
-    public async Task A_backup_that_stays_keeps_no_log_of_others()
+    private void AssertNoGap()
     {
-        BackupName lost = s_owner.NewName(_time.GetUtcNow(), revision: 90, sequence: 1);
-        BackupName[] anew = [.. Enumerable.Range(2, 3).Select(i => s_owner.NewName(_time.GetUtcNow(), i, i))];
-        LogName behind = new(lost, 91, 95, lost.Time, After: 1);
-        foreach (LogName piece in new[] { behind, new(anew[0], 1, 5, lost.Time, After: 2), new(anew[0], 6, 9, lost.Time, After: 4) })
-            _disk.Replace($"{Directory}/{piece}", []);
-        await NewArchive().PruneAsync(_disk.List(Directory), [lost, anew[2]], default);
-        Assert.Equal([91ul, 6], Names().OrderBy(static name => name.After).Select(static name => name.First));
-    }
-
-    [Fact]
-    public void A_backup_goes_on_with_its_own_chain()
-    {
-        // A cluster of the same name was restored in between, and counts its entries anew.
-        BackupName first = Backup(1), second = Backup(2), third = Backup(3);
-        string[] files = [.. new[] { Piece(first, 1, 5), Piece(first, 6, 9), Piece(third, 4, 8) }.Select(static piece => piece.ToString()), first.ToString(), "another.log"];
-        Assert.Equal([6ul, 1], LogName.Behind(first, files).Reverse().Select(static piece => piece.First));
-        Assert.Equal([1ul, 6], LogName.Behind(second, files).Select(static piece => piece.First));
-        Assert.Equal([4ul], LogName.Behind(third, files).Select(static piece => piece.First));
-        Assert.Empty(LogName.Behind(first with { Member = "other" }, files));
-
-        static BackupName Backup(int number) => new BackupOwner("m.1_x", 0xc7).NewName(DateTimeOffset.UnixEpoch.AddMinutes(10 * number), revision: number, sequence: number);
-        static LogName Piece(BackupName chain, ulong from, ulong to) => new(chain, from, to, chain.Time.AddSeconds(10), chain.Sequence);
-    }
-
-    [Fact]
-    public async Task The_order_of_backups_counts_and_not_the_clock()
-    {
-        _time.Advance(TimeSpan.FromDays(1));
-        LogArchive archive = NewArchive();
-        BackupName ahead = Begin(archive, sequence: 1, _time.GetUtcNow().AddHours(5), index: 0);
-        await CopyOneAsync(archive);
-        BackupName second = Begin(archive, sequence: 2, _time.GetUtcNow(), index: 1);
-        await CopyOneAsync(archive);
-        BackupName third = Begin(archive, sequence: 3, _time.GetUtcNow().AddHours(-5), index: 2);
-        await CopyOneAsync(archive);
-        Assert.All(new[] { ahead, second, third }, backup => Assert.Equal([1ul, 2, 3], LogName.Behind(backup, _disk.List(Directory)).Select(static piece => piece.First)));
-        LogName[] pieces = [.. Names()];
-        Assert.Equal([false, true, true], pieces.Select(piece => piece.IsOf(second, 0)));
-        Assert.True(pieces[0].IsOf(second, 1));
-        await archive.PruneAsync(_disk.List(Directory), [second], default);
-        Assert.Equal([2ul, 3], Names().Select(static name => name.First));
-
-        // One that was made when nothing was written any more.
-        BackupName farAhead = s_owner.NewName(_time.GetUtcNow().AddHours(50), 4, sequence: 3), last = third with { Sequence = 4 };
-        _disk.Open($"{Directory}/{farAhead}", DiskOpenMode.Create).Dispose();
-        _disk.Open($"{Directory}/{last}", DiskOpenMode.Create).Dispose();
-        LogArchive again = NewArchive();
-        await again.ResumeAsync(default);
-        Put("k", bytes: 10);
-        await again.CopyAsync(all: true, default);
-        Assert.Equal([(ahead, 2L), (ahead, 3), (ahead, 4)], Names().Select(static name => (name.Chain, name.After)));
-        Assert.All(new[] { farAhead, last }, backup => Assert.True(Names().Last().IsOf(backup, 3)));
-    }
-
-    [Fact]
-    public async Task Another_cluster_has_a_log_of_its_own()
-    {
-        var other = new BackupOwner("m", 0xd8);
-        LogArchive[] archives = [NewArchive(), new(other, _target, _entries, _holds, _state, _time, Logger.None)];
-        BackupName own = Begin(archives[0], sequence: 1, _time.GetUtcNow(), index: 0);
-        BackupName later = other.NewName(_time.GetUtcNow().AddMinutes(1), revision: 1, sequence: 2);
-        Begin(archives[1], later, 0);
-        await CopyOneAsync(archives);
-        Assert.Equal([own, later], Names().Select(static name => name.Chain));
-        Assert.All(new[] { own, later }, backup => Assert.Equal(backup, Assert.Single(LogName.Behind(backup, _disk.List(Directory))).Chain));
-        await archives[0].PruneAsync(_disk.List(Directory), [own with { Sequence = 9 }], default);
-        Assert.Equal(later, Assert.Single(Names()).Chain);
-        LogArchive again = NewArchive();
-        await again.ResumeAsync(default);
-        Assert.True(again.NeedsBackup);
-    }
-
-    [Fact]
-    public async Task The_time_up_to_which_revisions_can_be_restored_waits_for_a_whole_backup()
-    {
-        var told = new List<DateTimeOffset>();
-        LogArchive archive = NewArchive();
-        archive.Copied = told.Add;
-        BackupName failed = Begin(archive, sequence: 1, _time.GetUtcNow(), index: 0);
-        await CopyOneAsync(archive);
-        Assert.Empty(told);
-        BackupName whole = Begin(archive, sequence: 2, _time.GetUtcNow(), index: 1);
-        archive.Confirm(whole);
-        await CopyOneAsync(archive);
-        Assert.Equal([_time.GetUtcNow()], told);
-        Assert.Equal(failed, Names().Last().Chain);
-    }
-
-    [Fact]
-    public void A_damaged_piece_is_refused()
-    {
-        byte[] piece = LogPiece.Write([new Entry(EntryType.Normal, 1, 2, "one"u8.ToArray())]);
-        Assert.Equal("one"u8.ToArray(), Assert.Single(LogPiece.Read(piece)).Data.ToArray());
-        for (int i = 0; i < piece.Length; i++)
-        {
-            byte[] wrong = [.. piece];
-            wrong[i] ^= 1;
-            Assert.Throws<InvalidDataException>(() => LogPiece.Read(wrong));
-        }
-        Assert.Throws<InvalidDataException>(() => LogPiece.Read(piece.AsMemory(0, 20)));
-    }
-
-    private static BackupName Begin(LogArchive archive, long sequence, DateTimeOffset moment, ulong index)
-    {
-        BackupName backup = s_owner.NewName(moment, (long)index + 1, sequence);
-        Begin(archive, backup, index);
-        return backup;
-    }
-
-    private static void Begin(LogArchive archive, BackupName backup, ulong index)
-    {
-        archive.Announce(backup.Sequence);
-        archive.Begin(backup, index);
-    }
-
-    private async Task CopyOneAsync(params LogArchive[] archives)
-    {
-        Put("k", bytes: 10);
-        foreach (LogArchive archive in archives)
-            await archive.CopyAsync(all: true, default);
-    }
-
-    private static StateMachine.StateMachine NewMachine() => new(new MemoryBackend(), minLeaseTtl: 1);
-
-    /// <summary>All entries in the files, as a restore reads them.</summary>
-    private Entry[] Copied() =>
-        [.. Names().SelectMany(file => LogPiece.Read(_disk.ReadAll($"{Directory}/{file}", 64 << 20)))];
-
-    private LogArchive NewArchive() => new(s_owner, _target, _entries, _holds, _state, _time, Logger.None);
-
-    private IEnumerable<LogName> Names() => _disk.List(Directory).Select(LogName.Parse).OfType<LogName>();
-
-    private void Put(string key, int bytes)
-    {
-        var request = new InternalRaftRequest { Header = new RequestHeader { ID = _entries.LastIndex + 1000 }, Put = new PutRequest { Key = ByteString.CopyFromUtf8(key), Value = ByteString.CopyFrom(new byte[bytes]) } };
-        var entry = new Entry(EntryType.Normal, 1, _entries.LastIndex + 1, request.ToByteArray());
-        _entries.Append([entry]);
-        Assert.Null(_machine.Apply(entry.Index, entry.Term, request).Error);
-        _state.PublishApplied(entry.Index, entry.Term);
-        _state.PublishReported(entry.Index);
-    }
-
-    private sealed class Lines : List<string>, ILogEventSink
-    {
-        public void Emit(LogEvent logEvent) => Add(logEvent.RenderMessage());
+        Assert.Equal(0, _world.Gaps);
+        _world.AssertRestorableFrom(Target.Backups[0]);
     }
 }

@@ -25,17 +25,23 @@ public sealed class SilentPlaceTests
     {
         using var place = new SilentTarget(operation);
         var disk = new SimDisk();
+        var log = new RecordedLog();
         MemberOptions options = MemberYard.Options with
         {
-            Backups = new BackupPlan("m", TimeSpan.FromHours(1), default, [place], WithLog: true),
+            Backups = new BackupPlan("m", TimeSpan.FromHours(1), default, [place], WithLog: true)
+            {
+                ShutdownLimit = TimeSpan.FromMilliseconds(50),
+            },
         };
         try
         {
-            RunningMember member = RunningMember.Open(options, disk, static error => Assert.Fail(error.ToString()), TimeProvider.System, Logger.None);
+            RunningMember member = RunningMember.Open(
+                options, disk, static error => Assert.Fail(error.ToString()), TimeProvider.System, log.Logger);
             await member.StartAsync(CancellationToken.None).WaitAsync(s_limit);
             await place.Called.WaitAsync(s_limit);
             ulong last = member.Status.Current.AppliedIndex;
             await member.DisposeAsync().AsTask().WaitAsync(s_limit);
+            Assert.Single(log.Containing("failed to archive the log at shutdown"));
 
             // The lock is free, and the last checkpoint has everything.
             using MemberFiles files = MemberFiles.Open(disk, options.DataDirectory, new MemberFilesOptions { Faster = options.Store });
@@ -59,6 +65,10 @@ public sealed class SilentPlaceTests
         using var text = new MemoryStream();
         await registry.CollectAndExportAsTextAsync(text);
         Assert.Contains("etcdnet_backup_log_timestamp_seconds{target=\"directory\"} 0\n", Encoding.UTF8.GetString(text.ToArray()), StringComparison.Ordinal);
+        Assert.Contains(
+            "etcdnet_backup_log_gaps_total{target=\"directory\"} 0",
+            Encoding.UTF8.GetString(text.ToArray()),
+            StringComparison.Ordinal);
     }
 
     /// <summary>Blocks whoever makes one of the calls, as the kernel does.</summary>

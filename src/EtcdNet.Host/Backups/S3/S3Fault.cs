@@ -16,6 +16,8 @@ internal sealed class S3Fault : IOException
         Code = XmlText.First(content, "Code");
         Region = answer.Headers.TryGetValues("x-amz-bucket-region", out IEnumerable<string>? regions) ? regions.First() : XmlText.First(content, "Region");
         Time = answer.Headers.Date;
+        IsFull = answer.StatusCode == HttpStatusCode.InsufficientStorage
+            || Code?.Contains("QuotaExceeded", StringComparison.Ordinal) == true;
         MayPass = answer.IsSuccessStatusCode || answer.StatusCode is >= HttpStatusCode.InternalServerError or HttpStatusCode.TooManyRequests or HttpStatusCode.RequestTimeout
             || Code is "RequestTimeout" or "SlowDown" or "Throttling" or "ThrottlingException";
     }
@@ -28,6 +30,9 @@ internal sealed class S3Fault : IOException
 
     /// <summary>The store's clock.</summary>
     public DateTimeOffset? Time { get; }
+
+    /// <summary>The store or the bucket's quota is full.</summary>
+    public bool IsFull { get; }
 
     /// <summary>The same request may go well soon.</summary>
     public bool MayPass { get; }

@@ -1,0 +1,185 @@
+using Serilog;
+
+namespace EtcdNet.Server.Backups;
+
+/// <summary>
+/// Tracks which backups of one member exist at one destination, and which of them are verified. A listing only
+/// supplies candidates: it may lack files, or contain files that are damaged or gone. Not thread-safe.
+/// </summary>
+/// <remarks>
+/// Verification survives restarts without extra files. Number N + 1 is used only after backup N was verified, and
+/// otherwise a number is skipped, so a backup with a direct successor need not be read again to be counted.
+/// </remarks>
+internal sealed class BackupCatalog(BackupOwner owner, IBackupTarget target, ILogger log)
+{
+    private readonly Dictionary<BackupName, State> _backups = [];
+    private readonly HashSet<ulong> _otherClusters = [];
+    private long _highestSequence;
+    private bool _hasListed;
+    private bool _hasReportedUnlisted;
+
+    private enum State
+    {
+        /// <summary>Listed, but not read by this process.</summary>
+        Unread,
+
+        Verified,
+
+        /// <summary>Failed verification. The fault may be temporary, so only the retention removes the file.</summary>
+        Suspect,
+
+        /// <summary>Failed its first verification or is past its retention, and is to be deleted.</summary>
+        Discarded,
+    }
+
+    /// <summary>The last successful listing.</summary>
+    public IReadOnlyList<string> Files { get; private set; } = [];
+
+    /// <summary>The verified backup with the highest number, or null.</summary>
+    public BackupName? Newest => In(State.Verified).FirstOrDefault();
+
+    /// <summary>The backup that this process saved last, or null. It may have disappeared since.</summary>
+    public BackupName? LastSaved { get; private set; }
+
+    /// <summary>All backups that are not discarded, newest first.</summary>
+    public IReadOnlyList<BackupName> Kept => In(State.Unread, State.Verified, State.Suspect);
+
+    /// <summary>Discarded backups that are still listed, newest first.</summary>
+    public IReadOnlyList<BackupName> Discarded => In(State.Discarded);
+
+    /// <summary>Whether a backup that failed verification is still there.</summary>
+    public bool HasSuspects => _backups.ContainsValue(State.Suspect);
+
+    /// <summary>Called with each backup that is found to be the newest intact one, and its size.</summary>
+    public Action<BackupName, long> Found { get; set; } = static (_, _) => { };
+
+    /// <summary>Whether this process has read the backup successfully, and it still exists.</summary>
+    public bool IsVerified(BackupName backup) => _backups.GetValueOrDefault(backup) == State.Verified;
+
+    /// <summary>Lists the destination. If that fails, an earlier listing remains in use.</summary>
+    /// <exception cref="IOException">No listing has succeeded yet, so the next number is unknown.</exception>
+    public async Task RefreshAsync(CancellationToken cancellation)
+    {
+        try
+        {
+            Files = await target.ListAsync(cancellation).ConfigureAwait(false);
+        }
+        catch (Exception error) when (_hasListed && !cancellation.IsCancellationRequested)
+        {
+            log.WithError(error).Warning("failed to list the backups; continuing with the known ones");
+            return;
+        }
+        _hasListed = true;
+        _highestSequence = Math.Max(_highestSequence, owner.NextSequence(Files) - 1);
+        WarnOfOtherClusters();
+        IReadOnlyList<BackupName> listed = owner.BackupsIn(Files);
+        foreach (BackupName backup in listed)
+            _backups.TryAdd(backup, State.Unread);
+        foreach (BackupName unlisted in _backups.Keys.Except(listed).ToArray())
+        {
+            if (!IsVerified(unlisted) || !await ExistsAsync(unlisted, cancellation).ConfigureAwait(false))
+                _backups.Remove(unlisted);
+        }
+    }
+
+    /// <summary>Reads backups, newest first, until one is intact. That one is then <see cref="Newest"/>.</summary>
+    /// <param name="again">Ignore the results of earlier reads.</param>
+    /// <param name="cancellation">Cancels the reads.</param>
+    public async Task FindNewestAsync(bool again, CancellationToken cancellation)
+    {
+        foreach (BackupName backup in Kept)
+        {
+            if (!again && _backups[backup] != State.Unread)
+            {
+                if (IsVerified(backup))
+                    return;
+            }
+            else if (await TryVerifyAsync(backup, cancellation).ConfigureAwait(false) is { } bytes)
+            {
+                Found(backup, bytes);
+                return;
+            }
+        }
+    }
+
+    /// <summary>The backups that count toward the retention. Reads any that no successor vouches for.</summary>
+    public async Task<IReadOnlySet<BackupName>> FindCountedAsync(CancellationToken cancellation)
+    {
+        ILookup<long, BackupName> bySequence = _backups.Keys.ToLookup(static backup => backup.Sequence);
+        HashSet<BackupName> counted = [.. In(State.Verified)];
+        long newest = Newest?.Sequence ?? 0;
+        foreach (BackupName backup in In(State.Unread).Where(backup => backup.Sequence <= newest))
+        {
+            bool isVouchedFor = bySequence.Contains(backup.Sequence + 1) && bySequence[backup.Sequence].Count() == 1;
+            if (isVouchedFor || await TryVerifyAsync(backup, cancellation).ConfigureAwait(false) is not null)
+                counted.Add(backup);
+        }
+        return counted;
+    }
+
+    /// <summary>Allocates the number of the next backup.</summary>
+    public long NextSequence() => _highestSequence += _highestSequence == (Newest?.Sequence ?? 0) ? 1 : 2;
+
+    /// <summary>Records a backup that was just saved and verified.</summary>
+    public void Add(BackupName backup) => _backups[LastSaved = backup] = State.Verified;
+
+    /// <summary>Marks a backup for deletion. It no longer counts, even if the deletion fails.</summary>
+    public void Discard(BackupName backup) => _backups[backup] = State.Discarded;
+
+    private BackupName[] In(params State[] states) =>
+    [
+        .. _backups.Where(pair => Array.IndexOf(states, pair.Value) >= 0).Select(static pair => pair.Key)
+            .OrderByDescending(static backup => (backup.Sequence, backup.Revision, backup.Time)),
+    ];
+
+    private async Task<long?> TryVerifyAsync(BackupName backup, CancellationToken cancellation)
+    {
+        try
+        {
+            long bytes = await BackupVerifier.VerifyAsync(target, backup.ToString(), default, cancellation)
+                .ConfigureAwait(false);
+            _backups[backup] = State.Verified;
+            return bytes;
+        }
+        catch (Exception error) when (!cancellation.IsCancellationRequested)
+        {
+            _backups[backup] = State.Suspect;
+            log.WithFile(backup).WithError(error).Warning("an existing backup failed verification and does not count");
+            return null;
+        }
+    }
+
+    private async Task<bool> ExistsAsync(BackupName unlisted, CancellationToken cancellation)
+    {
+        try
+        {
+            await foreach (ReadOnlyMemory<byte> _ in target.ReadAsync(unlisted.ToString(), cancellation)
+                .ConfigureAwait(false))
+            {
+                if (!_hasReportedUnlisted)
+                {
+                    log.WithFile(unlisted).Warning(
+                        "the destination's listing lacks an existing backup; unlisted files cannot be found "
+                        + "or removed after a restart");
+                }
+                return _hasReportedUnlisted = true;
+            }
+        }
+        catch (Exception error) when (!cancellation.IsCancellationRequested)
+        {
+            log.WithFile(unlisted).WithError(error).Warning("a backup has disappeared from the destination");
+        }
+        return false;
+    }
+
+    private void WarnOfOtherClusters()
+    {
+        foreach (ulong other in owner.OthersIn(Files).Where(_otherClusters.Add))
+        {
+            log.Warning(
+                "cluster {OtherClusterId:x} has backups of a member {Name} in the same place as this cluster "
+                + "{ClusterId:x}; they are left alone",
+                other, owner.Member, owner.Cluster);
+        }
+    }
+}

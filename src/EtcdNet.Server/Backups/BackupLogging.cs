@@ -1,0 +1,18 @@
+using EtcdNet.Storage.Disk;
+using Serilog;
+
+namespace EtcdNet.Server.Backups;
+
+/// <summary>Fields that the log lines about backups share.</summary>
+internal static class BackupLogging
+{
+    /// <summary>Describes a failure. A failed backup disk does not stop the member, so that part is omitted.</summary>
+    public static string Reason(Exception error) =>
+        error is DiskFailedException failed ? failed.Summary : error.Message;
+
+    /// <summary>Adds the field <c>error</c>.</summary>
+    public static ILogger WithError(this ILogger log, Exception error) => log.ForContext("error", Reason(error));
+
+    /// <summary>Adds the field <c>file</c>.</summary>
+    public static ILogger WithFile(this ILogger log, object name) => log.ForContext("file", name.ToString());
+}

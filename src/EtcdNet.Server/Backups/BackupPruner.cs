@@ -1,0 +1,98 @@
+using Serilog;
+
+namespace EtcdNet.Server.Backups;
+
+/// <summary>
+/// Deletes backups that are past their retention, and the log files that no remaining backup needs. It deletes only
+/// right after the newest backup was read successfully, and never deletes that backup or its log files.
+/// </summary>
+internal sealed class BackupPruner(
+    BackupRetention retention,
+    BackupOwner owner,
+    IBackupTarget target,
+    BackupCatalog catalog,
+    LogArchive? archive,
+    TimeProvider time,
+    ILogger log)
+{
+    // One locked file must not block the others, but a destination that forbids all deletions may have many files.
+    private const int FailuresMax = 10;
+
+    /// <summary>Prunes after a backup was saved and verified.</summary>
+    public async Task AfterSuccessAsync(BackupName saved, CancellationToken cancellation)
+    {
+        await catalog.RefreshAsync(cancellation).ConfigureAwait(false);
+        if (!catalog.IsVerified(saved))
+            return;
+        IReadOnlyList<BackupName> surplus = await FindSurplusAsync(0, cancellation).ConfigureAwait(false);
+        await DeleteAsync(surplus, cancellation).ConfigureAwait(false);
+    }
+
+    /// <summary>Prunes before a failed backup is retried.</summary>
+    /// <param name="isFull">Also delete the backup that the missing one would replace under a count limit.</param>
+    /// <param name="cancellation">Cancels the work.</param>
+    /// <returns>Whether a file was deleted.</returns>
+    public async Task<bool> BeforeRetryAsync(bool isFull, CancellationToken cancellation)
+    {
+        await catalog.RefreshAsync(cancellation).ConfigureAwait(false);
+        int pending = isFull ? 1 : 0;
+        IReadOnlyList<BackupName> surplus = await FindSurplusAsync(pending, cancellation).ConfigureAwait(false);
+        if (surplus.Count > 0 || (isFull && catalog.HasSuspects))
+        {
+            // The newest backup may have been damaged or deleted since it was verified.
+            await catalog.FindNewestAsync(again: true, cancellation).ConfigureAwait(false);
+            surplus = await FindSurplusAsync(pending, cancellation).ConfigureAwait(false);
+        }
+        return await DeleteAsync(surplus, cancellation).ConfigureAwait(false);
+    }
+
+    private async Task<IReadOnlyList<BackupName>> FindSurplusAsync(int pending, CancellationToken cancellation)
+    {
+        IReadOnlySet<BackupName> counted = await catalog.FindCountedAsync(cancellation).ConfigureAwait(false);
+        return
+        [
+            .. retention.Surplus(catalog.Kept, time.GetUtcNow(), counted.Contains, pending)
+                .Where(backup => backup != catalog.LastSaved),
+        ];
+    }
+
+    private async Task<bool> DeleteAsync(IReadOnlyList<BackupName> surplus, CancellationToken cancellation)
+    {
+        foreach (BackupName backup in surplus)
+            catalog.Discard(backup);
+        // Oldest first: object locks expire in that order.
+        int backups = await DeleteAllAsync(catalog.Discarded.Reverse(), cancellation).ConfigureAwait(false);
+        return backups + await DeleteAllAsync(UnneededLogFiles(), cancellation).ConfigureAwait(false) > 0;
+    }
+
+    private async Task<int> DeleteAllAsync(IEnumerable<object> files, CancellationToken cancellation)
+    {
+        int deleted = 0, failures = 0;
+        foreach (object file in files.TakeWhile(_ => failures < FailuresMax))
+        {
+            try
+            {
+                await target.DeleteAsync($"{file}", cancellation).ConfigureAwait(false);
+                deleted++;
+                if (file is BackupName)
+                    log.WithFile(file).Information("removed an old backup");
+            }
+            catch (Exception error) when (!cancellation.IsCancellationRequested)
+            {
+                if (failures++ == 0)
+                    log.WithFile(file).WithError(error).Warning("failed to remove old backups");
+            }
+        }
+        return deleted;
+    }
+
+    private IEnumerable<LogName> UnneededLogFiles()
+    {
+        IReadOnlyList<BackupName> kept = catalog.Kept;
+        // Later files stay even if no known backup needs them, because the listing may lack their backup.
+        long newest = catalog.Newest?.Sequence ?? 0;
+        return owner.PiecesIn(catalog.Files).Where(piece =>
+            archive?.IsAbandoned(piece.Chain) == true
+            || (piece.After < newest && !kept.Any(piece.IsNeededBy) && archive?.IsNeededToResume(piece) != true));
+    }
+}

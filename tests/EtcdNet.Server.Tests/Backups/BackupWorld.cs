@@ -1,0 +1,180 @@
+using System.Collections.Concurrent;
+using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Raft;
+using EtcdNet.Server.Backups;
+using EtcdNet.Server.Consensus;
+using EtcdNet.Server.Services;
+using EtcdNet.Storage.Disk;
+using EtcdNet.Storage.Records;
+using EtcdNet.Storage.WriteAhead;
+using EtcdNet.Testing;
+using Google.Protobuf;
+using Serilog.Core;
+
+namespace EtcdNet.Server.Tests.Backups;
+
+/// <summary>A state machine and a WAL with a backup schedule on a manual clock. Tests trigger log copies.</summary>
+internal sealed class BackupWorld : IAsyncDisposable
+{
+    public static readonly BackupOwner Owner = new("m", 0xc7);
+    public static readonly TimeSpan Hour = TimeSpan.FromHours(1);
+    private static long s_requestId;
+
+    private readonly ConsensusState _state = new(1, Owner.Cluster);
+    private CancellationTokenSource _stop = new();
+    private Task _running = Task.CompletedTask;
+
+    public BackupWorld()
+    {
+        var disk = new SimDisk();
+        disk.CreateDirectoryDurably("/wal");
+        Wal = Wal.Create(disk, "/wal", new WalMetadata(1, Owner.Cluster), new WalOptions { SegmentBytes = 64 << 10 });
+        Put();
+    }
+
+    public FaultyTarget Target { get; init; } = new();
+
+    public BackupRetention Retention { get; init; }
+
+    public bool WithLog { get; init; }
+
+    public ManualTimeProvider Time { get; init; } = new();
+
+    public StateMachine.StateMachine Machine { get; } = new(new MemoryBackend(), minLeaseTtl: 2);
+
+    public Wal Wal { get; }
+
+    public RecordedLog Log { get; } = new();
+
+    public ConcurrentQueue<BackupResult> Results { get; } = new();
+
+    public int Successes => Results.Count(static result => result.Error is null);
+
+    /// <summary>The archive of the running schedule.</summary>
+    public LogArchive Archive { get; private set; } = null!;
+
+    public int Gaps { get; private set; }
+
+    /// <summary>The last revision that the archive has reported as restorable.</summary>
+    public long CopiedRevision { get; private set; }
+
+    public long Revision => Machine.Store.CurrentRevision;
+
+    /// <summary>Starts a new schedule, as a restarted member does, and waits until it is idle.</summary>
+    public async Task StartAsync()
+    {
+        await StopAsync();
+        _stop = new CancellationTokenSource();
+        if (WithLog)
+        {
+            Archive = new LogArchive(Owner, Target, Wal, _state, Time, Log.Logger)
+            {
+                GapFound = _ => Gaps++,
+                Copied = _ => CopiedRevision = Revision,
+            };
+        }
+        var plan = new BackupPlan("m", Hour, Retention, [Target], WithLog);
+        var schedule = new BackupSchedule(plan, Owner, Target, Archive, Time, Log.Logger)
+        {
+            Finished = Results.Enqueue,
+        };
+        var snapshots = new DatabaseSnapshots(Machine, RunInline, new ManualTimeProvider(), Logger.None);
+        _running = Task.Run(() => schedule.RunAsync(snapshots, _stop.Token));
+        await IdleAsync();
+    }
+
+    /// <summary>Stops without a final copy, as a crash does.</summary>
+    public async Task StopAsync()
+    {
+        await _stop.CancelAsync();
+        await _running.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        Archive?.Dispose();
+        // Holds end with their process. Only one that keeps a segment matters.
+        while (Wal.Holds.DropOldest() is not null)
+            Assert.True(WithLog);
+    }
+
+    /// <summary>Advances the clock in steps, and lets the schedule finish its work after each.</summary>
+    public async Task PassAsync(TimeSpan duration, int steps = 1)
+    {
+        for (int i = 0; i < steps; i++)
+        {
+            Time.Advance(duration / steps);
+            await IdleAsync();
+        }
+    }
+
+    /// <summary>Writes a key and lets an interval pass, several times.</summary>
+    public async Task RunHoursAsync(int hours)
+    {
+        for (int i = 0; i < hours; i++)
+        {
+            Put();
+            await PassAsync(Hour);
+        }
+    }
+
+    public Task IdleAsync() => Deadline.UntilAsync(() => Time.ActiveTimers == 1, "the schedule to wait");
+
+    public Task CopyAsync() => Archive.CopyAsync(CancellationToken.None);
+
+    public void Put(int bytes = 10) => Apply(new InternalRaftRequest
+    {
+        Put = new PutRequest { Key = ByteString.CopyFromUtf8("k"), Value = ByteString.CopyFrom(new byte[bytes]) },
+    });
+
+    public void Apply(InternalRaftRequest request)
+    {
+        request.Header = new RequestHeader { ID = (ulong)Interlocked.Increment(ref s_requestId) + (1 << 20) };
+        ulong index = Append(request.ToByteArray());
+        Assert.Null(Machine.Apply(index, 1, request).Error);
+        _state.PublishApplied(index, 1);
+    }
+
+    /// <summary>Applies the empty entry of a new leader.</summary>
+    public void ApplyEmpty()
+    {
+        ulong index = Append([]);
+        Machine.ApplyEmpty(index, 1);
+        _state.PublishApplied(index, 1);
+    }
+
+    /// <summary>Replaces the WAL's entries by a leader's snapshot of the current state.</summary>
+    public void InstallSnapshot() =>
+        Wal.SaveSnapshot(new WalSnapshotMark(Wal.LastIndex, 1), new HardState(1, 0, Wal.LastIndex));
+
+    /// <summary>Writes several segments and releases them, as checkpoints do.</summary>
+    public void WriteAndCheckpoint()
+    {
+        for (int i = 0; i < 8; i++)
+            Put(bytes: 20_000);
+        Wal.ReleaseBefore(Wal.LastIndex + 1);
+    }
+
+    /// <summary>Restores every revision from the given backup to the current one.</summary>
+    public void AssertRestorableFrom(BackupName backup)
+    {
+        using var restorer = new Restorer(Target.Files);
+        restorer.AssertRestores(backup, Revision, Machine);
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        await StopAsync();
+        _stop.Dispose();
+        Wal.Dispose();
+    }
+
+    private static bool RunInline(Action work)
+    {
+        work();
+        return true;
+    }
+
+    private ulong Append(byte[] data)
+    {
+        ulong index = Wal.LastIndex + 1;
+        Wal.Save(new HardState(1, 0, index), [new Entry(EntryType.Normal, 1, index, data)]);
+        return index;
+    }
+}
