@@ -30,8 +30,8 @@ internal sealed class SimTransport(World world, SimMember sender) : IPeerTranspo
     public void SendSnapshot(Message message, IOutgoingSnapshot state)
     {
         world.Say(sender, $"sends a snapshot of entry {state.Metadata.Index} to {world.NameOf(message.To)}");
-        // The member goes on while its state is being read.
-        world.Schedule.After(world.Random.Next(30_000), () =>
+        // The member goes on while its state is being read, at times for longer than its log stays in memory.
+        world.Schedule.After(world.Random.Next(world.Random.Next(2) == 0 ? 30_000 : 800_000), () =>
         {
             if (!IsAlive)
                 return;
