@@ -191,10 +191,12 @@ public sealed class GrpcCall : IServiceProvidersFeature, IServiceProvider
     /// <summary>What an exception of the handler means to the client.</summary>
     internal RpcException Failed(Exception error)
     {
+        // Before the abort, which would make every error look like a cancellation by the client.
+        Status status = EndedFromOutside(error) ?? _host.StatusOf(Method, error);
         // The client must not take part of a message for the whole.
         if (IsTorn)
             Http.Abort();
-        return new RpcException(EndedFromOutside(error) ?? _host.StatusOf(Method, error));
+        return new RpcException(status);
     }
 
     /// <summary>Tells the client of a call that runs without the package how it ended.</summary>

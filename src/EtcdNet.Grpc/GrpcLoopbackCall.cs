@@ -11,19 +11,22 @@ namespace EtcdNet.Grpc;
 /// <summary>One call of <see cref="GrpcLoopback"/>. One sender and one receiver at a time. Dispose it in the end.</summary>
 public sealed class GrpcLoopbackCall : IAsyncDisposable
 {
-    // A stream waits when its reader leaves this much; one answer of a unary call is taken as a whole.
-    private const int StreamBufferBytes = 64 << 10;
+    // A writer that flushes waits while its reader is this far behind.
+    private const int BufferBytes = 64 << 10;
 
-    private static readonly PipeOptions s_limited = Options(StreamBufferBytes);
-    private static readonly PipeOptions s_unlimited = Options(0);
+    private static readonly PipeOptions s_streamOptions = Options(PipeScheduler.ThreadPool);
+
+    // The reader of a unary response continues on the thread that wrote it, which saves a thread switch per call.
+    private static readonly PipeOptions s_unaryOptions = Options(PipeScheduler.Inline);
 
     private readonly LoopbackFeatures _features;
-    private readonly Pipe _requests = new(s_limited);
+    private readonly Pipe _requests = new(s_streamOptions);
     private readonly Pipe _responses;
+    private long _unreadBytes;
 
     internal GrpcLoopbackCall(Calls calls, GrpcMethod method, IHeaderDictionary metadata, ConnectionState? connection, IMessage? request, CancellationToken aborted)
     {
-        _responses = new Pipe(method.Kind == MethodType.Unary ? s_unlimited : s_limited);
+        _responses = new Pipe(method.Kind == MethodType.Unary ? s_unaryOptions : s_streamOptions);
         _features = new LoopbackFeatures(_requests.Reader, _responses.Writer, aborted);
         HttpContext http = _features.NewRequest(method.Path, metadata);
         http.Features.Set(connection);
@@ -50,27 +53,57 @@ public sealed class GrpcLoopbackCall : IAsyncDisposable
     /// <summary>Says that there will be no more requests.</summary>
     public void CompleteRequests() => _requests.Writer.Complete();
 
-    /// <summary>The next answer, or null when there are no more; <see cref="End"/> then says why.</summary>
-    /// <typeparam name="T">What the answer is turned into while its bytes are there.</typeparam>
-    public async ValueTask<T?> ReceiveAsync<T>(Func<ReadOnlySequence<byte>, T> decode)
-        where T : class
+    /// <summary>Waits for the next response message, whose bytes are then read with <see cref="ReadAsync"/>.</summary>
+    /// <returns>The size of the message, or null if there are no more; <see cref="End"/> then has the status.</returns>
+    public async ValueTask<long?> NextMessageAsync()
     {
-        ArgumentNullException.ThrowIfNull(decode);
+        if (_unreadBytes > 0)
+            throw new InvalidOperationException("the previous message has not been read completely");
+        ReadResult read = await _responses.Reader.ReadAtLeastAsync(MessagePrefix.Size).ConfigureAwait(false);
+        if (MessagePrefix.Read(read.Buffer) is not { } prefix)
+        {
+            _responses.Reader.AdvanceTo(read.Buffer.End);
+            return null;
+        }
+        _responses.Reader.AdvanceTo(read.Buffer.GetPosition(MessagePrefix.Size));
+        return _unreadBytes = prefix.Length;
+    }
+
+    /// <summary>Reads the next part of the current message.</summary>
+    /// <param name="consume">
+    /// Receives the unread bytes of the message that have arrived, and returns how many it has consumed. If it
+    /// returns 0, it is called again when there are more.
+    /// </param>
+    /// <returns>False if the call ended in the middle of the message; <see cref="End"/> then has the status.</returns>
+    public async ValueTask<bool> ReadAsync(Func<ReadOnlySequence<byte>, long> consume)
+    {
+        ArgumentNullException.ThrowIfNull(consume);
+        if (_unreadBytes == 0)
+        {
+            consume(ReadOnlySequence<byte>.Empty);
+            return true;
+        }
         PipeReader reader = _responses.Reader;
         while (true)
         {
             ReadResult read = await reader.ReadAsync().ConfigureAwait(false);
             ReadOnlySequence<byte> buffer = read.Buffer;
-            if (MessagePrefix.Read(buffer) is { } prefix && buffer.Length - MessagePrefix.Size >= prefix.Length)
+            bool hasRest = buffer.Length >= _unreadBytes;
+            if (read.IsCompleted && !hasRest)
             {
-                ReadOnlySequence<byte> payload = buffer.Slice(MessagePrefix.Size, prefix.Length);
-                T message = decode(payload);
-                reader.AdvanceTo(payload.End);
-                return message;
+                reader.AdvanceTo(buffer.End);
+                return false;
             }
+            long consumed = consume(hasRest ? buffer.Slice(0, _unreadBytes) : buffer);
+            if (consumed > 0)
+            {
+                _unreadBytes -= consumed;
+                reader.AdvanceTo(buffer.GetPosition(consumed));
+                return true;
+            }
+            if (hasRest)
+                throw new InvalidOperationException("the rest of a message was not consumed");
             reader.AdvanceTo(buffer.Start, buffer.End);
-            if (read.IsCompleted)
-                return null;
         }
     }
 
@@ -95,6 +128,7 @@ public sealed class GrpcLoopbackCall : IAsyncDisposable
         return StatusFields.Read(http.Response.Headers);
     }
 
-    private static PipeOptions Options(int bytesMax) =>
-        new(pauseWriterThreshold: bytesMax, resumeWriterThreshold: bytesMax / 2, useSynchronizationContext: false);
+    private static PipeOptions Options(PipeScheduler readerScheduler) => new(
+        readerScheduler: readerScheduler, pauseWriterThreshold: BufferBytes, resumeWriterThreshold: BufferBytes / 2,
+        useSynchronizationContext: false);
 }

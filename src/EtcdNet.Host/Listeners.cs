@@ -52,7 +52,7 @@ internal sealed class Listeners : IAsyncDisposable
             new AccessControl(options.Cors, options.HostWhitelist), registry, metrics, new HealthProbe(member),
             () => new ClusterVersions(member.Machine.Members.ClusterVersion, EtcdVersion.Storage), log);
         if (options.EnableGrpcGateway)
-            http.Add(new JsonGateway(methods));
+            http.Add(new JsonGateway(methods, log));
         if (options.EnableGrpcReflection)
             methods = [.. methods, .. ReflectionRows.Of(gate, methods)];
         http.Add(new DebugVars(() => member.Status.Current));

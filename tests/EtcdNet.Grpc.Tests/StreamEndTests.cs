@@ -225,7 +225,12 @@ public sealed class StreamEndTests
                 metadata["grpc-timeout"] = "50m";
             await using GrpcLoopbackCall call = http.Features.GetRequiredFeature<GrpcLoopback>().Start(method, metadata, http.Features, null, aborted.Token);
             Assert.True(await call.SendAsync(Watch(5)));
-            Assert.Equal(5, (await call.ReceiveAsync(static bytes => WatchResponse.Parser.ParseFrom(bytes)))!.WatchId);
+            Assert.Equal(new WatchResponse { WatchId = 5 }.CalculateSize(), await call.NextMessageAsync());
+            Assert.True(await call.ReadAsync(static bytes =>
+            {
+                Assert.Equal(5, WatchResponse.Parser.ParseFrom(bytes).WatchId);
+                return bytes.Length;
+            }));
             if (how == "abort")
                 await aborted.CancelAsync();
             if (how == "stop")

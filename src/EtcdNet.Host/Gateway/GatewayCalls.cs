@@ -1,4 +1,3 @@
-using System.Buffers;
 using EtcdNet.Grpc;
 using Google.Protobuf;
 
@@ -8,39 +7,36 @@ namespace EtcdNet.Host.Gateway;
 internal static class GatewayCalls
 {
     /// <summary>One request, one answer. What follows the first value of the body is not looked at, as in etcd.</summary>
-    public static async Task UnaryAsync(GatewayExchange exchange, GrpcMethod method, JsonBodyReader body, Func<IMessage?, GrpcLoopbackCall> start)
+    public static async Task UnaryAsync(
+        GatewayExchange exchange, GatewayResponse response, GrpcMethod method, JsonBodyReader body,
+        Func<IMessage?, GrpcLoopbackCall> start)
     {
         IMessage request = JsonMessageParser.Parse((await body.ReadAsync(exchange.Aborted).ConfigureAwait(false)).Span, method.Request);
         await using GrpcLoopbackCall call = start(request);
-        // Who waits for the answer itself is woken on another thread.
-        (GrpcStatusCode code, string message) = await call.End.ConfigureAwait(false);
-        if (code != GrpcStatusCode.OK)
-        {
-            await GatewayAnswer.ErrorAsync(exchange, code, message).ConfigureAwait(false);
-            return;
-        }
-        using PooledBuffer json = (await call.ReceiveAsync(answer => GatewayAnswer.Whole(answer, JsonShape.Of(method.Response))).ConfigureAwait(false))!;
-        exchange.Begin(GrpcStatusCode.OK, "", json.Written.Length);
-        await exchange.SendAsync(json.Written).ConfigureAwait(false);
+        await response.SendUnaryAsync(call, JsonShape.Of(method.Response)).ConfigureAwait(false);
     }
 
     /// <summary>One request, a line for each answer.</summary>
-    public static async Task ServerStreamAsync(GatewayExchange exchange, GrpcMethod method, JsonBodyReader body, Func<IMessage?, GrpcLoopbackCall> start)
+    public static async Task ServerStreamAsync(
+        GatewayExchange exchange, GatewayResponse response, GrpcMethod method, JsonBodyReader body,
+        Func<IMessage?, GrpcLoopbackCall> start)
     {
         IMessage request = JsonMessageParser.Parse((await body.ReadAsync(exchange.Aborted).ConfigureAwait(false)).Span, method.Request);
         await using GrpcLoopbackCall call = start(request);
-        await AnswerLinesAsync(exchange, method, call).ConfigureAwait(false);
+        await response.SendLinesAsync(call, JsonShape.Of(method.Response)).ConfigureAwait(false);
     }
 
     /// <summary>Requests as long as the body has some, a line for each answer, both at the same time.</summary>
-    public static async Task DuplexAsync(GatewayExchange exchange, GrpcMethod method, JsonBodyReader body, Func<IMessage?, GrpcLoopbackCall> start)
+    public static async Task DuplexAsync(
+        GatewayExchange exchange, GatewayResponse response, GrpcMethod method, JsonBodyReader body,
+        Func<IMessage?, GrpcLoopbackCall> start)
     {
         await using GrpcLoopbackCall call = start(null);
         using var ended = CancellationTokenSource.CreateLinkedTokenSource(exchange.Aborted);
         Task requests = SendAllAsync(method, body, call, ended.Token);
         try
         {
-            await AnswerLinesAsync(exchange, method, call).ConfigureAwait(false);
+            await response.SendLinesAsync(call, JsonShape.Of(method.Response)).ConfigureAwait(false);
         }
         finally
         {
@@ -70,28 +66,5 @@ internal static class GatewayCalls
             // The answers have ended or the client is gone; the other side of the call tells which.
         }
         call.CompleteRequests();
-    }
-
-    private static async Task AnswerLinesAsync(GatewayExchange exchange, GrpcMethod method, GrpcLoopbackCall call)
-    {
-        Func<ReadOnlySequence<byte>, PooledBuffer> decode = answer => GatewayAnswer.Line(answer, JsonShape.Of(method.Response));
-        bool begun = false;
-        while (await call.ReceiveAsync(decode).ConfigureAwait(false) is { } received)
-        {
-            using PooledBuffer line = received;
-            if (!begun)
-                exchange.Begin(GrpcStatusCode.OK, "", length: null);
-            begun = true;
-            if (!await exchange.SendAsync(line.Written).ConfigureAwait(false))
-                return;
-        }
-        (GrpcStatusCode code, string text) = await call.End.ConfigureAwait(false);
-        if (code != GrpcStatusCode.OK)
-        {
-            if (!begun)
-                exchange.Begin(code, text, length: null);
-            await GatewayAnswer.ErrorLineAsync(exchange, code, text).ConfigureAwait(false);
-        }
-        await exchange.FlushAsync().ConfigureAwait(false);
     }
 }

@@ -9,8 +9,8 @@ internal abstract class GatewayExchange
     /// <summary>The JSON of the client.</summary>
     public abstract PipeReader Body { get; }
 
-    /// <summary>Where the answer goes.</summary>
-    public abstract PipeWriter Output { get; }
+    /// <summary>How the response body is framed.</summary>
+    public abstract BodyFraming Framing { get; }
 
     /// <summary>Fires when the client is gone.</summary>
     public abstract CancellationToken Aborted { get; }
@@ -21,20 +21,10 @@ internal abstract class GatewayExchange
     /// <param name="length">Number of bytes of the answer, or null for a stream.</param>
     public abstract void Begin(GrpcStatusCode code, string message, long? length);
 
-    /// <summary>Sends what was written; false when nobody takes it any more.</summary>
-    public async ValueTask<bool> FlushAsync()
-    {
-        FlushResult flushed = await Output.FlushAsync(Aborted).ConfigureAwait(false);
-        return !flushed.IsCompleted;
-    }
+    /// <summary>Sends a message or a part of one immediately. Returns false if the client has disconnected.</summary>
+    public abstract ValueTask<bool> SendAsync(ReadOnlyMemory<byte> json, bool endsMessage);
 
-    /// <summary>
-    /// Sends an answer at once and in one piece: over HTTP/1.1 a line of a stream is a chunk of its own, as with etcd, because there are clients
-    /// (python-etcd3gw) that take a chunk for a message. False when nobody takes it any more.
-    /// </summary>
-    public async ValueTask<bool> SendAsync(ReadOnlyMemory<byte> line)
-    {
-        FlushResult flushed = await Output.WriteAsync(line, Aborted).ConfigureAwait(false);
-        return !flushed.IsCompleted;
-    }
+    /// <summary>Ends the response in the middle of a message, in a way that the client sees as an error.</summary>
+    /// <param name="reason">Passed on to the client if the protocol allows it.</param>
+    public abstract ValueTask AbortAsync(string reason);
 }

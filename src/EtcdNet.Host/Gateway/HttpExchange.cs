@@ -10,7 +10,10 @@ internal sealed class HttpExchange(HttpContext context) : GatewayExchange
 {
     public override PipeReader Body => context.Request.BodyReader;
 
-    public override PipeWriter Output => context.Response.BodyWriter;
+    public override BodyFraming Framing =>
+        HttpProtocol.IsHttp11(context.Request.Protocol) ? BodyFraming.Chunks
+        : HttpProtocol.IsHttp10(context.Request.Protocol) ? BodyFraming.None
+        : BodyFraming.Frames;
 
     public override CancellationToken Aborted => context.RequestAborted;
 
@@ -25,5 +28,18 @@ internal sealed class HttpExchange(HttpContext context) : GatewayExchange
         // A text of a client in it must not become a header of its own.
         if (code == GrpcStatusCode.Unauthenticated && !message.AsSpan().ContainsAnyExceptInRange(' ', '~'))
             response.Headers[HeaderNames.WWWAuthenticate] = message;
+    }
+
+    public override async ValueTask<bool> SendAsync(ReadOnlyMemory<byte> json, bool endsMessage)
+    {
+        FlushResult flushed = await context.Response.BodyWriter.WriteAsync(json, Aborted).ConfigureAwait(false);
+        return !flushed.IsCompleted;
+    }
+
+    /// <summary>Closes an HTTP/1.1 connection without the final chunk, or resets an HTTP/2 stream.</summary>
+    public override ValueTask AbortAsync(string reason)
+    {
+        context.Abort();
+        return ValueTask.CompletedTask;
     }
 }

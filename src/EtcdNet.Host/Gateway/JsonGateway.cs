@@ -1,11 +1,13 @@
 using System.Collections.Frozen;
 using EtcdNet.Grpc;
 using EtcdNet.Host.Http;
+using EtcdNet.Host.Logging;
 using Google.Protobuf;
 using Grpc.Core;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.Net.Http.Headers;
+using Serilog;
 
 namespace EtcdNet.Host.Gateway;
 
@@ -13,12 +15,20 @@ namespace EtcdNet.Host.Gateway;
 /// JSON over HTTP/1 for every method that has a path, as etcd's grpc-gateway serves it. A call goes through the loopback of
 /// the gRPC host, so that nothing that holds for gRPC (tokens, limits, metrics) can be forgotten here.
 /// </summary>
-internal sealed class JsonGateway(IEnumerable<GrpcMethod> methods)
+internal sealed class JsonGateway(IEnumerable<GrpcMethod> methods, ILogger log)
 {
     private const string Root = "/v3/";
     private const string OldRoot = "/v3beta/";
 
     private readonly FrozenDictionary<string, GrpcMethod> _routes = GatewayRoutes.For(methods);
+    private readonly ILogger _log = log.ForContext<JsonGateway>();
+
+    /// <summary>
+    /// How much JSON is buffered for a line of an HTTP/1.1 stream, or for an HTTP/1.0 response. Beyond it the line is
+    /// split into several chunks and the HTTP/1.0 request fails. The default is 1/16 of the memory limit.
+    /// </summary>
+    public long UnsplitBytesMax { get; init; } =
+        Math.Min(GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 16, 1 << 30);
 
     /// <summary>Answers what is under <c>/v3/</c>; false for any other path.</summary>
     public async ValueTask<bool> TryHandleAsync(HttpContext context)
@@ -42,38 +52,55 @@ internal sealed class JsonGateway(IEnumerable<GrpcMethod> methods)
 
     private async Task RunAsync(HttpContext context, GatewayExchange exchange, string path, string verb)
     {
+        var response = new GatewayResponse(exchange, UnsplitBytesMax, _log);
         try
         {
-            if (!_routes.TryGetValue(path, out GrpcMethod? method))
-            {
-                await GatewayAnswer.ErrorAsync(exchange, GrpcStatusCode.NotFound, "Not Found").ConfigureAwait(false);
-            }
-            else if (!HttpMethods.IsPost(verb) && !HttpMethods.IsPut(verb))
-            {
-                // etcd takes POST only; its users type PUT for a put all the same.
-                await GatewayAnswer.ErrorAsync(exchange, GrpcStatusCode.Unimplemented, "Method Not Allowed").ConfigureAwait(false);
-            }
-            else
-            {
-                await CallAsync(context, exchange, method).ConfigureAwait(false);
-            }
+            if (await TryCallAsync(context, exchange, response, path, verb).ConfigureAwait(false) is var (code, text))
+                await response.FailAsync(code, text).ConfigureAwait(false);
         }
-        catch (GatewayRequestException error)
+        catch (Exception error) when (IsClientGone(error))
         {
-            await GatewayAnswer.ErrorAsync(exchange, GrpcStatusCode.InvalidArgument, error.Message).ConfigureAwait(false);
-        }
-        catch (GatewayBodyTooLargeException error)
-        {
-            await GatewayAnswer.ErrorAsync(exchange, GrpcStatusCode.ResourceExhausted, error.Message).ConfigureAwait(false);
-        }
-        catch (Exception error) when (error is OperationCanceledException or IOException or BadHttpRequestException)
-        {
-            // The client is gone or has broken the protocol; nobody is left to hear of it.
             context.Abort();
         }
     }
 
-    private static async Task CallAsync(HttpContext context, GatewayExchange exchange, GrpcMethod method)
+    /// <summary>Runs the call of a request. Returns the error that remains to be reported, or null.</summary>
+    private async ValueTask<(GrpcStatusCode Code, string Message)?> TryCallAsync(
+        HttpContext context, GatewayExchange exchange, GatewayResponse response, string path, string verb)
+    {
+        if (!_routes.TryGetValue(path, out GrpcMethod? method))
+            return (GrpcStatusCode.NotFound, "Not Found");
+        // etcd takes POST only; its users type PUT for a put all the same.
+        if (!HttpMethods.IsPost(verb) && !HttpMethods.IsPut(verb))
+            return (GrpcStatusCode.Unimplemented, "Method Not Allowed");
+        try
+        {
+            await CallAsync(context, exchange, response, method).ConfigureAwait(false);
+            return null;
+        }
+        catch (GatewayRequestException error)
+        {
+            return (GrpcStatusCode.InvalidArgument, error.Message);
+        }
+        catch (Exception error) when (error is GatewayBodyTooLargeException or GatewayResponseTooLargeException)
+        {
+            return (GrpcStatusCode.ResourceExhausted, error.Message);
+        }
+        catch (Exception error) when (!IsClientGone(error))
+        {
+            _log.With(("path", path)).Error(error, "failed to serve a gateway request");
+            return error is OutOfMemoryException
+                ? (GrpcStatusCode.ResourceExhausted, "the server does not have enough memory for this request")
+                : (GrpcStatusCode.Internal, error.Message);
+        }
+    }
+
+    /// <summary>Whether the client has disconnected or violated the protocol, and cannot receive an error.</summary>
+    private static bool IsClientGone(Exception error) =>
+        error is OperationCanceledException or IOException or BadHttpRequestException;
+
+    private static async Task CallAsync(
+        HttpContext context, GatewayExchange exchange, GatewayResponse response, GrpcMethod method)
     {
         GrpcLoopback loopback = context.Features.Get<GrpcLoopback>()
             ?? throw new InvalidOperationException("the gateway stands behind a gRPC host");
@@ -85,9 +112,9 @@ internal sealed class JsonGateway(IEnumerable<GrpcMethod> methods)
         Func<IMessage?, GrpcLoopbackCall> start = request => loopback.Start(method, metadata, context.Features, request, exchange.Aborted);
         Task run = method.Kind switch
         {
-            MethodType.Unary => GatewayCalls.UnaryAsync(exchange, method, body, start),
-            MethodType.ServerStreaming => GatewayCalls.ServerStreamAsync(exchange, method, body, start),
-            _ => GatewayCalls.DuplexAsync(exchange, method, body, start),
+            MethodType.Unary => GatewayCalls.UnaryAsync(exchange, response, method, body, start),
+            MethodType.ServerStreaming => GatewayCalls.ServerStreamAsync(exchange, response, method, body, start),
+            _ => GatewayCalls.DuplexAsync(exchange, response, method, body, start),
         };
         await run.ConfigureAwait(false);
     }

@@ -22,17 +22,22 @@ internal readonly ref struct JsonMessageWriter(PooledBuffer output, bool escapeH
     private const int NumberBytesMax = 20;
 
     /// <summary>Writes one message that this server has encoded: only repeated fields come more than once.</summary>
-    public void Write(in ReadOnlySequence<byte> message, JsonShape shape)
+    public void Write(ReadOnlySpan<byte> message, JsonShape shape)
     {
-        if (message.IsSingleSegment)
-        {
-            Write(message.FirstSpan, shape);
-            return;
-        }
-        using var whole = new PooledBuffer();
-        Span<byte> bytes = whole.GetSpan((int)message.Length)[..(int)message.Length];
-        message.CopyTo(bytes);
-        Write(bytes, shape);
+        Raw("{"u8);
+        bool isFirst = true;
+        // They are encoded by their numbers, and written as they are declared.
+        foreach (JsonField field in shape.Fields)
+            isFirst &= !WriteField(message, field, isFirst);
+        Raw("}"u8);
+    }
+
+    /// <summary>Writes the value of one encoded field, which starts with its tag.</summary>
+    public void WriteValue(ReadOnlySpan<byte> encoded, JsonField field)
+    {
+        var reader = new FieldReader(encoded);
+        Expect(reader.TryReadTag(out uint tag));
+        WriteValue(ref reader, field, tag);
     }
 
     /// <summary>Writes bytes that are JSON already.</summary>
@@ -53,16 +58,6 @@ internal readonly ref struct JsonMessageWriter(PooledBuffer output, bool escapeH
         }
         Text(text.AsSpan(plain));
         Raw("\""u8);
-    }
-
-    private void Write(ReadOnlySpan<byte> message, JsonShape shape)
-    {
-        Raw("{"u8);
-        bool isFirst = true;
-        // They are encoded by their numbers, and written as they are declared.
-        foreach (JsonField field in shape.Fields)
-            isFirst &= !WriteField(message, field, isFirst);
-        Raw("}"u8);
     }
 
     /// <summary>False when the message has no value for it.</summary>

@@ -29,6 +29,17 @@ internal sealed class JsonShape
 
     /// <summary>The field of a camelCase or snake_case name, or null.</summary>
     public JsonField? Find(string name) => _byName.GetValueOrDefault(name);
+
+    /// <summary>The field with a number, or null.</summary>
+    public JsonField? Find(int number)
+    {
+        foreach (JsonField field in Fields)
+        {
+            if (field.Number == number)
+                return field;
+        }
+        return null;
+    }
 }
 
 /// <summary>One field.</summary>

@@ -33,6 +33,9 @@ internal sealed class PooledBuffer : IBufferWriter<byte>, IDisposable
         _length += bytes.Length;
     }
 
+    /// <summary>Discards what was written and keeps the array.</summary>
+    public void Clear() => _length = 0;
+
     public void Dispose()
     {
         byte[] bytes = _bytes;

@@ -3,6 +3,7 @@ using System.IO.Pipelines;
 using System.Net.WebSockets;
 using System.Security.Cryptography;
 using System.Text;
+using System.Text.Unicode;
 using EtcdNet.Grpc;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
@@ -19,11 +20,11 @@ internal sealed class WebSocketExchange : GatewayExchange
     private const string BearerProtocol = "Bearer";
     private const string TokenCookie = "token";
     private const int ReceiveBytes = 4096;
+    private const int CloseReasonBytesMax = 123;
 
     private readonly WebSocket _socket;
     private readonly CancellationToken _aborted;
     private readonly Pipe _body = new();
-    private readonly Pipe _lines = new();
 
     private WebSocketExchange(WebSocket socket, CancellationToken aborted)
     {
@@ -33,7 +34,7 @@ internal sealed class WebSocketExchange : GatewayExchange
 
     public override PipeReader Body => _body.Reader;
 
-    public override PipeWriter Output => _lines.Writer;
+    public override BodyFraming Framing => BodyFraming.Frames;
 
     public override CancellationToken Aborted => _aborted;
 
@@ -58,15 +59,13 @@ internal sealed class WebSocketExchange : GatewayExchange
         using var gone = CancellationTokenSource.CreateLinkedTokenSource(context.RequestAborted);
         var exchange = new WebSocketExchange(socket, gone.Token);
         Task receive = exchange.ReceiveAsync(gone);
-        Task send = exchange.SendAsync();
         try
         {
             await run(exchange).ConfigureAwait(false);
+            await exchange.CloseAsync(WebSocketCloseStatus.NormalClosure, reason: null).ConfigureAwait(false);
         }
         finally
         {
-            exchange._lines.Writer.Complete();
-            await send.ConfigureAwait(false);
             await gone.CancelAsync().ConfigureAwait(false);
             await receive.ConfigureAwait(false);
         }
@@ -75,6 +74,29 @@ internal sealed class WebSocketExchange : GatewayExchange
     public override void Begin(GrpcStatusCode code, string message, long? length)
     {
         // The upgrade was the header; an error is told in the text.
+    }
+
+    public override async ValueTask<bool> SendAsync(ReadOnlyMemory<byte> json, bool endsMessage)
+    {
+        if (endsMessage && json.Span is [.., (byte)'\n'])
+            json = json[..^1];
+        try
+        {
+            await _socket.SendAsync(json, WebSocketMessageType.Text, endsMessage, _aborted).ConfigureAwait(false);
+            return true;
+        }
+        catch (WebSocketException)
+        {
+            return false;
+        }
+    }
+
+    /// <summary>Closes the socket with status 1011 and leaves the current message without its final frame.</summary>
+    public override ValueTask AbortAsync(string reason)
+    {
+        Span<byte> truncated = stackalloc byte[CloseReasonBytesMax];
+        Utf8.FromUtf16(reason, truncated, out _, out int length);
+        return CloseAsync(WebSocketCloseStatus.InternalServerError, Encoding.UTF8.GetString(truncated[..length]));
     }
 
     /// <summary>The answer to the client's key (RFC 6455 section 4.2.2), which asks for SHA-1.</summary>
@@ -132,38 +154,16 @@ internal sealed class WebSocketExchange : GatewayExchange
         await gone.CancelAsync().ConfigureAwait(false);
     }
 
-    private async Task SendAsync()
+    private async ValueTask CloseAsync(WebSocketCloseStatus status, string? reason)
     {
         try
         {
-            bool more = true;
-            while (more)
-            {
-                ReadResult read = await _lines.Reader.ReadAsync(_aborted).ConfigureAwait(false);
-                ReadOnlySequence<byte> rest = read.Buffer;
-                while (rest.PositionOf((byte)'\n') is { } end)
-                {
-                    await SendTextAsync(rest.Slice(0, end)).ConfigureAwait(false);
-                    rest = rest.Slice(rest.GetPosition(1, end));
-                }
-                more = !read.IsCompleted;
-                if (!more && !rest.IsEmpty)
-                    await SendTextAsync(rest).ConfigureAwait(false);
-                _lines.Reader.AdvanceTo(more ? rest.Start : rest.End, rest.End);
-            }
-            await _socket.CloseOutputAsync(WebSocketCloseStatus.NormalClosure, null, _aborted).ConfigureAwait(false);
+            if (_socket.State == WebSocketState.Open)
+                await _socket.CloseOutputAsync(status, reason, _aborted).ConfigureAwait(false);
         }
         catch (Exception error) when (error is OperationCanceledException or WebSocketException or IOException)
         {
-            // The client is gone: the request hears of it by its token.
+            // The client has disconnected.
         }
-        _lines.Reader.Complete();
-    }
-
-    private async ValueTask SendTextAsync(ReadOnlySequence<byte> text)
-    {
-        foreach (ReadOnlyMemory<byte> part in text)
-            await _socket.SendAsync(part, WebSocketMessageType.Text, endOfMessage: false, _aborted).ConfigureAwait(false);
-        await _socket.SendAsync(ReadOnlyMemory<byte>.Empty, WebSocketMessageType.Text, endOfMessage: true, _aborted).ConfigureAwait(false);
     }
 }
