@@ -132,13 +132,14 @@ public sealed class KvService
         RangeStreamer.Check(request);
         if (!request.Serializable)
             await _reads.WaitAsync(call.Cancellation).ConfigureAwait(false);
-        if (request.CountOnly)
+        // Sorting by value needs all values in memory.
+        if (request.CountOnly || request.SortTarget == RangeRequest.Types.SortTarget.Value)
         {
             RangeResponse response = await ReadAdmittedAsync(request, call).ConfigureAwait(false);
-            await responses.WriteAsync(new RangeStreamResponse { RangeResponse = response }, call.Cancellation).ConfigureAwait(false);
+            await RangeStreamer.SendLoadedAsync(response, responses, call.Cancellation).ConfigureAwait(false);
             return;
         }
-        using PinnedRange range = await OpenAdmittedAsync(RangeStreamer.InKeyOrder(request), call).ConfigureAwait(false);
+        using PinnedRange range = await OpenAdmittedAsync(request, call).ConfigureAwait(false);
         await RangeStreamer.RunAsync(range, _headers, _time, responses, call).ConfigureAwait(false);
     }
 

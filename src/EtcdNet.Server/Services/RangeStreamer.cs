@@ -1,6 +1,7 @@
 using System.Buffers;
 using EtcdNet.Protocol;
 using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Protocol.Mvccpb;
 using EtcdNet.Protocol.Wire;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.StateMachine.Mvcc;
@@ -33,7 +34,8 @@ internal sealed class RangeStreamer
         _responses = responses;
     }
 
-    /// <exception cref="EtcdException">Unimplemented: an order or a filter for which the whole range would have to be looked at first.</exception>
+    /// <summary>Rejects what etcd rejects. A sort target without an order is allowed and sorts ascending.</summary>
+    /// <exception cref="EtcdException">Unimplemented: an explicit sort order or a revision filter.</exception>
     public static void Check(RangeRequest request)
     {
         bool isNatural = request.SortOrder == SortOrder.None || (request.SortOrder == SortOrder.Ascend && request.SortTarget == SortTarget.Key);
@@ -43,12 +45,27 @@ internal sealed class RangeStreamer
             throw new EtcdException(GrpcStatus.Unimplemented, "RangeStream does not support revision filters");
     }
 
-    /// <summary>A range that is streamed is in the order of its keys; what it says of another order means nothing without one.</summary>
-    public static RangeRequest InKeyOrder(RangeRequest request)
+    /// <summary>Sends a range that is already in memory, in the same form as <see cref="RunAsync"/>.</summary>
+    public static async Task SendLoadedAsync(
+        RangeResponse range, IResponseStream<RangeStreamResponse> responses, CancellationToken cancellation)
     {
-        RangeRequest ordered = request.Clone();
-        ordered.SortTarget = SortTarget.Key;
-        return ordered;
+        var part = new RangeResponse();
+        int bytes = 0;
+        foreach (KeyValue pair in range.Kvs)
+        {
+            if (bytes >= BytesPerMessage)
+            {
+                await WritePartAsync().ConfigureAwait(false);
+                (part, bytes) = (new RangeResponse(), 0);
+            }
+            part.Kvs.Add(pair);
+            bytes += pair.CalculateSize();
+        }
+        (part.Header, part.More, part.Count) = (range.Header, range.More, range.Count);
+        await WritePartAsync().ConfigureAwait(false);
+
+        ValueTask WritePartAsync() =>
+            responses.WriteAsync(new RangeStreamResponse { RangeResponse = part }, cancellation);
     }
 
     /// <summary>Sends a range that is not <c>count_only</c>.</summary>

@@ -103,6 +103,28 @@ public sealed class RangeAnswerTests : IAsyncLifetime, IAsyncDisposable
         Assert.Equal(50, Assert.Single(await StreamAsync(count)).Count);
     }
 
+    [Theory]
+    [InlineData(RangeRequest.Types.SortTarget.Version)]
+    [InlineData(RangeRequest.Types.SortTarget.Create)]
+    [InlineData(RangeRequest.Types.SortTarget.Mod)]
+    [InlineData(RangeRequest.Types.SortTarget.Value)]
+    public async Task A_stream_with_a_sort_target_and_no_order_is_ascending(RangeRequest.Types.SortTarget target)
+    {
+        await FillAsync(200, 3000, 1);
+        // The first key in key order becomes the last one by every other target.
+        await Kv.PutAsync(new PutRequest { Key = Text("k"), Value = Text("z") }, new CallContext());
+        await Kv.PutAsync(new PutRequest { Key = Text("k"), Value = Text("z") }, new CallContext());
+        RangeRequest request = All();
+        request.SortTarget = target;
+        List<RangeResponse> parts = await StreamAsync(request);
+        Assert.True(parts.Count > 1);
+        Assert.Equal(Text("k"), parts[^1].Kvs[^1].Key);
+        var merged = new RangeResponse();
+        parts.ForEach(merged.MergeFrom);
+        Assert.Equal(await Kv.RangeAsync(request, new CallContext()), merged);
+        Assert.All(parts.SkipLast(1), static part => Assert.Null(part.Header));
+    }
+
     [Fact]
     public async Task A_stream_has_its_own_refusals()
     {
