@@ -50,7 +50,7 @@ internal sealed class Listeners : IAsyncDisposable
         IReadOnlyList<GrpcMethod> methods = new RpcTable(gate).Build(member.Services);
         var http = new HttpEndpoints(
             new AccessControl(options.Cors, options.HostWhitelist), registry, metrics, new HealthProbe(member),
-            () => new ClusterVersions(member.Machine.Members.ClusterVersion, EtcdVersion.Storage), log);
+            () => ClusterVersions.Of(member.Machine.Members.ClusterVersion), log);
         if (options.EnableGrpcGateway)
             http.Add(new JsonGateway(methods, log));
         if (options.EnableGrpcReflection)

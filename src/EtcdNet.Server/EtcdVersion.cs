@@ -19,8 +19,9 @@ public static class EtcdVersion
     private static readonly Version s_strict35 = new(3, 5, 30);
     private static readonly Version s_strict36 = new(3, 6, 11);
 
-    /// <summary>Version of the data's schema.</summary>
-    public const string Storage = EtcdNet.Storage.Bolt.EtcdDatabase.StorageVersion;
+    /// <summary>The storage version that a member reports. As in etcd, it follows the cluster version.</summary>
+    public static string Storage(string clusterVersion) =>
+        EtcdNet.Storage.Bolt.EtcdDatabase.SchemaVersion(clusterVersion);
 
     /// <summary>Major and minor of a version, which is what decides between members; null when it is none.</summary>
     public static Version? Minor(string? text) =>

@@ -64,7 +64,7 @@ public sealed class MaintenanceService
         {
             Header = _headers.Header(_machine.Store.CurrentRevision),
             Version = EtcdVersion.Server,
-            StorageVersion = EtcdVersion.Storage,
+            StorageVersion = EtcdVersion.Storage(_machine.Members.ClusterVersion),
             DbSize = Math.Max(_backend.SizeInBytes, SizeOfNothing),
             DbSizeInUse = Math.Max(_backend.SizeInUseInBytes, SizeOfNothing),
             DbSizeQuota = Math.Max(_quota.QuotaBytes, 0),

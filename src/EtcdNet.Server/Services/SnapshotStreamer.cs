@@ -24,6 +24,7 @@ internal sealed class SnapshotStreamer : IDisposable
 
     private readonly PinnedState _state;
     private readonly BoltFile _file;
+    private readonly string _storageVersion;
     private readonly IResponseStream<SnapshotResponse> _responses;
     private readonly TimeProvider _time;
     private readonly ILogger _log;
@@ -42,6 +43,7 @@ internal sealed class SnapshotStreamer : IDisposable
     {
         (_state, _responses, _time, _log) = (state, responses, time, log);
         _file = EtcdDatabase.Of(state);
+        _storageVersion = EtcdDatabase.RecordedVersion(state);
         _started = time.GetTimestamp();
     }
 
@@ -58,7 +60,8 @@ internal sealed class SnapshotStreamer : IDisposable
         }
         string size = ByteSize.Text(_file.Size);
         ILogger log = _log.ForContext("total-bytes", _file.Size);
-        log.ForContext("size", size).ForContext("storage-version", EtcdDatabase.StorageVersion).Information("sending database snapshot to client");
+        log.ForContext("size", size).ForContext("storage-version", _storageVersion)
+            .Information("sending database snapshot to client");
         var usual = TimeSpan.FromSeconds(_file.Size / (double)UsualBytesPerSecond);
         TimeSpan warning = usual > s_warningMin ? usual : s_warningMin;
         _watchdog = _time.CreateTimer(static self => ((SnapshotStreamer)self!).Warn(), this, warning, warning);
@@ -67,7 +70,8 @@ internal sealed class SnapshotStreamer : IDisposable
         byte[] sum = _hash.GetHashAndReset();
         log.ForContext("checksum-size", sum.Length).Information("sending database sha256 checksum to client");
         await WriteAsync(sum, cancellation).ConfigureAwait(false);
-        log.ForContext("size", size).ForContext("took", _time.GetElapsedTime(_started)).ForContext("storage-version", EtcdDatabase.StorageVersion)
+        log.ForContext("size", size).ForContext("took", _time.GetElapsedTime(_started))
+            .ForContext("storage-version", _storageVersion)
             .Information("successfully sent database snapshot to client");
     }
 
@@ -118,7 +122,7 @@ internal sealed class SnapshotStreamer : IDisposable
         {
             RemainingBytes = (ulong)(_file.Size - _sent),
             Blob = UnsafeByteOperations.UnsafeWrap(blob),
-            Version = EtcdDatabase.StorageVersion,
+            Version = _storageVersion,
         };
         return _responses.WriteAsync(message, cancellation);
     }

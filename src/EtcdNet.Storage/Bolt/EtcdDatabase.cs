@@ -18,6 +18,20 @@ public static class EtcdDatabase
     /// <summary>Schema that the files follow (<c>storageVersion</c>); the fields that 3.5 does not know are passed over by it.</summary>
     public const string StorageVersion = "3.6.0";
 
+    private const string DowngradedVersion = "3.5.0";
+
+    /// <summary>The schema of a cluster's databases: 3.5.0 while the cluster version is 3.5, otherwise 3.6.0.</summary>
+    public static string SchemaVersion(string clusterVersion) =>
+        clusterVersion == DowngradedVersion ? DowngradedVersion : StorageVersion;
+
+    /// <summary>The <c>storageVersion</c> of a state's database; empty for schema 3.5, which has no such key.</summary>
+    public static string RecordedVersion(PinnedState state)
+    {
+        // Without the key, etcd 3.6 recognizes the schema by the term and the Raft configuration.
+        bool isRecognizable = state.AppliedTerm > 0 && !state.ConfState.IsEmpty;
+        return SchemaVersion(state.ClusterVersion) == DowngradedVersion && isRecognizable ? "" : StorageVersion;
+    }
+
     /// <summary>The database of a state, which has to stay pinned for as long as the file is read.</summary>
     public static BoltFile Of(PinnedState state) => new(
     [
@@ -57,8 +71,9 @@ public static class EtcdDatabase
         {
             (Name("consistent_index"), KeyRows.BigEndian(state.AppliedIndex)),
             (Name("term"), KeyRows.BigEndian(state.AppliedTerm)),
-            (Name("storageVersion"), Name(StorageVersion)),
         };
+        if (RecordedVersion(state) is { Length: > 0 } version)
+            rows.Add((Name("storageVersion"), Name(version)));
         if (!state.ConfState.IsEmpty)
             rows.Add((Name("confState"), EtcdJson.ConfState(Protocol.Raftpb.ConfState.Parser.ParseFrom(state.ConfState.Span))));
         if (state.History.CompactRevision >= 0)

@@ -100,6 +100,17 @@ public sealed class EtcdDatabaseTests
         Assert.All(buckets["alarm"], static row => Assert.Empty(row.Value));
     }
 
+    [Theory]
+    [InlineData("3.0.0", true)]
+    [InlineData("3.5.0", false)]
+    [InlineData("3.6.0", true)]
+    public void Only_the_database_of_a_3_5_cluster_has_no_storage_version(string clusterVersion, bool hasKey)
+    {
+        Change(ConfChangeType.ConfChangeAddNode, new Member { Id = 0xabc, PeerUrls = ["http://a:2380"] });
+        Apply(new InternalRaftRequest { ClusterVersionSet = new() { Ver = clusterVersion } });
+        Assert.Equal(hasKey, Names(Save()["meta"]).Contains("storageVersion"));
+    }
+
     [Fact]
     public void Members_and_versions_are_there()
     {
