@@ -84,7 +84,7 @@ public sealed class HttpEndpointsTests
         probe.IsLearner = true;
         probe.LinearizableError = new OperationCanceledException();
         Assert.Equal(
-            (503, "[-]data_corruption failed: alarm activated: CORRUPT\n[+]serializable_read ok\n[-]linearizable_read failed: range error: etcdserver: request timed out\n[-]non_learner failed: not supported for learner\n\n"),
+            (503, "[-]data_corruption failed: alarm activated: CORRUPT\n[+]serializable_read ok\n[-]linearizable_read failed: etcdserver: request timed out\n[-]non_learner failed: not supported for learner\n\n"),
             await StatusAsync("/readyz"));
         Assert.Equal((200, "ok\n"), await StatusAsync("/livez"));
         Assert.Equal((200, "ok\n"), await StatusAsync("/readyz?exclude=data_corruption&exclude=linearizable_read&exclude=non_learner"));

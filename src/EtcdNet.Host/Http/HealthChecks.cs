@@ -21,7 +21,7 @@ internal sealed class HealthChecks
         this.probe = probe;
         this.metrics = metrics;
         this.log = log.ForContext<HealthChecks>();
-        var serializable = new Check("serializable_read", cancellation => ReadAsync(probe.ReadSerializableAsync, cancellation));
+        var serializable = new Check("serializable_read", token => ReadErrorAsync(probe.ReadSerializableAsync, token));
         checks = new(StringComparer.Ordinal)
         {
             ["livez"] = [serializable],
@@ -29,7 +29,7 @@ internal sealed class HealthChecks
             [
                 new Check("data_corruption", _ => ValueTask.FromResult(probe.Alarms.Contains("CORRUPT") ? "alarm activated: CORRUPT" : null)),
                 serializable,
-                new Check("linearizable_read", cancellation => ReadAsync(probe.ReadLinearizableAsync, cancellation)),
+                new Check("linearizable_read", token => ReadErrorAsync(probe.ReadLinearizableAsync, token)),
                 new Check("non_learner", _ => ValueTask.FromResult(this.probe.IsLearner ? "not supported for learner" : null)),
             ],
         };
@@ -77,9 +77,6 @@ internal sealed class HealthChecks
         }
         return (healthy, report.ToString());
     }
-
-    private static async ValueTask<string?> ReadAsync(Func<CancellationToken, ValueTask> read, CancellationToken aborted) =>
-        await ReadErrorAsync(read, aborted) is { } error ? $"range error: {error}" : null;
 
     /// <summary>Error of a read within the time limit, or null. A check never throws: it is there to tell.</summary>
     internal static async ValueTask<string?> ReadErrorAsync(Func<CancellationToken, ValueTask> read, CancellationToken aborted)
