@@ -1,5 +1,5 @@
 # syntax=docker/dockerfile:1
-# EtcdNet as an image. Build it from the top of the repository:  docker build -f docker/Dockerfile -t etcdnet:3.6.14 .
+# EtcdNet as an image. Build it from the top of the repository:  docker build -f docker/Dockerfile -t etcdnet:0.1.0 .
 # With "--target server" it has the daemon alone: no shell, no etcdctl. An image for arm64 is built on a machine with such a processor.
 ARG DOTNET_VERSION=10.0
 
@@ -16,12 +16,15 @@ RUN src/EtcdNet.Host/Packaging/image-root /out/etcdnet /image
 
 FROM scratch AS server
 COPY --from=build /image/server/ /
-COPY --from=build --chown=1654:1654 /image/data/ /var/lib/
+COPY --from=build --chown=1654:1654 /image/data/in-root/ /
+COPY --from=build --chown=1654:1654 /image/data/in-var/ /var/
+COPY --from=build --chown=1654:1654 /image/data/in-var-lib/ /var/lib/
+# These are not ETCD_* variables, because those conflict with the flags of the same name.
 ENV PATH=/usr/local/bin:/usr/bin:/bin \
     ETCDCTL_API=3 \
-    ETCD_DATA_DIR=/var/lib/etcd \
-    ETCD_LISTEN_CLIENT_URLS=http://0.0.0.0:2379 \
-    ETCD_ADVERTISE_CLIENT_URLS=http://localhost:2379
+    ETCDNET_DEFAULT_DATA_DIR=/var/lib/etcd \
+    ETCDNET_DEFAULT_LISTEN_CLIENT_URLS=http://0.0.0.0:2379 \
+    ETCDNET_DEFAULT_ADVERTISE_CLIENT_URLS=http://localhost:2379
 # Never root.
 USER 1654
 WORKDIR /var/lib/etcd

@@ -2,7 +2,7 @@
 # outside can enter; the world sees HAProxy (2379, statistics on 18404) and Prometheus (9090), on this machine only.
 name: etcdnet-cluster
 x-etcd: &etcd
-  image: etcdnet:${ETCD_VERSION:-3.6.14}
+  image: etcdnet:${ETCD_VERSION:-0.1.0}
   build:
     context: ..
     dockerfile: docker/Dockerfile

@@ -2,7 +2,7 @@
 name: etcdnet
 services:
   etcd:
-    image: etcdnet:${ETCD_VERSION:-3.6.14}
+    image: etcdnet:${ETCD_VERSION:-0.1.0}
     build:
       context: ..
       dockerfile: docker/Dockerfile
@@ -20,8 +20,11 @@ services:
       ETCD_LISTEN_CLIENT_URLS: ${ETCD_LISTEN_CLIENT_URLS:-http${ETCD_TLS_DIR:+s}://0.0.0.0:2379}
       ETCD_LISTEN_PEER_URLS: ${ETCD_LISTEN_PEER_URLS:-http${ETCD_TLS_DIR:+s}://0.0.0.0:2380}
       ETCD_ADVERTISE_CLIENT_URLS: ${ETCD_ADVERTISE_CLIENT_URLS:-http${ETCD_TLS_DIR:+s}://localhost:2379}
-      ETCD_INITIAL_ADVERTISE_PEER_URLS: ${ETCD_INITIAL_ADVERTISE_PEER_URLS:-http${ETCD_TLS_DIR:+s}://etcd:2380}
-      ETCD_INITIAL_CLUSTER: ${ETCD_INITIAL_CLUSTER:-etcd=http${ETCD_TLS_DIR:+s}://etcd:2380}
+      # Each of these two follows the other unless both are set.
+      ETCD_INITIAL_ADVERTISE_PEER_URLS: ${ETCD_INITIAL_ADVERTISE_PEER_URLS:-}
+      ETCD_INITIAL_CLUSTER:
+        ${ETCD_INITIAL_CLUSTER:-${ETCD_NAME:-etcd}=${ETCD_INITIAL_ADVERTISE_PEER_URLS:-http${ETCD_TLS_DIR:+s}://etcd:2380}}
+      ETCD_ETCDNET_INFER_PEER_URLS: "true"
       ETCD_INITIAL_CLUSTER_STATE: ${ETCD_INITIAL_CLUSTER_STATE:-new}
       ETCD_INITIAL_CLUSTER_TOKEN: ${ETCD_INITIAL_CLUSTER_TOKEN:-etcd-cluster}
       ETCD_AUTO_COMPACTION_MODE: ${ETCD_AUTO_COMPACTION_MODE:-periodic}

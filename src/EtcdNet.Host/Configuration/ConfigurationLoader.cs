@@ -23,11 +23,7 @@ internal sealed class ConfigurationLoader(FlagValues commandLine, IReadOnlyDicti
     public EtcdOptions Load()
     {
         Read();
-        foreach (var old in Values.ResolveOldNames())
-        {
-            var replacement = old.ReplacementValue is { } value ? $"{old.ReplacedBy}={value}" : old.ReplacedBy;
-            log.With(("flag-name", old.Name), ("use-instead", replacement)).Warning("flag is deprecated");
-        }
+        RenamedFlags.Resolve(Values, log);
         foreach (var flag in Values.WithoutEffect())
             log.With(("flag-name", flag.Name), ("reason", flag.Help)).Warning("flag is no longer supported - ignoring");
         if (Values.NotBuilt() is [var notBuilt, ..])
@@ -49,6 +45,7 @@ internal sealed class ConfigurationLoader(FlagValues commandLine, IReadOnlyDicti
             return;
         }
         EnvironmentReader.Read(environment, Values, log);
+        ImageDefaults.Apply(environment, Values);
         // Only then, as in etcd: the default would tell clients an address at which nobody listens.
         if (Values.IsGiven("listen-client-urls") && !Values.IsGiven("advertise-client-urls"))
             throw new ConfigurationException("--advertise-client-urls is required when --listen-client-urls is set explicitly");

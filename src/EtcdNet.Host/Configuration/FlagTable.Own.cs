@@ -19,5 +19,8 @@ public static partial class FlagTable
             "Also export the log to the collector at --distributed-tracing-address.") { Versions = "EtcdNet" },
         new("etcdnet-grpc-reflection", FlagKind.Bool, "false", FlagGroup.Member, FlagStatus.Built,
             "Enable gRPC reflection, for tools such as grpcurl.") { Versions = "EtcdNet" },
+        new("etcdnet-infer-peer-urls", FlagKind.Bool, "false", FlagGroup.Clustering, FlagStatus.Built,
+            "Without --initial-advertise-peer-urls, advertise the URLs that --initial-cluster lists for this member.")
+            { Versions = "EtcdNet" },
     ];
 }

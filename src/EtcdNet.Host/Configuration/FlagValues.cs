@@ -67,21 +67,6 @@ public sealed class FlagValues(IReadOnlyDictionary<string, Flag> table)
     public IReadOnlyList<string> List(string name) =>
         Text(name).Split(',', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries);
 
-    /// <summary>Moves values given under an old name to the present one, unless that was given too; returns the old names used.</summary>
-    public IReadOnlyList<Flag> ResolveOldNames()
-    {
-        var used = given.Keys.Select(name => table[name]).Where(flag => flag.ReplacedBy is not null)
-            .OrderBy(flag => flag.Name, StringComparer.Ordinal).ToArray();
-        foreach (var flag in used)
-        {
-            var (text, origin) = given[flag.Name];
-            if (flag.ReplacementValue is null || GoValue.Bool(text))
-                given.TryAdd(flag.ReplacedBy!, (flag.ReplacementValue ?? text, origin));
-            given.Remove(flag.Name);
-        }
-        return used;
-    }
-
     /// <summary>Flags that are not built and whose value is not the default.</summary>
     public IReadOnlyList<Flag> NotBuilt() => GivenAs(FlagStatus.NotBuilt);
 

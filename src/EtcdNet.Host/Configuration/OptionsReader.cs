@@ -31,7 +31,7 @@ public static class OptionsReader
     {
         var name = values.Text("name");
         var dataDir = values.Text("data-dir");
-        var advertisePeer = values.Urls("initial-advertise-peer-urls");
+        var advertisePeer = AdvertisedPeerUrls(values, name);
         var discovery = DiscoveryReader.Read(values);
         return new EtcdOptions
         {
@@ -97,6 +97,15 @@ public static class OptionsReader
             FeatureGates = Gates(values),
             Backups = BackupReader.Read(values),
         };
+    }
+
+    private static IReadOnlyList<EtcdUrl> AdvertisedPeerUrls(FlagValues values, string name)
+    {
+        const string Flag = "initial-advertise-peer-urls";
+        return values.Bool("etcdnet-infer-peer-urls") && !values.IsGiven(Flag)
+            && InitialCluster.Parse(values.Text("initial-cluster")).Members.TryGetValue(name, out var listed)
+            ? listed
+            : values.Urls(Flag);
     }
 
     private static LogEventLevel Level(FlagValues values) =>

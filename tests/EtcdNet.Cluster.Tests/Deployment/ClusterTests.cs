@@ -33,6 +33,8 @@ public sealed class ClusterTests
         await EtcdCtl.UntilDoneAsync(clients, "put", "through", "haproxy");
         Assert.Contains("haproxy", await EtcdCtl.UntilDoneAsync(clients, "get", "through"), StringComparison.Ordinal);
         await MembersUpAsync(statistics, 3);
+        Assert.Contains("Statistics Report", await GetAsync(statistics, "/"), StringComparison.Ordinal);
+        Assert.Contains("Statistics Report", await GetAsync(statistics, "/stats"), StringComparison.Ordinal);
         foreach (string series in SeriesOfAlerts)
             await Deadline.UntilAsync(async () => await CountAsync(metrics, $"count(count by (instance) ({series}{{job=\"etcd\"}}))") == 3, _limit, $"3 members with {series}");
         await Deadline.UntilAsync(async () => await CountAsync(metrics, "count(haproxy_server_status{proxy=\"members\",state=\"UP\"} == 1)") == 3, _limit);

@@ -26,7 +26,8 @@ internal sealed class ComposedService(string file, ServerPlace place, string dat
         await DisposeAsync();
         YamlNode service = DockerFolder.Compose(file, variables).Under("services", place.Name);
         _environment.Clear();
-        _environment["ETCDCTL_API"] = "3"; // of the image
+        foreach (var (name, value) in DockerFolder.ImageEnvironment())
+            _environment[name] = Here(value);
         foreach (var (name, value) in ((YamlMappingNode)service.Under("environment")).Merged())
             _environment[name] = Here(value.ToString());
         _check = [.. ((YamlSequenceNode)service.Under("healthcheck", "test")).Skip(1).Select(word => Here(word.ToString()))];

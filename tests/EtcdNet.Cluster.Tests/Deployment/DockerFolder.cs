@@ -24,8 +24,16 @@ internal static partial class DockerFolder
         var uses = new List<(string Name, string Default, bool IsSwitch)>();
         Interpolate(Read(name), values ?? new Dictionary<string, string>(), uses.Add);
         string[] switches = [.. uses.Where(static use => use.IsSwitch).Select(static use => use.Name)];
-        return uses.Where(use => use.IsSwitch || !switches.Contains(use.Name)).Select(static use => (use.Name, use.Default)).Distinct();
+        // A variable that is passed through empty in one place has the default that it gets in another.
+        string[] withDefault = [.. uses.Where(static use => use.Default.Length > 0).Select(static use => use.Name)];
+        bool Counts((string Name, string Default, bool IsSwitch) use) =>
+            switches.Contains(use.Name) ? use.IsSwitch : use.Default.Length > 0 || !withDefault.Contains(use.Name);
+        return uses.Where(Counts).Select(static use => (use.Name, use.Default)).Distinct();
     }
+
+    /// <summary>The variables that the Dockerfile sets for the server and for etcdctl.</summary>
+    public static Dictionary<string, string> ImageEnvironment() => ImageVariable().Matches(Read("Dockerfile"))
+        .ToDictionary(static match => match.Groups[1].Value, static match => match.Groups[2].Value);
 
     /// <summary>A compose file with other values for some variables and the defaults for the rest.</summary>
     public static YamlMappingNode Compose(string name, IReadOnlyDictionary<string, string> values)
@@ -65,4 +73,7 @@ internal static partial class DockerFolder
 
     [GeneratedRegex(@"\$\{([A-Z_0-9]+):([-+])([^${}]*)\}")]
     private static partial Regex Variable();
+
+    [GeneratedRegex(@"^ +(ETCD[A-Z_]+)=(\S+)", RegexOptions.Multiline)]
+    private static partial Regex ImageVariable();
 }

@@ -27,6 +27,27 @@ public sealed partial class EntryPointTests : IDisposable
         Assert.True(health.ExitCode == 0, health.Error);
     }
 
+    [Theory]
+    [InlineData("", "", "http://etcd:2380")]
+    [InlineData("etcd-node=http://localhost:2380", "", "http://localhost:2380")]
+    [InlineData("etcd-node=http://etcd:2380", "", "http://etcd:2380")]
+    [InlineData("", "http://127.0.0.1:2380", "http://127.0.0.1:2380")]
+    public async Task Name_initial_cluster_and_peer_url_follow_each_other(
+        string cluster, string peerUrl, string expected)
+    {
+        await using NamespaceNetwork network = await NamespaceNetwork.CreateAsync(1);
+        await using ComposedService member = Service("compose.yaml", network.PlaceOf(0, "etcd"));
+        await member.UpAsync(new Dictionary<string, string>
+        {
+            ["ETCD_NAME"] = "etcd-node",
+            ["ETCD_INITIAL_CLUSTER"] = cluster,
+            ["ETCD_INITIAL_ADVERTISE_PEER_URLS"] = peerUrl,
+        });
+        await member.UntilHealthyAsync();
+        CommandResult members = await member.ExecAsync("etcdctl", "member", "list");
+        Assert.Contains($", etcd-node, {expected}, ", members.Output, StringComparison.Ordinal);
+    }
+
     [Fact]
     public async Task With_two_variables_it_has_a_password_and_TLS()
     {

@@ -1,5 +1,6 @@
 using System.Text.Json;
 using System.Text.RegularExpressions;
+using System.Xml.Linq;
 using EtcdNet.Testing.Processes;
 using YamlDotNet.RepresentationModel;
 
@@ -98,6 +99,20 @@ public sealed partial class FileTests
         Assert.Empty(TableRow().Matches(DockerFolder.Read("README.md")).Select(static match => match.Groups[1].Value).Except(used));
     }
 
+    [Theory]
+    [InlineData("Dockerfile")]
+    [InlineData("compose.yaml")]
+    [InlineData("compose.cluster.yaml")]
+    [InlineData("README.md")]
+    [InlineData("../src/EtcdNet.Host/OPERATIONS.md")]
+    public void The_image_tag_is_the_product_version(string file)
+    {
+        var properties = XElement.Parse(DockerFolder.Read("../Directory.Build.props"));
+        string version = properties.Descendants("Version").Single().Value;
+        IEnumerable<string> tags = ImageTag().Matches(DockerFolder.Read(file)).Select(match => match.Groups[1].Value);
+        Assert.Equal([version], tags.Distinct());
+    }
+
     [Fact]
     public void Alerts_use_series_that_a_member_has()
     {
@@ -136,4 +151,7 @@ public sealed partial class FileTests
 
     [GeneratedRegex(@"\b(etcd|process)_[a-z_]+")]
     private static partial Regex Series();
+
+    [GeneratedRegex(@"\betcdnet:(?:\$\{ETCD_VERSION:-)?([\w.]+)")]
+    private static partial Regex ImageTag();
 }

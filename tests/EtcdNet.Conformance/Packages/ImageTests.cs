@@ -42,6 +42,25 @@ public sealed class ImageTests : IDisposable
             () => Command.Start("buildah", [.. Storage, "run", "--isolation", "chroot", .. variables, container, "--", .. command]),
             InstalledServer.EtcdCtl(ports[0])).KeepsDataAsync(() => BuildahAsync(["run", "--isolation", "chroot", container, "--", .. healthy]));
         Assert.Contains("etcd Version: ", await BuildahAsync("run", "--isolation", "chroot", container, "--", "etcd", "--version"), StringComparison.Ordinal);
+        await RunsEtcdCommandLineAsync(container, ports[0], ports[1]);
+        // Docker gives a new volume the owner of its mount point.
+        string[] paths = ["etcd-data", "var/etcd", "var/lib/etcd", "var/lib", "var", "."];
+        Assert.Equal(
+            "1654\n1654\n1654\n0\n0\n0\n",
+            await PackageScript.SucceedAsync("stat", ["-c", "%u", .. paths.Select(path => Path.Combine(files, path))]));
+    }
+
+    private Task RunsEtcdCommandLineAsync(string container, int clientPort, int peerPort)
+    {
+        string clientUrl = $"http://127.0.0.1:{clientPort}";
+        string[] arguments =
+        [
+            .. Storage, "run", "--isolation", "chroot", container, "--",
+            "/usr/local/bin/etcd", "--data-dir=/etcd-data", "--listen-client-urls", clientUrl,
+            "--advertise-client-urls", clientUrl, "--listen-peer-urls", $"http://127.0.0.1:{peerPort}",
+        ];
+        return new InstalledServer(() => Command.Start("buildah", arguments), InstalledServer.EtcdCtl(clientPort))
+            .KeepsDataAsync();
     }
 
     private Task<string> BuildahAsync(params string[] arguments) => PackageScript.SucceedAsync("buildah", [.. Storage, .. arguments]);
