@@ -111,6 +111,92 @@ public sealed class ConfigCheckTests : IDisposable
         Assert.DoesNotContain("error: ", output, StringComparison.Ordinal);
     }
 
+    [Theory]
+    [InlineData("localhost", "a.example", "b.example", "but members connect to http://a.example:2380")]
+    [InlineData("127.0.0.1", "localhost", "b.example", "but --initial-cluster has a member at http://b.example:2380")]
+    [InlineData("0.0.0.0", "a.example", "localhost", "--initial-cluster has only local URLs for b")]
+    [InlineData("0.0.0.0", "a.example", "b.example", null)]
+    [InlineData("localhost", "localhost", "127.0.0.2", null)]
+    public async Task Members_that_cannot_reach_each_other_cause_a_warning(
+        string listen, string own, string other, string? expected)
+    {
+        (_, string output, _) = await RunAsync(
+            [], "--name=a", $"--listen-peer-urls=http://{listen}:2380",
+            $"--initial-advertise-peer-urls=http://{own}:2380",
+            $"--initial-cluster=a=http://{own}:2380,b=http://{other}:2380");
+        Assert.DoesNotContain("error: ", output, StringComparison.Ordinal);
+        Assert.Equal(expected is not null, output.Contains(expected ?? "cannot reach", StringComparison.Ordinal));
+    }
+
+    [Fact]
+    public async Task A_remote_client_url_with_only_a_local_listener_causes_a_warning()
+    {
+        (int code, string output, _) = await RunAsync([], "--name=a", "--advertise-client-urls=http://a.example:2379");
+        Assert.Equal(3, code);
+        Assert.Contains("--listen-client-urls has only http://localhost:2379", output, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData("file", "file is not a directory")]
+    [InlineData("file/backups", "file is not a directory")]
+    [InlineData("dangling", "dangling is not a directory")]
+    [InlineData("missing/backups", "missing does not exist")]
+    [InlineData("/proc/backups", "/proc")]
+    [InlineData("backups/", null)]
+    [InlineData("lib/backups", null)]
+    [InlineData("lib/data/backups", null)]
+    public async Task A_backup_directory_that_cannot_be_created_causes_a_warning(string path, string? cause)
+    {
+        await File.WriteAllTextAsync(_directory.At("file"), "");
+        File.CreateSymbolicLink(_directory.At("dangling"), _directory.At("nowhere"));
+        (_, string output, _) = await RunAsync(
+            [], "--name=a", "--data-dir", _directory.At("lib/data"), "--backup-interval=1h",
+            "--backup-dir", Path.Combine(_directory.Path, path));
+        string[] reported = [.. output.Split("every backup will fail: ").Skip(1)];
+        Assert.Equal(cause is null ? 0 : 1, reported.Length);
+        Assert.All(reported, text => Assert.Contains(cause!, text.Split('\n')[0], StringComparison.Ordinal));
+        Assert.Equal(2, Directory.GetFileSystemEntries(_directory.Path).Length);
+    }
+
+    [Theory]
+    [InlineData("--wal-dir=", "file", "file is not a directory")]
+    [InlineData("--listen-peer-urls=unix://", "missing/peer.sock", "missing does not exist")]
+    [InlineData("--listen-metrics-urls=unix://", "file/metrics.sock", "file is not a directory")]
+    public async Task A_path_that_is_needed_at_startup_and_cannot_be_created_is_an_error(
+        string flag, string path, string cause)
+    {
+        await File.WriteAllTextAsync(_directory.At("file"), "");
+        (int code, string output, _) = await RunAsync([], "--name=a", flag + _directory.At(path));
+        Assert.Equal(1, code);
+        Assert.Contains(_directory.At(cause), output, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData("--backup-dir=", "backups", 3)]
+    [InlineData("--log-outputs=", "etcd.log", 1)]
+    [InlineData("--wal-dir=", "wal", 1)]
+    [InlineData("--listen-metrics-urls=unix://", "metrics.sock", 1)]
+    public async Task Other_files_inside_the_data_directory_are_reported(string flag, string name, int expected)
+    {
+        (int code, string output, _) = await RunAsync(
+            [], "--name=a", "--data-dir", _directory.Path, "--backup-interval=1h", "--backup-dir=/proc/backups",
+            flag + _directory.At(name));
+        Assert.Equal(expected, code);
+        Assert.Contains("is inside the data directory", output, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task A_flag_under_both_names_is_reported_with_the_value_that_wins()
+    {
+        (int code, string output, _) = await RunAsync(
+            new() { ["ETCD_CORRUPT_CHECK_TIME"] = "2h" }, "--name=a", "--experimental-corrupt-check-time=1h");
+        Assert.Equal((3, "2h ETCD_CORRUPT_CHECK_TIME"), (code, Row(output, "corrupt-check-time")));
+        Assert.Contains(
+            "(used: corrupt-check-time=2h, used-from: ETCD_CORRUPT_CHECK_TIME, "
+            + "ignored: experimental-corrupt-check-time=1h, ignored-from: --experimental-corrupt-check-time)",
+            output, StringComparison.Ordinal);
+    }
+
     [Fact]
     public async Task A_good_configuration_has_no_findings_but_those_about_its_disk()
     {

@@ -34,6 +34,7 @@ internal sealed record ConfigurationReport(string File, IReadOnlyList<Setting> S
         {
             options = loader.Load();
             sink.Findings.AddRange(StartRefusals.Find(options, log));
+            sink.Findings.AddRange(PathChecks.Find(options));
             sink.Findings.AddRange([.. ClusterRisks.Find(options), .. NetworkRisks.Find(options), .. TlsRisks.Find(options, TimeProvider.System), .. DiskRisks.Find(options, loader.Path, log)]);
         }
         catch (ConfigurationException error)
@@ -57,6 +58,8 @@ internal sealed record ConfigurationReport(string File, IReadOnlyList<Setting> S
             {
                 "data-dir" when options is not null => options.DataDir,
                 "initial-cluster" when options is not null => options.InitialCluster.ToString(),
+                "initial-advertise-peer-urls" when options is not null =>
+                    string.Join(',', options.InitialAdvertisePeerUrls),
                 _ => values.Text(flag.Name),
             };
             yield return new Setting(flag.Name, ShownValue.Of(flag, text), values.Origin(flag.Name));

@@ -16,6 +16,9 @@ internal static class NetworkRisks
             .. OpenToAll(options),
             .. Unreachable(options.AdvertiseClientUrls, clients, "--advertise-client-urls"),
             .. Unreachable(options.InitialAdvertisePeerUrls, options.ListenPeerUrls, "--initial-advertise-peer-urls"),
+            .. LocalListeners(options.AdvertiseClientUrls, clients, "--listen-client-urls", "clients connect to"),
+            .. PeerReachability(options),
+            .. LocalMembers(options.InitialCluster),
         ];
     }
 
@@ -33,6 +36,39 @@ internal static class NetworkRisks
         // One that only this machine knows is fine beside another one.
         if (advertised.All(static url => IsLocal(url)) && listening.Any(static url => !IsLocal(url)))
             yield return Finding.Warning($"{flag} has only {string.Join(',', advertised)}, which other machines cannot reach, although the server listens for them");
+    }
+
+    private static IEnumerable<Finding> PeerReachability(EtcdOptions options)
+    {
+        const string Flag = "--listen-peer-urls";
+        EtcdUrl[] cluster = [.. options.InitialCluster.Members.Values.SelectMany(static urls => urls)];
+        if (!options.InitialAdvertisePeerUrls.All(IsLocal))
+            return LocalListeners(options.InitialAdvertisePeerUrls, options.ListenPeerUrls, Flag, "members connect to");
+        return LocalListeners(cluster, options.ListenPeerUrls, Flag, "--initial-cluster has a member at");
+    }
+
+    /// <summary>Finds members that have only local URLs in a cluster that spans several machines.</summary>
+    private static IEnumerable<Finding> LocalMembers(InitialCluster cluster)
+    {
+        string[] local = [.. cluster.Members.Where(static pair => pair.Value.All(IsLocal)).Select(pair => pair.Key)];
+        if (local.Length > 0 && local.Length < cluster.Members.Count)
+        {
+            yield return Finding.Warning(
+                $"--initial-cluster has only local URLs for {string.Join(", ", local)}, "
+                + "which members on other machines cannot reach");
+        }
+    }
+
+    /// <summary>Finds listeners that accept only local connections although a remote URL is in use.</summary>
+    private static IEnumerable<Finding> LocalListeners(
+        IEnumerable<EtcdUrl> used, IReadOnlyList<EtcdUrl> listening, string flag, string usage)
+    {
+        if (listening.All(IsLocal) && used.FirstOrDefault(static url => !IsLocal(url)) is { } remote)
+        {
+            yield return Finding.Warning(
+                $"{flag} has only {string.Join(',', listening)}, which other machines cannot reach, but {usage} "
+                + $"{remote}; listen on this machine's address or on 0.0.0.0");
+        }
     }
 
     private static bool IsLocal(EtcdUrl url) => url.IsUnix || url.Host == "localhost" || (IPAddress.TryParse(url.Host, out IPAddress? address) && IPAddress.IsLoopback(address));

@@ -36,9 +36,9 @@ internal static class StartRefusals
         var disk = new FileDisk();
         if (!DataDirectory.HasMember(disk, options.DataDir))
             DataDirectory.RefuseUnfit(disk, options.DataDir);
-        if (WriteAccess.Obstacle(options.DataDir) is { } data)
+        if (WriteAccess.DirectoryObstacle(options.DataDir) is { } data)
             throw new DataDirectoryException($"data directory {Path.GetFullPath(options.DataDir)} cannot be used: {data}");
-        if (options.WalDir is { } log && WriteAccess.Obstacle(log) is { } obstacle)
+        if (options.WalDir is { } log && WriteAccess.DirectoryObstacle(log) is { } obstacle)
             throw new DataDirectoryException($"--wal-dir {Path.GetFullPath(log)} cannot be used: {obstacle}");
     }
 

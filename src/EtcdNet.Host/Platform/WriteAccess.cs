@@ -18,7 +18,17 @@ internal static partial class WriteAccess
         bool isDirectory = Directory.Exists(place);
         if (!isDirectory && place != Path.GetFullPath(path))
             return $"{place} is not a directory";
+        // These pass the permission check for root, but nothing can be created in them.
+        if (isDirectory && new DriveInfo(place).DriveFormat is "proc" or "sysfs")
+            return $"{place} is on a virtual file system";
         return Access(place, isDirectory ? Write | Enter : Write) == 0 ? null : $"{place}: {new Win32Exception(Marshal.GetLastPInvokeError()).Message.ToLowerInvariant()}";
+    }
+
+    /// <summary>Why a path cannot be used as a writable directory, or null if it can.</summary>
+    public static string? DirectoryObstacle(string path)
+    {
+        string full = Path.TrimEndingDirectorySeparator(Path.GetFullPath(path));
+        return Path.Exists(full) && !Directory.Exists(full) ? $"{full} is not a directory" : Obstacle(full);
     }
 
     /// <summary>The path, or the closest directory above it that is there.</summary>
