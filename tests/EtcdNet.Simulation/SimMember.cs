@@ -275,6 +275,9 @@ internal sealed class SimMember
     {
         if (!Guard(() => Core!.Applier.RunOnce()))
             return;
+        // A run has few entries, so most followers would otherwise catch up from memory instead of the WAL.
+        if (Core!.CatchUps.Count > 0)
+            new EntryTrimmer(Store.Entries, Core.State, catchUpEntries: 0, slack: 0).Trim();
         _world.Oracle.CompareState(this);
         _world.PollClients();
         if (Core!.Housekeeping.HasWork)
