@@ -35,7 +35,10 @@ internal sealed class CorruptionCheck(
     public async Task BeforeServingAsync(CancellationToken cancellation)
     {
         if (await own.AtAsync(0, cancellation).ConfigureAwait(false) is not { } here)
-            throw new DataDirectoryException("the data of this member is damaged (the log says which record); remove this member and add it again with an empty directory (etcdctl member remove, member add)");
+        {
+            throw new DataDirectoryException(
+                $"the data of this member is damaged (the log says which record). {DamageAdvice.Text}");
+        }
         Answer[] others = await AskOthersAsync(here.Revision, cancellation).ConfigureAwait(false);
         foreach (Answer other in others.Where(other => other.Hash is not { IsDamaged: false } hash || hash.CompactRevision != here.CompactRevision))
             _log.Warning("skipped member {RemotePeerId:x} in the startup comparison: it does not answer, is at another revision, or is damaged itself", other.Member);
@@ -47,7 +50,7 @@ internal sealed class CorruptionCheck(
         }
         string members = string.Join(", ", different.Select(other => $"{other.Member:x} has {other.Hash!.Value.Hash}"));
         throw new DataDirectoryException($"found data inconsistency with peers: the hash of the keys at revision {here.Revision} is {here.Hash} here, but member {members}; "
-            + "if the others agree, remove this member and add it again with an empty directory (etcdctl member remove, member add)");
+            + $"if the others agree, {DamageAdvice.ReplaceMember}");
     }
 
     /// <summary>On the leader, now and then (<c>--corrupt-check-time</c>): raises the alarm for each member that differs or cannot be right.</summary>

@@ -1,5 +1,7 @@
+using EtcdNet.Conformance.Commands;
 using EtcdNet.Protocol;
 using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Storage;
 using EtcdNet.Testing.Clients;
 using EtcdNet.Testing.Processes;
 using Google.Protobuf;
@@ -35,11 +37,16 @@ public sealed class DamagedStoreTests
         _ = (await client.PutAsync("more", "is written")).Answer;
         Assert.Equal("is written", (await client.RangeAsync("more")).Answer.Kvs.Single().Value.ToStringUtf8());
 
+        // The advice for a single member relies on this: keys can be copied, but a snapshot cannot be saved.
+        using var backups = new TempDirectory();
+        await EtcdNetCommand.AssertRefusedAsync(
+            file, "snapshot", "save", backups.At("s.db"), "--endpoints", server.Endpoint);
+
         // The next start reads everything, and has nothing intact to make it from: the log behind the checkpoints is gone.
         await server.KillAsync();
         var refused = await Assert.ThrowsAsync<InvalidOperationException>(() => server.StartAsync());
         Assert.Contains(file, refused.Message, StringComparison.Ordinal);
-        Assert.Contains("restore this member's data directory from a backup", refused.Message, StringComparison.Ordinal);
+        Assert.Contains(DamageAdvice.Text, refused.Message, StringComparison.Ordinal);
     }
 
     // Changes bytes in the middle of a value.
