@@ -1,4 +1,5 @@
 using EtcdNet.Protocol.Etcdnetpb;
+using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Raftpb;
 using EtcdNet.Raft.Membership;
 using EtcdNet.Server.Consensus;
@@ -12,7 +13,6 @@ using Google.Protobuf;
 using ConfChangeCodec = EtcdNet.Raft.ConfChangeCodec;
 using ConfState = EtcdNet.Raft.ConfState;
 using Entry = EtcdNet.Raft.Entry;
-using EntryType = EtcdNet.Raft.EntryType;
 
 namespace EtcdNet.Server.Takeover;
 
@@ -21,25 +21,43 @@ namespace EtcdNet.Server.Takeover;
 /// there have made of them. The database does not count: up to etcd 3.5 it may miss changes, and after a <c>snapshot restore</c> by one of
 /// those releases it has the members or voters of the former cluster.
 /// </summary>
-internal static class EtcdMembers
+internal sealed class EtcdMembers
 {
-    /// <summary>Puts them in the place of those that the database names.</summary>
-    /// <param name="database">What was in the database; its cluster version counts from etcd 3.6 on.</param>
+    private readonly StateMachine.StateMachine _machine;
+    private ConfState _configuration;
+
+    /// <summary>Starts with the members of a snapshot file.</summary>
     /// <param name="snapshot">The snapshot file; null when the entries begin with the first one.</param>
-    /// <param name="entries">The entries behind it, up to the last one of the database.</param>
     /// <param name="learnersMax">Most learners in the cluster.</param>
-    public static void Replace(EtcdState database, EtcdSnapFile? snapshot, IEnumerable<Entry> entries, int learnersMax)
+    public EtcdMembers(EtcdSnapFile? snapshot, int learnersMax)
     {
-        StateMachine.StateMachine machine = Begin(snapshot, learnersMax);
-        ConfState configuration = ConfStateCodec.Decode(machine.ConfState);
-        foreach (Entry entry in entries.Where(static entry => entry.Data.Length > 0))
-        {
-            if (entry.Type == EntryType.Normal)
-                machine.Apply(entry.Index, entry.Term, EntryReader.Read(entry.Data.Span), isAwaited: false);
-            else
-                configuration = Change(machine, configuration, entry);
-        }
-        SmallState known = SmallState.Parser.ParseFrom(machine.Capture().SmallState.Span);
+        _machine = Begin(snapshot, learnersMax);
+        _configuration = ConfStateCodec.Decode(_machine.ConfState);
+    }
+
+    /// <summary>Whether the cluster has a single voter, which commits every entry that it has stored.</summary>
+    public bool HasSingleVoter => _configuration.Voters.Count == 1;
+
+    /// <summary>Applies a normal entry that <see cref="MembershipEntries"/> selects.</summary>
+    public void Apply(in Entry entry, InternalRaftRequest request) =>
+        _machine.Apply(entry.Index, entry.Term, request, isAwaited: false);
+
+    /// <summary>Applies a configuration change as the applier does.</summary>
+    /// <returns>False if the change is rejected and has no effect.</returns>
+    public bool TryApply(in Entry entry, ConfChange change)
+    {
+        bool isAccepted = _machine.Members.Judge(change) is null;
+        var effective = ConfChangeCodec.Decode(entry.Data) with { NodeId = isAccepted ? change.NodeId : 0 };
+        _configuration = ConfStateChange.After(_configuration, effective.AsV2());
+        _machine.ApplyConfChange(entry.Index, entry.Term, change, ConfStateCodec.Encode(_configuration));
+        return isAccepted;
+    }
+
+    /// <summary>Replaces the members that the database names with the current ones.</summary>
+    /// <param name="database">What was in the database; its cluster version counts from etcd 3.6 on.</param>
+    public void CopyTo(EtcdState database)
+    {
+        SmallState known = SmallState.Parser.ParseFrom(_machine.Capture().SmallState.Span);
         SmallState state = database.Small;
         if (database.StorageVersion.Length == 0)
             state.ClusterVersion = known.ClusterVersion;
@@ -59,22 +77,10 @@ internal static class EtcdMembers
         var known = new SmallState { CompactRevision = -1, ConfState = snapshot.ConfState.ToByteString() };
         EtcdMembership membership = EtcdV2Store.Read(snapshot.Store)
             ?? throw new DataDirectoryException($"the snapshot file of the etcd at entry {snapshot.Mark.Index} names no members. {DamageAdvice.Text}");
-        if (EtcdV2Store.HasUserData(snapshot.Store))
-            throw new DataDirectoryException("the etcd holds keys of the v2 API, which EtcdNet has not, nor has etcd 3.6: move them to v3 or delete them there first. Nothing was changed");
         known.ClusterVersion = membership.ClusterVersion;
         known.Members.Add(membership.Members.Select(MemberCodec.Write));
         known.RemovedMembers.Add(membership.Removed);
         machine.Restore(new StateImage(snapshot.Mark.Index, snapshot.Mark.Term, 1, 0, 0, 0, 0, known.ToByteArray()), backend);
         return machine;
-    }
-
-    /// <summary>As the applier does: a change that was refused counts for nobody.</summary>
-    private static ConfState Change(StateMachine.StateMachine machine, ConfState configuration, in Entry entry)
-    {
-        var change = ConfChange.Parser.ParseFrom(entry.Data.Span);
-        ulong subject = machine.Members.Judge(change) is null ? change.NodeId : 0;
-        configuration = ConfStateChange.After(configuration, (ConfChangeCodec.Decode(entry.Data) with { NodeId = subject }).AsV2());
-        machine.ApplyConfChange(entry.Index, entry.Term, change, ConfStateCodec.Encode(configuration));
-        return configuration;
     }
 }

@@ -116,7 +116,9 @@ public sealed class EtcdTakeover
         string database = Path.Combine(_handover.Member, "snap", "db");
         throw new DataDirectoryException(
             $"{_handover.Member} holds files of etcd, but its log (*.wal) is not in {log}. If it ran with --wal-dir, give the same here. A database that was copied alone "
-            + $"becomes a member with: etcdnet snapshot restore --skip-hash-check {database} --data-dir NEW-DIRECTORY. If no etcd has ever served here, remove {_handover.Member}. Nothing was changed");
+            + $"can start a new cluster: etcdnet snapshot restore --skip-hash-check {database} --data-dir "
+            + $"NEW-DIRECTORY. To stay in an existing cluster instead, {DamageAdvice.ReplaceMember}. "
+            + $"If no etcd has ever served here, remove {_handover.Member}. Nothing was changed");
     }
 
     private static void RefuseLaterRelease(EtcdState state)
@@ -134,9 +136,13 @@ public sealed class EtcdTakeover
         EtcdSnapFile? snapshot = files.FindSnapshot();
         (EntryId last, IReadOnlyList<Entry> before, IReadOnlyList<Entry> behind) = files.ReadEntries(snapshot?.Mark ?? default, MembershipEntries.Contains);
         ulong[] named = [.. files.State.Small.Members.Select(static member => member.ID)];
-        EtcdMembers.Replace(files.State, snapshot, before, _options.MaxLearners);
+        var members = new EtcdMembers(snapshot, _options.MaxLearners);
+        var v2 = new V2DataCheck(members, snapshot, files.State);
+        v2.Replay(before);
+        members.CopyTo(files.State);
         if (IsOfAnother(files.State, last, named))
             throw new DataDirectoryException($"the log in {_handover.EtcdLog} and the database in {_handover.Member} are not of the same cluster. Nothing was changed");
+        v2.ThrowIfDataRemains(behind, files.Log.HardState.Commit, _time.GetUtcNow());
         return (last, behind);
     }
 

@@ -11,6 +11,9 @@ namespace EtcdNet.Storage.Bolt;
 /// </summary>
 public static class EtcdV2Store
 {
+    // Each directory level of a key takes two levels of JSON.
+    private const int DepthMax = 1000;
+
     /// <summary>The JSON text.</summary>
     public static byte[] Of(PinnedState state) => Of(state, state.ClusterVersion);
 
@@ -34,30 +37,25 @@ public static class EtcdV2Store
     /// <summary>Reads the same out of a store that an etcd wrote. Up to 3.5 it counts, whatever the database says of members.</summary>
     /// <returns>Null when nothing is said of members: from 3.6 on the store may be empty.</returns>
     /// <exception cref="InvalidDataException">It is none.</exception>
-    public static EtcdMembership? Read(ReadOnlyMemory<byte> json) => Read(json, static root => Child(Child(root, "0"), "members") is { } members
+    public static EtcdMembership? Read(ReadOnlyMemory<byte> json) =>
+        Read(json, static store => ReadMembership(store.GetProperty("Root")));
+
+    private static EtcdMembership? ReadMembership(JsonElement root) => Child(Child(root, "0"), "members") is { } members
             ? new EtcdMembership(
                 [.. Children(members).Select(static node => ReadMember(node.Name, node.Value))],
                 [.. Children(Child(Child(root, "0"), "removed_members")).Select(static node => ParseId(node.Name))],
                 Text(Child(Child(root, "0"), "version")))
-            : null);
+            : null;
 
-    /// <summary>Users of the v2 API have stored something in it. As in etcd, directories of its users and roles that are empty do not count.</summary>
-    /// <exception cref="InvalidDataException">It is none.</exception>
-    public static bool HasUserData(ReadOnlyMemory<byte> json) => Read(json, static root => Children(root).Any(static part => part.Name switch
-    {
-        "0" => false,
-        "2" => Children(part.Value).Any(static node => Children(node.Value).Any()),
-        _ => Children(part.Value).Any(),
-    }));
-
-    private static T? Read<T>(ReadOnlyMemory<byte> json, Func<JsonElement, T?> read)
+    /// <summary>Parses the store and passes its JSON object to a function. An empty store yields the default.</summary>
+    internal static T? Read<T>(ReadOnlyMemory<byte> json, Func<JsonElement, T?> read)
     {
         if (json.IsEmpty)
             return default;
         try
         {
-            using JsonDocument document = JsonDocument.Parse(json);
-            return document.RootElement.TryGetProperty("Root", out JsonElement root) ? read(root) : default;
+            using JsonDocument document = JsonDocument.Parse(json, new JsonDocumentOptions { MaxDepth = DepthMax });
+            return document.RootElement.TryGetProperty("Root", out _) ? read(document.RootElement) : default;
         }
         catch (Exception e) when (e is JsonException or InvalidOperationException or FormatException or OverflowException)
         {

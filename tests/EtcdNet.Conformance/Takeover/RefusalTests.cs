@@ -61,12 +61,19 @@ public sealed class RefusalTests : IDisposable
             directory = await _etcd.CopyAsync(etcd, directory);
             damage(directory);
         }
-        string before = Describe(directory, etcd.IsRunning);
+        await AssertUnchangedByRefusalAsync(directory, reason, etcd.IsRunning, arguments);
+    }
+
+    /// <summary>Starts EtcdNet on a directory and asserts that it exits for a reason without changing a file.</summary>
+    internal static async Task AssertUnchangedByRefusalAsync(
+        string directory, string reason, bool isInUse = false, params string[] arguments)
+    {
+        string before = Describe(directory, isInUse);
         await using ServerProcess member = ServerProcess.Create(ServerTarget.UnderTest, ServerPlace.OnLoopback("moved"), directory, arguments);
         member.Launch();
         Assert.Equal(1, await member.WaitForExitAsync());
         Assert.Contains(reason, member.Log, StringComparison.Ordinal);
-        Assert.Equal(before, Describe(directory, etcd.IsRunning));
+        Assert.Equal(before, Describe(directory, isInUse));
     }
 
     /// <summary>Names and times of all files; a running etcd writes on.</summary>

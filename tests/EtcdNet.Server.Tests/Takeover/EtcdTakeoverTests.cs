@@ -30,6 +30,30 @@ public sealed class EtcdTakeoverTests
         Assert.Equal([(6ul, 4ul, "a"), (7ul, 4ul, "b")], entries.Select(static entry => (entry.Index, entry.Term, Key(entry))));
     }
 
+    /// <summary>Entry 6 sets a v2 key and entry 7 deletes it.</summary>
+    [Theory]
+    [InlineData(5, true, true)]
+    [InlineData(6, true, false)]
+    [InlineData(7, true, true)]
+    [InlineData(5, false, false)]
+    public void A_v2_key_blocks_the_import_if_the_cluster_may_keep_it(ulong committed, bool isDeleted, bool isImported)
+    {
+        EtcdOnDisk etcd = NewEtcd(7, 8, 11);
+        etcd.Log.Entry(6, 2, V2("PUT")).Entry(7, 2, V2(isDeleted ? "DELETE" : "QGET")).State(2, 8, committed);
+        Exception? error = Record.Exception(() => TakeOver(etcd));
+        if (isImported)
+        {
+            Assert.Null(error);
+            return;
+        }
+        Assert.Contains("v2 API (1: /app/key)", error?.Message, StringComparison.Ordinal);
+        Assert.Equal(["member"], etcd.Disk.List(EtcdOnDisk.Root));
+        Assert.Equal(["snap", "wal"], etcd.Disk.List("/data/member"));
+
+        static byte[] V2(string method) =>
+            new Protocol.Etcdserverpb.Request { ID = 1, Method = method, Path = "/1/app/key" }.ToByteArray();
+    }
+
     /// <summary>The write ended between an entry and the term that it came with.</summary>
     [Fact]
     public void A_term_that_only_an_entry_tells_counts_and_has_no_vote()

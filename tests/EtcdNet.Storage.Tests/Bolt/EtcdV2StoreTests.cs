@@ -33,13 +33,6 @@ public sealed class EtcdV2StoreTests
     [InlineData("""{"Root":{"Path":"/","Children":{"0":{"Path":"/0","Children":{}}}}}""")]
     public void An_empty_one_says_nothing(string json) => Assert.Null(EtcdV2Store.Read(System.Text.Encoding.UTF8.GetBytes(json)));
 
-    [Theory]
-    [InlineData("""{"0":{"Children":{"members":{}}},"1":{"Children":{}},"2":{"Children":{"enabled":{"Value":"false","Children":null},"roles":{"Children":{}}}}}""", false)]
-    [InlineData("""{"0":{},"1":{"Children":{"foo":{"Value":"bar","Children":null}}}}""", true)]
-    [InlineData("""{"0":{},"2":{"Children":{"users":{"Children":{"root":{"Value":"{}"}}}}}}""", true)]
-    public void Keys_and_users_of_the_v2_API_are_noticed(string children, bool expected) =>
-        Assert.Equal(expected, EtcdV2Store.HasUserData(System.Text.Encoding.UTF8.GetBytes("{\"Root\":{\"Children\":" + children + "}}")));
-
     [Fact]
     public void Damage_is_named() => Assert.Throws<InvalidDataException>(static () => EtcdV2Store.Read("{\"Root\":"u8.ToArray()));
 

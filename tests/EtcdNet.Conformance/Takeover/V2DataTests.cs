@@ -1,0 +1,92 @@
+using System.Text.Json;
+using EtcdNet.Testing;
+using EtcdNet.Testing.Clients;
+using EtcdNet.Testing.Processes;
+using Xunit.Abstractions;
+
+namespace EtcdNet.Conformance.Takeover;
+
+/// <summary>An import is rejected exactly if etcd itself would serve v2 keys after a restart.</summary>
+public sealed class V2DataTests(ITestOutputHelper output) : IDisposable
+{
+    private static readonly string[] s_paths = ["a", "b", "a/x", "a/y", "b/x", "a/x/z", "c"];
+
+    private static readonly string[] s_requests =
+    [
+        "PUT value=1", "PUT value=2", "PUT value=1&ttl=9000", "PUT dir=true", "PUT value=1&prevExist=false",
+        "PUT value=2&prevExist=true", "PUT value=2&prevValue=1", "PUT refresh=true&ttl=9000",
+        "PUT dir=true&prevExist=true&ttl=9000", "POST value=1", "DELETE ", "DELETE dir=true", "DELETE recursive=true",
+        "DELETE prevValue=2", "DELETE prevIndex=9", "GET quorum=true",
+    ];
+
+    private readonly EtcdDirectory _etcd = new();
+    private readonly HttpClient _http = new();
+
+    public void Dispose()
+    {
+        _http.Dispose();
+        _etcd.Dispose();
+    }
+
+    [Theory]
+    [InlineData(true, 100_000)]
+    [InlineData(true, 70)]
+    [InlineData(false, 100_000)]
+    [InlineData(false, 70)]
+    public async Task Keys_block_the_import_until_they_are_deleted(bool isInstalledEtcd, int snapshotCount)
+    {
+        if (!ServerTarget.UnderTest.IsEtcdNet)
+            return;
+        int seed = TestSeed.Next();
+        output.WriteLine($"seed {seed}");
+        var random = new Random(seed);
+        ServerTarget target = isInstalledEtcd ? ServerTarget.Installed : ServerTarget.Oracle;
+        await using ServerProcess etcd = _etcd.Create(
+            target, "data", "--enable-v2", $"--snapshot-count={snapshotCount}", "--heartbeat-interval=20",
+            "--election-timeout=100");
+        await etcd.StartAsync();
+        using var client = new EtcdClient(etcd.ClientUrl);
+        _ = (await client.PutAsync("v3", "kept")).Answer;
+        for (int i = 0; i < 120; i++)
+        {
+            string[] request = s_requests[random.Next(s_requests.Length)].Split(' ');
+            await SendAsync(request[0], $"/{s_paths[random.Next(s_paths.Length)]}?{request[1]}");
+        }
+        await SendAsync("POST", "/queue?value=last");
+        (string Key, long Index)[] keys =
+            [.. Keys((await SendAsync("GET", "/?recursive=true")).GetProperty("node")).Order(KeyOrder)];
+        await etcd.TerminateAsync();
+
+        string shown = string.Join(", ", keys.Take(5).Select(static key => key.Key));
+        await RefusalTests.AssertUnchangedByRefusalAsync(etcd.DataDirectory, $"v2 API ({keys.Length}: {shown}");
+
+        // Follow the advice. Conditional deletes succeed in the replay only if it tracks etcd's index exactly.
+        await etcd.StartAsync();
+        foreach ((string key, long index) in keys)
+            await SendAsync("DELETE", $"{key}?prevIndex={index}");
+        JsonElement late = (await SendAsync("POST", "/queue?value=late")).GetProperty("node");
+        await SendAsync("DELETE", $"{late.GetProperty("key")}?prevIndex={late.GetProperty("modifiedIndex")}");
+        await etcd.KillAsync();
+        await using ServerProcess member = await _etcd.TakeOverAsync("data");
+        using var after = new EtcdClient(member.ClientUrl);
+        Assert.Equal("kept", (await after.RangeAsync("v3")).Answer.Kvs.Single().Value.ToStringUtf8());
+    }
+
+    private static Comparer<(string Key, long Index)> KeyOrder =>
+        Comparer<(string Key, long Index)>.Create(static (a, b) => string.CompareOrdinal(a.Key, b.Key));
+
+    private static IEnumerable<(string Key, long Index)> Keys(JsonElement node)
+    {
+        if (!node.TryGetProperty("dir", out _))
+            return [(node.GetProperty("key").GetString()!, node.GetProperty("modifiedIndex").GetInt64())];
+        return node.TryGetProperty("nodes", out JsonElement children) ? children.EnumerateArray().SelectMany(Keys) : [];
+    }
+
+    private async Task<JsonElement> SendAsync(string method, string pathAndQuery)
+    {
+        var url = new Uri($"http://{_etcd.Place.Endpoint}/v2/keys{pathAndQuery}");
+        using var request = new HttpRequestMessage(new HttpMethod(method), url);
+        using HttpResponseMessage response = await _http.SendAsync(request);
+        return JsonElement.Parse(await response.Content.ReadAsStringAsync());
+    }
+}
