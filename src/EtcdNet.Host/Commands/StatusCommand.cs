@@ -2,6 +2,7 @@ using System.Globalization;
 using EtcdNet.Host.Client;
 using EtcdNet.Host.Configuration;
 using EtcdNet.Storage.Bolt;
+using EtcdNet.Storage.Snapshots;
 
 namespace EtcdNet.Host.Commands;
 
@@ -10,14 +11,17 @@ internal static class StatusCommand
 {
     private static readonly string[] s_titles = ["HASH", "REVISION", "TOTAL KEYS", "TOTAL SIZE"];
 
-    public static Command Definition { get; } = new("snapshot status", "FILE", "Shows the hash, the latest revision, the number of keys and the size of a snapshot file.",
+    public static Command Definition { get; } = new("snapshot status", "FILE", """
+        Shows the hash, the latest revision, the number of keys and the size of a snapshot file.
+        FILE may be compressed with gzip or zip; - reads standard input.
+        """,
     [
         Command.Flag("write-out", FlagKind.Choice, "simple", "Output format: simple, json, table or fields.") with { Choices = ["simple", "json", "table", "fields"] },
     ], Run);
 
     private static Task<int> Run(CommandCall call)
     {
-        using SnapshotFile file = SnapshotFile.Open(call.Words[0]);
+        using SnapshotFile file = SnapshotInput.Open(call.Words[0], Path.GetTempPath());
         call.Terminal.Output.Write(Format(SnapshotStatus.Of(file.OpenDatabase()), call.Flags.Text("write-out")));
         return Task.FromResult(0);
     }

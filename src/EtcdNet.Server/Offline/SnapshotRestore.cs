@@ -9,6 +9,7 @@ using EtcdNet.Storage;
 using EtcdNet.Storage.Bolt;
 using EtcdNet.Storage.Disk;
 using EtcdNet.Storage.Faster;
+using EtcdNet.Storage.Snapshots;
 using EtcdNet.Storage.WriteAhead;
 using Google.Protobuf;
 
@@ -29,9 +30,15 @@ public static class SnapshotRestore
     /// <exception cref="IOException">The file cannot be read, or the disk fails.</exception>
     public static RestoredMember Run(RestorePlan plan)
     {
-        using SnapshotFile file = SnapshotFile.Open(plan.File);
-        if (!file.HasChecksum && !plan.SkipHashCheck)
-            throw new InvalidDataException("snapshot missing hash but --skip-hash-check=false");
+        // The data directory's volume must fit the data anyway, while /tmp is often small or read-only.
+        using SnapshotFile file = SnapshotInput.Open(plan.File, NearestExisting(plan.DataDirectory));
+        // A truncated file has no checksum either, so look for that cause first.
+        _ = file.OpenDatabase();
+        if (!plan.SkipHashCheck && file.IsPlainDatabase)
+        {
+            throw new InvalidDataException("snapshot missing hash but --skip-hash-check=false; use that flag only for "
+                + "a database that was copied from a data directory (member/snap/db)");
+        }
         using NewDataDirectory made = NewDataDirectory.Begin(static () => new FileDisk(), plan.DataDirectory, plan.LogDirectory, isForEtcd: false);
         if (!plan.SkipHashCheck)
             file.VerifyChecksum();
@@ -43,6 +50,14 @@ public static class SnapshotRestore
         StateImage image = Make(made, files, identity, backend => Fill(backend, file, plan, members, last, options.LeaseTtlMin), members[0].Id);
         made.Complete();
         return new RestoredMember(identity.MemberId, identity.ClusterId, image.Revision, image.RecordCount);
+    }
+
+    private static string NearestExisting(string path)
+    {
+        string directory = Path.GetFullPath(path);
+        while (!Directory.Exists(directory))
+            directory = Path.GetDirectoryName(directory)!;
+        return directory;
     }
 
     /// <summary>etcd's tool has all members vote for the first one.</summary>
@@ -65,12 +80,20 @@ public static class SnapshotRestore
         state.RefuseLaterRelease();
         long newest = reader.CopyKeys(backend);
         if (plan.ToRevision > 0)
-            (state, newest) = LogReplay.GoOn(plan.File, state, newest, backend, plan.ToRevision, leaseTtlMin);
+        {
+            // The backup's original name identifies its log files.
+            string backup = Path.GetExtension(plan.File) is ".gz" or ".zip"
+                ? Path.ChangeExtension(plan.File, null)
+                : plan.File;
+            (state, newest) = LogReplay.GoOn(backup, state, newest, backend, plan.ToRevision, leaseTtlMin);
+        }
         Found(state.Small, members);
         if (plan.BumpRevision > 0)
         {
             // A pair without a key, which nobody can ask for, moves the revision on; everything before it counts as compacted.
-            newest = checked(newest + plan.BumpRevision);
+            if (plan.BumpRevision > long.MaxValue - newest)
+                throw new InvalidDataException($"--bump-revision is too large for revision {newest}");
+            newest += plan.BumpRevision;
             backend.Put(new Revision(newest, 0), tombstone: false, []);
             state.Small.CompactRevision = Math.Max(state.Small.CompactRevision, newest);
         }
@@ -95,7 +118,7 @@ public static class SnapshotRestore
 /// <summary>What to restore, and for whom.</summary>
 public sealed record RestorePlan
 {
-    /// <summary>The snapshot, or a copied database.</summary>
+    /// <summary>The snapshot or a copied database, in any form that <see cref="SnapshotInput"/> accepts.</summary>
     public required string File { get; init; }
 
     /// <summary>Where to; it does not exist, or is empty.</summary>

@@ -25,7 +25,7 @@ public sealed class BoltDatabase
     public BoltDatabase(IDiskFile file, Action<ulong, uint>? pageRead = null)
     {
         (_file, _meta, _pageRead) = (file, BoltMeta.Read(file), pageRead);
-        if ((long)_meta.Pages > file.Length / _meta.PageBytes)
+        if (_meta.Pages > (ulong)(file.Length / _meta.PageBytes))
             throw new InvalidDataException($"the database is cut off: it has {_meta.Pages} pages of {_meta.PageBytes} bytes, the file only {file.Length} bytes");
         foreach ((BoltPage page, int index) in Elements(Header(_meta.Root)))
         {

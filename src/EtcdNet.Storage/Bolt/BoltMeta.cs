@@ -35,10 +35,29 @@ internal readonly record struct BoltMeta(int PageBytes, ulong Root, ulong Freeli
         return null;
     }
 
+    /// <summary>
+    /// The size of the database according to the meta pages in the first bytes of a file; null if none is valid.
+    /// </summary>
+    public static double? DeclaredBytes(ReadOnlySpan<byte> head)
+    {
+        double? declared = null;
+        for (int offset = 0; offset < head.Length; offset = Math.Max(PageBytesMin, offset * 2))
+        {
+            if (TryParse(head[offset..]) is { } meta && (offset == 0 || offset == meta.PageBytes))
+                declared = Math.Max(declared ?? 0, (double)meta.Pages * meta.PageBytes);
+        }
+        return declared;
+    }
+
     private static BoltMeta? TryRead(IDiskFile file, long offset)
     {
         Span<byte> page = stackalloc byte[BoltFormat.PageHeaderBytes + BoltFormat.MetaBytes];
-        if (file.Read(offset, page) < page.Length)
+        return TryParse(page[..file.Read(offset, page)]);
+    }
+
+    private static BoltMeta? TryParse(ReadOnlySpan<byte> page)
+    {
+        if (page.Length < BoltFormat.PageHeaderBytes + BoltFormat.MetaBytes)
             return null;
         ReadOnlySpan<byte> meta = page[BoltFormat.PageHeaderBytes..];
         int pageBytes = BinaryPrimitives.ReadInt32LittleEndian(meta[8..]);

@@ -1,6 +1,5 @@
 using System.Security.Cryptography;
 using EtcdNet.Storage.Disk;
-using Microsoft.Win32.SafeHandles;
 
 namespace EtcdNet.Storage.Bolt;
 
@@ -12,30 +11,23 @@ public sealed class SnapshotFile : IDisposable
     private const int PieceBytes = 1 << 20;
 
     private readonly IDiskFile _file;
-    private readonly SafeFileHandle _lock;
+    private readonly IDisposable _lock;
 
-    private SnapshotFile(IDiskFile file, SafeFileHandle @lock) => (_file, _lock) = (file, @lock);
+    private SnapshotFile(IDiskFile file, IDisposable @lock) => (_file, _lock) = (file, @lock);
 
     /// <summary>Whether there is a checksum behind it.</summary>
     public bool HasChecksum => _file.Length % SectorBytes == SHA256.HashSizeInBytes;
 
-    /// <summary>Opens it for reading, locked against an etcd that would change it.</summary>
+    /// <summary>Whether the file ends at a page boundary, like a database copied from a data directory.</summary>
+    public bool IsPlainDatabase => _file.Length % SectorBytes == 0;
+
+    /// <summary>Opens an uncompressed regular file for reading, locked against an etcd that would change it.</summary>
     /// <exception cref="IOException">There is none, it must not be read, or an etcd has it open.</exception>
-    public static SnapshotFile Open(string path)
-    {
-        if (Directory.Exists(path))
-            throw new IOException($"{path} is a directory, not a snapshot file");
-        SafeFileHandle @lock = Lock(path);
-        try
-        {
-            return new SnapshotFile(new FileDisk().Open(path, DiskOpenMode.Read), @lock);
-        }
-        catch
-        {
-            @lock.Dispose();
-            throw;
-        }
-    }
+    public static SnapshotFile Open(string path) => Of(OpenLocked(path), path);
+
+    /// <summary>Takes ownership of a seekable stream.</summary>
+    internal static SnapshotFile Of(FileStream stream, string name) =>
+        new(new FileDiskFile(new FileDisk(), name, stream.SafeFileHandle), stream);
 
     /// <summary>Its database.</summary>
     /// <param name="pageRead">Told of each page that is read (<see cref="BoltDatabase"/>).</param>
@@ -46,8 +38,16 @@ public sealed class SnapshotFile : IDisposable
     /// <exception cref="InvalidDataException">There is none, or another content.</exception>
     public void VerifyChecksum()
     {
+        if (IsPlainDatabase)
+        {
+            throw new InvalidDataException("the SHA-256 trailer is missing: the file was copied and not "
+                + $"saved, or it is cut off (at {_file.Length} bytes)");
+        }
         if (!HasChecksum)
-            throw new InvalidDataException($"there is no SHA-256 behind the database: the file was copied and not saved, or it is cut off (at {_file.Length} bytes)");
+        {
+            throw new InvalidDataException($"the file is truncated or has extra bytes: its {_file.Length} bytes are "
+                + "not complete pages followed by a SHA-256");
+        }
         long content = _file.Length - SHA256.HashSizeInBytes;
         using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
         byte[] piece = new byte[PieceBytes];
@@ -74,11 +74,15 @@ public sealed class SnapshotFile : IDisposable
     }
 
     /// <summary>The runtime takes a shared lock for it (flock), which an etcd that writes does not admit.</summary>
-    private static SafeFileHandle Lock(string path)
+    internal static FileStream OpenLocked(string path)
     {
+        if (path.Length == 0)
+            throw new IOException("the name of the snapshot file is empty");
+        if (Directory.Exists(path))
+            throw new IOException($"{path} is a directory, not a snapshot file");
         try
         {
-            return File.OpenHandle(path, FileMode.Open, FileAccess.Read, FileShare.Read);
+            return new FileStream(path, FileMode.Open, FileAccess.Read, FileShare.Read, bufferSize: 0);
         }
         catch (IOException error) when (error.HResult == Native.ErrorWouldBlock)
         {

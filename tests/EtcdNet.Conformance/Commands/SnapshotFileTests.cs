@@ -86,7 +86,7 @@ public sealed class SnapshotFileTests : IDisposable
         flipped[bytes.AsSpan().LastIndexOf(new byte[500]) + 250] ^= 4;
         await AssertDamagedAsync("cut.db", bytes[..(bytes.Length / 2)], "the database is cut off");
         await AssertDamagedAsync("flipped.db", flipped, "its SHA-256 is ");
-        await AssertDamagedAsync("text.db", [.. Enumerable.Repeat((byte)'x', 8192)], "it is no bbolt database");
+        await AssertDamagedAsync("text.db", [.. Enumerable.Repeat((byte)'x', 8192)], "the file is text");
         await AssertDamagedAsync("empty.db", [], "the file is empty");
         await AssertRefusedAsync(Path.Combine(etcd.DataDirectory, "member/snap/db"), "is in use: stop the etcd");
         await AssertRefusedAsync(_directory.At("missing.db"), "missing.db");

@@ -40,7 +40,8 @@ public sealed class SnapshotCheckTests : IDisposable
         byte[] saved = [.. _database, .. SHA256.HashData(_database)];
         Assert.Empty(Check(saved, needsChecksum: true));
         Assert.Empty(Check(_database, needsChecksum: false));
-        Assert.StartsWith("there is no SHA-256 behind the database", Assert.Single(Check(_database, needsChecksum: true)), StringComparison.Ordinal);
+        string problem = Assert.Single(Check(_database, needsChecksum: true));
+        Assert.StartsWith("the SHA-256 trailer is missing", problem, StringComparison.Ordinal);
         saved[^1] ^= 1;
         Assert.StartsWith("its SHA-256 is ", Assert.Single(Check(saved, needsChecksum: false)), StringComparison.Ordinal);
     }
