@@ -204,7 +204,7 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
             DirectoryMode.WarnIfWide(directory, _log);
         RunningMember member = RunningMember.Open(
             settings, error => _fatal.TrySetResult(error), TimeProvider.System, serverLog.Logger, MemberMetrics.WalObserver(metrics.Disk));
-        ProtectFromEtcd();
+        UpdateDirectoryLayout();
         return member;
     }
 
@@ -215,16 +215,17 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
     }
 
     /// <summary>A member serves without it as well: its disk may be full, which must not keep it from starting.</summary>
-    private void ProtectFromEtcd()
+    private void UpdateDirectoryLayout()
     {
         try
         {
-            EtcdGuard.Put(new FileDisk(), options.DataDir, options.WalDir);
+            DirectoryLayout.Update(new FileDisk(), options.DataDir, options.WalDir);
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
             _log.ForContext("data-dir", options.DataDir).ForContext("error", error.Message)
-                .Warning("cannot mark the data directory as one that etcd must not open; never start etcd on it, since it would delete the data");
+                .Warning("cannot mark the data directory as one that etcd must not open, or cannot migrate its hidden "
+                    + "files; never start etcd on it, since it would delete the data");
         }
     }
 

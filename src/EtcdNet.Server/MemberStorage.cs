@@ -114,11 +114,8 @@ internal sealed class MemberStorage : IStateStore, IDisposable
 
     private static TokenFile OpenTokens(MemberFiles store, MemberOptions options, bool isNew, DateTimeOffset lastSign)
     {
-        string path = Path.Combine(options.DataDirectory, ".tokens");
-        // A cluster that was wiped and founded again has the same ids, and must not know the tokens of the one before.
-        if (isNew)
-            File.Delete(path);
-        return new TokenFile(path, $"{store.Wal.Metadata.MemberId:x} of {store.Wal.Metadata.ClusterId:x}", lastSign);
+        string member = $"{store.Wal.Metadata.MemberId:x} of {store.Wal.Metadata.ClusterId:x}";
+        return TokenFile.Open(options.DataDirectory, member, isNew, lastSign);
     }
 
     private static DateTimeOffset LastWrite(string directory) =>

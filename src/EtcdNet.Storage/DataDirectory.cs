@@ -14,8 +14,8 @@ namespace EtcdNet.Storage;
 /// data-dir/member/log-directory where the log is with --wal-dir (<see cref="WalLocation"/>)
 /// data-dir/member/store/        files of the revision store, one directory per generation
 /// data-dir/member/checkpoint/   manifests
-/// data-dir/.tokens              simple tokens in use; may be missing
 /// </code>
+/// <see cref="DirectoryLayout"/> lists the files that accompany the data.
 /// Directories have mode 0700, files 0600. Whatever is not ours is refused and never touched.
 /// </summary>
 /// <remarks>
@@ -30,7 +30,7 @@ public sealed class DataDirectory : IDisposable
     private static readonly string[] s_subdirectories = ["wal", "store", "checkpoint"];
 
     // Names that others may put beside member/: certificates made by --auto-tls, file systems' own.
-    private static readonly string[] s_neighbours = ["member", "fixtures", "lost+found"];
+    private static readonly string[] s_neighbours = ["member", DirectoryLayout.FixturesName, "lost+found"];
 
     private readonly IDisk _disk;
     private readonly IDisposable _lock;
@@ -68,6 +68,24 @@ public sealed class DataDirectory : IDisposable
     {
         string marker = Path.Combine(Path.GetFullPath(path), "member", MarkerName);
         return (disk.FileExists(marker) && DataDirectoryMarker.Read(disk, marker) == DataDirectoryMarker.State.Ready) || EtcdHandover.IsDue(disk, path);
+    }
+
+    /// <summary>Whether the directory holds a member's files but has lost the marker that identifies them.</summary>
+    public static bool HasUnmarkedData(IDisk disk, string path)
+    {
+        string member = Path.Combine(Path.GetFullPath(path), "member");
+        return !disk.FileExists(Path.Combine(member, MarkerName)) && s_subdirectories
+            .Select(name => Path.Combine(member, name))
+            .Any(part => disk.DirectoryExists(part) && disk.List(part).Count > 0);
+    }
+
+    /// <summary>Whether the directory once held a member whose <c>member</c> directory is now gone or empty.</summary>
+    public static bool HasLostMember(IDisk disk, string path)
+    {
+        string root = Path.GetFullPath(path);
+        string member = Path.Combine(root, "member");
+        return DirectoryLayout.HasHeldMember(disk, root) && !EtcdHandover.IsDue(disk, root)
+            && (!disk.DirectoryExists(member) || disk.List(member).Count == 0);
     }
 
     /// <summary>Opens and locks a directory, and makes what is missing when it is new.</summary>
@@ -159,7 +177,9 @@ public sealed class DataDirectory : IDisposable
         bool hasMember = disk.DirectoryExists(Path.Combine(root, "member"));
         foreach (string name in disk.List(root))
         {
-            if (!s_neighbours.Contains(name) && name[0] != '.' && !(hasMember && NewDataDirectory.IsUnfinished(name)))
+            bool isTemporary = name == EtcdHandover.StagingName || EtcdGuard.IsBlocker(disk, root, name)
+                || (hasMember && NewDataDirectory.IsUnfinished(name));
+            if (!s_neighbours.Contains(name) && name[0] != '.' && !isTemporary)
                 throw new DataDirectoryException($"data directory {root} holds {name}, which is no part of a member's data; give --data-dir a directory of its own");
         }
     }
@@ -173,6 +193,11 @@ public sealed class DataDirectory : IDisposable
     private static void RefuseForeign(IDisk disk, string root, string member)
     {
         RefuseNeighbours(disk, root);
+        if (EtcdHandover.IsDue(disk, root))
+        {
+            throw new DataDirectoryException($"{root} is a data directory of etcd, which has to be taken over first "
+                + "(start etcdnet on it); nothing was changed");
+        }
         if (!disk.DirectoryExists(member))
         {
             if (disk.FileExists(member))
@@ -180,12 +205,10 @@ public sealed class DataDirectory : IDisposable
             return;
         }
 
-        if (EtcdHandover.IsOfEtcd(disk, member))
-            throw new DataDirectoryException($"{root} is a data directory of etcd, which has to be taken over first (start etcdnet on it); nothing was changed");
         foreach (string name in disk.List(member))
         {
             if (name is not (MarkerName or MarkerName + DiskExtensions.TemporarySuffix or LockName or WalLocation.RecordName or WalLocation.RecordName + DiskExtensions.TemporarySuffix)
-                && !s_subdirectories.Contains(name))
+                && !s_subdirectories.Contains(name) && !EtcdGuard.IsFile(name, EtcdGuard.MemberFileName))
                 throw new DataDirectoryException($"{member} holds {name}, which EtcdNet did not make; the directory is left as it is");
         }
     }

@@ -3,58 +3,77 @@ using EtcdNet.Storage.Disk;
 namespace EtcdNet.Storage;
 
 /// <summary>
-/// Keeps a real etcd from opening directories of EtcdNet. It would find no <c>*.wal</c> in them, found an empty store and delete the log:
+/// Prevents etcd from opening EtcdNet's directories. It would find no <c>*.wal</c> file, bootstrap an empty store and
+/// delete the WAL.
 /// <code>
-/// data-dir/.EtcdNet-data-directory      etcd names it in its log before it stops
-/// data-dir/.touch/README                etcd first of all writes a file .touch, which it cannot where there is a directory
-/// wal-dir/.EtcdNet-log-directory.wal    etcd takes the directory for one with a log, so that it does not make one but writes .touch first
-/// wal-dir/.touch/README
+/// data-dir/member/snap   a regular file where etcd must create a directory before it opens anything
+/// data-dir/proxy         an empty file, only while a restore or import has not put member/ in place
+/// wal-dir/EtcdNet.wal    etcd assumes that a WAL exists and fails to open it, instead of replacing the directory
 /// </code>
-/// Every release of etcd from 3.4 on does so, and every release of EtcdNet passes over names that begin with a dot.
 /// </summary>
-public static class EtcdGuard
+internal static class EtcdGuard
 {
-    private const string Probe = ".touch";
-    private const string DataName = ".EtcdNet-data-directory";
-    private const string LogName = ".EtcdNet-log-directory.wal";
+    internal const string MemberFileName = "snap";
+    internal const string WalFileName = "EtcdNet.wal";
+    private const string BlockerName = "proxy";
 
     private static ReadOnlySpan<byte> Text => """
-        This directory belongs to EtcdNet, and etcd cannot read it: etcd would take it for an empty one and
-        delete what is in it. The directory .touch makes etcd refuse to start here; leave it in place.
+        This directory belongs to EtcdNet. etcd cannot read it and would delete its data, so this file
+        prevents etcd from starting here. Leave it in place.
 
-        To go back to etcd with all data, stop EtcdNet and let it make another directory:
+        To go back to etcd with all data, stop EtcdNet and export the member:
 
-            etcdnet export --data-dir THIS-DIRECTORY NEW-DIRECTORY
+            etcdnet export --data-dir DATA-DIRECTORY NEW-DIRECTORY
 
-        Then start etcd 3.5 or later with --data-dir NEW-DIRECTORY and its other flags as they were.
+        Then start etcd 3.5 or later with --data-dir NEW-DIRECTORY and its other flags unchanged.
+
+        If an older release of EtcdNet reports that it "did not make" this file, delete the file.
 
         """u8;
 
-    /// <summary>Protects the directories of a member that this process has locked. Does nothing where that was done before.</summary>
-    /// <param name="disk">Where they are. A failure ends its use, so it should not be the one that the member stores its data with.</param>
-    /// <param name="dataDirectory">The value of --data-dir.</param>
-    /// <param name="logDirectory">The value of --wal-dir; null: the log is in the data directory.</param>
-    /// <exception cref="IOException">The disk is full, or the directory must not be written to.</exception>
-    public static void Put(IDisk disk, string dataDirectory, string? logDirectory)
+    /// <summary>Protects a <c>member</c> directory. Does nothing if it is already protected.</summary>
+    internal static void ProtectMember(IDisk disk, string member) => Write(disk, Path.Combine(member, MemberFileName));
+
+    /// <summary>Protects a separate WAL directory. Does nothing if it is already protected.</summary>
+    internal static void ProtectWal(IDisk disk, string directory) => Write(disk, Path.Combine(directory, WalFileName));
+
+    /// <summary>
+    /// Protects a data directory that has no <c>member</c> directory yet. etcd takes the name for the data of a v2
+    /// proxy, and exits because it is not a directory.
+    /// </summary>
+    internal static void Block(IDisk disk, string root)
     {
-        string root = Path.GetFullPath(dataDirectory);
-        Guard(disk, root, DataName);
-        if (logDirectory is not null && !Path.GetFullPath(logDirectory).StartsWith(root + Path.DirectorySeparatorChar, StringComparison.Ordinal))
-            Guard(disk, Path.GetFullPath(logDirectory), LogName);
+        using (IDiskFile file = disk.Open(Path.Combine(root, BlockerName), DiskOpenMode.Create))
+            file.Sync();
+        disk.SyncDirectory(root);
     }
 
-    private static void Guard(IDisk disk, string directory, string name)
+    /// <summary>Reverts <see cref="Block"/>.</summary>
+    internal static void Unblock(IDisk disk, string root)
     {
-        string probe = Path.Combine(directory, Probe);
-        // Left by an etcd that was killed while it tried.
-        if (disk.FileExists(probe))
-            disk.Delete(probe);
-        if (!disk.DirectoryExists(probe))
-            disk.CreateDirectoryDurably(probe);
-        foreach (string file in new[] { Path.Combine(probe, "README"), Path.Combine(directory, name) })
-        {
-            if (!disk.FileExists(file))
-                disk.Replace(file, Text);
-        }
+        if (!IsBlocker(disk, root, BlockerName))
+            return;
+        disk.Delete(Path.Combine(root, BlockerName));
+        disk.SyncDirectory(root);
+    }
+
+    /// <summary>Whether an entry of a data directory is the file that <see cref="Block"/> creates.</summary>
+    internal static bool IsBlocker(IDisk disk, string root, string name)
+    {
+        string path = Path.Combine(root, name);
+        if (name != BlockerName || !disk.FileExists(path))
+            return false;
+        using IDiskFile file = disk.Open(path, DiskOpenMode.Read);
+        return file.Length == 0;
+    }
+
+    /// <summary>Whether a name is the given guard file or its temporary file.</summary>
+    internal static bool IsFile(string name, string guard) =>
+        name == guard || name == guard + DiskExtensions.TemporarySuffix;
+
+    private static void Write(IDisk disk, string path)
+    {
+        if (!disk.FileExists(path))
+            disk.Replace(path, Text);
     }
 }

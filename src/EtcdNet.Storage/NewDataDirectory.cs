@@ -1,4 +1,5 @@
 using EtcdNet.Storage.Disk;
+using EtcdNet.Storage.Etcd;
 
 namespace EtcdNet.Storage;
 
@@ -6,18 +7,18 @@ namespace EtcdNet.Storage;
 /// A data directory that is made by a command and not by a member's start. Whatever happens meanwhile, there is no member in it or a whole one:
 /// <code>
 /// data-dir/unfinished-restore/member  what is being made; the name has EtcdNet refuse the directory
-/// data-dir/.touch/                    has etcd refuse it (<see cref="EtcdGuard"/>)
+/// data-dir/proxy                      has etcd refuse it (<see cref="EtcdGuard"/>)
 /// wal-dir.unfinished/                 the log, with a log directory of its own
 /// </code>
-/// The directory itself may be there if it is empty, since it may be a volume.
+/// The directory may already exist, since it may be a volume. It must not hold a member or foreign files; what
+/// <c>rm -rf DIR/member</c> or an older release's <c>rm -rf DIR/*</c> leaves behind is accepted.
 /// </summary>
 public sealed class NewDataDirectory : IDisposable
 {
     private const string UnfinishedPrefix = "unfinished-";
     private const string UnfinishedSuffix = ".unfinished";
     private const string LockName = ".lock";
-    private const string EtcdProbe = ".touch";
-    private static readonly string[] s_harmless = ["lost+found", EtcdProbe];
+    private static readonly string[] s_harmless = ["lost+found", DirectoryLayout.FixturesName];
 
     private readonly Func<IDisk> _newDisk;
     private readonly string _root;
@@ -58,8 +59,11 @@ public sealed class NewDataDirectory : IDisposable
         bool isOwn = !disk.DirectoryExists(root);
         if (!isOwn)
             FinishEarlier(disk, root, staging, isForEtcd);
-        if (disk.FileExists(root) || (!isOwn && disk.List(root).Any(name => name != NameOf(isForEtcd) && !s_harmless.Contains(name))))
-            throw new DataDirectoryException($"data-dir \"{path}\" not empty or could not be read");
+        string occupied = $"data-dir \"{path}\" not empty or could not be read";
+        if (disk.FileExists(root))
+            throw new DataDirectoryException($"{occupied}: it is a file");
+        if (!isOwn && disk.List(root).FirstOrDefault(name => !IsHarmless(disk, root, name, isForEtcd)) is { } found)
+            throw new DataDirectoryException($"{occupied}: it holds {found}");
         if (log is not null && (disk.FileExists(log) || (disk.DirectoryExists(log) && !IsOfEarlier(disk, staging, log))))
             throw new DataDirectoryException($"wal-dir \"{logDirectory}\" exists");
         if (log == root || log?.StartsWith(root + Path.DirectorySeparatorChar, StringComparison.Ordinal) == true)
@@ -84,8 +88,11 @@ public sealed class NewDataDirectory : IDisposable
     public void Complete()
     {
         string made = Path.Combine(Staging, "member");
+        if (!_isForEtcd)
+            EtcdGuard.ProtectMember(_disk, made);
         if (StagingLog is { } log)
         {
+            EtcdGuard.ProtectWal(_disk, log);
             WalLocation.Move(_disk, made, _logDirectory!);
             _disk.Rename(log, _logDirectory!);
             _disk.SyncDirectory(Path.GetDirectoryName(_logDirectory)!);
@@ -93,9 +100,9 @@ public sealed class NewDataDirectory : IDisposable
         _disk.Rename(made, Path.Combine(_root, "member"));
         _disk.SyncDirectory(_root);
         _isComplete = true;
-        CleanUp(_disk, _root, Staging, _isForEtcd);
         if (!_isForEtcd)
-            EtcdGuard.Put(_disk, _root, _logDirectory);
+            DirectoryLayout.Update(_disk, _root, _logDirectory);
+        CleanUp(_disk, _root, Staging, _isForEtcd);
     }
 
     /// <summary>Removes what was made if it was not completed.</summary>
@@ -118,9 +125,12 @@ public sealed class NewDataDirectory : IDisposable
 
     private void Prepare()
     {
-        _disk.CreateDirectoryDurably(Path.Combine(_root, EtcdProbe));
+        EtcdGuard.Block(_disk, _root);
+        // A restored member can have the IDs of the previous one, but must not inherit its import or its tokens.
+        EtcdHandover.DiscardLegacy(_disk, _root);
+        LegacyLayout.RemoveTokens(_disk, _root);
         RemoveLog(_disk);
-        Remove(_disk, Path.Combine(Staging, "member"));
+        _disk.RemoveTree(Path.Combine(Staging, "member"));
         if (StagingLog is { } log)
             DataDirectory.MakeWithParents(_disk, Path.GetDirectoryName(log)!);
     }
@@ -128,8 +138,8 @@ public sealed class NewDataDirectory : IDisposable
     private void Abandon(IDisk disk)
     {
         RemoveLog(disk);
-        Remove(disk, Staging);
-        Remove(disk, Path.Combine(_root, EtcdProbe));
+        disk.RemoveTree(Staging);
+        EtcdGuard.Unblock(disk, _root);
         if (_isOwn)
             disk.DeleteDirectory(_root);
     }
@@ -139,9 +149,13 @@ public sealed class NewDataDirectory : IDisposable
         if (_logDirectory is null)
             return;
         if (IsOfEarlier(disk, Staging, _logDirectory))
-            Remove(disk, _logDirectory);
-        Remove(disk, StagingLog!);
+            disk.RemoveTree(_logDirectory);
+        disk.RemoveTree(StagingLog!);
     }
+
+    private static bool IsHarmless(IDisk disk, string root, string name, bool isForEtcd) =>
+        name == NameOf(isForEtcd) || s_harmless.Contains(name) || LegacyLayout.Contains(name)
+        || EtcdGuard.IsBlocker(disk, root, name);
 
     private static string NameOf(bool isForEtcd) => UnfinishedPrefix + (isForEtcd ? "export" : "restore");
 
@@ -161,16 +175,8 @@ public sealed class NewDataDirectory : IDisposable
     private static void CleanUp(IDisk disk, string root, string staging, bool isForEtcd)
     {
         if (isForEtcd)
-            Remove(disk, Path.Combine(root, EtcdProbe));
-        Remove(disk, staging);
-    }
-
-    private static void Remove(IDisk disk, string directory)
-    {
-        if (!disk.DirectoryExists(directory))
-            return;
-        disk.RemoveContents(directory);
-        disk.DeleteDirectory(directory);
-        disk.SyncDirectory(Path.GetDirectoryName(directory)!);
+            LegacyLayout.MigrateDataDirectory(disk, root);
+        EtcdGuard.Unblock(disk, root);
+        disk.RemoveTree(staging);
     }
 }

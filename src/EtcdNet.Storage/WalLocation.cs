@@ -1,4 +1,5 @@
 using EtcdNet.Storage.Disk;
+using EtcdNet.Storage.Etcd;
 
 namespace EtcdNet.Storage;
 
@@ -78,7 +79,11 @@ internal sealed class WalLocation : IDisposable
         if (record.Path != _root)
             throw new DataDirectoryException($"the log of this member is in {record.Path}, where it was founded, not in {Option} {_root}");
         if (!HasFiles(Directory))
-            throw new DataDirectoryException($"{Directory} is empty or missing, but this member has run before and its log was there. {DamageAdvice.Text}");
+        {
+            throw new DataDirectoryException(
+                $"{Directory} is empty or missing, but this member has run before and its log was there. "
+                + $"Check that its volume is mounted. {DamageAdvice.Text}");
+        }
         WalLocationRecord? owner = WalLocationRecord.Read(_disk, Owner);
         if (owner is null || !IsOwn(owner, record))
             throw new DataDirectoryException(
@@ -146,7 +151,10 @@ internal sealed class WalLocation : IDisposable
             return;
         foreach (string name in disk.List(root))
         {
-            if (name is not (OwnerName or OwnerName + DiskExtensions.TemporarySuffix or LockName or LogName or "lost+found") && name[0] != '.')
+            bool isKnown = name is OwnerName or OwnerName + DiskExtensions.TemporarySuffix or LockName or LogName
+                || name is "lost+found" or EtcdHandover.StagingName || EtcdGuard.IsFile(name, EtcdGuard.WalFileName)
+                || name.StartsWith(DirectoryLayout.KeptWalName, StringComparison.Ordinal);
+            if (!isKnown && name[0] != '.')
                 throw new DataDirectoryException($"{Option} {root} holds {name}, which EtcdNet did not make; give it a directory of its own");
         }
     }

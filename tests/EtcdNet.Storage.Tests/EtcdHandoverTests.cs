@@ -12,12 +12,15 @@ namespace EtcdNet.Storage.Tests;
 public sealed class EtcdHandoverTests(ITestOutputHelper output)
 {
     private const string Root = "/data";
+    private const string KeptMember = "/data/fixtures/etcdnet/etcd-member";
     private const string LogName = "0000000000000000-0000000000000000.wal";
 
     [Theory]
-    [InlineData(null)]
-    [InlineData("/log")]
-    public void After_a_crash_at_any_step_the_next_start_brings_it_to_its_end(string? logDirectory)
+    [InlineData(null, false)]
+    [InlineData("/log", false)]
+    [InlineData(null, true)]
+    [InlineData("/log", true)]
+    public void After_a_crash_at_any_step_the_next_start_brings_it_to_its_end(string? logDirectory, bool isOlderRelease)
     {
         (int again, int finished) = (0, 0);
         int step = 0;
@@ -26,6 +29,11 @@ public sealed class EtcdHandoverTests(ITestOutputHelper output)
             SimDisk disk = NewEtcd(logDirectory);
             crashed = CrashAt(disk, logDirectory, step);
             disk.Crash(new Random(step));
+            Assert.Empty(DirectoryLayoutTests.HiddenNames(disk, Root, logDirectory));
+            // etcd must never find an unprotected directory without a member.
+            Assert.True(disk.DirectoryExists("/data/member") || disk.FileExists("/data/proxy"));
+            if (isOlderRelease)
+                ConvertToOlderRelease(disk, logDirectory);
             bool begins = TakeOver(disk, logDirectory);
             (again, finished) = begins ? (again + 1, finished) : (again, finished + 1);
             AssertMember(disk, logDirectory, step);
@@ -44,6 +52,16 @@ public sealed class EtcdHandoverTests(ITestOutputHelper output)
     }
 
     [Fact]
+    public void A_running_import_of_an_older_release_is_not_disturbed()
+    {
+        SimDisk disk = NewEtcd(null);
+        disk.CreateDirectory("/data/.importing");
+        using IDisposable? older = disk.TryLock("/data/.importing/.lock");
+        var error = Assert.Throws<DataDirectoryException>(() => EtcdHandover.Begin(disk, Root, null));
+        Assert.Contains("another process takes over", error.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public void Directories_of_EtcdNet_and_empty_ones_are_left_alone()
     {
         var disk = new SimDisk();
@@ -56,6 +74,21 @@ public sealed class EtcdHandoverTests(ITestOutputHelper output)
         Assert.Equal(changes, disk.Changes);
     }
 
+    /// <summary>Gives the files of an interrupted import the names that older releases used.</summary>
+    private static void ConvertToOlderRelease(SimDisk disk, string? logDirectory)
+    {
+        (string From, string To)[] directories =
+        [
+            ("/data/unfinished-import", "/data/.importing"), ("/log/unfinished-import", "/log/.importing"),
+            ("/data/fixtures/etcdnet/etcd-member", "/data/.etcd-member"), ("/log/etcd-wal", "/log/.etcd-wal"),
+        ];
+        foreach ((string from, string to) in directories.Where(pair => disk.DirectoryExists(pair.From)))
+            disk.Rename(from, to);
+        foreach (string guard in new[] { "/data/proxy", "/log/EtcdNet.wal" }.Where(disk.FileExists))
+            disk.Delete(guard);
+        DirectoryLayoutTests.Put(disk, $"{logDirectory ?? Root}/.touch/README", [0]);
+    }
+
     /// <summary>True when it did not come to its end.</summary>
     private static bool CrashAt(SimDisk disk, string? logDirectory, int step)
     {
@@ -63,7 +96,9 @@ public sealed class EtcdHandoverTests(ITestOutputHelper output)
         // Making the member is a matter of its own; what counts is where it is put.
         disk.BeforeChange = (_, path) =>
         {
-            if (!path.Contains("/.importing/member/", StringComparison.Ordinal) && !path.Contains("/.importing/wal/", StringComparison.Ordinal) && steps++ >= step)
+            bool isStaged = path.Contains("/unfinished-import/member/", StringComparison.Ordinal)
+                || path.Contains("/unfinished-import/wal/", StringComparison.Ordinal);
+            if (!isStaged && steps++ >= step)
                 throw new IOException("the machine is off");
         };
         try
@@ -96,15 +131,20 @@ public sealed class EtcdHandoverTests(ITestOutputHelper output)
         {
             files.Start(ToyMember.Identity, static (_, checkpoint) => Assert.Equal(900ul, checkpoint!.Image.AppliedIndex));
             Assert.Empty(files.Problems);
+            Assert.True(disk.FileExists("/data/member/snap"));
+            DirectoryLayout.Update(disk, Root, logDirectory);
         }
         Assert.True(Kept(disk, logDirectory) == 2, $"step {step}: etcd's files are not kept whole: {string.Join(' ', disk.Files())}");
-        Assert.DoesNotContain(disk.Files(), static path => path.Contains("/.importing/", StringComparison.Ordinal));
+        Assert.Equal(["fixtures", "member"], disk.List(Root));
+        Assert.DoesNotContain(disk.Files(), static path => path.Contains("import", StringComparison.Ordinal));
+        Assert.Empty(DirectoryLayoutTests.HiddenNames(disk, logDirectory));
         Assert.False(EtcdHandover.IsDue(disk, Root));
     }
 
     /// <summary>How many of the two files of the etcd are where they are kept.</summary>
     private static int Kept(SimDisk disk, string? logDirectory) => disk.Files().Count(path =>
-        path == "/data/.etcd-member/snap/db" || path == (logDirectory is null ? "/data/.etcd-member/wal/" : $"{logDirectory}/.etcd-wal/") + LogName);
+        path == $"{KeptMember}/snap/db"
+        || path == (logDirectory is null ? $"{KeptMember}/wal/" : $"{logDirectory}/etcd-wal/") + LogName);
 
     private static SimDisk NewEtcd(string? logDirectory)
     {

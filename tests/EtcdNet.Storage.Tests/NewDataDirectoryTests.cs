@@ -24,6 +24,7 @@ public sealed class NewDataDirectoryTests(ITestOutputHelper output)
             var disk = new SimDisk();
             crashed = CrashAt(disk, logDirectory, step);
             disk.Crash(new Random(step));
+            Assert.Empty(DirectoryLayoutTests.HiddenNames(disk, Root, logDirectory));
             if (DataDirectory.HasMember(disk, Root))
             {
                 whole++;
@@ -56,6 +57,8 @@ public sealed class NewDataDirectoryTests(ITestOutputHelper output)
     [Theory]
     [InlineData("/data/letter", "not empty")]
     [InlineData("/data/member/format", "not empty")]
+    [InlineData("/data/proxy", "it holds proxy")]
+    [InlineData("/data/.profile", "it holds .profile")]
     [InlineData("/log/letter", "exists")]
     public void What_is_there_stays(string file, string reason)
     {
@@ -65,6 +68,18 @@ public sealed class NewDataDirectoryTests(ITestOutputHelper output)
         disk.Put(file, [1]);
         Assert.Contains(reason, Assert.Throws<DataDirectoryException>(() => NewDataDirectory.Begin(() => disk, Root, "/log", isForEtcd: false)).Message, StringComparison.Ordinal);
         Assert.Equal([file], disk.Files());
+    }
+
+    [Fact]
+    public void Hidden_files_of_an_older_release_do_not_block_a_restore()
+    {
+        var disk = new SimDisk();
+        DirectoryLayoutTests.AddLegacyFiles(disk);
+        DirectoryLayoutTests.Put(disk, "/data/.importing/.whole", [0]);
+        Make(disk, null);
+        Assert.Equal(["fixtures", "member"], disk.List(Root));
+        Assert.Equal([1], disk.Bytes("/data/fixtures/etcdnet/etcd-member/snap/db"));
+        Assert.DoesNotContain(disk.Files(), static path => path.Contains("tokens", StringComparison.Ordinal));
     }
 
     /// <summary>True when it did not come to its end.</summary>

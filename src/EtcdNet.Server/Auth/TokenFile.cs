@@ -1,5 +1,6 @@
 using System.Text.Json;
 using System.Text.Json.Serialization;
+using EtcdNet.Storage;
 using EtcdNet.Storage.Disk;
 
 namespace EtcdNet.Server.Auth;
@@ -19,12 +20,41 @@ internal sealed class TokenFile(string path, string member, DateTimeOffset lastS
 
     private const UnixFileMode WritableByOthers = UnixFileMode.GroupWrite | UnixFileMode.OtherWrite;
 
+    /// <summary>The directories that must not be writable by other users.</summary>
+    private string[] Parents { get; init; } = [Path.GetDirectoryName(path)!];
+
+    /// <summary>Opens the token file of a locked data directory, and adopts the file of an older release.</summary>
+    /// <param name="dataDirectory">The value of --data-dir.</param>
+    /// <param name="member">Identifies the member and its cluster.</param>
+    /// <param name="isNew">The member was just bootstrapped.</param>
+    /// <param name="lastSign">See <see cref="LastSign"/>.</param>
+    public static TokenFile Open(string dataDirectory, string member, bool isNew, DateTimeOffset lastSign)
+    {
+        string path = DirectoryLayout.TokensFile(dataDirectory);
+        string legacy = LegacyLayout.TokensFile(dataDirectory);
+        // A cluster that was wiped and bootstrapped again has the same IDs, but must not accept the earlier tokens.
+        if (isNew)
+            File.Delete(legacy);
+        try
+        {
+            if (File.Exists(legacy) && !IsWritableByOthers(dataDirectory))
+                File.Move(legacy, path, overwrite: true);
+        }
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+        {
+            // Clients authenticate again.
+        }
+        string store = Path.GetDirectoryName(path)!;
+        string[] parents = [store, Path.GetDirectoryName(store)!, dataDirectory];
+        return new TokenFile(path, member, lastSign) { Parents = parents };
+    }
+
     /// <summary>What was saved last; null when there is nothing, or nothing that can be used.</summary>
     public KeptTokens? Load()
     {
         try
         {
-            if (!OperatingSystem.IsWindows() && (File.GetUnixFileMode(Path.GetDirectoryName(path)!) & WritableByOthers) != 0)
+            if (Parents.Any(IsWritableByOthers))
                 return null;
             using FileStream file = File.OpenRead(path);
             return JsonSerializer.Deserialize(file, TokenFileJson.Default.KeptTokens) is { Tokens: not null } kept && kept.Member == member ? kept : null;
@@ -53,6 +83,9 @@ internal sealed class TokenFile(string path, string member, DateTimeOffset lastS
             return false;
         }
     }
+
+    private static bool IsWritableByOthers(string directory) =>
+        !OperatingSystem.IsWindows() && (File.GetUnixFileMode(directory) & WritableByOthers) != 0;
 }
 
 /// <summary>What is in a <see cref="TokenFile"/>.</summary>

@@ -113,6 +113,24 @@ public static class DiskExtensions
         disk.SyncDirectory(Path.GetDirectoryName(path)!);
     }
 
+    /// <summary>Renames a file or directory and syncs both parent directories.</summary>
+    public static void RenameDurably(this IDisk disk, string from, string to)
+    {
+        disk.Rename(from, to);
+        disk.SyncDirectory(Path.GetDirectoryName(to)!);
+        disk.SyncDirectory(Path.GetDirectoryName(from)!);
+    }
+
+    /// <summary>Durably removes a directory with its contents. Does nothing if it does not exist.</summary>
+    public static void RemoveTree(this IDisk disk, string directory)
+    {
+        if (!disk.DirectoryExists(directory))
+            return;
+        disk.RemoveContents(directory);
+        disk.DeleteDirectory(directory);
+        disk.SyncDirectory(Path.GetDirectoryName(directory)!);
+    }
+
     /// <summary>Removes everything in a directory.</summary>
     public static void RemoveContents(this IDisk disk, string directory)
     {

@@ -1,3 +1,5 @@
+using EtcdNet.Storage;
+using EtcdNet.Storage.Disk;
 using EtcdNet.Testing.Clients;
 using EtcdNet.Testing.Processes;
 
@@ -22,14 +24,26 @@ public sealed class EtcdOnOurDataTests
         using var client = new EtcdClient(member.ClientUrl);
         _ = (await client.PutAsync("startup", "served")).Answer;
         await member.KillAsync();
-        await MistakenEtcd.AssertRefusedAsync(data, [data, log], "--data-dir", data);
+        string guard = Path.Combine(data, "member", "snap");
+        await MistakenEtcd.AssertRefusedAsync(guard, [data, log], "--data-dir", data);
         if (separateLog)
         {
-            await MistakenEtcd.AssertRefusedAsync(log, [data, log], "--data-dir", data, "--wal-dir", log);
-            await MistakenEtcd.AssertRefusedAsync(log, [data, log], "--data-dir", directory.At("etcd"), "--wal-dir", log);
+            await MistakenEtcd.AssertRefusedAsync(guard, [data, log], "--data-dir", data, "--wal-dir", log);
+            await MistakenEtcd.AssertRefusedAsync(
+                Path.Combine(log, "EtcdNet.wal"), [data, log], "--data-dir", directory.At("etcd"), "--wal-dir", log);
         }
 
         await member.StartAsync();
         Assert.Equal("served", (await client.RangeAsync("startup")).Answer.Kvs.Single().Value.ToStringUtf8());
+    }
+
+    /// <summary>The state of an interrupted restore or import.</summary>
+    [Fact]
+    public async Task Etcd_refuses_a_directory_whose_member_is_not_in_place_yet()
+    {
+        using var directory = new TempDirectory();
+        string data = directory.At("data");
+        using var unfinished = NewDataDirectory.Begin(static () => new FileDisk(), data, null, isForEtcd: false);
+        await MistakenEtcd.AssertRefusedAsync(Path.Combine(data, "proxy"), [data], "--data-dir", data);
     }
 }

@@ -6,10 +6,10 @@ namespace EtcdNet.Conformance.Startup;
 internal static class MistakenEtcd
 {
     /// <summary>Both installed releases of etcd, with flags, with variables, and told to force its way.</summary>
-    /// <param name="named">The directory whose protection etcd has to name, unless it names that of the data directory first.</param>
+    /// <param name="guard">The guard file that etcd's log must name.</param>
     /// <param name="kept">Directories that must stay as they are.</param>
     /// <param name="flags">What etcd is told.</param>
-    public static async Task AssertRefusedAsync(string named, string[] kept, params string[] flags)
+    public static async Task AssertRefusedAsync(string guard, string[] kept, params string[] flags)
     {
         var before = ListOf(kept);
         foreach (var etcd in new[] { "/usr/bin/etcd", ServerTarget.Oracle.Binary }.Distinct())
@@ -31,8 +31,8 @@ internal static class MistakenEtcd
             {
                 var says = result.Output + result.Error;
                 Assert.True(result.ExitCode != 0, says);
-                Assert.Contains("/.touch: is a directory", says, StringComparison.Ordinal);
-                Assert.True(File.Exists(Path.Combine(named, ".touch", "README")), says);
+                Assert.Contains(Path.GetFileName(guard), says, StringComparison.Ordinal);
+                Assert.True(File.Exists(guard), says);
             }
         }
 

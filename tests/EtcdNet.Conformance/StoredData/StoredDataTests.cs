@@ -37,7 +37,9 @@ public sealed class StoredDataTests
         await member.StartAsync();
         await member.KillAsync();
         // From its first start on a real etcd leaves the directory alone.
-        await MistakenEtcd.AssertRefusedAsync(directory.At("keep"), [directory.At("keep")], "--data-dir", directory.At("keep"));
+        string data = directory.At("keep");
+        await MistakenEtcd.AssertRefusedAsync(directory.At("keep/member/snap"), [data], "--data-dir", data);
+        Assert.Empty(Directory.GetFileSystemEntries(data, ".*"));
         await member.StartAsync();
         Assert.Equal(expected, await StoredDataReport.OfAsync(member));
     }

@@ -40,7 +40,8 @@ public sealed class KilledTakeoverTests(ITestOutputHelper output) : IDisposable
             kills += await KillAsync(member, random);
             await member.StartAsync();
             Assert.Equal(expected, await ServerContents.ReportAsync(client, compacted + 1, last));
-            CommandResult difference = await Command.RunAsync("diff", ["-r", Path.Combine(etcd.DataDirectory, "member"), Path.Combine(directory, ".etcd-member")]);
+            CommandResult difference = await Command.RunAsync(
+                "diff", ["-r", $"{etcd.DataDirectory}/member", $"{directory}/fixtures/etcdnet/etcd-member"]);
             Assert.True(difference.ExitCode == 0, difference.Output + difference.Error);
             await member.KillAsync();
             Directory.Delete(directory, recursive: true);
@@ -56,7 +57,9 @@ public sealed class KilledTakeoverTests(ITestOutputHelper output) : IDisposable
         {
             long bytes = random.Next(30 << 20);
             member.Launch();
-            await Deadline.UntilAsync(() => Task.FromResult(member.IsReady || BytesOnDisk.Of(Path.Combine(member.DataDirectory, ".importing")) >= bytes), TimeSpan.FromSeconds(60));
+            string staging = Path.Combine(member.DataDirectory, "unfinished-import");
+            await Deadline.UntilAsync(
+                () => Task.FromResult(member.IsReady || BytesOnDisk.Of(staging) >= bytes), TimeSpan.FromSeconds(60));
             bool isDone = member.IsReady;
             await member.KillAsync();
             if (isDone)

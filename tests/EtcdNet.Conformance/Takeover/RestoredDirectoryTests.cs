@@ -27,7 +27,7 @@ public sealed class RestoredDirectoryTests : IDisposable
         await RestoreAsync(tool, file, _etcd.Place, "restored", ["--wal-dir", _etcd.At("log"), .. copied ? ["--skip-hash-check"] : Array.Empty<string>()]);
         await using ServerProcess member = await _etcd.TakeOverAsync("restored", "--wal-dir", _etcd.At("log"));
         Assert.Equal(expected, await EtcdDirectory.ReportAsync(member, revisions));
-        Assert.True(Directory.Exists(_etcd.At("log/.etcd-wal")));
+        Assert.True(Directory.Exists(_etcd.At("log/etcd-wal")));
         await member.KillAsync();
         await member.StartAsync();
         Assert.Equal(expected, await EtcdDirectory.ReportAsync(member, revisions));

@@ -69,8 +69,9 @@ public sealed class TakeoverTests(ITestOutputHelper output) : IDisposable
         long before = (await client.StatusAsync()).Answer.Header.Revision;
         Assert.Equal(before + 1, (await client.PutAsync("on", "and on")).Answer.Header.Revision);
         await member.KillAsync();
-        Assert.True(Directory.Exists(Path.Combine(member.DataDirectory, ".etcd-member", "snap")));
-        await MistakenEtcd.AssertRefusedAsync(member.DataDirectory, [member.DataDirectory], "--data-dir", member.DataDirectory);
+        Assert.True(Directory.Exists(Path.Combine(member.DataDirectory, "fixtures/etcdnet/etcd-member/snap")));
+        await MistakenEtcd.AssertRefusedAsync(
+            $"{member.DataDirectory}/member/snap", [member.DataDirectory], "--data-dir", member.DataDirectory);
         await member.StartAsync();
         Assert.DoesNotContain("taking over", member.LogSinceStart, StringComparison.Ordinal);
         Assert.Equal(expected, await ServerContents.ReportAsync(client, revisions));

@@ -81,7 +81,7 @@ public sealed class SimpleTokensTests : IDisposable
     public async Task Tokens_outlive_a_restart_unless_they_had_ended()
     {
         using var directory = new TempDirectory();
-        string path = directory.At(".tokens");
+        string path = directory.At("tokens");
         DateTimeOffset lastSign = _time.GetUtcNow();
         using (SimpleTokens before = After(checkpoint: 0, replayed: 0))
         {

@@ -1,0 +1,89 @@
+using System.Globalization;
+using EtcdNet.Storage.Disk;
+
+namespace EtcdNet.Storage;
+
+/// <summary>
+/// The files that accompany a member's data, besides those of <see cref="EtcdGuard"/>:
+/// <code>
+/// data-dir/member/store/tokens            simple tokens in use; may be missing
+/// data-dir/fixtures/etcdnet/README        records that the directory has held a member
+/// data-dir/fixtures/etcdnet/etcd-member   etcd's files after an import
+/// wal-dir/etcd-wal                        etcd's WAL after an import with --wal-dir
+/// </code>
+/// No top-level name starts with a dot, so <c>rm -rf DIR/*</c> empties a directory. Older releases reject unknown
+/// names but ignore the contents of <c>fixtures</c> and files in <c>store</c>, which is why those places are used.
+/// </summary>
+public static class DirectoryLayout
+{
+    internal const string FixturesName = "fixtures";
+    internal const string KeptMemberName = "etcd-member";
+    internal const string KeptWalName = "etcd-wal";
+
+    private static ReadOnlySpan<byte> HistoryText => """
+        This file records that an EtcdNet member has stored its data in ../../member.
+        If that directory disappears, EtcdNet logs a warning at startup.
+
+        """u8;
+
+    /// <summary>The path of the file that keeps simple tokens across restarts.</summary>
+    public static string TokensFile(string dataDirectory) => Path.Combine(dataDirectory, "member", "store", "tokens");
+
+    /// <summary>
+    /// Creates the missing files and migrates the layout of older releases. Every step is atomic and can be repeated.
+    /// The caller must hold the member's lock.
+    /// </summary>
+    /// <param name="disk">A failure disables the disk, so do not pass the one that stores the member's data.</param>
+    /// <param name="dataDirectory">The value of --data-dir.</param>
+    /// <param name="logDirectory">The value of --wal-dir; null if the WAL is in the data directory.</param>
+    /// <exception cref="IOException">The disk is full, or a directory is not writable.</exception>
+    public static void Update(IDisk disk, string dataDirectory, string? logDirectory)
+    {
+        string root = Path.TrimEndingDirectorySeparator(Path.GetFullPath(dataDirectory));
+        string? log = logDirectory is null ? null : Path.GetFullPath(logDirectory);
+        // The new guards come first, so that the directories are never unprotected.
+        EtcdGuard.ProtectMember(disk, Path.Combine(root, "member"));
+        if (log is not null && !log.StartsWith(root + Path.DirectorySeparatorChar, StringComparison.Ordinal))
+        {
+            EtcdGuard.ProtectWal(disk, log);
+            LegacyLayout.MigrateWalDirectory(disk, log);
+        }
+        EtcdGuard.Unblock(disk, root);
+        if (!disk.FileExists(HistoryFile(root)))
+        {
+            CreateOwnFixtures(disk, root);
+            disk.Replace(HistoryFile(root), HistoryText);
+        }
+        LegacyLayout.MigrateDataDirectory(disk, root);
+    }
+
+    /// <summary>Whether a member has run in the directory at some time. Its data may be gone.</summary>
+    internal static bool HasHeldMember(IDisk disk, string root) =>
+        disk.FileExists(HistoryFile(root)) || LegacyLayout.HasHeldMember(disk, root);
+
+    /// <summary>Returns an unused path for etcd's <c>member</c> directory, and creates its parents.</summary>
+    internal static string PrepareKeptMember(IDisk disk, string root)
+    {
+        CreateOwnFixtures(disk, root);
+        return UnusedPath(disk, OwnFixtures(root), KeptMemberName);
+    }
+
+    /// <summary>Returns the path of a name in a directory, with a number appended if the name is taken.</summary>
+    internal static string UnusedPath(IDisk disk, string directory, string name)
+    {
+        string path = Path.Combine(directory, name);
+        for (int number = 2; disk.DirectoryExists(path) || disk.FileExists(path); number++)
+            path = Path.Combine(directory, string.Create(CultureInfo.InvariantCulture, $"{name}-{number}"));
+        return path;
+    }
+
+    private static void CreateOwnFixtures(IDisk disk, string root)
+    {
+        disk.CreateDirectoryDurably(Path.Combine(root, FixturesName));
+        disk.CreateDirectoryDurably(OwnFixtures(root));
+    }
+
+    private static string OwnFixtures(string root) => Path.Combine(root, FixturesName, "etcdnet");
+
+    private static string HistoryFile(string root) => Path.Combine(OwnFixtures(root), "README");
+}
