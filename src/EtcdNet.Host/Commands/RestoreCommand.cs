@@ -13,9 +13,12 @@ internal static class RestoreCommand
         Restores a snapshot file to the data directory of a member of a new cluster.
         For a cluster of several members, run it once per member with the same file, --initial-cluster and --initial-cluster-token, and with the name and peer URLs
         of that member. Then start them with the same --data-dir and --name.
+        Never restore a single member of a running cluster; remove it and add it again instead.
+        FILE may be compressed with gzip or zip; - reads standard input.
         """,
     [
-        Command.Flag("data-dir", FlagKind.Text, "", "Data directory to create; must be missing or empty. Required."),
+        Command.Flag("data-dir", FlagKind.Text, "",
+            "Data directory to create; must be missing or empty. Defaults to that of a server with the same --name."),
         Command.Flag("wal-dir", FlagKind.Text, "", "Separate directory for the write-ahead log; must not exist yet."),
         Command.Flag("name", FlagKind.Text, "default", "Name of this member."),
         Command.Flag("initial-cluster", FlagKind.Text, "default=http://localhost:2380", "Initial cluster configuration: comma-separated name=URL pairs."),
@@ -40,8 +43,6 @@ internal static class RestoreCommand
 
     private static async Task<RestorePlan> ReadAsync(string file, FlagValues flags, ILogger log)
     {
-        if (flags.Text("data-dir").Length == 0)
-            throw new ConfigurationException("--data-dir is needed", exitCode: 2);
         long bump = flags.Integer("bump-revision");
         if (bump > 0 != flags.Bool("mark-compacted"))
             throw new ConfigurationException(bump > 0 ? "--mark-compacted required if --bump-revision > 0" : "--mark-compacted is only for --bump-revision > 0", exitCode: 2);
@@ -50,7 +51,9 @@ internal static class RestoreCommand
         return new RestorePlan
         {
             File = file,
-            DataDirectory = flags.Text("data-dir"),
+            DataDirectory = flags.Text("data-dir") is { Length: > 0 } data
+                ? data
+                : DefaultDataDirectory.Choose(flags.Text("name")),
             LogDirectory = flags.Text("wal-dir") is { Length: > 0 } directory ? directory : null,
             Name = flags.Text("name"),
             Cluster = cluster.Members.ToDictionary(static member => member.Key, static member => (IReadOnlyList<string>)[.. member.Value.Select(static url => url.Text)]),

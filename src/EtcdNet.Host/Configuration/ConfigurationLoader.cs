@@ -55,6 +55,10 @@ internal sealed class ConfigurationLoader(FlagValues commandLine, IReadOnlyDicti
     {
         DiscoveryReader.WarnOfUnused(Values, options.Discovery, log);
         if (Values.Text("data-dir").Length == 0) log.With(("data-dir", options.DataDir)).Warning("'data-dir' was empty; using default");
+        if (Values.Text("data-dir").Length == 0)
+            DefaultDataDirectory.Warn(options.Name, log);
+        else
+            MemberData.WarnIfLost(options.DataDir, log);
         if (Values.Text("metrics") is not ("basic" or "extensive") and var metrics)
             log.With(("metrics", metrics)).Warning("unknown value of --metrics; using 'basic'");
         if (Values.Text("auto-compaction-mode").Length == 0 && Values.Text("auto-compaction-retention") != "0")

@@ -16,7 +16,7 @@ public sealed record EtcdOptions
     /// <summary>Name of this member.</summary>
     public required string Name { get; init; }
 
-    /// <summary>Directory of the data; <c>{name}.etcdnet</c> unless given.</summary>
+    /// <summary>Directory of the data; see <see cref="DefaultDataDirectory"/> for the default.</summary>
     public required string DataDir { get; init; }
 
     /// <summary>Directory of the write-ahead log, apart from the data; null: with them.</summary>

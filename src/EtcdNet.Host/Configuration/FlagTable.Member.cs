@@ -7,7 +7,7 @@ public static partial class FlagTable
         new("name", FlagKind.Text, "default", FlagGroup.Member, FlagStatus.Built,
             "Name of this member; must be one of the names in --initial-cluster."),
         new("data-dir", FlagKind.Text, "", FlagGroup.Member, FlagStatus.Built,
-            "Data directory; '${name}.etcdnet' if empty."),
+            "Data directory; if empty, '${name}.etcdnet', or '${name}.etcd' if only that one holds a member."),
         new("wal-dir", FlagKind.Text, "", FlagGroup.Member, FlagStatus.Built,
             "Separate directory for the write-ahead log. Set it at the first start; it cannot be changed later."),
         new("snapshot-count", FlagKind.UInt, "10000", FlagGroup.Member, FlagStatus.Built,

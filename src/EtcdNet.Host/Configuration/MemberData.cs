@@ -1,5 +1,7 @@
+using EtcdNet.Host.Logging;
 using EtcdNet.Storage;
 using EtcdNet.Storage.Disk;
+using Serilog;
 
 namespace EtcdNet.Host.Configuration;
 
@@ -17,6 +19,24 @@ internal static class MemberData
         {
             return true;
         }
+    }
+
+    /// <summary>Logs a warning if the directory once held a member whose data is now missing.</summary>
+    public static void WarnIfLost(string directory, ILogger log)
+    {
+        try
+        {
+            if (!DataDirectory.HasLostMember(new FileDisk(), directory))
+                return;
+        }
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+        {
+            // Opening the directory reports this.
+            return;
+        }
+        log.With(("data-dir", directory)).Warning(
+            "the data directory once held a member, but member/ is now missing or empty; if that is unexpected, stop "
+            + "this member before clients use it without its data");
     }
 
     /// <summary>

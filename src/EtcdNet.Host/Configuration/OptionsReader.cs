@@ -36,7 +36,7 @@ public static class OptionsReader
         return new EtcdOptions
         {
             Name = name,
-            DataDir = dataDir.Length > 0 ? dataDir : $"{name}.etcdnet",
+            DataDir = dataDir.Length > 0 ? dataDir : DefaultDataDirectory.Choose(name),
             WalDir = values.Text("wal-dir") is { Length: > 0 } walDir ? walDir : null,
             MemoryMlock = values.Bool("memory-mlock"),
             BootstrapDefragThresholdMegabytes = values.Integer("bootstrap-defrag-threshold-megabytes"),
