@@ -1,3 +1,4 @@
+using System.Security.Cryptography;
 using Serilog;
 
 namespace EtcdNet.Server.Backups;
@@ -14,6 +15,9 @@ internal sealed class BackupCatalog(BackupOwner owner, IBackupTarget target, ILo
 {
     private readonly Dictionary<BackupName, State> _backups = [];
     private readonly HashSet<ulong> _otherClusters = [];
+
+    // Attempts since the last success. They stay discarded even if they vanish from the listing and reappear.
+    private readonly HashSet<BackupName> _rejected = [];
     private long _highestSequence;
     private bool _hasListed;
     private bool _hasReportedUnlisted;
@@ -74,7 +78,7 @@ internal sealed class BackupCatalog(BackupOwner owner, IBackupTarget target, ILo
         WarnOfOtherClusters();
         IReadOnlyList<BackupName> listed = owner.BackupsIn(Files);
         foreach (BackupName backup in listed)
-            _backups.TryAdd(backup, State.Unread);
+            _backups.TryAdd(backup, _rejected.Contains(backup) ? State.Discarded : State.Unread);
         foreach (BackupName unlisted in _backups.Keys.Except(listed).ToArray())
         {
             if (!IsVerified(unlisted) || !await ExistsAsync(unlisted, cancellation).ConfigureAwait(false))
@@ -121,7 +125,18 @@ internal sealed class BackupCatalog(BackupOwner owner, IBackupTarget target, ILo
     public long NextSequence() => _highestSequence += _highestSequence == (Newest?.Sequence ?? 0) ? 1 : 2;
 
     /// <summary>Records a backup that was just saved and verified.</summary>
-    public void Add(BackupName backup) => _backups[LastSaved = backup] = State.Verified;
+    public void Add(BackupName backup)
+    {
+        _backups[LastSaved = backup] = State.Verified;
+        _rejected.Clear();
+    }
+
+    /// <summary>Records a backup whose commit or first verification failed, and discards it.</summary>
+    public void Reject(BackupName backup)
+    {
+        _rejected.Add(backup);
+        Discard(backup);
+    }
 
     /// <summary>Marks a backup for deletion. It no longer counts, even if the deletion fails.</summary>
     public void Discard(BackupName backup) => _backups[backup] = State.Discarded;
@@ -138,6 +153,9 @@ internal sealed class BackupCatalog(BackupOwner owner, IBackupTarget target, ILo
         {
             long bytes = await BackupVerifier.VerifyAsync(target, backup.ToString(), default, cancellation)
                 .ConfigureAwait(false);
+            // A database consists of whole sectors. This rejects other files that end in a valid checksum.
+            if (bytes % 512 != SHA256.HashSizeInBytes)
+                throw new IOException($"{backup} was read back with {bytes} bytes, which is not the size of a backup");
             _backups[backup] = State.Verified;
             return bytes;
         }

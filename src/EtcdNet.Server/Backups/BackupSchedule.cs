@@ -204,7 +204,7 @@ internal sealed class BackupSchedule
         catch (Exception) when (!cancellation.IsCancellationRequested)
         {
             // The file may exist even if the commit reported a failure. The pruner retries a failed deletion.
-            _catalog.Discard(name);
+            _catalog.Reject(name);
             await Target.DeleteAsync(name.ToString(), cancellation)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             throw;

@@ -201,7 +201,8 @@ internal sealed class LogArchive : IDisposable
             {
                 ReportGap(pieces.Count == 0
                     ? "no log was archived for the newest backup"
-                    : $"the WAL does not continue the archived log, which ends at entry {pieces[^1].Last}");
+                    : $"the WAL does not continue the archived log, which ends at entry {pieces[^1].Last} "
+                        + "(the member has received a leader's snapshot, or was restored or replaced)");
             }
         }
     }

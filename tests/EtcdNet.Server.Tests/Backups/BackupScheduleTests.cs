@@ -303,7 +303,7 @@ public sealed class BackupScheduleTests : IDisposable
     private void Plant(object name)
     {
         _disk.CreateDirectoryDurably(Directory);
-        _disk.Put($"{Directory}/{name}", [1, .. SHA256.HashData([1])]);
+        _disk.Put($"{Directory}/{name}", [.. new byte[512], .. SHA256.HashData(new byte[512])]);
     }
 
     private void Put(int bytes = 5000) =>

@@ -104,6 +104,23 @@ public sealed class UnreliableDestinationTests(ITestOutputHelper output)
         Assert.Equal([true, true, true], world.Target.Backups.Select(backup => IsIntact(world.Target, backup)));
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_deleted_backup_that_is_listed_and_read_as_another_file_does_not_count(bool restarts)
+    {
+        await using var world = new BackupWorld { Retention = new BackupRetention(1, default), WithLog = true };
+        await world.StartAsync();
+        BackupName first = Assert.Single(world.Target.Backups);
+        world.Target.Always(Fault.ReadReturnsOtherFile);
+        await world.RunHoursAsync(1);
+        world.Target.Always(Fault.ReadReturnsOtherFile, Fault.ListHasDeletedFiles, Fault.CreateFails);
+        if (restarts)
+            await world.StartAsync();
+        await world.RunHoursAsync(2);
+        Assert.Equal([first], world.Target.Backups);
+    }
+
     [Fact]
     public async Task A_restart_reads_only_the_newest_backup()
     {
