@@ -18,6 +18,10 @@ internal sealed class BackupCatalog(BackupOwner owner, IBackupTarget target, ILo
 
     // Attempts since the last success. They stay discarded even if they vanish from the listing and reappear.
     private readonly HashSet<BackupName> _rejected = [];
+
+    // Backups that were missing from the first listing although they are newer than the ones in it.
+    private readonly HashSet<BackupName> _listedLate = [];
+    private long _highestListedFirst;
     private long _highestSequence;
     private bool _hasListed;
     private bool _hasReportedUnlisted;
@@ -73,10 +77,13 @@ internal sealed class BackupCatalog(BackupOwner owner, IBackupTarget target, ILo
             log.WithError(error).Warning("failed to list the backups; continuing with the known ones");
             return;
         }
-        _hasListed = true;
         _highestSequence = Math.Max(_highestSequence, owner.NextSequence(Files) - 1);
         WarnOfOtherClusters();
         IReadOnlyList<BackupName> listed = owner.BackupsIn(Files);
+        if (!_hasListed)
+            (_hasListed, _highestListedFirst) = (true, listed.Count > 0 ? _highestSequence : long.MaxValue);
+        _listedLate.UnionWith(
+            listed.Where(backup => backup.Sequence > _highestListedFirst && !_backups.ContainsKey(backup)));
         foreach (BackupName backup in listed)
             _backups.TryAdd(backup, _rejected.Contains(backup) ? State.Discarded : State.Unread);
         foreach (BackupName unlisted in _backups.Keys.Except(listed).ToArray())
@@ -129,6 +136,7 @@ internal sealed class BackupCatalog(BackupOwner owner, IBackupTarget target, ILo
     {
         _backups[LastSaved = backup] = State.Verified;
         _rejected.Clear();
+        _highestListedFirst = long.MaxValue;
     }
 
     /// <summary>Records a backup whose commit or first verification failed, and discards it.</summary>
@@ -151,6 +159,8 @@ internal sealed class BackupCatalog(BackupOwner owner, IBackupTarget target, ILo
     {
         try
         {
+            if (backup != LastSaved && IsUnknownToLog(backup))
+                throw new IOException($"the archived log cannot continue {backup}, which an earlier listing lacked");
             long bytes = await BackupVerifier.VerifyAsync(target, backup.ToString(), default, cancellation)
                 .ConfigureAwait(false);
             // A database consists of whole sectors. This rejects other files that end in a valid checksum.
@@ -165,6 +175,17 @@ internal sealed class BackupCatalog(BackupOwner owner, IBackupTarget target, ILo
             log.WithFile(backup).WithError(error).Warning("an existing backup failed verification and does not count");
             return null;
         }
+    }
+
+    /// <summary>
+    /// Log files that were named while a listing lacked the backup carry a lower number, and a restore from that backup
+    /// rejects them. It must not replace the older backup that they continue.
+    /// </summary>
+    private bool IsUnknownToLog(BackupName backup)
+    {
+        IReadOnlyList<LogName> files = owner.PiecesIn(Files);
+        return (files.Count > 0 && _listedLate.Contains(backup)) || files.Any(file =>
+            file.Chain.Time < backup.Time && file.Time > backup.Time && file.After < backup.Sequence);
     }
 
     private async Task<bool> ExistsAsync(BackupName unlisted, CancellationToken cancellation)

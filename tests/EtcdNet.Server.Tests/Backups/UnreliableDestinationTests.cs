@@ -121,6 +121,34 @@ public sealed class UnreliableDestinationTests(ITestOutputHelper output)
         Assert.Equal([first], world.Target.Backups);
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_backup_that_was_unlisted_at_startup_does_not_replace_the_base_of_the_log(bool restarts)
+    {
+        await using var world = new BackupWorld { Retention = new BackupRetention(2, default), WithLog = true };
+        await world.StartAsync();
+        // A failed attempt skips numbers, so the attempt after the restart does not reuse that of the unlisted backup.
+        world.Target.Always(Fault.CreateFails);
+        await world.RunHoursAsync(1);
+        world.Target.Always();
+        await world.PassAsync(TimeSpan.FromSeconds(10));
+        BackupName[] backups = world.Target.Backups;
+        Assert.True(world.Target.Files.TryRemove($"{backups[1]}", out byte[]? unlisted));
+        world.Target.Always(Fault.CreateFails);
+        await world.StartAsync();
+        world.Target.Always();
+        await world.PassAsync(TimeSpan.FromSeconds(5));
+        world.Put();
+        await world.CopyAsync();
+        (world.Target.Files[$"{backups[1]}"], world.Target.Capacity) = (unlisted, 0);
+        if (restarts)
+            await world.StartAsync();
+        await world.PassAsync(2 * s_hour, steps: 2);
+        Assert.Equal(backups, world.Target.Backups);
+        world.AssertRestorableFrom(backups[0]);
+    }
+
     [Fact]
     public async Task A_restart_reads_only_the_newest_backup()
     {
