@@ -24,7 +24,6 @@ public sealed class MemberFiles : IDisposable
     private (ulong From, WalReader Reader)? _read;
     private FasterBackend? _backend;
     private Checkpointer? _checkpointer;
-    private bool _isClosed;
 
     private MemberFiles(IDisk disk, DataDirectory directory, MemberFilesOptions options)
     {
@@ -132,20 +131,18 @@ public sealed class MemberFiles : IDisposable
     /// <summary>An empty store for a snapshot that the leader sends. The running one is not touched.</summary>
     public IncomingStore BeginInstall()
     {
-        ulong generation;
-        string directory;
-        lock (_checkpoints) // a checkpoint of the running store may be in the background
-            (generation, directory) = _checkpoints.NewGeneration();
-        FasterBackend backend = FasterBackend.Create(_disk, directory, _options.Faster);
-        return new IncomingStore(_disk, backend, new Checkpointer(_checkpoints, backend, generation, isInstall: true), () =>
+        (ulong generation, string directory) = _checkpoints.NewGeneration();
+        try
         {
-            // What comes too late is left to the next start: the directory may be another process's by then.
-            lock (_checkpoints)
-            {
-                if (!_isClosed)
-                    _checkpoints.RemoveAbandoned(generation);
-            }
-        });
+            FasterBackend backend = FasterBackend.Create(_disk, directory, _options.Faster);
+            var checkpointer = new Checkpointer(_checkpoints, backend, generation, isInstall: true);
+            return new IncomingStore(_disk, backend, checkpointer, () => _checkpoints.Abandon(generation));
+        }
+        catch
+        {
+            _checkpoints.Retire(generation);
+            throw;
+        }
     }
 
     /// <summary>
@@ -155,7 +152,9 @@ public sealed class MemberFiles : IDisposable
     /// <returns>The store that was in force: to be disposed by the caller when nobody reads in it any more.</returns>
     public FasterBackend CompleteInstall(IncomingStore incoming)
     {
+        Checkpointer.IsUrgent = true;
         Checkpointer.Dispose();
+        _checkpoints.Retire(Checkpointer.Generation);
         FasterBackend old = Backend;
         (_backend, _checkpointer) = (incoming.Backend, incoming.Checkpointer);
         return old;
@@ -172,8 +171,7 @@ public sealed class MemberFiles : IDisposable
         finally
         {
             _backend?.Dispose();
-            lock (_checkpoints)
-                _isClosed = true;
+            _checkpoints.Close();
             _directory.Dispose();
         }
     }
@@ -250,7 +248,7 @@ public sealed class MemberFiles : IDisposable
         OpenLog();
         _checkpoints.AcceptNone();
         // First: on a full disk the new store may need what the old one gives back.
-        _checkpoints.RemoveUnneededStores(current: 0);
+        _checkpoints.RemoveUnneededStores();
         StartEmpty(load);
     }
 
@@ -263,7 +261,7 @@ public sealed class MemberFiles : IDisposable
     private Checkpoint? FetchState(StateFetcher fetch)
     {
         // What earlier attempts left behind would fill the disk.
-        _checkpoints.RemoveUnneededStores(current: 0);
+        _checkpoints.RemoveUnneededStores();
         IncomingStore incoming = BeginInstall();
         Checkpoint? checkpoint = null;
         try
@@ -285,6 +283,7 @@ public sealed class MemberFiles : IDisposable
         }
         incoming.Checkpointer.Dispose();
         incoming.Backend.Dispose();
+        _checkpoints.Retire(checkpoint.Generation);
         return checkpoint;
     }
 
@@ -311,7 +310,7 @@ public sealed class MemberFiles : IDisposable
         FasterBackend backend = FasterBackend.Create(_disk, directory, _options.Faster);
         load(backend, null);
         Adopt(backend, generation);
-        _checkpoints.RemoveUnneededStores(generation);
+        _checkpoints.RemoveUnneededStores();
     }
 
     private void Adopt(FasterBackend backend, ulong generation) =>

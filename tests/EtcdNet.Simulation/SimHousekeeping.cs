@@ -7,6 +7,7 @@ internal sealed class SimHousekeeping(SimMember member, MemberCore core, World w
 {
     private readonly EntryTrimmer _trimmer = new(member.Store.Entries, core.State, world.Settings.CatchUpEntries, slack: world.Settings.CheckpointEntries / 4);
     private ulong _checkpointIndex = member.Machine.ConsistentIndex;
+    private bool _isCheckpointing;
 
     /// <inheritdoc/>
     public bool HasWork => member.Store.Pins == 0 && member.Machine.Compactor.HasWork;
@@ -19,17 +20,31 @@ internal sealed class SimHousekeeping(SimMember member, MemberCore core, World w
     {
         world.Mutation.BeforeHousekeeping(member);
         _trimmer.Trim();
-        if (!member.Machine.Compactor.IsRunning && member.Machine.ConsistentIndex >= _checkpointIndex + world.Settings.CheckpointEntries)
-        {
-            _checkpointIndex = member.Machine.ConsistentIndex;
-            ulong needed = member.Store.Checkpoint();
-            core.Writer.ReleaseBefore(needed);
-            world.Say(member, $"makes a checkpoint at entry {_checkpointIndex}, needs the log from {needed}");
-        }
-
+        if (_isCheckpointing && !member.Store.IsCheckpointRunning)
+            ReleaseLog();
+        if (!_isCheckpointing && !member.Machine.Compactor.IsRunning
+            && member.Machine.ConsistentIndex >= _checkpointIndex + world.Settings.CheckpointEntries)
+            BeginCheckpoint();
         return HasWork && member.Machine.Compactor.Step(2);
     }
 
     /// <inheritdoc/>
     public void Finish() => throw new InvalidOperationException("a simulated member never stops in peace");
+
+    private void BeginCheckpoint()
+    {
+        (_isCheckpointing, _checkpointIndex) = (true, member.Machine.ConsistentIndex);
+        member.Store.BeginCheckpoint();
+        long duration = world.Random.Next(world.Settings.CheckpointTimeMax);
+        member.PlanCheckpoint(duration);
+        world.Say(member, $"begins a checkpoint at entry {_checkpointIndex} that takes {duration} microseconds");
+    }
+
+    private void ReleaseLog()
+    {
+        _isCheckpointing = false;
+        ulong needed = member.Store.LowestNeededIndex;
+        core.Writer.ReleaseBefore(needed);
+        world.Say(member, $"makes a checkpoint at entry {_checkpointIndex}, needs the log from {needed}");
+    }
 }

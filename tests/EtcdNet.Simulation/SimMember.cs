@@ -18,7 +18,7 @@ internal sealed class SimMember
     private readonly World _world;
     private readonly WalOptions _walOptions;
     private Action _whenDiskFails = static () => { };
-    private readonly bool[] _planned = new bool[3];
+    private readonly bool[] _planned = new bool[4];
 
     public SimMember(World world, int number, ulong id, IReadOnlyList<Entry> founding)
     {
@@ -149,6 +149,9 @@ internal sealed class SimMember
     /// <summary>Something is in the loop's mailbox.</summary>
     public void PlanLoop(long delay) => Plan(Part.Loop, delay + _world.Random.Next(50));
 
+    /// <summary>Lets the running checkpoint finish after a delay, concurrently with the member's other parts.</summary>
+    public void PlanCheckpoint(long delay) => Plan(Part.Checkpointer, delay);
+
     private void PlanWriter()
     {
         long delay = _world.Random.Next(DiskTime) + DiskDelay;
@@ -173,7 +176,7 @@ internal sealed class SimMember
 
     private void Recover()
     {
-        Store = SimStore.Open(Disk, _walOptions, _world.Mutation.ForgetsReceivedState);
+        Store = SimStore.Open(Disk, _walOptions, _world.Mutation);
         SimSettings settings = _world.Settings;
         var core = new CoreSettings
         {
@@ -329,6 +332,10 @@ internal sealed class SimMember
             case Part.Writer:
                 RunWriter();
                 break;
+            case Part.Checkpointer:
+                if (Guard(Store.FinishCheckpoint))
+                    PlanApplier();
+                break;
             default:
                 RunApplier();
                 break;
@@ -358,6 +365,7 @@ internal sealed class SimMember
     {
         Loop,
         Writer,
+        Checkpointer,
         Applier,
     }
 

@@ -29,6 +29,9 @@ internal sealed record SimSettings
     /// <summary>Entries between two checkpoints.</summary>
     public required ulong CheckpointEntries { get; init; }
 
+    /// <summary>Longest duration of a checkpoint. Slow ones overlap with snapshots from the leader.</summary>
+    public required int CheckpointTimeMax { get; init; }
+
     public required int SegmentBytes { get; init; }
 
     public required int Clients { get; init; }
@@ -57,6 +60,9 @@ internal sealed record SimSettings
     /// <summary>Malice only cuts, and does not crash.</summary>
     public bool IsDuel { get; private init; }
 
+    /// <summary>One member is cut off repeatedly.</summary>
+    public bool HasStraggler { get; private init; }
+
     /// <summary>Weights of the kinds of faults.</summary>
     public required FaultWeights Weights { get; init; }
 
@@ -83,6 +89,7 @@ internal sealed record SimSettings
             UncommittedBytesMax = (ulong)(1 << random.Next(9, 18)),
             CatchUpEntries = (ulong)random.Next(40),
             CheckpointEntries = (ulong)random.Next(10, 120),
+            CheckpointTimeMax = random.Next(2) == 0 ? 1_000 : random.Next(100_000, 2_000_000),
             SegmentBytes = 4096 << random.Next(3),
             Clients = random.Next(2, 6),
             Keys = random.Next(1, 5),
@@ -96,8 +103,26 @@ internal sealed record SimSettings
             Malice = stormy ? 0.4 + (random.NextDouble() * 0.5) : random.Next(2) == 0 ? 0 : random.NextDouble() * 0.4,
             Weights = FaultWeights.Draw(random),
         };
-        return random.Next(8) == 0 ? drawn.AsDuel(random) : drawn;
+        if (random.Next(8) == 0)
+            return drawn.AsDuel(random);
+        return random.Next(10) == 0 ? drawn.WithStraggler(random) : drawn;
     }
+
+    /// <summary>A cluster with few faults in which one member installs snapshots during slow checkpoints.</summary>
+    private SimSettings WithStraggler(Random random) => this with
+    {
+        Members = 3,
+        PreVote = true,
+        MessageBytesMax = 4096,
+        CatchUpEntries = (ulong)random.Next(3),
+        CheckpointEntries = (ulong)random.Next(4, 16),
+        CheckpointTimeMax = random.Next(300_000, 1_500_000),
+        Loss = 0,
+        Lateness = 0,
+        FaultInterval = 500_000,
+        Malice = 0,
+        HasStraggler = true,
+    };
 
     /// <summary>
     /// A world in which nothing happens but that leaders are cut off when they begin, or when they have committed for the

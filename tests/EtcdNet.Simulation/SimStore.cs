@@ -1,7 +1,9 @@
 using EtcdNet.Raft;
 using EtcdNet.Server.Consensus;
 using EtcdNet.Server.Snapshots;
+using EtcdNet.Simulation.Mutations;
 using EtcdNet.StateMachine;
+using EtcdNet.Storage.Checkpoints;
 using EtcdNet.Storage.Disk;
 using EtcdNet.Storage.Records;
 using EtcdNet.Storage.WriteAhead;
@@ -10,22 +12,29 @@ using EtcdNet.Testing;
 namespace EtcdNet.Simulation;
 
 /// <summary>
-/// A member's storage on a simulated disk: the real write-ahead log, and records in memory whose checkpoints are files with
-/// the whole state. Follows the rules of MemberFiles: two checkpoints are kept, the newest that fits the log is taken.
+/// A member's storage on a simulated disk: the real write-ahead log and the real <see cref="CheckpointStore"/>. The
+/// records are in memory, and each checkpoint writes them to one file in the directory of its store.
 /// </summary>
 internal sealed class SimStore : IStateStore
 {
     private const string LogDirectory = "/wal";
     private const string CheckpointDirectory = "/checkpoint";
+    private const string StoreRoot = "/store";
     private const int MinLeaseTtl = 2;
     private const int MaxLearners = 10;
-    private const int Kept = 2;
 
     private readonly SimDisk _disk;
-    private readonly List<(ulong Sequence, ulong Index)> _checkpoints = [];
-    private ulong _lastSequence;
+    private readonly Mutation _mutation;
+    private readonly CheckpointStore _checkpoints;
+    private (ulong Generation, string Directory) _store;
+    private (StateImage Image, byte[] Records)? _running;
+    private ulong _logResetIndex;
 
-    private SimStore(SimDisk disk) => _disk = disk;
+    private SimStore(SimDisk disk, Mutation mutation)
+    {
+        (_disk, _mutation) = (disk, mutation);
+        _checkpoints = new CheckpointStore(disk, CheckpointDirectory, StoreRoot);
+    }
 
     public Wal Wal { get; private set; } = null!;
 
@@ -36,8 +45,11 @@ internal sealed class SimStore : IStateStore
     /// <summary>Snapshots on their way out.</summary>
     public int Pins { get; private set; }
 
-    /// <summary>For a mutation: a received state is not written to the disk.</summary>
-    public bool ForgetsReceivedState { get; init; }
+    /// <summary>A checkpoint has begun and its manifest is not written yet.</summary>
+    public bool IsCheckpointRunning => _running is not null;
+
+    /// <summary>The first entry that the log has to keep.</summary>
+    public ulong LowestNeededIndex => _checkpoints.LowestNeededIndex;
 
     private IRecordSource Records => (MemoryBackend)Machine.Backend.Current;
 
@@ -46,6 +58,7 @@ internal sealed class SimStore : IStateStore
     {
         disk.CreateDirectory(LogDirectory);
         disk.CreateDirectory(CheckpointDirectory);
+        disk.CreateDirectory(StoreRoot);
         using Wal wal = Wal.Create(disk, LogDirectory, identity, options);
         if (founding.Count > 0)
             wal.Save(new HardState(1, 0, (ulong)founding.Count), founding);
@@ -53,9 +66,9 @@ internal sealed class SimStore : IStateStore
 
     /// <summary>Brings back what is on the disk.</summary>
     /// <exception cref="SimulationFailure">It cannot be: something that was promised is lost.</exception>
-    public static SimStore Open(SimDisk disk, WalOptions options, bool forgetsReceivedState)
+    public static SimStore Open(SimDisk disk, WalOptions options, Mutation mutation)
     {
-        var store = new SimStore(disk) { ForgetsReceivedState = forgetsReceivedState };
+        var store = new SimStore(disk, mutation);
         (Wal wal, WalContents contents) = Wal.Open(disk, LogDirectory, 1, options);
         store.Wal = wal;
         store.Recover(contents);
@@ -86,65 +99,90 @@ internal sealed class SimStore : IStateStore
         return new Received(this, image, machine);
     }
 
-    /// <summary>Writes a checkpoint of what is applied. Applier, outside of a pass of the compactor.</summary>
-    /// <returns>From where on the log is needed.</returns>
-    public ulong Checkpoint()
+    /// <summary>Captures the applied state for a checkpoint. Applier, outside of a pass of the compactor.</summary>
+    public void BeginCheckpoint()
     {
-        Write(Machine.Capture(), Records);
-        return _checkpoints.Count < Kept ? 1 : _checkpoints[^1].Index + 1;
+        StateImage image = Machine.Capture();
+        _running = (image, Encode(image, Records));
     }
 
-    private static string PathOf((ulong Sequence, ulong Index) checkpoint) => $"{CheckpointDirectory}/{checkpoint.Sequence:x8}-{checkpoint.Index:x8}";
+    /// <summary>Writes the running checkpoint, if there is one, as the checkpointer's thread would.</summary>
+    public void FinishCheckpoint()
+    {
+        if (_running is not var (image, records))
+            return;
+        _running = null;
+        (ulong Generation, string Directory) store = _store;
+        if (_mutation.EvictsByArrival && _checkpoints.Candidates is [var newest, ..])
+            store = (newest.Generation, newest.StoreDirectory);
+        Write(store, image, records, isInstall: false);
+    }
 
-    private void Write(StateImage image, IRecordSource records)
+    private static byte[] Encode(StateImage image, IRecordSource records)
     {
         using var bytes = new MemoryStream();
         StateStream.Write(bytes, image, records);
-        (ulong Sequence, ulong Index) made = (++_lastSequence, image.AppliedIndex);
-        _disk.Replace(PathOf(made), bytes.ToArray());
-        _checkpoints.Insert(0, made);
-        while (_checkpoints.Count > Kept)
-        {
-            _disk.Delete(PathOf(_checkpoints[^1]));
-            _checkpoints.RemoveAt(_checkpoints.Count - 1);
-        }
+        return bytes.ToArray();
+    }
 
-        _disk.SyncDirectory(CheckpointDirectory);
+    private static string RecordsPath(string directory, StateImage image) => $"{directory}/{image.AppliedIndex:x8}";
+
+    private void Write((ulong Generation, string Directory) store, StateImage image, byte[] records, bool isInstall)
+    {
+        if (!_disk.DirectoryExists(store.Directory))
+            throw new SimulationFailure($"store {store.Generation} was deleted while its checkpoint was running");
+        _disk.Replace(RecordsPath(store.Directory, image), records);
+        _checkpoints.Add(new Checkpoint
+        {
+            Generation = store.Generation,
+            StoreDirectory = store.Directory,
+            Image = image,
+            IsInstall = isInstall,
+            BeginAddress = 0,
+            TailAddress = 0,
+            PageBits = 0,
+            SegmentBits = 0,
+            LiveBytes = 0,
+            PageChecksums = [],
+        });
+        // The power could fail now. A snapshot that was just stored does not count: the log is not reset to it yet.
+        bool isRecoverable = _checkpoints.Candidates.Skip(isInstall ? 1 : 0)
+            .Any(kept => kept.Image.AppliedIndex >= _logResetIndex);
+        if (_logResetIndex > 0 && !isRecoverable)
+            throw new SimulationFailure($"no kept checkpoint matches a log that was reset to entry {_logResetIndex}");
     }
 
     private void Recover(WalContents contents)
     {
-        List<(ulong Sequence, ulong Index)> found = [.. _disk.List(CheckpointDirectory).Where(static name => name.Length == 17)
-            .Select(static name => (Convert.ToUInt64(name[..8], 16), Convert.ToUInt64(name[9..], 16))).OrderDescending()];
-        _lastSequence = found.Count > 0 ? found[0].Sequence : 0;
-        foreach ((ulong Sequence, ulong Index) checkpoint in found)
+        _logResetIndex = contents.FirstIndex - 1;
+        if (_checkpoints.Candidates.FirstOrDefault(candidate => TryLoad(candidate, contents)) is { } recovered)
         {
-            if (_checkpoints.Count == 0 && !Fits(checkpoint, contents))
-                _disk.Delete(PathOf(checkpoint));
-            else
-                _checkpoints.Add(checkpoint);
+            _checkpoints.Accept(recovered);
+            _store = (recovered.Generation, recovered.StoreDirectory);
         }
-
-        _disk.SyncDirectory(CheckpointDirectory);
-        if (_checkpoints.Count == 0)
+        else
         {
             if (contents.FirstIndex != 1)
                 throw new SimulationFailure($"no checkpoint fits a log that begins at entry {contents.FirstIndex}");
+            _checkpoints.AcceptNone();
+            _checkpoints.RemoveUnneededStores();
+            _store = _checkpoints.NewGeneration();
             Machine = NewMachine();
         }
 
         Entries = NewEntryLog(contents);
     }
 
-    private bool Fits((ulong Sequence, ulong Index) checkpoint, WalContents contents)
+    private bool TryLoad(Checkpoint checkpoint, WalContents contents)
     {
-        if (checkpoint.Index > contents.LastIndex || checkpoint.Index + 1 < contents.FirstIndex)
+        (ulong index, ulong term) = (checkpoint.Image.AppliedIndex, checkpoint.Image.AppliedTerm);
+        if (index > contents.LastIndex || index + 1 < contents.FirstIndex)
+            return false;
+        if (index >= contents.FirstIndex && contents.Entries[(int)(index - contents.FirstIndex)].Term != term)
             return false;
         var backend = new MemoryBackend();
-        using var bytes = new MemoryStream(_disk.Bytes(PathOf(checkpoint)));
+        using var bytes = new MemoryStream(_disk.Bytes(RecordsPath(checkpoint.StoreDirectory, checkpoint.Image)));
         StateImage image = StateStream.Read(StateStream.ReadOpening(bytes), bytes, backend);
-        if (image.AppliedIndex >= contents.FirstIndex && contents.Entries[(int)(image.AppliedIndex - contents.FirstIndex)].Term != image.AppliedTerm)
-            return false;
         Machine = new StateMachine.StateMachine(backend, MinLeaseTtl, MaxLearners);
         Machine.Restore(image, backend);
         return true;
@@ -164,17 +202,31 @@ internal sealed class SimStore : IStateStore
 
     private sealed class Received(SimStore store, StateImage image, StateMachine.StateMachine machine) : IReceivedState
     {
+        private (ulong Generation, string Directory) _incoming;
+
         public EntryId Id { get; } = new(image.AppliedTerm, image.AppliedIndex);
 
         public ConfState Configuration { get; } = ConfStateCodec.Decode(machine.ConfState);
 
         public void MakeDurable()
         {
-            if (!store.ForgetsReceivedState)
-                store.Write(image, (MemoryBackend)machine.Backend.Current);
+            _incoming = store._checkpoints.NewGeneration();
+            if (store._mutation.RetiresRunningStore)
+                store._checkpoints.Retire(store._store.Generation);
+            if (store._mutation.ForgetsReceivedState)
+                return;
+            store.Write(_incoming, image, Encode(image, (MemoryBackend)machine.Backend.Current), isInstall: true);
+            store._logResetIndex = image.AppliedIndex;
         }
 
-        public void Install() => store.Machine.Adopt(machine);
+        // Like MemberFiles.CompleteInstall, this waits for the running checkpoint.
+        public void Install()
+        {
+            store.FinishCheckpoint();
+            store._checkpoints.Retire(store._store.Generation);
+            store._store = _incoming;
+            store.Machine.Adopt(machine);
+        }
 
         public void Abandon()
         {

@@ -14,6 +14,21 @@ internal sealed partial class World
         PlanFault();
     });
 
+    /// <summary>Repeatedly cuts the first member off for long enough that it needs a snapshot.</summary>
+    private void PlanStraggling() => Schedule.After(Random.Next(30_000, 200_000), () =>
+    {
+        if (!_faults)
+            return;
+        SimMember straggler = _members[0];
+        CutGroups([straggler]);
+        Schedule.After(Random.Next(50_000, 200_000), () =>
+        {
+            Network.Mend(straggler.Id);
+            Tell("net", $"is reconnected around {straggler}");
+            PlanStraggling();
+        });
+    });
+
     private void Disturb()
     {
         FaultWeights weights = Settings.Weights;

@@ -91,6 +91,8 @@ internal sealed partial class World
             PlanClient(client);
         PlanWatchers();
         PlanFault();
+        if (Settings.HasStraggler)
+            PlanStraggling();
         while (Schedule.Step(microseconds))
         {
             // Each event plans those that follow from it.

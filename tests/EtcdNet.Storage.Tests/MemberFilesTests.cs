@@ -218,24 +218,6 @@ public sealed class MemberFilesTests(ITestOutputHelper output)
         Assert.Equal((5001UL, 5000UL, 1UL), (log.FirstIndex, log.LastIndex, log.Term(5000)));
     }
 
-    [Fact]
-    [System.Runtime.Versioning.SupportedOSPlatform("linux")]
-    public async Task An_install_may_be_given_up_after_a_checkpoint_has_removed_it()
-    {
-        using var temp = new TempDirectory();
-        var disk = new FileDisk();
-        using var member = new ToyMember(disk, Path.Combine(temp.Path, "data"), ToyMember.SimOptions);
-        IncomingStore late = member.Store.BeginInstall();
-        IncomingStore next = member.Store.BeginInstall();
-        member.Write(new Random(1), 5, BytesMax);
-        await member.Checkpoint();
-        Assert.Equal((false, true), (disk.DirectoryExists(late.Backend.Directory), disk.DirectoryExists(next.Backend.Directory)));
-        late.Abandon();
-        next.Abandon();
-        Assert.False(disk.DirectoryExists(next.Backend.Directory));
-        member.Write(new Random(2), 5, BytesMax);
-    }
-
     private static bool StartsCompleteOrRefuses(SimDisk disk)
     {
         try

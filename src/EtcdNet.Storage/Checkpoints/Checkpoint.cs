@@ -5,8 +5,8 @@ namespace EtcdNet.Storage.Checkpoints;
 /// <summary>A point to start from: the state machine's image and the part of the revision store that belongs to it.</summary>
 public sealed record Checkpoint
 {
-    /// <summary>Grows by one with each checkpoint of a data directory.</summary>
-    public required ulong Sequence { get; init; }
+    /// <summary>Grows by one with each checkpoint of a data directory; 0 until it is stored.</summary>
+    public ulong Sequence { get; init; }
 
     /// <summary>Number of the store's directory; a snapshot from the leader begins a new one.</summary>
     public required ulong Generation { get; init; }

@@ -4,9 +4,15 @@ using EtcdNet.Storage.Disk;
 namespace EtcdNet.Storage.Checkpoints;
 
 /// <summary>
-/// The manifests of a data directory and the store directories they belong to. Two checkpoints are kept; the older one is
-/// removed only when there are two newer ones that were read back. Not for several threads at once.
+/// The manifests of a data directory and the store directories they belong to. Thread-safe: the running store and a
+/// snapshot from the leader write their checkpoints concurrently.
 /// </summary>
+/// <remarks>
+/// Two checkpoints are kept, and at least one of them always matches the write-ahead log. A snapshot's manifest is
+/// written before the log is reset to it, so its predecessor is kept for a crash before the reset, and the snapshot
+/// itself for a crash after it. A checkpoint of the replaced store that finishes later is discarded, because it would
+/// evict one of the two. A store directory is removed only when the store is closed and no checkpoint refers to it.
+/// </remarks>
 public sealed class CheckpointStore
 {
     private const int Kept = 2;
@@ -15,9 +21,11 @@ public sealed class CheckpointStore
     private readonly string _storeRoot;
     private readonly List<Checkpoint> _checkpoints = [];
     private readonly List<string> _problems = [];
+    private readonly HashSet<ulong> _openGenerations = [];
+    private readonly Lock _lock = new();
     private ulong _lastSequence;
     private ulong _lastGeneration;
-    private ulong _madeGeneration;
+    private bool _isClosed;
 
     /// <summary>Reads what is there; a manifest that cannot be used is listed in <see cref="Problems"/> and left alone.</summary>
     public CheckpointStore(IDisk disk, string checkpointDirectory, string storeRoot)
@@ -35,7 +43,14 @@ public sealed class CheckpointStore
     }
 
     /// <summary>Checkpoints to start from, newest first.</summary>
-    public IReadOnlyList<Checkpoint> Candidates => _checkpoints;
+    public IReadOnlyList<Checkpoint> Candidates
+    {
+        get
+        {
+            lock (_lock)
+                return [.. _checkpoints];
+        }
+    }
 
     /// <summary>Manifests that could not be read, each a sentence that names the file.</summary>
     public IReadOnlyList<string> Problems => _problems;
@@ -44,7 +59,8 @@ public sealed class CheckpointStore
     /// Lowest index the write-ahead log has to keep: the one after the older kept checkpoint, or 1 while there are fewer
     /// than two.
     /// </summary>
-    public ulong LowestNeededIndex => _checkpoints.Count < Kept ? 1 : _checkpoints[^1].Image.AppliedIndex + 1;
+    public ulong LowestNeededIndex =>
+        Candidates is { Count: >= Kept } kept ? kept.Min(static known => known.Image.AppliedIndex) + 1 : 1;
 
     /// <summary>
     /// A recovered checkpoint was found good and writing begins on top of it: newer ones are removed before their files
@@ -52,71 +68,121 @@ public sealed class CheckpointStore
     /// </summary>
     public void Accept(Checkpoint checkpoint)
     {
-        RemoveNewerThan(checkpoint.Sequence);
-        RemoveUnneededStores(checkpoint.Generation);
+        lock (_lock)
+        {
+            _openGenerations.Add(checkpoint.Generation);
+            RemoveNewerThan(checkpoint.Sequence);
+            RemoveUnneededStores();
+        }
     }
 
     /// <summary>The member starts from its log alone, from the first entry on: every manifest is removed.</summary>
     public void AcceptNone()
     {
         // Sequences begin at 1.
-        RemoveNewerThan(0);
+        lock (_lock)
+            RemoveNewerThan(0);
     }
 
-    /// <summary>Makes the directory of a new store; older ones stay until no checkpoint needs them.</summary>
+    /// <summary>
+    /// Creates the directory of a new store. The store counts as open until <see cref="Retire"/> or
+    /// <see cref="Abandon"/> is called for it.
+    /// </summary>
     public (ulong Generation, string Directory) NewGeneration()
     {
-        _lastGeneration++;
-        _madeGeneration = _lastGeneration;
-        string directory = StoreDirectory(_storeRoot, _lastGeneration);
-        _disk.CreateDirectoryDurably(directory);
-        return (_lastGeneration, directory);
-    }
-
-    /// <summary>Removes the directories of stores that no checkpoint, not the running member and not an install in progress needs.</summary>
-    public void RemoveUnneededStores(ulong current)
-    {
-        foreach (string name in _disk.List(_storeRoot))
+        lock (_lock)
         {
-            if (!ulong.TryParse(name, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out ulong generation)
-                || generation == current || generation == _madeGeneration || _checkpoints.Exists(known => known.Generation == generation))
-                continue;
-            Remove(Path.Combine(_storeRoot, name));
+            _openGenerations.Add(++_lastGeneration);
+            string directory = StoreDirectory(_storeRoot, _lastGeneration);
+            _disk.CreateDirectoryDurably(directory);
+            return (_lastGeneration, directory);
         }
     }
 
     /// <summary>
-    /// Removes a store that did not come into force, at once: its disk may be short of space. <see cref="RemoveUnneededStores"/> may have done
-    /// it, when another install has begun since.
+    /// Records that a store is no longer written and has no checkpoint in progress. Its directory is removed by a later
+    /// checkpoint, once no manifest refers to it.
     /// </summary>
-    internal void RemoveAbandoned(ulong generation)
+    public void Retire(ulong generation)
     {
-        string directory = StoreDirectory(_storeRoot, generation);
-        if (_disk.DirectoryExists(directory) && !_checkpoints.Exists(known => known.Generation == generation))
-            Remove(directory);
+        lock (_lock)
+            _openGenerations.Remove(generation);
+    }
+
+    /// <summary>Immediately removes a store that was never installed: the disk may be short of space.</summary>
+    public void Abandon(ulong generation)
+    {
+        lock (_lock)
+        {
+            _openGenerations.Remove(generation);
+            string directory = StoreDirectory(_storeRoot, generation);
+            if (!_isClosed && !IsNeeded(generation) && _disk.DirectoryExists(directory))
+                Remove(directory);
+        }
+    }
+
+    /// <summary>
+    /// Leaves stores that are abandoned from now on to the next startup: another process may own the directory by then.
+    /// </summary>
+    public void Close()
+    {
+        lock (_lock)
+            _isClosed = true;
+    }
+
+    /// <summary>Removes the directories of stores that are closed and that no checkpoint refers to.</summary>
+    public void RemoveUnneededStores()
+    {
+        lock (_lock)
+        {
+            foreach (string name in _disk.List(_storeRoot))
+            {
+                if (ulong.TryParse(name, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out ulong number)
+                    && !IsNeeded(number))
+                    Remove(Path.Combine(_storeRoot, name));
+            }
+        }
+    }
+
+    /// <summary>
+    /// Writes a manifest, reads it back, and only then removes the checkpoints and stores that are no longer needed.
+    /// </summary>
+    /// <param name="checkpoint">A checkpoint whose records are durable. Its sequence number is assigned here.</param>
+    /// <returns>The stored checkpoint, or null if it was discarded because a snapshot has replaced its store.</returns>
+    public Checkpoint? Add(Checkpoint checkpoint)
+    {
+        lock (_lock)
+        {
+            if (_checkpoints is [var newest, ..] && newest.Generation > checkpoint.Generation)
+                return null;
+            checkpoint = checkpoint with { Sequence = ++_lastSequence };
+            WriteManifest(checkpoint);
+            _checkpoints.Insert(0, checkpoint);
+            while (_checkpoints.Count > Kept)
+            {
+                _disk.Delete(Path.Combine(_directory, CheckpointManifest.FileName(_checkpoints[^1].Sequence)));
+                _checkpoints.RemoveAt(_checkpoints.Count - 1);
+            }
+
+            _disk.SyncDirectory(_directory);
+            RemoveUnneededStores();
+            return checkpoint;
+        }
     }
 
     internal static string StoreDirectory(string storeRoot, ulong generation) =>
         Path.Combine(storeRoot, generation.ToString("x16", CultureInfo.InvariantCulture));
 
-    internal ulong NextSequence() => ++_lastSequence;
+    private bool IsNeeded(ulong generation) =>
+        _openGenerations.Contains(generation) || _checkpoints.Exists(known => known.Generation == generation);
 
-    /// <summary>Stores a manifest, reads it back, and only then removes what is older than the two newest.</summary>
-    internal void Add(Checkpoint checkpoint)
+    private void WriteManifest(Checkpoint checkpoint)
     {
         byte[] bytes = CheckpointManifest.Encode(checkpoint);
         string path = Path.Combine(_directory, CheckpointManifest.FileName(checkpoint.Sequence));
         _disk.Replace(path, bytes);
         if (!_disk.ReadAll(path, CheckpointManifest.BytesMax).AsSpan().SequenceEqual(bytes))
             throw new DiskFailedException("read back", path, "the manifest is not what was written");
-        _checkpoints.Insert(0, checkpoint);
-        while (_checkpoints.Count > Kept)
-        {
-            _disk.Delete(Path.Combine(_directory, CheckpointManifest.FileName(_checkpoints[^1].Sequence)));
-            _checkpoints.RemoveAt(_checkpoints.Count - 1);
-        }
-
-        _disk.SyncDirectory(_directory);
     }
 
     private void Remove(string directory)

@@ -44,14 +44,10 @@ public sealed class Checkpointer : IDisposable
     }
 
     /// <summary>Lowest index that the write-ahead log has to keep, after the last finished checkpoint.</summary>
-    public ulong LowestNeededIndex
-    {
-        get
-        {
-            lock (_checkpoints)
-                return _checkpoints.LowestNeededIndex;
-        }
-    }
+    public ulong LowestNeededIndex => _checkpoints.LowestNeededIndex;
+
+    /// <summary>Number of the store's directory.</summary>
+    internal ulong Generation => _generation;
 
     /// <summary>
     /// Begins a checkpoint on the applier's thread, between two entries, when none is running. Microseconds. The entries up
@@ -85,33 +81,51 @@ public sealed class Checkpointer : IDisposable
         long syncing = Stopwatch.GetTimestamp();
         _backend.Device.Sync();
         TimeSpan sync = Stopwatch.GetElapsedTime(syncing);
-        // Reading back takes a processor for longer than a put takes.
-        if (!IsUrgent)
-            Native.LowerPriority();
-        uint[] checksums = _verifier.Extend(begin, tail);
-        lock (_checkpoints)
+        var checkpoint = new Checkpoint
         {
-            var checkpoint = new Checkpoint
-            {
-                Sequence = _checkpoints.NextSequence(),
-                Generation = _generation,
-                StoreDirectory = _backend.Directory,
-                Image = image,
-                BeginAddress = begin,
-                TailAddress = tail,
-                PageBits = _backend.Options.PageBits,
-                SegmentBits = _backend.Options.SegmentBits,
-                LiveBytes = live,
-                PageChecksums = checksums,
-                IsInstall = _isInstall,
-            };
-            _isInstall = false;
-            _checkpoints.Add(checkpoint);
-            _checkpoints.RemoveUnneededStores(_generation);
-            long needed = _checkpoints.Candidates.Where(kept => kept.Generation == _generation).Min(kept => kept.BeginAddress);
-            _backend.Device.RemoveBelow(needed & -(1L << _backend.Options.PageBits));
-            return new CheckpointResult(checkpoint, _checkpoints.LowestNeededIndex, sync, Stopwatch.GetElapsedTime(started));
+            Generation = _generation,
+            StoreDirectory = _backend.Directory,
+            Image = image,
+            BeginAddress = begin,
+            TailAddress = tail,
+            PageBits = _backend.Options.PageBits,
+            SegmentBits = _backend.Options.SegmentBits,
+            LiveBytes = live,
+            PageChecksums = Verify(begin, tail),
+            IsInstall = _isInstall,
+        };
+        _isInstall = false;
+        Checkpoint? stored = _checkpoints.Add(checkpoint);
+        // A snapshot may be stored at any moment, so only this store's own checkpoints say what can be removed.
+        long? needed = _checkpoints.Candidates
+            .Where(kept => kept.Generation == _generation).Min(static kept => (long?)kept.BeginAddress);
+        if (needed is { } address)
+            _backend.Device.RemoveBelow(address & -(1L << _backend.Options.PageBits));
+        return new CheckpointResult(stored ?? checkpoint, LowestNeededIndex, sync, Stopwatch.GetElapsedTime(started))
+        {
+            IsDiscarded = stored is null,
+        };
+    }
+
+    /// <summary>
+    /// Reads the records back. This takes much more CPU time than a put, so it runs at low priority until the
+    /// checkpoint becomes urgent. A thread cannot regain its priority, so the low-priority part has its own thread.
+    /// </summary>
+    private uint[] Verify(long begin, long tail)
+    {
+        if (!IsUrgent)
+        {
+            Task.Factory.StartNew(
+                () =>
+                {
+                    Native.LowerPriority();
+                    _verifier.ReadUntil(tail, () => IsUrgent);
+                },
+                CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default)
+                .GetAwaiter().GetResult();
         }
+
+        return _verifier.Extend(begin, tail);
     }
 }
 
@@ -120,4 +134,9 @@ public sealed class Checkpointer : IDisposable
 /// <param name="LowestNeededIndex">For <see cref="WriteAhead.Wal.ReleaseBefore"/>.</param>
 /// <param name="SyncDuration">Of it, for making the records durable.</param>
 /// <param name="Duration">From <see cref="Checkpointer.Begin"/> on, in the background.</param>
-public sealed record CheckpointResult(Checkpoint Checkpoint, ulong LowestNeededIndex, TimeSpan SyncDuration, TimeSpan Duration);
+public sealed record CheckpointResult(
+    Checkpoint Checkpoint, ulong LowestNeededIndex, TimeSpan SyncDuration, TimeSpan Duration)
+{
+    /// <summary>A snapshot from the leader replaced the store first, so no manifest was written.</summary>
+    public bool IsDiscarded { get; init; }
+}

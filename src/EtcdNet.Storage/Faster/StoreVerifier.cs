@@ -41,19 +41,29 @@ internal sealed class StoreVerifier
     internal uint[] Extend(long begin, long tail, bool learn = false)
     {
         while (_until < tail)
-        {
-            long end = Math.Min(tail, ((_until >> _pageBits) + 1) << _pageBits);
-            long next = ReadPiece(end, learn);
-            // A record may be longer than the piece.
-            if (next == _until)
-                _piece = new byte[2 * _piece.Length];
-            _until = next;
-        }
-
+            Advance(tail, learn);
         int over = (int)Math.Min((begin >> _pageBits) - _firstPage, _checksums.Count);
         _checksums.RemoveRange(0, over);
         _firstPage += over;
         return [.. _checksums];
+    }
+
+    /// <summary>Does the reading of <see cref="Extend"/> in advance, until it is done or asked to stop.</summary>
+    /// <exception cref="StoreDamagedException">A record is damaged or a file ends too early.</exception>
+    internal void ReadUntil(long tail, Func<bool> shouldStop)
+    {
+        while (_until < tail && !shouldStop())
+            Advance(tail, learn: false);
+    }
+
+    private void Advance(long tail, bool learn)
+    {
+        long end = Math.Min(tail, ((_until >> _pageBits) + 1) << _pageBits);
+        long next = ReadPiece(end, learn);
+        // A record may be longer than the piece.
+        if (next == _until)
+            _piece = new byte[2 * _piece.Length];
+        _until = next;
     }
 
     /// <summary>Tests whole records from where it is, none of them behind an end; gives where the next one begins.</summary>

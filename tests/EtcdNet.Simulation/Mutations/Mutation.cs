@@ -26,6 +26,12 @@ internal class Mutation
     /// <summary>A leader's snapshot is marked in the log before its state is on the disk.</summary>
     public virtual bool ForgetsReceivedState => false;
 
+    /// <summary>The running store counts as closed as soon as a snapshot's checkpoint is written.</summary>
+    public virtual bool RetiresRunningStore => false;
+
+    /// <summary>A checkpoint of a replaced store is stored as if it were the newest.</summary>
+    public virtual bool EvictsByArrival => false;
+
     /// <summary>Watchers are not told that a snapshot replaced the state.</summary>
     public virtual bool ForgetsWatchersOfSnapshot => false;
 

@@ -67,6 +67,24 @@ internal sealed class SnapshotNotDurable : Mutation
     public override bool ForgetsReceivedState => true;
 }
 
+internal sealed class StoreDeletedUnderCheckpoint : Mutation
+{
+    public override string Name => "delete-running-store";
+
+    public override string What => "a snapshot install deletes the old store while its first checkpoint is running";
+
+    public override bool RetiresRunningStore => true;
+}
+
+internal sealed class EvictionByArrival : Mutation
+{
+    public override string Name => "evict-by-arrival";
+
+    public override string What => "a late checkpoint of the old store takes one of the two places after a snapshot";
+
+    public override bool EvictsByArrival => true;
+}
+
 internal sealed class LogReleasedTooEarly : Mutation
 {
     public override string Name => "release-too-much";

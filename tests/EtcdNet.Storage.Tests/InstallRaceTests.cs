@@ -1,0 +1,98 @@
+using EtcdNet.Raft;
+using EtcdNet.StateMachine;
+using EtcdNet.Storage.Checkpoints;
+using EtcdNet.Storage.WriteAhead;
+using EtcdNet.Testing;
+
+namespace EtcdNet.Storage.Tests;
+
+/// <summary>Checkpoints of the running store that overlap with the install of a leader's snapshot.</summary>
+public sealed class InstallRaceTests : IDisposable
+{
+    private const string Data = "/data";
+    private const int BytesMax = 200;
+
+    private readonly SimDisk _disk = new();
+    private readonly ToyMember _member;
+    private StateImage? _snapshotImage;
+
+    public InstallRaceTests()
+    {
+        _member = new ToyMember(_disk, Data, ToyMember.SimOptions);
+        _member.Write(new Random(1), 10, BytesMax);
+    }
+
+    public void Dispose() => _member.Dispose();
+
+    [Fact]
+    public async Task An_install_keeps_the_running_store_until_it_is_replaced()
+    {
+        string running = _member.Store.Backend.Directory;
+        IncomingStore incoming = await StoreSnapshotAsync(100);
+        Assert.True(_disk.DirectoryExists(running));
+
+        Assert.True((await _member.Checkpoint()).IsDiscarded);
+        Install(incoming, 100);
+        await _member.Store.Checkpointer.Begin(_snapshotImage!);
+
+        Assert.False(_disk.DirectoryExists(running));
+    }
+
+    [Theory]
+    [InlineData(1)]
+    [InlineData(2)]
+    public async Task Late_checkpoints_never_evict_the_checkpoint_that_matches_the_log(int lateCheckpoints)
+    {
+        await _member.Checkpoint();
+        IncomingStore first = await StoreSnapshotAsync(100);
+        for (int i = 0; i < lateCheckpoints; i++)
+            await _member.Checkpoint();
+        AssertRecoversAfterPowerLoss(10);
+
+        Install(first, 100);
+        AssertRecoversAfterPowerLoss(100);
+
+        IncomingStore second = await StoreSnapshotAsync(200);
+        AssertRecoversAfterPowerLoss(100);
+        Install(second, 200);
+        AssertRecoversAfterPowerLoss(200);
+    }
+
+    [Fact]
+    public async Task A_checkpoint_keeps_every_incoming_store_until_it_is_abandoned()
+    {
+        IncomingStore[] incoming = [_member.Store.BeginInstall(), _member.Store.BeginInstall()];
+        Assert.False((await _member.Checkpoint()).IsDiscarded);
+
+        foreach (IncomingStore store in incoming)
+        {
+            Assert.True(_disk.DirectoryExists(store.Backend.Directory));
+            store.Abandon();
+            Assert.False(_disk.DirectoryExists(store.Backend.Directory));
+        }
+    }
+
+    private async Task<IncomingStore> StoreSnapshotAsync(ulong index)
+    {
+        IncomingStore incoming = _member.Store.BeginInstall();
+        _snapshotImage = ToyMember.Fill(incoming.Backend, index, term: 1, BytesMax);
+        CheckpointResult result = await incoming.Checkpointer.Begin(_snapshotImage);
+        Assert.False(result.IsDiscarded);
+        return incoming;
+    }
+
+    private void Install(IncomingStore incoming, ulong index)
+    {
+        _member.Store.Wal.SaveSnapshot(new WalSnapshotMark(index, 1), new HardState(1, 0, index));
+        _member.Store.CompleteInstall(incoming).Dispose();
+    }
+
+    private void AssertRecoversAfterPowerLoss(ulong index)
+    {
+        SimDisk copy = _disk.Clone();
+        copy.Crash(new Random(1));
+        using var recovered = new ToyMember(copy, Data, ToyMember.SimOptions);
+        Assert.Equal(index, recovered.Store.Recovered?.Image.AppliedIndex);
+        recovered.AssertComplete(index, BytesMax);
+    }
+}
