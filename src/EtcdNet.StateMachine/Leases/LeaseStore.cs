@@ -29,6 +29,9 @@ public sealed class LeaseStore(long minTtl)
         }
     }
 
+    /// <summary>The numbers of leases and of attached keys. Read without the lock, so only approximate.</summary>
+    internal (int Leases, int Keys) Totals => (_leases.Count, _leaseOfKey.Count);
+
     /// <summary>Makes a lease; a smaller TTL is raised to the minimum.</summary>
     /// <exception cref="EtcdException">LeaseNotFound for id 0, LeaseExist, LeaseTTLTooLarge.</exception>
     public Lease Grant(long id, long ttl)

@@ -108,7 +108,7 @@ internal sealed class KeyHistory
     public void Append(in KeyVersion version)
     {
         Invariant.Check(Last.Revision < version.Revision);
-        PackedVersion[] items = ReadItems(out _) is { } known && known.Length > Places ? known : Grow();
+        PackedVersion[] items = ReadItems(out _) is { } known && known.Length > Places ? known : Grow(version);
         Store(items, Places, version);
         _state++;
     }
@@ -190,10 +190,11 @@ internal sealed class KeyHistory
     private KeyVersion First(long word) => new(
         PackedVersion.MainOf(word), PackedVersion.SubOf(_firstSub), PackedVersion.MainOf(word), 1, PackedVersion.HasLeaseIn(_firstSub), PackedVersion.SizeOf(word));
 
-    private PackedVersion[] Grow()
+    private PackedVersion[] Grow(in KeyVersion next)
     {
         int count = Count;
-        var grown = new PackedVersion[count < 4 ? count + 2 : count + (count >> 1)];
+        // Deleting keys is the way out of low memory, so a key with a short history gets no spare slot for it.
+        var grown = new PackedVersion[count < 4 ? count + (next.IsTombstone ? 1 : 2) : count + (count >> 1)];
         if (ReadItems(out long first) is { } items)
             items.AsSpan(Dropped, count).CopyTo(grown);
         else

@@ -35,6 +35,9 @@ public readonly struct KeyRange
             ? Start.Span.SequenceEqual(key)
             : Start.Span.SequenceCompareTo(key) <= 0 && (IsOpen || key.SequenceCompareTo(End.Span) < 0);
 
+    /// <summary>The rest of a range of several keys, starting at one of its keys.</summary>
+    internal KeyRange From(ReadOnlyMemory<byte> key) => new(key, End, IsSingle, IsOpen);
+
     /// <summary>Reads the two fields of a request.</summary>
     public static KeyRange Of(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> rangeEnd)
     {

@@ -50,7 +50,8 @@ public sealed partial class MvccStore
     /// <summary>Builds the index from the records of a checkpoint, and proves that they are those that it counted.</summary>
     internal void Load(StateImage image, long compactRevision, IRecordSource source)
     {
-        IndexBuilder builder = BuildIndex(image, source, new IndexBuilder(image.Revision, image.FinishedCompactRevision, image.RecordCount));
+        IndexBuilder builder = BuildIndex(
+            image, source, new IndexBuilder(image.Revision, image.FinishedCompactRevision));
         if (builder.RecordCount != image.RecordCount || builder.RecordCrcSum != image.RecordCrcSum)
         {
             throw new StateDamagedException(
@@ -67,7 +68,8 @@ public sealed partial class MvccStore
     internal void Import(StateImage image, long compactRevision, IRecordSource source)
     {
         var dead = new List<Revision>();
-        IndexBuilder builder = BuildIndex(image, source, new IndexBuilder(image.Revision, image.FinishedCompactRevision, image.RecordCount) { Dead = dead });
+        IndexBuilder builder = BuildIndex(
+            image, source, new IndexBuilder(image.Revision, image.FinishedCompactRevision) { Dead = dead });
         foreach (Revision revision in dead)
             _backend.Release(revision);
         Settle(image, compactRevision, builder);
@@ -76,7 +78,7 @@ public sealed partial class MvccStore
     private IndexBuilder BuildIndex(StateImage image, IRecordSource source, IndexBuilder builder)
     {
         source.Scan(builder.Add);
-        Index.Load(builder.Build(this));
+        builder.Build(this);
         return builder;
     }
 
@@ -97,7 +99,7 @@ public sealed partial class MvccStore
         foreach (KeyHistory item in other.PruneQueue)
             PruneQueue.Enqueue(item);
         IsPruning = false;
-        Index.Load(other.Index.Root);
+        Index.Load(other.Index.Root, other.Index.KeyCount, other.Index.KeyBytes);
         VersionTable = other.VersionTable;
         (RecordCount, RecordCrcSum) = (other.RecordCount, other.RecordCrcSum);
         (WorkingRevision, WorkingCompactRevision, PrunedTo) = (other.WorkingRevision, other.WorkingCompactRevision, other.PrunedTo);

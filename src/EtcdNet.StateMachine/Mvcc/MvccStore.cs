@@ -51,6 +51,10 @@ public sealed partial class MvccStore : IHistory
     /// <summary>Keys that exist.</summary>
     public long LiveKeys => View.LiveKeys;
 
+    /// <summary>What the store keeps in memory. Any thread; the counts may be from different moments.</summary>
+    public StoreFootprint Footprint =>
+        new(Index.KeyCount, LiveKeys, Index.KeyBytes, RecordCount, Leases.Totals.Leases, Leases.Totals.Keys);
+
     /// <summary>Puts applied since the start.</summary>
     public long PutTotal { get; internal set; }
 

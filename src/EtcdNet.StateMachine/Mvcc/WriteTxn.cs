@@ -12,6 +12,8 @@ namespace EtcdNet.StateMachine.Mvcc;
 /// </summary>
 internal sealed class WriteTxn(MvccStore store, IBackend backend)
 {
+    private const int DeleteBatchKeys = 1024;
+
     private readonly ArrayBufferWriter<byte> _record = new(1024);
     private List<StoreEvent>? _events;
     private long _begin;
@@ -86,14 +88,27 @@ internal sealed class WriteTxn(MvccStore store, IBackend backend)
     /// <returns>Number of keys deleted.</returns>
     public long DeleteRange(in KeyRange range, ICollection<KeyValue>? previous = null, AnswerBudget? budget = null)
     {
-        List<Found> found = RangeReader.Collect(store.Index.Root, range, _begin + 1);
-        if (previous is not null && budget is not null)
-            store.Ranges.ReadAll(found, previous, budget);
-        foreach (Found entry in found)
-            Delete(entry);
+        // Deleting is the way out of low memory, so it proceeds in batches unless the response needs all pairs.
+        bool readsPrevious = previous is not null && budget is not null;
+        long batchSize = readsPrevious ? long.MaxValue : DeleteBatchKeys;
+        var found = new List<Found>();
+        long deleted = 0;
+        for (KeyRange rest = range; ; rest = range.From(found[^1].Item.Key))
+        {
+            found.Clear();
+            RangeReader.Collect(store.Index.Root, rest, _begin + 1, batchSize, found);
+            if (readsPrevious)
+                store.Ranges.ReadAll(found, previous!, budget!);
+            foreach (Found entry in found)
+                Delete(entry);
+            deleted += found.Count;
+            if (found.Count < batchSize)
+                break;
+        }
+
         _operations++;
-        store.DeleteTotal += found.Count;
-        return found.Count;
+        store.DeleteTotal += deleted;
+        return deleted;
     }
 
     /// <summary>Ends the transaction.</summary>

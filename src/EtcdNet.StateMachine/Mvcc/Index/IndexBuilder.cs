@@ -6,14 +6,12 @@ namespace EtcdNet.StateMachine.Mvcc.Index;
 /// Makes the index from records in any order. Records are kept as small structs, chained by key; when all are there each
 /// key's chain is put in order, cleared of what comes twice or is dead, and becomes a history.
 /// </summary>
-internal sealed class IndexBuilder(long currentRevision, long finishedCompactRevision, long expectedRecords)
+internal sealed class IndexBuilder(long currentRevision, long finishedCompactRevision)
 {
-    private const int LargestFirstRoom = 1 << 24;
-
     private readonly Dictionary<byte[], int> _keyNumbers = new(BytesComparer.Instance);
-    private readonly List<byte[]> _keys = [];
-    private readonly List<int> _newestOfKey = [];
-    private readonly List<Row> _rows = new((int)Math.Clamp(expectedRecords, 0, LargestFirstRoom));
+    private readonly ChunkedList<byte[]> _keys = new();
+    private readonly ChunkedList<int> _newestOfKey = new();
+    private readonly ChunkedList<Row> _rows = new();
     private readonly Dictionary<int, long> _leases = [];
     private readonly List<int> _chain = [];
 
@@ -60,20 +58,27 @@ internal sealed class IndexBuilder(long currentRevision, long finishedCompactRev
             : throw new BackendDamagedException(revision, "it says that it belongs elsewhere");
     }
 
-    /// <summary>The tree; leases get their keys back and the store's prune queue is filled.</summary>
-    public IndexNode Build(MvccStore store)
+    /// <summary>Loads the store's index, attaches keys to their leases and fills the prune queue.</summary>
+    public void Build(MvccStore store)
     {
         var histories = new List<KeyHistory>(_keys.Count);
+        long keyBytes = 0;
+        // Each table is freed as soon as it is unused: this is the peak of a member's memory use.
+        _keyNumbers.Clear();
+        _keyNumbers.TrimExcess();
         for (int number = 0; number < _keys.Count; number++)
         {
-            if (BuildHistory(_keys[number], _newestOfKey[number], store) is { } history)
-                histories.Add(history);
+            if (BuildHistory(_keys[number], _newestOfKey[number], store) is not { } history)
+                continue;
+            histories.Add(history);
+            keyBytes += history.Key.Length;
         }
-        _keyNumbers.Clear();
         _rows.Clear();
+        _keys.Clear();
+        _newestOfKey.Clear();
         KeyHistory[] sorted = [.. histories];
         KeySort.Sort(sorted);
-        return BuildTree(sorted);
+        store.Index.Load(BuildTree(sorted), sorted.Length, keyBytes);
     }
 
     private int KeyNumber(ReadOnlySpan<byte> key)

@@ -15,13 +15,19 @@ internal sealed class KeyIndex
     /// <summary>The tree as the writer sees it.</summary>
     public IndexNode Root { get; private set; } = new LeafNode();
 
+    /// <summary>Number of keys in the tree, including deleted ones.</summary>
+    public long KeyCount { get; private set; }
+
+    /// <summary>Total length of the keys in the tree.</summary>
+    public long KeyBytes { get; private set; }
+
     /// <summary>Freezes everything made so far: the root may be given to readers.</summary>
     public void Seal() => _batch++;
 
     /// <summary>Puts a tree in place that was built from a checkpoint.</summary>
-    public void Load(IndexNode root)
+    public void Load(IndexNode root, long keyCount, long keyBytes)
     {
-        Root = root;
+        (Root, KeyCount, KeyBytes) = (root, keyCount, keyBytes);
         Seal();
     }
 
@@ -42,6 +48,8 @@ internal sealed class KeyIndex
             root = top;
         }
         Root = root;
+        KeyCount++;
+        KeyBytes += item.Key.Length;
     }
 
     /// <summary>Notes that a key of the tree came to life (+1) or died (−1) at a revision.</summary>
@@ -66,6 +74,8 @@ internal sealed class KeyIndex
     {
         Root = Own(Root);
         Remove(Root, key);
+        KeyCount--;
+        KeyBytes -= key.Length;
         while (Root is InnerNode { Count: 1 } inner)
             Root = inner.Children[0];
         if (Root is InnerNode { Count: 0 })
