@@ -56,6 +56,12 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "the store of {{ $labels.instance }} has filled more than 80 % of its quota: compact, or raise the quota"
+      - alert: EtcdMemoryNearlyFull
+        expr: etcdnet_memory_quota_used_bytes{job="etcd"} / (etcdnet_memory_quota_bytes{job="etcd"} > 0) > 0.7
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} uses more than 70 % of its memory quota: compact, or give it more memory"
       - alert: EtcdBackupsFail
         expr: increase(etcdnet_backup_failures_total{job="etcd"}[1h]) > 3
         labels: { severity: warning }

@@ -34,6 +34,7 @@ internal static class MemberSettings
         PreVote = options.PreVote,
         DefragmentAtStartMegabytes = options.BootstrapDefragThresholdMegabytes,
         QuotaBytes = options.QuotaBackendBytes,
+        MemoryQuotaBytes = options.MemoryQuotaBytes,
         LeaseCheckpoints = options.FeatureGates.Enabled["LeaseCheckpoint"],
         Backups = BackupTargets.Plan(options.Name, options.Backups),
         AutoCompactionPeriod = options.AutoCompaction.Period,

@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using EtcdNet.Server.Capacity;
 using EtcdNet.Server.Compaction;
 using EtcdNet.Server.Consensus;
 using EtcdNet.Server.Services;
@@ -15,8 +16,8 @@ namespace EtcdNet.Server;
 /// </summary>
 internal sealed class Housekeeping : IHousekeeping
 {
-    // More than manifests of stores that fit in a small disk.
-    private const long ManifestBytesMax = 1 << 20;
+    // Under a small quota, dead space of 1/16 of the quota is already collected.
+    private const int QuotaShare = 16;
 
     // Each may have to come from the disk.
     private const int RecordsPerStep = 20;
@@ -28,18 +29,10 @@ internal sealed class Housekeeping : IHousekeeping
     private readonly MemberOptions _options;
     private readonly MemberCore _core;
     private readonly EntryTrimmer _entries;
-    private readonly Action<CheckpointResult> _checkpointed;
     private readonly ILogger _log;
     private readonly CompactionHasher _hasher;
     private readonly StoreCollector _collector;
-    private readonly Action _wake;
-    private Task<CheckpointResult>? _checkpoint;
-    private ulong _checkpointIndex;
-    private readonly ulong _recoveredIndex;
-    private long _logBytesAtCheckpoint;
-    private long _logBytesBetweenCheckpoints;
-    private bool _collecting;
-    private volatile bool _isCheckpointing;
+    private readonly CheckpointScheduler _checkpoints;
     private Defragmentation? _defragmentation;
     private long _puts;
     private readonly SlicePace _pace = new();
@@ -58,17 +51,14 @@ internal sealed class Housekeeping : IHousekeeping
         _core = core;
         _entries = new EntryTrimmer(
             storage.Entries, core.State, options.CatchUpEntries, options.SnapshotCount, options.CatchUpBytes);
-        _checkpointed = checkpointed;
         _log = log.ForContext<Housekeeping>();
-        _wake = () => core.Applier.Run(static () => { });
-        _hasher = new CompactionHasher(storage.Machine.Store, _wake, log);
-        _checkpointIndex = storage.Machine.ConsistentIndex;
-        // What was read back counts too, or a member that is killed again and again would never make a checkpoint.
-        _logBytesAtCheckpoint = -storage.UnappliedBytes;
-        _recoveredIndex = storage.Log.LastIndex;
-        // A store with a small quota must get its space back as well, or it would stay full for ever.
-        long quota = options.QuotaBytes == 0 ? QuotaGuard.DefaultBytes : options.QuotaBytes;
-        _collector = new StoreCollector(storage, quota < 0 ? options.CollectDeadBytesMin : Math.Min(options.CollectDeadBytesMin, quota / 8), log);
+        _hasher = new CompactionHasher(storage.Machine.Store, () => core.Applier.Run(static () => { }), log);
+        long quota = StoreQuota.Effective(options.QuotaBytes);
+        long deadBytesMin = Math.Min(options.CollectDeadBytesMin, quota < 0 ? long.MaxValue : quota / QuotaShare);
+        var policy = new CollectionPolicy(deadBytesMin, quota, options.MemoryQuotaBytes);
+        _collector = new StoreCollector(storage, policy, log);
+        _checkpoints = new CheckpointScheduler(
+            storage, core, _collector, options.CheckpointAfterBytes, checkpointed, _log);
     }
 
     /// <summary>Called when keys were put since the last call, whoever proposed them.</summary>
@@ -83,9 +73,10 @@ internal sealed class Housekeeping : IHousekeeping
     /// <summary>The store is being defragmented. Any thread.</summary>
     public bool IsDefragmenting => Volatile.Read(ref _defragmentation) is not null;
 
-    /// <summary>A checkpoint is under way or due, or what the last one let go of has yet to be removed: soon there is more room. Any thread.</summary>
+    /// <summary>Collection, a checkpoint or the removal of log files is about to free disk space. Any thread.</summary>
     /// <remarks>Asked in the order in which one leads to the next, so that no step falls between two questions.</remarks>
-    public bool IsMakingRoom => IsCheckpointDue || _isCheckpointing || _core.Writer.IsReleasing;
+    public bool IsMakingRoom =>
+        _collector.IsCollecting || IsCheckpointDue || _checkpoints.IsRunning || _core.Writer.IsReleasing;
 
     /// <summary>Clients that wait for a physical compaction.</summary>
     public CompactionWaits Compactions { get; } = new();
@@ -100,16 +91,21 @@ internal sealed class Housekeeping : IHousekeeping
     public bool Step()
     {
         _entries.Trim(_core.Applier.IsCalm);
-        FinishCheckpoint();
+        _checkpoints.Poll();
         _hasher.Step();
+        _collector.Observe();
         _storage.CloseRetired();
         TellOfGrowth();
         // Who writes would soon have to wait for what it gives back.
         _storage.Checkpointer.IsUrgent = !_collector.HasAmpleRoom;
-        if (MayBeginCheckpoint && (IsCheckpointDue || IsReleaseDue))
-            BeginCheckpoint();
         // A snapshot on its way to another member needs its records.
-        return !_storage.IsPinned && _pace.Rest == TimeSpan.Zero && WorkASlice();
+        bool isPinned = _storage.IsPinned;
+        if (isPinned || _defragmentation is not null)
+            _collector.Pause();
+        bool worked = !isPinned && (_collector.IsBehind || _pace.Rest == TimeSpan.Zero) && WorkASlice();
+        if (!_checkpoints.IsRunning && IsCheckpointDue)
+            _checkpoints.TryBegin();
+        return worked;
     }
 
     /// <summary>
@@ -117,21 +113,15 @@ internal sealed class Housekeeping : IHousekeeping
     /// that is done; reads and writes go on meanwhile. Who asks while it goes on shares it.
     /// </summary>
     /// <exception cref="EtcdException">By the task: the disk is too full, or the member stops.</exception>
-    public Task DefragmentAsync() => (_defragmentation ??= new Defragmentation(_collector, _pace, TryBeginCheckpoint)).Done;
+    public Task DefragmentAsync() =>
+        (_defragmentation ??= new Defragmentation(_collector, _pace, _checkpoints.TryBegin)).Done;
 
     /// <inheritdoc/>
     public void Finish()
     {
         _defragmentation?.Abandon();
         _hasher.Stop();
-        _storage.Checkpointer.IsUrgent = true;
-        _checkpoint?.Wait();
-        FinishCheckpoint();
-        if (_storage.Machine.ConsistentIndex == _checkpointIndex)
-            return;
-        BeginCheckpoint();
-        _checkpoint!.Wait();
-        FinishCheckpoint();
+        _checkpoints.Finish();
     }
 
     /// <summary>After the applier's thread has ended without <see cref="Finish"/>: returns when nothing is read in the background any more.</summary>
@@ -141,7 +131,8 @@ internal sealed class Housekeeping : IHousekeeping
         _hasher.Stop();
     }
 
-    private bool HasSlices => !_storage.IsPinned && (_storage.Machine.Compactor.HasWork || _collecting || MayDefragment);
+    private bool HasSlices =>
+        !_storage.IsPinned && (_storage.Machine.Compactor.HasWork || _collector.IsCollecting || MayDefragment);
 
     private bool WorkASlice()
     {
@@ -151,30 +142,17 @@ internal sealed class Housekeeping : IHousekeeping
             return false;
         ulong applied = _storage.Machine.ConsistentIndex;
         // Who writes would soon have to wait for room instead.
-        _pace.End(yields: applied != _appliedAtSlice && _collector.HasAmpleRoom);
+        _pace.End(yields: applied != _appliedAtSlice && _collector.HasAmpleRoom && !_collector.IsBehind);
         _appliedAtSlice = applied;
         return true;
     }
 
-    // Only two checkpoints are kept. A second one of the old state would push out that of a leader's snapshot, which the log may count on already.
-    private bool MayBeginCheckpoint => _checkpoint is null && !_core.Loop.Incoming.IsInstalling;
-
-    private bool IsCheckpointDue =>
-        ((_storage.Log.WrittenBytes - _logBytesAtCheckpoint >= _options.CheckpointAfterBytes && HasNews) || KeepsTooMuchLog) && CanCheckpoint;
-
-    // The log is kept from the older checkpoint on, which may be far back after a slow one. On a disk that fills up, the writes that would bring the next one are refused.
-    private bool KeepsTooMuchLog => _logBytesBetweenCheckpoints / 2 >= _options.CheckpointAfterBytes && !_collector.HasAmpleRoom;
-
-    private bool HasNews => _storage.Machine.ConsistentIndex >= Math.Max(_recoveredIndex, _checkpointIndex + 1);
-
-    // On a disk that fills up what was collected cannot wait for the checkpoints that further writes would bring.
-    private bool IsReleaseDue => !_collecting && _defragmentation is null && _collector is { CheckpointsDue: > 0, HasAmpleRoom: false } && CanCheckpoint;
-
-    // One that meets a full disk would end the member.
-    private bool CanCheckpoint => _storage.Machine.ConsistentIndex > 0 && _storage.Space.HasBytes(_storage.Backend.UnwrittenBytes + ManifestBytesMax);
+    // A defragmentation starts the checkpoints that release its space itself.
+    private bool IsCheckpointDue => _checkpoints.IsDueForLog || (!IsDefragmenting && _checkpoints.IsDueForStore);
 
     // A compaction that was asked for before is part of it.
-    private bool MayDefragment => _defragmentation is not null && MayBeginCheckpoint && !_hasher.IsBusy && !AwaitsRelease;
+    private bool MayDefragment =>
+        _defragmentation is not null && !_checkpoints.IsRunning && !_hasher.IsBusy && !AwaitsRelease;
 
     // The files of the log that the last checkpoint let go of may be the very room that is missing.
     private bool AwaitsRelease => _defragmentation is not null && _core.Writer.IsReleasing && !_collector.MayMove;
@@ -214,52 +192,13 @@ internal sealed class Housekeeping : IHousekeeping
             left -= RecordsPerStep;
         }
         while (more && left > 0 && _pace.HasTime);
+        if (!more)
+            _collector.Resume();
         Compacted(Stopwatch.GetElapsedTime(started), !more);
         Compactions.Finished(_storage.Machine.Compactor.FinishedRevision);
         return true;
     }
 
-    private bool Collect()
-    {
-        // Within a pass of the compactor the index says less than a checkpoint counts. There is time between two passes.
-        if (_storage.Machine.Compactor.IsRunning)
-            return false;
-        _collecting = _collector.IsWorthwhile && _collector.MayMove && _collector.Collect(_pace) > 0;
-        return _collecting;
-    }
-
-    private bool TryBeginCheckpoint()
-    {
-        if (!CanCheckpoint)
-            return false;
-        BeginCheckpoint();
-        return true;
-    }
-
-    private void BeginCheckpoint()
-    {
-        _isCheckpointing = true;
-        long written = _storage.Log.WrittenBytes;
-        (_logBytesBetweenCheckpoints, _logBytesAtCheckpoint) = (written - _logBytesAtCheckpoint, written);
-        _checkpointIndex = _storage.Machine.ConsistentIndex;
-        _log.Information("checkpoint begins; applied index {AppliedIndex}", _checkpointIndex);
-        _collector.CheckpointBegins();
-        _checkpoint = _storage.Checkpointer.Begin(_storage.Machine.Capture());
-        _checkpoint.ContinueWith(_ => _wake(), CancellationToken.None, TaskContinuationOptions.None, TaskScheduler.Default);
-    }
-
-    /// <summary>A checkpoint that failed ends the member: the disk cannot be trusted any more.</summary>
-    private void FinishCheckpoint()
-    {
-        if (_checkpoint is not { IsCompleted: true } finished)
-            return;
-        _checkpoint = null;
-        CheckpointResult result = finished.GetAwaiter().GetResult();
-        _core.Writer.ReleaseBefore(result.LowestNeededIndex);
-        _isCheckpointing = false;
-        _checkpointed(result);
-        _log.Information(
-            "checkpoint made; applied index {AppliedIndex}, revision {Revision}, log kept from {LogIndex}, took {Took}",
-            result.Checkpoint.Image.AppliedIndex, result.Checkpoint.Image.Revision, result.LowestNeededIndex, result.Duration);
-    }
+    // Within a pass of the compactor the index says less than a checkpoint counts. There is time between two passes.
+    private bool Collect() => !_storage.Machine.Compactor.IsRunning && _collector.CollectIfWorthwhile(_pace);
 }

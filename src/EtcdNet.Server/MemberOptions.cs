@@ -92,6 +92,15 @@ public sealed record MemberOptions
     public long QuotaBytes { get; init; }
 
     /// <summary>
+    /// Memory that keys, revisions and leases may need (<c>--etcdnet-memory-quota-bytes</c>). 0 derives the quota from
+    /// <see cref="HeapLimitBytes"/>, and a negative value means no limit.
+    /// </summary>
+    public long MemoryQuotaBytes { get; init; }
+
+    /// <summary>Limit of the managed heap: 75 % of a container's limit, or the machine's memory.</summary>
+    public long HeapLimitBytes { get; init; } = GC.GetGCMemoryInfo().TotalAvailableMemoryBytes;
+
+    /// <summary>
     /// The leader tells the others now and then how long leases still live, so that the next leader does not start over (gate
     /// LeaseCheckpoint). The remainders are part of the state and survive restarts, whatever LeaseCheckpointPersist says.
     /// </summary>
@@ -155,8 +164,8 @@ public sealed record MemberOptions
     /// <summary>Longest time between two looks at what there is to tidy up; whatever is under way does not wait for it.</summary>
     public TimeSpan HousekeepingInterval { get; init; } = TimeSpan.FromSeconds(1);
 
-    /// <summary>Dead bytes in the store from which on space is taken back.</summary>
-    public long CollectDeadBytesMin { get; init; } = 64L << 20;
+    /// <summary>The least amount of dead space in the store that is collected automatically.</summary>
+    public long CollectDeadBytesMin { get; init; } = 4L << 20;
 
     /// <summary>Page, memory and file sizes of the store.</summary>
     public FasterOptions Store { get; init; } = new();

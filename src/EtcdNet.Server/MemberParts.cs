@@ -1,5 +1,6 @@
 using EtcdNet.Server.Auth;
 using EtcdNet.Server.Backups;
+using EtcdNet.Server.Capacity;
 using EtcdNet.Server.Compaction;
 using EtcdNet.Server.Concurrency;
 using EtcdNet.Server.Consensus;
@@ -44,7 +45,10 @@ internal sealed class MemberParts : IDisposable
         WalRetention = new WalRetentionGuard(storage.Log, core.Writer, storage.Space.FindLowWalSpace, time, log);
         // Segments may have been retained before the restart. Holds that are added by this constructor still apply.
         core.Writer.ReleaseBefore(storage.Checkpointer.LowestNeededIndex);
-        Quota = new QuotaGuard(machine.Backend, storage.Space, () => core.Pending.Bytes, options.QuotaBytes, alarm.Raise, time)
+        var size = new StoreQuota(machine, options.QuotaBytes);
+        var memory = new MemoryQuota(() => machine.Store.Footprint, options.MemoryQuotaBytes, log);
+        memory.WarnWhenNearlyFull();
+        Quota = new QuotaGuard(size, memory, storage.Space, () => core.Pending.Bytes, alarm.Raise, time)
         {
             // Once there is the alarm, writes are refused anyway.
             IsRoomComing = () => !machine.Alarms.HasNoSpace && (WalRetention.Reclaim() || Housekeeping.IsMakingRoom),

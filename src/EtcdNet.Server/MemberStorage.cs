@@ -99,7 +99,8 @@ internal sealed class MemberStorage : IStateStore, IDisposable
             bool isNew = store.IsNew;
             StateMachine.StateMachine machine = Recover(store, options, time, log);
             EntryLog entries = OpenLog(store, machine, options, log);
-            var space = new DiskSpaceGuard(disk, VolumeFit.Reserves(options), time, () => store.Wal.WrittenBytes);
+            var space = new DiskSpaceGuard(
+                disk, VolumeFit.Reserves(options), time, () => store.Wal.WrittenBytes + store.Backend.AppendedBytes);
             var storage = new MemberStorage(store, entries, machine, space, options, disk as FileDisk) { Tokens = disk is FileDisk ? OpenTokens(store, options, isNew, lastSign) : null };
             long keptBytes = EntryTrimmer.BytesMax(storage.Configuration, options.CatchUpBytes) / 2;
             entries.Trim(machine.AppliedIndex, ulong.MaxValue, keptBytes);

@@ -160,7 +160,7 @@ public sealed class RunningMember : IAsyncDisposable
     /// <summary>As <see cref="Open(MemberOptions, Action{Exception}, TimeProvider, ILogger, Storage.WriteAhead.IWalObserver?)"/>, on any disk.</summary>
     internal static RunningMember Open(
         MemberOptions options, IDisk disk, Action<Exception> fatal, TimeProvider time, ILogger log, Storage.WriteAhead.IWalObserver? walObserver = null) =>
-        OpenFitted(VolumeFit.Fit(options, disk), disk, fatal, time, log, walObserver);
+        OpenFitted(MemoryFit.Fit(VolumeFit.Fit(options, disk)), disk, fatal, time, log, walObserver);
 
     private static RunningMember OpenFitted(
         MemberOptions options, IDisk disk, Action<Exception> fatal, TimeProvider time, ILogger log, Storage.WriteAhead.IWalObserver? walObserver)

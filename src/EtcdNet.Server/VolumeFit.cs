@@ -1,5 +1,5 @@
 using System.Numerics;
-using EtcdNet.Server.Services;
+using EtcdNet.Server.Capacity;
 using EtcdNet.Storage;
 using EtcdNet.Storage.Disk;
 using EtcdNet.Storage.Faster;
@@ -40,7 +40,6 @@ internal static class VolumeFit
             LogSegmentBytes = (int)Math.Min(options.LogSegmentBytes, logFile),
             // It gives back files of both.
             CheckpointAfterBytes = Math.Min(options.CheckpointAfterBytes, Math.Min(logFile, storeFile)),
-            CollectDeadBytesMin = Math.Min(options.CollectDeadBytesMin, storeFile),
             Store = Fit(options.Store, BitOperations.Log2((ulong)storeFile)),
         };
     }
@@ -64,7 +63,7 @@ internal static class VolumeFit
             return;
         }
 
-        long quota = options.QuotaBytes == 0 ? QuotaGuard.DefaultBytes : options.QuotaBytes;
+        long quota = StoreQuota.Effective(options.QuotaBytes);
         DiskReserve reserve = Reserves(options)[0];
         long room = storage.Space.FreeBytes(reserve) - reserve.Bytes + storage.Backend.SizeInBytes;
         if (quota > room)

@@ -148,6 +148,9 @@ public sealed record EtcdOptions
     /// <summary>Size of the store that raises NOSPACE, in bytes; null for no limit.</summary>
     public long? EffectiveQuotaBytes => QuotaBackendBytes switch { 0 => QuotaDefaultBytes, < 0 => null, _ => QuotaBackendBytes };
 
+    /// <summary>The memory quota: 0 derives it from the memory limit, and a negative value means no limit.</summary>
+    public long MemoryQuotaBytes { get; init; }
+
     /// <summary>What automatic compaction keeps.</summary>
     public required CompactionRetention AutoCompaction { get; init; }
 

@@ -59,7 +59,8 @@ public static partial class FlagTable
         new("memory-mlock", FlagKind.Bool, "false", FlagGroup.Member, FlagStatus.Built,
             "Lock the process memory, so that it is never swapped out.") { Versions = "3.6–3.8" },
         new("quota-backend-bytes", FlagKind.Int, "0", FlagGroup.Member, FlagStatus.Built,
-            "Database size, in bytes, at which writes are refused and the NOSPACE alarm is raised (0: 2 GiB; negative: unlimited)."),
+            "Database size in use, in bytes, at which writes are refused and the NOSPACE alarm is raised "
+            + "(0: 2 GiB; negative: unlimited)."),
         new("backend-bbolt-freelist-type", FlagKind.Text, "map", FlagGroup.Member, FlagStatus.Ignored,
             "Free list type of bbolt, which EtcdNet does not use.") { Versions = "3.5–3.8", EmptyIsDefault = true },
         new("backend-batch-interval", FlagKind.Duration, "0s", FlagGroup.Member, FlagStatus.Ignored,

@@ -17,6 +17,9 @@ public static partial class FlagTable
             "Interval between metrics exports; at least 1s.") { Versions = "EtcdNet" },
         new("etcdnet-otlp-logs", FlagKind.Bool, "false", FlagGroup.Tracing, FlagStatus.Built,
             "Also export the log to the collector at --distributed-tracing-address.") { Versions = "EtcdNet" },
+        new("etcdnet-memory-quota-bytes", FlagKind.Int, "0", FlagGroup.Member, FlagStatus.Built,
+            "Estimated memory for keys, revisions and leases, in bytes, at which the NOSPACE alarm is raised "
+            + "(0: derived from the memory limit of the process; negative: unlimited).") { Versions = "EtcdNet" },
         new("etcdnet-grpc-reflection", FlagKind.Bool, "false", FlagGroup.Member, FlagStatus.Built,
             "Enable gRPC reflection, for tools such as grpcurl.") { Versions = "EtcdNet" },
         new("etcdnet-infer-peer-urls", FlagKind.Bool, "false", FlagGroup.Clustering, FlagStatus.Built,

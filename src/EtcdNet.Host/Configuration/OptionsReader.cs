@@ -76,6 +76,7 @@ public static class OptionsReader
             GrpcKeepaliveInterval = values.Duration("grpc-keepalive-interval"),
             GrpcKeepaliveTimeout = values.Duration("grpc-keepalive-timeout"),
             QuotaBackendBytes = values.Integer("quota-backend-bytes"),
+            MemoryQuotaBytes = values.Integer("etcdnet-memory-quota-bytes"),
             AutoCompaction = CompactionRetention.Parse(values.Text("auto-compaction-mode"), values.Text("auto-compaction-retention")),
             CorruptCheckTime = values.Duration("corrupt-check-time"),
             CompactHashCheckTime = values.Duration("compact-hash-check-time"),

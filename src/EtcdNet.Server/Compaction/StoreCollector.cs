@@ -14,26 +14,44 @@ internal sealed class StoreCollector
     // Some hundred records: a fraction of a slice.
     private const long BytesPerStep = 32 << 10;
 
-    // Collecting rewrites what lives, so it waits until there is enough to gain, and stops when there is little left.
-    private const double DeadShareMin = 0.3;
     private const int CheckpointsToRelease = 2;
 
+    // On a disk that is filling up, at most 1/8 of the reserve is collected before checkpoints have released it.
+    private const int UnreleasedReserveShare = 8;
+
     private readonly MemberStorage _storage;
-    private readonly long _deadBytesMin;
+    private readonly CollectionPolicy _policy;
     private readonly RecordLiveness _isLive;
     private readonly ILogger _log;
     private Exception? _damage;
+    private FasterBackend _backend;
+    private long _appendedBytes;
 
-    /// <param name="storage">Whose store.</param>
-    /// <param name="deadBytesMin">Dead bytes from which on space is taken back unasked.</param>
+    // The total of collected bytes: now, and when the running and the two kept checkpoints began.
+    private long _collected;
+    private long _collectedAtRunning;
+    private long _collectedAtNewest;
+    private long _collectedAtOlder;
+    private volatile bool _isCollecting;
+
+    /// <param name="storage">Provides the store.</param>
+    /// <param name="policy">Decides when and how fast to collect.</param>
     /// <param name="log">Log of the process.</param>
-    public StoreCollector(MemberStorage storage, long deadBytesMin, ILogger log)
+    public StoreCollector(MemberStorage storage, CollectionPolicy policy, ILogger log)
     {
         _storage = storage;
-        _deadBytesMin = deadBytesMin;
+        _policy = policy;
+        _backend = storage.Backend;
+        _appendedBytes = _backend.AppendedBytes;
         _isLive = storage.Machine.Store.IsReferenced;
         _log = log.ForContext<StoreCollector>();
     }
+
+    /// <summary>Automatic collection wants another slice. Any thread.</summary>
+    public bool IsCollecting => _isCollecting;
+
+    /// <summary>Writes are outpacing collection.</summary>
+    public bool IsBehind => _policy.IsBehind;
 
     /// <summary>Checkpoints that have to begin before all that was collected goes back to the disk.</summary>
     public int CheckpointsDue { get; private set; }
@@ -41,11 +59,12 @@ internal sealed class StoreCollector
     /// <summary>Bytes of the store.</summary>
     public long SizeBytes => _storage.Backend.SizeInBytes;
 
-    /// <summary>Those that no record in use takes.</summary>
-    public long DeadBytes => SizeBytes - _storage.Backend.SizeInUseInBytes;
+    /// <summary>Bytes that collection can reclaim.</summary>
+    public long DeadBytes => _storage.Backend.ReclaimableBytes;
 
     /// <summary>False: the disk is so short of space that nothing may be moved before something was given back.</summary>
-    public bool MayMove => _storage.Space.HasRoomToWork;
+    /// <remarks>While writes are accepted, moving records must not use the reserve and so raise NOSPACE.</remarks>
+    public bool MayMove => _storage.Space.HasRoomToWork && (!HasMuchUnreleased || HasAmpleRoom || !HasRoom);
 
     /// <summary>False: the disk is short of space, and writes are refused.</summary>
     public bool HasRoom => _storage.Space.HasRoom;
@@ -53,11 +72,61 @@ internal sealed class StoreCollector
     /// <summary>False: the disk will soon be short of space.</summary>
     public bool HasAmpleRoom => _storage.Space.HasAmpleRoom;
 
-    /// <summary>There is enough dead space to take it back unasked.</summary>
-    public bool IsWorthwhile => _damage is null && DeadBytes >= _deadBytesMin && DeadBytes >= SizeBytes * DeadShareMin;
+    private bool HasMuchUnreleased =>
+        _collected - _collectedAtOlder >= _storage.Space.StoreReserveBytes / UnreleasedReserveShare;
+
+    private StoreUsage Usage => new(
+        _backend.SizeInUseInBytes, _backend.ReclaimableBytes,
+        _backend.StoredRecords - _storage.Machine.Store.Footprint.Revisions, !HasAmpleRoom);
+
+    /// <summary>Whether a checkpoint should begin in order to release collected space. Any thread.</summary>
+    /// <param name="intervalBytes">The amount that justifies a checkpoint while the disk has ample space.</param>
+    public bool IsReleaseDue(long intervalBytes) => _isCollecting
+        ? _collected - _collectedAtNewest >= intervalBytes
+        : _collected - _collectedAtOlder >= intervalBytes || (CheckpointsDue > 0 && !HasAmpleRoom);
 
     /// <summary>A checkpoint begins: it needs less than the ones before.</summary>
-    public void CheckpointBegins() => CheckpointsDue = Math.Max(0, CheckpointsDue - 1);
+    public void CheckpointBegins()
+    {
+        CheckpointsDue = Math.Max(0, CheckpointsDue - 1);
+        _collectedAtRunning = _collected;
+    }
+
+    /// <summary>A checkpoint has ended. If it was stored, what only the evicted one needed has been released.</summary>
+    /// <param name="isStored">False if it was discarded; the snapshot that replaces the store then starts over.</param>
+    public void CheckpointEnded(bool isStored)
+    {
+        _collectedAtOlder = isStored ? _collectedAtNewest : _collectedAtRunning;
+        _collectedAtNewest = _collectedAtRunning;
+        Resume();
+    }
+
+    /// <summary>Takes note of the writes since the last call, and of a snapshot that has replaced the store.</summary>
+    public void Observe()
+    {
+        if (_backend != _storage.Backend)
+        {
+            // The whole old store is released by the next checkpoints.
+            _collected += _backend.SizeInBytes;
+            _backend = _storage.Backend;
+            _appendedBytes = _backend.AppendedBytes;
+            ReleaseAll();
+        }
+
+        long appended = _backend.AppendedBytes;
+        _policy.OnWritten(Usage, appended - _appendedBytes);
+        _appendedBytes = appended;
+    }
+
+    /// <summary>Collects one slice if that is worthwhile. Returns whether it made progress.</summary>
+    public bool CollectIfWorthwhile(SlicePace pace) =>
+        _isCollecting = _policy.IsWorthwhile(Usage) && MayMove && Collect(pace) > 0;
+
+    /// <summary>Requests a slice, because there may be new dead space or new space to work in.</summary>
+    public void Resume() => _isCollecting = true;
+
+    /// <summary>Records that automatic collection cannot run at present.</summary>
+    public void Pause() => _isCollecting = false;
 
     /// <summary>Whatever could be released must be: files of the store and of the log.</summary>
     public void ReleaseAll() => CheckpointsDue = CheckpointsToRelease;
@@ -84,7 +153,10 @@ internal sealed class StoreCollector
                 step = _storage.Backend.CollectStep(_isLive, BytesPerStep).ScannedBytes;
                 scanned += step;
             }
-            while (step > 0 && pace.HasTime);
+            while (step > 0 && (pace.HasTime || (scanned < _policy.RequiredBytes && HasAmpleRoom)));
+            _policy.OnScanned(scanned);
+            _collected += scanned;
+            _appendedBytes = _backend.AppendedBytes;
             if (scanned > 0)
                 ReleaseAll();
             return scanned;

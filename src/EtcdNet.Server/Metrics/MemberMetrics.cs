@@ -42,6 +42,8 @@ public static class MemberMetrics
             ReadLeases(metrics.Lease, member);
             metrics.Disk.WalRetainedBytes.Set(member.WalRetention.RetainedBytes);
             metrics.Disk.WalHoldsDropped.IncTo(member.WalRetention.DroppedHolds);
+            metrics.Memory.QuotaBytes.Set(Math.Max(0, member.Quota.Memory.Bytes));
+            metrics.Memory.UsedBytes.Set(member.Quota.Memory.UsedBytes);
             metrics.Disk.DefragInflight.Set(member.Housekeeping.IsDefragmenting ? 1 : 0);
             metrics.Consensus.SlowApplies.IncTo(member.SlowApplies + applied.SlowTotal + metrics.Consensus.SlowReads.Value);
         });

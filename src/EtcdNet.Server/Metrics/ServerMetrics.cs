@@ -32,6 +32,9 @@ public sealed class ServerMetrics(IMetricFactory factory)
     /// <summary>Backups that the member makes of its own accord.</summary>
     public BackupMetrics Backups { get; } = new(factory);
 
+    /// <summary>The memory quota.</summary>
+    public MemoryMetrics Memory { get; } = new(factory);
+
     /// <summary>Leases and authentication.</summary>
     public LeaseMetrics Lease { get; } = new(factory);
 

@@ -1,22 +1,19 @@
 using System.Diagnostics.CodeAnalysis;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Wire;
-using EtcdNet.StateMachine;
+using EtcdNet.Server.Capacity;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.Storage.Disk;
 
 namespace EtcdNet.Server.Services;
 
 /// <summary>
-/// Refuses what would make the store larger than its quota, before it is proposed, and asks for the NOSPACE alarm,
-/// which then keeps every member from growing until it is disarmed.
+/// Rejects a write before it is proposed if the store's quota, the memory quota or the disk has no space for it, and
+/// raises the NOSPACE alarm, which keeps every member from growing until it is disarmed.
 /// </summary>
 [SuppressMessage("Design", "CA1001", Justification = "A SemaphoreSlim whose wait handle is never asked for holds nothing.")]
 internal sealed class QuotaGuard
 {
-    /// <summary>Quota when none is given, bytes.</summary>
-    public const long DefaultBytes = 2L << 30;
-
     // etcd's estimate of what a key costs besides its bytes, and of a lease.
     private const int KeyOverheadBytes = 256;
     private const int LeaseBytes = 64;
@@ -28,7 +25,7 @@ internal sealed class QuotaGuard
     private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(3);
     private static readonly TimeSpan s_interval = TimeSpan.FromMilliseconds(10);
 
-    private readonly IBackend _backend;
+    private readonly StoreQuota _size;
     private readonly DiskSpaceGuard _space;
     private readonly Func<long> _pendingBytes;
     private readonly Action<string> _raiseAlarm;
@@ -39,24 +36,29 @@ internal sealed class QuotaGuard
     private long _passedBytes;
     private long _passedAt;
 
-    /// <param name="backend">Whose size counts.</param>
-    /// <param name="space">Whose reserve must stay free.</param>
-    /// <param name="pendingBytes">Bytes of what was let through and is not in the store yet.</param>
-    /// <param name="quotaBytes"><c>--quota-backend-bytes</c>: 0 is the default, negative is no limit.</param>
-    /// <param name="raiseAlarm">Proposes the NOSPACE alarm and logs the reason; called each time a write is refused.</param>
+    /// <param name="size">The quota for the store.</param>
+    /// <param name="memory">The quota for memory.</param>
+    /// <param name="space">The disk reserve that must stay free.</param>
+    /// <param name="pendingBytes">Bytes of the admitted writes that are not in the store yet.</param>
+    /// <param name="raiseAlarm">Proposes the NOSPACE alarm and logs the reason; called for each rejected write.</param>
     /// <param name="time">Clock.</param>
-    public QuotaGuard(IBackend backend, DiskSpaceGuard space, Func<long> pendingBytes, long quotaBytes, Action<string> raiseAlarm, TimeProvider time)
+    public QuotaGuard(
+        StoreQuota size, MemoryQuota memory, DiskSpaceGuard space, Func<long> pendingBytes, Action<string> raiseAlarm,
+        TimeProvider time)
     {
-        _backend = backend;
+        _size = size;
+        Memory = memory;
         _space = space;
         _pendingBytes = pendingBytes;
         _raiseAlarm = raiseAlarm;
         _time = time;
-        QuotaBytes = quotaBytes == 0 ? DefaultBytes : quotaBytes;
     }
 
     /// <summary>Bytes the store may take; negative for no limit.</summary>
-    public long QuotaBytes { get; }
+    public long QuotaBytes => _size.Bytes;
+
+    /// <summary>The quota for memory.</summary>
+    public MemoryQuota Memory { get; }
 
     /// <summary>
     /// Room on the disk is about to be given back without anybody's help. Writes wait for it a while rather than be refused: under load the log
@@ -75,7 +77,11 @@ internal sealed class QuotaGuard
     }
 
     /// <exception cref="EtcdException">NoSpace.</exception>
-    public ValueTask CheckLeaseGrantAsync(CallContext call) => CheckAsync(LeaseBytes, call);
+    public ValueTask CheckLeaseGrantAsync(CallContext call)
+    {
+        Memory.WarnWhenNearlyFull();
+        return CheckAsync(LeaseBytes, call);
+    }
 
     private static long CostOf(PutRequest request) => KeyOverheadBytes + request.Key.Length + request.Value.Length;
 
@@ -103,7 +109,9 @@ internal sealed class QuotaGuard
     /// <param name="unappliedBytes">What the log holds and the store has yet to take.</param>
     public void CheckGrowth(long unappliedBytes)
     {
-        if ((FindQuotaExcess(0) ?? FindShortage(0) ?? _space.FindShortage(unappliedBytes)?.ToString()) is { } excess)
+        Memory.WarnWhenNearlyFull();
+        // Pending writes do not count: they were admitted against the same free space, and may be in the log by now.
+        if ((FindQuotaExcess(0) ?? _space.FindShortage(unappliedBytes)?.ToString()) is { } excess)
             _raiseAlarm(excess);
     }
 
@@ -120,10 +128,12 @@ internal sealed class QuotaGuard
         await _turn.WaitAsync(cancellation).ConfigureAwait(false);
         try
         {
-            while (IsTight(JustPassed() + cost) && IsRoomComing() && _time.GetElapsedTime(began) < s_patience)
+            bool shouldWait;
+            while ((shouldWait = ShouldWait(cost)) && _time.GetElapsedTime(began) < s_patience)
                 await Task.Delay(s_interval, _time, cancellation).ConfigureAwait(false);
+            // A slow disk is not a full disk: the client may retry, and no alarm has to be disarmed afterwards.
             if (FindShortage(cost) is { } shortage)
-                throw Refuse(shortage);
+                throw shouldWait ? EtcdError.RequestTooManyRequests.ToException() : Refuse(shortage);
             (_passedBytes, _passedAt) = (JustPassed() + cost, _time.GetTimestamp());
         }
         finally
@@ -131,6 +141,11 @@ internal sealed class QuotaGuard
             _turn.Release();
         }
     }
+
+    // Pending writes are counted at their worst case, so a write that fails only because of them waits for them.
+    private bool ShouldWait(long cost) =>
+        (IsTight(JustPassed() + cost) && IsRoomComing())
+        || (FindShortage(cost) is not null && _space.FindShortage(WritesPerByte * cost) is null);
 
     /// <summary>What was let through a moment ago and may not be among the pending bytes yet.</summary>
     private long JustPassed() => _time.GetElapsedTime(_passedAt) < s_interval ? _passedBytes : 0;
@@ -141,8 +156,7 @@ internal sealed class QuotaGuard
         return EtcdError.NoSpace.ToException();
     }
 
-    private string? FindQuotaExcess(long cost) =>
-        QuotaBytes >= 0 && _backend.SizeInBytes + cost > QuotaBytes ? $"the store takes {_backend.SizeInBytes} bytes of a quota of {QuotaBytes}" : null;
+    private string? FindQuotaExcess(long cost) => _size.FindExcess(cost) ?? Memory.FindExcess();
 
     // Neither log nor store may ever meet a full disk, so its reserve counts like the quota.
     private string? FindShortage(long cost) => _space.FindShortage(UnderWay(cost))?.ToString();

@@ -13,7 +13,7 @@ public readonly record struct DiskReserve(string Directory, long Bytes);
 /// <param name="disk">The file system.</param>
 /// <param name="reserves">What has to stay free, and where; the store's directory comes first.</param>
 /// <param name="time">Clock.</param>
-/// <param name="written">Bytes written so far, a number that only grows; null: nobody counts them.</param>
+/// <param name="written">An optional counter that changes by the number of bytes written.</param>
 public sealed class DiskSpaceGuard(IDisk disk, IReadOnlyList<DiskReserve> reserves, TimeProvider time, Func<long>? written = null)
 {
     /// <summary>Log segments, store files and manifests that may be made before a refusal takes effect, and some more.</summary>
@@ -58,6 +58,9 @@ public sealed class DiskSpaceGuard(IDisk disk, IReadOnlyList<DiskReserve> reserv
             directory, disk.FreeBytes(directory), reserve + (reserve / 2), disk.FreeFiles(directory));
         return found.FreeBytes < found.NeededBytes || found.FreeFiles < ReserveFiles * 3 / 2 ? found : null;
     }
+
+    /// <summary>The number of bytes that must stay free in the store's directory.</summary>
+    public long StoreReserveBytes => reserves[0].Bytes;
 
     /// <summary>Half of the store's reserve is free, as of this moment: records may be moved to make room.</summary>
     public bool HasRoomToWork => HasBytes(reserves[0].Bytes / 2);
@@ -119,7 +122,8 @@ public sealed class DiskSpaceGuard(IDisk disk, IReadOnlyList<DiskReserve> reserv
 
     private void Ask()
     {
-        if (_askedAt == long.MinValue || time.GetElapsedTime(_askedAt) >= s_interval || (written?.Invoke() ?? 0) - _writtenThen > _unseenBytesMax)
+        if (_askedAt == long.MinValue || time.GetElapsedTime(_askedAt) >= s_interval
+            || Math.Abs((written?.Invoke() ?? 0) - _writtenThen) > _unseenBytesMax)
             AskNow();
     }
 

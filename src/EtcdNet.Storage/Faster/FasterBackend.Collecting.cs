@@ -48,6 +48,7 @@ public sealed partial class FasterBackend
             (next, moved) = CollectPiece(isLive, begin, Math.Min(limit, begin + bytes), limit);
         Store.Log.ShiftBeginAddress(next);
         _index.BeginAddress = next;
+        _totals.RemovePaddingBelow(next);
         return new CollectResult(next - begin, moved);
     }
 
@@ -97,7 +98,11 @@ public sealed partial class FasterBackend
         var records = new RawRecords(_device, ReadWritten(begin, end), begin) { IsPiece = end < limit };
         long moved = 0;
         while (records.MoveNext())
+        {
             moved += MoveIfNeeded(records.Key, records.Stored, isLive);
+            _totals.Remove(records.Key);
+        }
+
         return (records.NextAddress, moved);
     }
 

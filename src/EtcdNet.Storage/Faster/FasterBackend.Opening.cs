@@ -17,7 +17,8 @@ public sealed partial class FasterBackend
         var device = new StoreDevice(disk, directory, options.SegmentBits);
         FasterKV<RevisionKey, SpanByte> store = Build(options, device, new NoCheckpointManager());
         device.StartAt(0);
-        return new FasterBackend(directory, options, device, Task.FromResult(store), new RecordIndex(), recovered: null)
+        return new FasterBackend(
+            directory, options, device, Task.FromResult(store), new RecordIndex(), new LogTotals(), recovered: null)
         {
             _verifier = new StoreVerifier(device, options.PageBits, 0),
         };
@@ -44,9 +45,15 @@ public sealed partial class FasterBackend
             var verifier = new StoreVerifier(device, checkpoint.PageBits, checkpoint.BeginAddress);
             CompareSums(device, checkpoint, verifier.Extend(checkpoint.BeginAddress, checkpoint.TailAddress, learn: true));
             var index = new RecordIndex();
+            var totals = new LogTotals();
             // On another thread: the caller has to read the records as well, and needs nothing of FASTER's for that.
-            Task<FasterKV<RevisionKey, SpanByte>> opening = Task.Run(() => Reopen(device, checkpoint, options, index));
-            var backend = new FasterBackend(checkpoint.StoreDirectory, options, device, opening, index, checkpoint) { _verifier = verifier };
+            Task<FasterKV<RevisionKey, SpanByte>> opening =
+                Task.Run(() => Reopen(device, checkpoint, options, index, totals));
+            var backend = new FasterBackend(
+                checkpoint.StoreDirectory, options, device, opening, index, totals, checkpoint)
+            {
+                _verifier = verifier,
+            };
             backend.RecoveredRecords = new StoreFileRecords(device, checkpoint, backend);
             return backend;
         }
@@ -57,7 +64,8 @@ public sealed partial class FasterBackend
         }
     }
 
-    private static FasterKV<RevisionKey, SpanByte> Reopen(StoreDevice device, Checkpoint checkpoint, FasterOptions options, RecordIndex index)
+    private static FasterKV<RevisionKey, SpanByte> Reopen(
+        StoreDevice device, Checkpoint checkpoint, FasterOptions options, RecordIndex index, LogTotals totals)
     {
         var manager = new NoCheckpointManager();
         FasterKV<RevisionKey, SpanByte> store = Build(options, device, manager);
@@ -69,7 +77,13 @@ public sealed partial class FasterBackend
         if (store.Log.TailAddress != checkpoint.TailAddress || store.Log.BeginAddress != checkpoint.BeginAddress)
             throw device.Damaged(checkpoint.TailAddress, $"recovery of address {checkpoint.TailAddress} ended at {store.Log.TailAddress}");
         index.BeginAddress = checkpoint.BeginAddress;
-        StoreFileRecords.Walk(device, checkpoint, (in record) => index.Add(record.Key.Hash, new RecordPlace(record.Address, (int)(record.NextAddress - record.Address))));
+        long previousEnd = checkpoint.BeginAddress;
+        StoreFileRecords.Walk(device, checkpoint, (in record) =>
+        {
+            index.Add(record.Key.Hash, new RecordPlace(record.Address, (int)(record.NextAddress - record.Address)));
+            totals.Add(record.Key, previousEnd, record.Address);
+            previousEnd = record.NextAddress;
+        });
         return store;
     }
 

@@ -26,6 +26,7 @@ public sealed partial class FasterBackend : IBackend, IRecordSource, IDisposable
     private readonly Task<FasterKV<RevisionKey, SpanByte>> _opening;
     private readonly StoreDevice _device;
     private readonly RecordIndex _index;
+    private readonly LogTotals _totals;
     private readonly ulong _linkMask;
     private FasterKV<RevisionKey, SpanByte>? _opened;
     private StoreReader? _ownReader;
@@ -35,8 +36,10 @@ public sealed partial class FasterBackend : IBackend, IRecordSource, IDisposable
     private long _handedOver;
 
     private FasterBackend(
-        string directory, FasterOptions options, StoreDevice device, Task<FasterKV<RevisionKey, SpanByte>> opening, RecordIndex index, Checkpoint? recovered)
+        string directory, FasterOptions options, StoreDevice device, Task<FasterKV<RevisionKey, SpanByte>> opening,
+        RecordIndex index, LogTotals totals, Checkpoint? recovered)
     {
+        _totals = totals;
         (Directory, Options, _device, _opening, _index) = (directory, options, device, opening, index);
         _sizeInUse = recovered?.LiveBytes ?? 0;
         _linkMask = RecordLinks.MaskFor(recovered?.Image.RecordCount ?? 0);
@@ -64,6 +67,15 @@ public sealed partial class FasterBackend : IBackend, IRecordSource, IDisposable
         get => _device.Failed;
         set => _device.Failed = value;
     }
+
+    /// <summary>Bytes that collection can reclaim: neither records in use nor page padding. Writer only.</summary>
+    public long ReclaimableBytes => SizeInBytes - SizeInUseInBytes - _totals.PaddingBytes;
+
+    /// <summary>Number of records in the store, including those that were released. Writer only.</summary>
+    public long StoredRecords => _totals.Records;
+
+    /// <summary>Bytes appended since the store was created, by writes and by collection.</summary>
+    public long AppendedBytes => TailAddress;
 
     /// <summary>Bytes of the files on the disk, older checkpoints' included.</summary>
     public long FileBytes => _device.FileBytes;
@@ -247,6 +259,7 @@ public sealed partial class FasterBackend : IBackend, IRecordSource, IDisposable
             writer.Session.CompletePending(wait: true);
         if (writer.Functions.WrittenAt < tail)
             throw new InvalidOperationException($"revision {key.Revision} was not written at the end of the log");
+        _totals.Add(key, tail, writer.Functions.WrittenAt);
         _index.Add(hash, new RecordPlace(writer.Functions.WrittenAt, (int)RecordSize.OfPart(bytes - RecordCodec.HeaderBytes)));
         WriteBehind();
     }

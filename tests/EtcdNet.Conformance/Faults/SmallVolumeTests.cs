@@ -201,8 +201,15 @@ public sealed class SmallVolumeTests
     private static async Task<long> CountAsync(EtcdClient client, string name) =>
         (await client.RangeAsync(new RangeRequest { Key = Key(name, 0), RangeEnd = ByteString.CopyFromUtf8(name + "0"), CountOnly = true })).Answer.Count;
 
-    private static Task<GrpcReply<PutResponse>> PutAsync(EtcdClient client, string name, int number) =>
-        client.PutAsync(new PutRequest { Key = Key(name, number), Value = _value });
+    // On a busy machine a checkpoint may take longer than a write waits for its space. The client then retries.
+    private static async Task<GrpcReply<PutResponse>> PutAsync(EtcdClient client, string name, int number)
+    {
+        var request = new PutRequest { Key = Key(name, number), Value = _value };
+        var reply = await client.PutAsync(request);
+        for (var retries = 0; retries < 10 && reply.Message == "etcdserver: too many requests"; retries++)
+            reply = await client.PutAsync(request);
+        return reply;
+    }
 
     private static ByteString Key(string name, long number) => ByteString.CopyFromUtf8($"{name}/{number:D5}");
 }

@@ -41,7 +41,7 @@ public sealed class GivenUpWritesTests
                 answers.Add((await Assert.ThrowsAsync<EtcdException>(async () => await world[1].Services.Kv.PutAsync(put, call).AsTask().WaitAsync(Deadline.Limit))).Message);
             }
             while (answers[^1] == EtcdError.DeadlineExceeded.Message && answers.Count * ValueBytes < world.DiskOf(1).Free);
-            Assert.Equal(EtcdError.NoSpace.Message, answers[^1]);
+            Assert.Equal(EtcdError.RequestTooManyRequests.Message, answers[^1]);
             Assert.True(answers.Count > 3, "there was no room from the start");
         }
         finally

@@ -29,7 +29,23 @@ public sealed class KeptLogTests
     }
 
     [Fact]
-    public async Task No_checkpoint_of_the_old_state_begins_while_a_snapshot_is_installed()
+    public async Task It_is_also_released_when_the_disk_fills_up_after_a_restart()
+    {
+        await using var world = new ClusterWorld(1);
+        await world.StartAllAsync();
+        await ClusterWorld.PutAsync(world[1], "k", new string('v', 1 << 20));
+        await world.StopAsync(1);
+        await world.StartAsync(1);
+        var needed = new ConcurrentQueue<ulong>();
+        world[1].Checkpointed += result => needed.Enqueue(result.LowestNeededIndex);
+
+        world.DiskOf(1).Free = TightBytes;
+
+        await Deadline.UntilAsync(() => needed.Any(static index => index > 1), "a checkpoint that releases the log");
+    }
+
+    [Fact]
+    public async Task A_checkpoint_of_the_old_state_is_discarded_while_a_snapshot_is_installed()
     {
         await using var world = new ClusterWorld(3);
         await world.StartAllAsync();

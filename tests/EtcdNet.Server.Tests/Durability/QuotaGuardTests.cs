@@ -1,5 +1,6 @@
 using System.Buffers;
 using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Server.Capacity;
 using EtcdNet.Server.Services;
 using EtcdNet.StateMachine;
 using EtcdNet.StateMachine.Errors;
@@ -7,6 +8,7 @@ using EtcdNet.StateMachine.Mvcc;
 using EtcdNet.Storage.Disk;
 using EtcdNet.Testing;
 using Google.Protobuf;
+using Serilog.Core;
 
 namespace EtcdNet.Server.Tests.Durability;
 
@@ -21,6 +23,7 @@ public sealed class QuotaGuardTests
     private readonly EmptyBackend _backend = new();
     private readonly QuotaGuard _guard;
     private long _free = 2 * Reserve;
+    private long _pendingBytes;
     private int _asked;
     private bool _isRoomComing;
 
@@ -34,10 +37,7 @@ public sealed class QuotaGuardTests
                 return _free;
             },
         };
-        _guard = new QuotaGuard(_backend, new DiskSpaceGuard(disk, [new DiskReserve("/data", Reserve)], _time), static () => 0, Quota, _alarms.Add, _time)
-        {
-            IsRoomComing = () => _isRoomComing,
-        };
+        _guard = NewGuard(new DiskSpaceGuard(disk, [new DiskReserve("/data", Reserve)], _time), Quota);
     }
 
     [Fact]
@@ -58,7 +58,7 @@ public sealed class QuotaGuardTests
     [Fact]
     public void A_full_quota_refuses_at_once_whatever_room_the_disk_will_have()
     {
-        (_isRoomComing, _backend.SizeInBytes) = (true, Quota);
+        (_isRoomComing, _backend.SizeInUseInBytes) = (true, Quota);
         Exception? refusal = Record.Exception(() => { Check(); });
         Assert.Equal(EtcdError.NoSpace.Message, Assert.IsType<EtcdException>(refusal).Message);
         Assert.Equal("the store takes 1000 bytes of a quota of 1000", Assert.Single(_alarms));
@@ -83,23 +83,53 @@ public sealed class QuotaGuardTests
     {
         var disk = new SimDisk { FreeIn = static directory => directory == "/log" ? Reserve / 8 : 2 * Reserve };
         var space = new DiskSpaceGuard(disk, [new DiskReserve("/data", Reserve), new DiskReserve("/log", Reserve / 16)], _time);
-        var guard = new QuotaGuard(_backend, space, static () => 0, Quota, _alarms.Add, _time) { IsRoomComing = static () => true };
+        QuotaGuard guard = NewGuard(space, Quota);
+        _isRoomComing = true;
         Assert.True(guard.CheckPutAsync(new PutRequest(), new CallContext()).AsTask().IsCompletedSuccessfully);
     }
 
-    [Theory]
-    [InlineData(true)]
-    [InlineData(false)]
-    public async Task They_do_not_wait_for_ever_nor_when_nothing_comes_any_more(bool isComing)
+    [Fact]
+    public async Task A_waiting_write_is_rejected_as_soon_as_no_more_space_is_being_released()
     {
         (_free, _isRoomComing) = (Reserve, true);
         Task write = Check();
-        _isRoomComing = isComing;
-        Task refused = AssertRefusedAsync(write);
-        await AdvanceUntilDoneAsync(refused);
-        await refused;
+        _isRoomComing = false;
+        await AdvanceUntilDoneAsync(write);
+        await AssertRefusedAsync(write);
         Assert.Single(_alarms);
-        Assert.InRange(_time.GetElapsedTime(0), TimeSpan.Zero, isComing ? TimeSpan.FromSeconds(4) : TimeSpan.FromSeconds(1));
+        Assert.InRange(_time.GetElapsedTime(0), TimeSpan.Zero, TimeSpan.FromSeconds(1));
+    }
+
+    [Fact]
+    public async Task A_slow_checkpoint_causes_a_retryable_error_and_no_alarm()
+    {
+        (_free, _isRoomComing) = (Reserve, true);
+        Task write = Check();
+        await AdvanceUntilDoneAsync(write);
+        EtcdException error = await Assert.ThrowsAsync<EtcdException>(() => write);
+        Assert.Equal(EtcdError.RequestTooManyRequests.Message, error.Message);
+        Assert.Empty(_alarms);
+        Assert.InRange(_time.GetElapsedTime(0), TimeSpan.FromSeconds(3), TimeSpan.FromSeconds(4));
+    }
+
+    [Fact]
+    public async Task Pending_writes_delay_other_writes_but_raise_no_alarm()
+    {
+        _pendingBytes = Reserve;
+        _guard.CheckGrowth(unappliedBytes: 0);
+        Task write = Check();
+        Assert.False(write.IsCompleted);
+        _pendingBytes = 0;
+        await AdvanceUntilDoneAsync(write);
+        await write;
+        Assert.Empty(_alarms);
+    }
+
+    [Fact]
+    public void Entries_that_the_store_has_no_space_for_raise_the_alarm()
+    {
+        _guard.CheckGrowth(unappliedBytes: Reserve + 1);
+        Assert.Single(_alarms);
     }
 
     [Fact]
@@ -137,10 +167,8 @@ public sealed class QuotaGuardTests
     {
         const int Bytes = Reserve / 100;
         (_free, _isRoomComing) = (Reserve, true);
-        var guard = new QuotaGuard(_backend, new DiskSpaceGuard(new SimDisk { FreeIn = _ => _free }, [new DiskReserve("/data", Reserve)], _time), static () => 0, -1, _alarms.Add, _time)
-        {
-            IsRoomComing = () => _isRoomComing,
-        };
+        var disk = new SimDisk { FreeIn = _ => _free };
+        QuotaGuard guard = NewGuard(new DiskSpaceGuard(disk, [new DiskReserve("/data", Reserve)], _time), quota: -1);
         var value = ByteString.CopyFrom(new byte[Bytes]);
         Task[] writes = [.. Enumerable.Range(0, 100).Select(_ => guard.CheckPutAsync(new PutRequest { Value = value }, new CallContext()).AsTask())];
         // A quarter of the reserve has to be left beside it: there is room for five, each of which is written twice.
@@ -156,6 +184,16 @@ public sealed class QuotaGuardTests
         await AdvanceUntilDoneAsync(Task.WhenAll(writes.Append(late)));
         await Task.WhenAll(writes);
         Assert.Empty(_alarms);
+    }
+
+    private QuotaGuard NewGuard(DiskSpaceGuard space, long quota)
+    {
+        var size = new StoreQuota(new StateMachine.StateMachine(_backend, minLeaseTtl: 2), quota);
+        var memory = new MemoryQuota(static () => default, bytes: -1, Logger.None);
+        return new QuotaGuard(size, memory, space, () => _pendingBytes, _alarms.Add, _time)
+        {
+            IsRoomComing = () => _isRoomComing,
+        };
     }
 
     private Task Check() => _guard.CheckPutAsync(new PutRequest(), new CallContext()).AsTask();
@@ -177,9 +215,10 @@ public sealed class QuotaGuardTests
 
     private sealed class EmptyBackend : IBackend
     {
-        public long SizeInBytes { get; set; }
+        // Dead space does not count against the quota.
+        public long SizeInBytes => SizeInUseInBytes + (10 * Quota);
 
-        public long SizeInUseInBytes => SizeInBytes;
+        public long SizeInUseInBytes { get; set; }
 
         public uint Put(Revision revision, bool tombstone, ReadOnlySpan<byte> keyValue) => throw new NotSupportedException();
 

@@ -1,0 +1,76 @@
+using EtcdNet.StateMachine.Mvcc;
+using Serilog;
+
+namespace EtcdNet.Server.Capacity;
+
+/// <summary>
+/// Limits the part of the state that is kept in memory: keys, the list of revisions, and leases. Values are on disk and
+/// do not count.
+/// </summary>
+/// <remarks>
+/// The usage is computed from counts rather than measured on the heap. A large response or a busy host application
+/// therefore cannot raise an alarm, and the figure can include memory that is needed only later: a member at its quota
+/// must still be able to restart and to delete its keys.
+/// </remarks>
+/// <param name="footprint">Returns the current counts.</param>
+/// <param name="bytes">The limit; negative for no limit.</param>
+/// <param name="log">Receives the early warning.</param>
+internal sealed class MemoryQuota(Func<StoreFootprint> footprint, long bytes, ILogger log)
+{
+    /// <summary>Memory for each record in the store, including the temporary memory of a recovery.</summary>
+    public const int BytesPerRevision = 100;
+
+    private const int BytesPerKey = 190;
+
+    // Deleting a key adds a tombstone and a list of versions. Charging for that in advance also ensures that deleting
+    // and compacting lowers the usage, although a compaction keeps the tombstones of its own revision.
+    private const int BytesPerLiveKey = 110;
+    private const int BytesPerLease = 600;
+    private const int BytesPerLeasedKey = 300;
+
+    // The old and the new state are both in memory while a snapshot is installed.
+    private const int CopiesOfKeys = 2;
+
+    private const int WarnAtPercent = 70;
+    private const int RearmBelowPercent = 60;
+
+    private const string Advice =
+        "Delete keys and compact, or raise the member's memory limit (see --etcdnet-memory-quota-bytes)";
+
+    private readonly ILogger _log = log.ForContext<MemoryQuota>();
+    private int _hasWarned;
+
+    /// <summary>The limit in bytes; negative for no limit.</summary>
+    public long Bytes => bytes;
+
+    /// <summary>The estimated peak memory for the current state.</summary>
+    public long UsedBytes => Estimate(footprint());
+
+    /// <summary>Explains why the state must not grow, or returns null if it may. Thread-safe.</summary>
+    public string? FindExcess() =>
+        bytes >= 0 && UsedBytes > bytes ? $"the member is running out of memory: {Describe()}. {Advice}" : null;
+
+    /// <summary>Logs one warning each time the usage approaches the limit. Thread-safe.</summary>
+    public void WarnWhenNearlyFull()
+    {
+        if (bytes < 0)
+            return;
+        double percent = 100.0 * UsedBytes / bytes;
+        if (percent < RearmBelowPercent)
+            Volatile.Write(ref _hasWarned, 0);
+        else if (percent >= WarnAtPercent && Interlocked.Exchange(ref _hasWarned, 1) == 0)
+            _log.Warning("memory is low: {Usage:l}. At the quota, writes are rejected. {Advice:l}", Describe(), Advice);
+    }
+
+    private static long Estimate(StoreFootprint state) =>
+        (state.Keys * BytesPerKey) + (state.LiveKeys * BytesPerLiveKey) + (state.KeyBytes * CopiesOfKeys)
+        + (state.Revisions * BytesPerRevision) + (state.Leases * BytesPerLease)
+        + (state.LeasedKeys * BytesPerLeasedKey);
+
+    private string Describe()
+    {
+        StoreFootprint state = footprint();
+        return $"{state.Keys} keys, {state.Revisions} revisions and {state.Leases} leases need up to "
+            + $"{Estimate(state)} bytes of a memory quota of {bytes}";
+    }
+}

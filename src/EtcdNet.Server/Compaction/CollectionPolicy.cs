@@ -1,0 +1,79 @@
+using EtcdNet.Server.Capacity;
+
+namespace EtcdNet.Server.Compaction;
+
+/// <summary>The size of the store at one moment.</summary>
+/// <param name="InUseBytes">Bytes of the records that have not been compacted.</param>
+/// <param name="DeadBytes">Bytes that collection can reclaim.</param>
+/// <param name="DeadRecords">Number of compacted records that are still in the store.</param>
+/// <param name="IsDiskShort">The volume is close to its reserve.</param>
+internal readonly record struct StoreUsage(long InUseBytes, long DeadBytes, long DeadRecords, bool IsDiskShort);
+
+/// <summary>
+/// Decides when dead records are collected and how fast. Collection rewrites the live records in front of the dead
+/// ones, so it trades disk writes against size: the closer the store is to a limit, the less dead space is tolerated.
+/// </summary>
+/// <param name="deadBytesMin">Less dead space than this is never collected.</param>
+/// <param name="quotaBytes">The store's quota; negative for no limit.</param>
+/// <param name="memoryQuotaBytes">The memory quota; negative for no limit.</param>
+internal sealed class CollectionPolicy(long deadBytesMin, long quotaBytes, long memoryQuotaBytes)
+{
+    // The tolerated dead space is between 1/16 and 1/4 of the bytes in use.
+    private const int RelaxedShare = 4;
+    private const int StrictShare = 16;
+
+    // Dead records stay in the hash index, and a recovery reads them. They may take 1/8 of the memory quota.
+    private const int DeadMemoryShare = 8;
+
+    // Scanning 8 bytes for each written byte keeps the store below 8/7 of the bytes in use, whatever the write rate.
+    private const int ScanRatioMax = 8;
+
+    // Collection yields to writes until it is this far behind, or a quarter of the store if that is more.
+    private const long BacklogBytesMin = 16L << 20;
+    private const int BacklogShare = 4;
+
+    // Limits how long one slice can delay the writes behind it.
+    private const long SliceBytesMax = 16L << 20;
+
+    private long _backlog;
+
+    /// <summary>Writes are outpacing collection, so it must not pause for them.</summary>
+    public bool IsBehind { get; private set; }
+
+    /// <summary>The number of bytes that the next slice has to scan, however long that takes.</summary>
+    public long RequiredBytes { get; private set; }
+
+    /// <summary>Whether there is enough dead space to collect.</summary>
+    public bool IsWorthwhile(in StoreUsage usage) =>
+        usage.DeadBytes >= deadBytesMin && (usage.DeadBytes >= Tolerated(usage) || HasTooManyDeadRecords(usage));
+
+    /// <summary>Accounts for the bytes that writes have appended since the last call.</summary>
+    public void OnWritten(in StoreUsage usage, long bytes)
+    {
+        if (!IsWorthwhile(usage))
+        {
+            (_backlog, IsBehind, RequiredBytes) = (0, false, 0);
+            return;
+        }
+
+        long tolerated = Math.Max(1, Tolerated(usage));
+        long ratio = HasTooManyDeadRecords(usage) ? ScanRatioMax : 1 + (usage.InUseBytes / tolerated);
+        long owed = bytes * Math.Min(ratio, ScanRatioMax);
+        _backlog += owed;
+        IsBehind = _backlog > Math.Max(BacklogBytesMin, usage.InUseBytes / BacklogShare);
+        // Twice the owed amount also reduces a backlog from the time when collection could not run.
+        RequiredBytes = IsBehind ? Math.Min(2 * owed, SliceBytesMax) : 0;
+    }
+
+    /// <summary>Accounts for the bytes that a slice has scanned.</summary>
+    public void OnScanned(long bytes) => (_backlog, RequiredBytes) = (Math.Max(0, _backlog - bytes), 0);
+
+    private long Tolerated(in StoreUsage usage)
+    {
+        long headroom = usage.IsDiskShort ? 0 : quotaBytes < 0 ? long.MaxValue : quotaBytes - usage.InUseBytes;
+        return Math.Clamp(headroom / 2, usage.InUseBytes / StrictShare, usage.InUseBytes / RelaxedShare);
+    }
+
+    private bool HasTooManyDeadRecords(in StoreUsage usage) =>
+        memoryQuotaBytes >= 0 && usage.DeadRecords * MemoryQuota.BytesPerRevision > memoryQuotaBytes / DeadMemoryShare;
+}

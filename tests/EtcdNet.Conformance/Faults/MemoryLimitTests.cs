@@ -1,0 +1,82 @@
+using EtcdNet.Protocol;
+using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Testing.Clients;
+using EtcdNet.Testing.Processes;
+using Google.Protobuf;
+
+namespace EtcdNet.Conformance.Faults;
+
+/// <summary>Under a real heap limit a member rejects growth in time, and can still restart and delete.</summary>
+public sealed class MemoryLimitTests
+{
+    private const int HeapLimitBytes = 96 << 20;
+    private const int PutsPerTxn = 128;
+
+    [Theory]
+    [InlineData(int.MaxValue, 16, false, 130_000)]
+    [InlineData(int.MaxValue, 1000, false, 20_000)]
+    [InlineData(int.MaxValue, 16, true, 70_000)]
+    [InlineData(PutsPerTxn, 16, false, 500_000)]
+    public async Task Growth_is_rejected_before_memory_runs_out(
+        int distinctKeys, int keyBytes, bool leased, int putsMin)
+    {
+        var place = ServerPlace.OnLoopback("default") with
+        {
+            Environment = new Dictionary<string, string> { ["DOTNET_GCHeapHardLimit"] = $"{HeapLimitBytes:X}" },
+        };
+        await using var server = ServerProcess.Create(ServerTarget.EtcdNet, place);
+        await server.StartAsync();
+        using var client = new EtcdClient(server.ClientUrl);
+        long lease = leased ? (await client.LeaseGrantAsync(new LeaseGrantRequest { TTL = 3600 })).Answer.ID : 0;
+
+        int puts = await FillAsync(client, number => new PutRequest
+        {
+            Key = ByteString.CopyFromUtf8($"k{number % distinctKeys}".PadRight(keyBytes, '.')), Lease = lease,
+        });
+
+        Assert.InRange(puts, putsMin, 2 * putsMin);
+        await Deadline.UntilAsync(
+            () => Task.FromResult(server.Log.Contains("Alarm NOSPACE is raised", StringComparison.Ordinal)),
+            TimeSpan.FromSeconds(60));
+        Assert.Matches("(?s)memory is low.*database space exceeded: the member is running out of memory", server.Log);
+        await server.KillAsync();
+        await server.StartAsync();
+        using var restarted = new EtcdClient(server.ClientUrl);
+        await EmptyAsync(restarted, Math.Min(puts, distinctKeys));
+        Assert.Equal(GrpcStatus.OK, (await restarted.PutAsync("again", "v")).Status);
+    }
+
+    private static async Task<int> FillAsync(EtcdClient client, Func<int, PutRequest> put)
+    {
+        for (int puts = 0; ; puts += PutsPerTxn)
+        {
+            var txn = new TxnRequest();
+            txn.Success.AddRange(Enumerable.Range(puts, PutsPerTxn).Select(n => new RequestOp { RequestPut = put(n) }));
+            GrpcReply<TxnResponse> reply = await client.TxnAsync(txn);
+            if (reply.Status == GrpcStatus.OK)
+                continue;
+            Assert.Equal("etcdserver: mvcc: database space exceeded", reply.Message);
+            return puts;
+        }
+    }
+
+    private static async Task EmptyAsync(EtcdClient client, int keys)
+    {
+        const string AlarmMethod = "/etcdserverpb.Maintenance/Alarm";
+        var all = new DeleteRangeRequest
+        {
+            Key = ByteString.CopyFromUtf8("k"), RangeEnd = ByteString.CopyFromUtf8("l"),
+        };
+        DeleteRangeResponse deleted = (await client.DeleteAsync(all)).Answer;
+        Assert.Equal(keys, deleted.Deleted);
+        var compaction = new CompactionRequest { Revision = deleted.Header.Revision, Physical = true };
+        Assert.Equal(GrpcStatus.OK, (await client.CompactAsync(compaction)).Status);
+        AlarmMember alarm = Assert.Single(
+            (await client.Grpc.CallAsync<AlarmResponse>(AlarmMethod, new AlarmRequest())).Answer.Alarms);
+        var disarm = new AlarmRequest
+        {
+            Action = AlarmRequest.Types.AlarmAction.Deactivate, MemberID = alarm.MemberID, Alarm = alarm.Alarm,
+        };
+        Assert.Equal(GrpcStatus.OK, (await client.Grpc.CallAsync<AlarmResponse>(AlarmMethod, disarm)).Status);
+    }
+}

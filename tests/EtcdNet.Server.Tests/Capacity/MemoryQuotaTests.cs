@@ -1,0 +1,95 @@
+using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Server.Capacity;
+using EtcdNet.Server.Services;
+using EtcdNet.Server.Tests.Cluster;
+using EtcdNet.Server.Tests.Damage;
+using EtcdNet.StateMachine.Errors;
+using EtcdNet.StateMachine.Mvcc;
+using Google.Protobuf;
+using Serilog;
+using Serilog.Core;
+using Serilog.Events;
+
+namespace EtcdNet.Server.Tests.Capacity;
+
+/// <summary>Growth is rejected before memory runs out. Conformance tests the estimate with a real limit.</summary>
+public sealed class MemoryQuotaTests
+{
+    private const long MiB = 1 << 20;
+
+    [Fact]
+    public void Each_approach_to_the_quota_logs_one_warning_before_writes_are_rejected()
+    {
+        var sink = new MessageSink();
+        using Logger log = new LoggerConfiguration().WriteTo.Sink(sink).CreateLogger();
+        long revisions = 0;
+        var quota = new MemoryQuota(
+            () => default(StoreFootprint) with { Revisions = revisions }, 100 * MemoryQuota.BytesPerRevision, log);
+
+        foreach ((long percent, int warnings) in new[] { (69, 0), (70, 1), (65, 1), (100, 1), (59, 1), (90, 2) })
+        {
+            revisions = percent;
+            quota.WarnWhenNearlyFull();
+            Assert.Equal(warnings, sink.Messages.Count);
+            Assert.Null(quota.FindExcess());
+        }
+
+        revisions = 101;
+        Assert.Contains("running out of memory", quota.FindExcess(), StringComparison.Ordinal);
+        Assert.All(sink.Messages, static text => Assert.StartsWith("memory is low", text, StringComparison.Ordinal));
+    }
+
+    [Theory]
+    [InlineData(48, 0, 24)]
+    [InlineData(192, 0, 144)]
+    [InlineData(192, 10, 10)]
+    [InlineData(192, -1, -1)]
+    public void The_quota_follows_the_heap_limit_unless_it_is_configured(long heap, long configured, long expected)
+    {
+        MemberOptions fitted = MemoryFit.Fit(
+            MemberYard.Options with { HeapLimitBytes = heap * MiB, MemoryQuotaBytes = configured * MiB });
+        Assert.Equal(expected * MiB, fitted.MemoryQuotaBytes);
+        Assert.Equal(heap * MiB / 16, fitted.CatchUpBytes);
+    }
+
+    [Fact]
+    public async Task A_follower_with_little_memory_stops_the_growth_until_keys_are_deleted()
+    {
+        await using var world = new ClusterWorld(3)
+        {
+            Adjust = static options => options.Name == "m3" ? options with { MemoryQuotaBytes = 100_000 } : options,
+        };
+        await world.StartAllAsync();
+        RunningMember other = world[1];
+
+        EtcdException error = await Assert.ThrowsAsync<EtcdException>(async () =>
+        {
+            for (int i = 0; i < 10_000; i++)
+                await ClusterWorld.PutAsync(other, $"k{i}", "v");
+        });
+
+        Assert.Equal(EtcdError.NoSpace.Message, error.Message);
+        AlarmMember alarm = Assert.Single(other.Machine.Alarms.Get(AlarmType.Nospace));
+        Assert.Equal(ClusterWorld.IdOf(3), alarm.MemberID);
+        var call = new CallContext();
+        var all = new DeleteRangeRequest
+        {
+            Key = ByteString.CopyFromUtf8("k"), RangeEnd = ByteString.CopyFromUtf8("l"),
+        };
+        long revision = (await other.Services.Kv.DeleteRangeAsync(all, call)).Header.Revision;
+        await world[3].Services.Kv.CompactAsync(new CompactionRequest { Revision = revision, Physical = true }, call);
+        var disarm = new AlarmRequest
+        {
+            Action = AlarmRequest.Types.AlarmAction.Deactivate, MemberID = alarm.MemberID, Alarm = alarm.Alarm,
+        };
+        await world[3].Services.Maintenance.AlarmAsync(disarm, call);
+        await ClusterWorld.PutAsync(world[3], "again", "v");
+    }
+
+    private sealed class MessageSink : ILogEventSink
+    {
+        public List<string> Messages { get; } = [];
+
+        public void Emit(LogEvent logEvent) => Messages.Add(logEvent.RenderMessage());
+    }
+}

@@ -1,0 +1,101 @@
+using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Server.Capacity;
+using EtcdNet.Server.Services;
+using EtcdNet.Server.Tests.Cluster;
+using EtcdNet.Storage.Faster;
+using EtcdNet.Storage.Records;
+using Google.Protobuf;
+
+namespace EtcdNet.Server.Tests.Capacity;
+
+/// <summary>A workload that fits etcd's quota fits here, and the store stays close to the data in use.</summary>
+public sealed class StoreQuotaTests
+{
+    private const long Quota = 32 << 20;
+
+    [Theory]
+    [InlineData(100_000, 1, true)]
+    [InlineData(100_000, 1, false)]
+    [InlineData(100_000, 50, false)]
+    [InlineData(1 << 20, 1, true)]
+    public async Task Overwrites_continue_with_90_percent_of_the_quota_live(int valueBytes, int hotShare, bool physical)
+    {
+        await using ClusterWorld world = await StartAsync(Quota);
+        RunningMember member = world[1];
+        int keys = (int)(0.9 * Quota / valueBytes);
+        int putsPerCompaction = (int)(0.05 * Quota / valueBytes);
+        string value = new('v', valueBytes);
+        for (int i = 0; i < keys; i++)
+            await ClusterWorld.PutAsync(member, $"k{i}", value);
+
+        for (int i = 1; i <= keys; i++)
+        {
+            await ClusterWorld.PutAsync(member, $"k{i % (keys / hotShare)}", value);
+            if (i % putsPerCompaction == 0)
+                await CompactAsync(member, physical);
+        }
+
+        Assert.False(member.Machine.Alarms.HasNoSpace);
+        await CompactAsync(member, physical: true);
+        // Collection also ends for values that leave a part of each page empty, where it can gain nothing.
+        await world.UntilAsync(() => !member.Housekeeping.IsMakingRoom, "collection to end");
+        Assert.InRange(member.Backend.SizeInBytes, 0, valueBytes == 1 << 20 ? Quota * 4 / 3 : Quota);
+    }
+
+    [Fact]
+    public async Task The_size_and_the_files_follow_the_live_data_far_below_the_quota()
+    {
+        await using ClusterWorld world = await StartAsync(quota: 0);
+        RunningMember member = world[1];
+        string value = new('v', 100_000);
+        for (int i = 0; i < 400; i++)
+            await ClusterWorld.PutAsync(member, $"k{i % 10}", value);
+
+        await CompactAsync(member, physical: true);
+
+        await world.UntilAsync(() => !member.Housekeeping.IsMakingRoom, "collection to end");
+        Assert.InRange(member.Backend.SizeInBytes, 1_000_000, 1_100_000 + (4 << 20));
+        Assert.DoesNotContain(
+            world.DiskOf(1).Files(), static path => path.EndsWith("/log.00000005", StringComparison.Ordinal));
+    }
+
+    [Fact]
+    public void A_pending_compaction_extends_the_quota_only_until_it_has_finished()
+    {
+        var machine = new StateMachine.StateMachine(new MemoryBackend(), minLeaseTtl: 2);
+        var put = new PutRequest { Key = ByteString.CopyFromUtf8("k"), Value = ByteString.CopyFrom(new byte[1000]) };
+        machine.Apply(1, 1, new InternalRaftRequest { Put = put });
+        var quota = new StoreQuota(machine, 1600);
+        Assert.NotNull(quota.FindExcess(700));
+
+        machine.Apply(2, 1, new InternalRaftRequest { Compaction = new CompactionRequest { Revision = 2 } });
+        Assert.Null(quota.FindExcess(700));
+        Assert.NotNull(quota.FindExcess(800));
+
+        Assert.False(machine.Compactor.Step(100));
+        Assert.NotNull(quota.FindExcess(700));
+    }
+
+    private static async Task<ClusterWorld> StartAsync(long quota)
+    {
+        var world = new ClusterWorld(1)
+        {
+            Adjust = options => options with
+            {
+                QuotaBytes = quota,
+                LogSegmentBytes = 4 << 20,
+                CheckpointAfterBytes = 8 << 20,
+                Store = new FasterOptions { SegmentBits = 22 },
+            },
+        };
+        await world.StartAllAsync();
+        return world;
+    }
+
+    private static async Task CompactAsync(RunningMember member, bool physical)
+    {
+        await ClusterWorld.PutAsync(member, "compacted", "");
+        var request = new CompactionRequest { Revision = member.Machine.Store.CurrentRevision, Physical = physical };
+        await member.Services.Kv.CompactAsync(request, new CallContext());
+    }
+}
