@@ -18,13 +18,13 @@ namespace EtcdNet.Server.Capacity;
 internal sealed class MemoryQuota(Func<StoreFootprint> footprint, long bytes, ILogger log)
 {
     /// <summary>Memory for each record in the store, including the temporary memory of a recovery.</summary>
-    public const int BytesPerRevision = 100;
+    public const int BytesPerRevision = 140;
 
-    private const int BytesPerKey = 190;
+    private const int BytesPerKey = 110;
 
     // Deleting a key adds a tombstone and a list of versions. Charging for that in advance also ensures that deleting
     // and compacting lowers the usage, although a compaction keeps the tombstones of its own revision.
-    private const int BytesPerLiveKey = 110;
+    private const int BytesPerLiveKey = 150;
     private const int BytesPerLease = 600;
     private const int BytesPerLeasedKey = 300;
 

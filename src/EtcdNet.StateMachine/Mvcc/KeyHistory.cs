@@ -113,6 +113,13 @@ internal sealed class KeyHistory
         _state++;
     }
 
+    /// <summary>Allocates the slots for a known total number of changes at once. Writer only.</summary>
+    public void Reserve(int count)
+    {
+        if (count > Count)
+            Resize(count);
+    }
+
     /// <summary>Has the processor fetch the key, the newest change and the place behind it. Writer only.</summary>
     public void Prefetch()
     {
@@ -194,7 +201,13 @@ internal sealed class KeyHistory
     {
         int count = Count;
         // Deleting keys is the way out of low memory, so a key with a short history gets no spare slot for it.
-        var grown = new PackedVersion[count < 4 ? count + (next.IsTombstone ? 1 : 2) : count + (count >> 1)];
+        return Resize(count < 4 ? count + (next.IsTombstone ? 1 : 2) : count + (count >> 1));
+    }
+
+    private PackedVersion[] Resize(int capacity)
+    {
+        int count = Count;
+        var grown = new PackedVersion[capacity];
         if (ReadItems(out long first) is { } items)
             items.AsSpan(Dropped, count).CopyTo(grown);
         else

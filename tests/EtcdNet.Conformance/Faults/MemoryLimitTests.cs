@@ -16,7 +16,7 @@ public sealed class MemoryLimitTests
     [InlineData(int.MaxValue, 16, false, 130_000)]
     [InlineData(int.MaxValue, 1000, false, 20_000)]
     [InlineData(int.MaxValue, 16, true, 70_000)]
-    [InlineData(PutsPerTxn, 16, false, 500_000)]
+    [InlineData(PutsPerTxn, 16, false, 400_000)]
     public async Task Growth_is_rejected_before_memory_runs_out(
         int distinctKeys, int keyBytes, bool leased, int putsMin)
     {

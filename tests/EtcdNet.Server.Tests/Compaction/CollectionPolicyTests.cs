@@ -28,7 +28,7 @@ public sealed class CollectionPolicyTests
     public void Many_small_dead_records_are_collected_for_their_memory()
     {
         var policy = new CollectionPolicy(4 * MiB, Quota, memoryQuotaBytes: 100 * MiB);
-        Assert.False(policy.IsWorthwhile(new StoreUsage(400 * MiB, 20 * MiB, 100_000, IsDiskShort: false)));
+        Assert.False(policy.IsWorthwhile(new StoreUsage(400 * MiB, 20 * MiB, 50_000, IsDiskShort: false)));
         Assert.True(policy.IsWorthwhile(new StoreUsage(400 * MiB, 20 * MiB, 200_000, IsDiskShort: false)));
     }
 

@@ -106,9 +106,15 @@ internal sealed class IndexBuilder(long currentRevision, long finishedCompactRev
             Row row = _rows[_chain[i]];
             KeyVersion version = row.Version;
             if (history is null)
+            {
                 history = new KeyHistory(key, version, store.VersionTable);
+                history.Reserve(_chain.Count - dead);
+            }
             else
+            {
                 history.Append(version);
+            }
+
             RecordCount++;
             RecordCrcSum += row.Crc;
         }
