@@ -22,6 +22,10 @@ internal sealed class Housekeeping : IHousekeeping
     // Each may have to come from the disk.
     private const int RecordsPerStep = 20;
 
+    // Compacting one write costs two units of the compactor's budget. Near a quota, slices do twice that.
+    private const int UnitsPerWrite = 4;
+    private const int RequiredUnitsMax = 50_000;
+
     // Removing a file of the log takes some tens of milliseconds.
     private static readonly TimeSpan s_releaseCheck = TimeSpan.FromMilliseconds(10);
 
@@ -35,6 +39,7 @@ internal sealed class Housekeeping : IHousekeeping
     private readonly CheckpointScheduler _checkpoints;
     private Defragmentation? _defragmentation;
     private long _puts;
+    private long _writesAtSlice;
     private readonly SlicePace _pace = new();
     private ulong _appliedAtSlice;
 
@@ -63,6 +68,9 @@ internal sealed class Housekeeping : IHousekeeping
 
     /// <summary>Called when keys were put since the last call, whoever proposed them.</summary>
     public Action StoreGrew { get; set; } = static () => { };
+
+    /// <summary>Returns whether a quota is nearly used up, so that compaction must keep pace with writes.</summary>
+    public Func<bool> IsNearQuota { get; set; } = static () => false;
 
     /// <summary>Told how long each slice of a compaction held up the applier, and whether it was the last one.</summary>
     public Action<TimeSpan, bool> Compacted { get; set; } = static (_, _) => { };
@@ -102,7 +110,7 @@ internal sealed class Housekeeping : IHousekeeping
         bool isPinned = _storage.IsPinned;
         if (isPinned || _defragmentation is not null)
             _collector.Pause();
-        bool worked = !isPinned && (_collector.IsBehind || _pace.Rest == TimeSpan.Zero) && WorkASlice();
+        bool worked = !isPinned && (IsBehind || _pace.Rest == TimeSpan.Zero) && WorkASlice();
         if (!_checkpoints.IsRunning && IsCheckpointDue)
             _checkpoints.TryBegin();
         return worked;
@@ -134,6 +142,8 @@ internal sealed class Housekeeping : IHousekeeping
     private bool HasSlices =>
         !_storage.IsPinned && (_storage.Machine.Compactor.HasWork || _collector.IsCollecting || MayDefragment);
 
+    private bool IsBehind => _collector.IsBehind || (_storage.Machine.Compactor.HasWork && IsNearQuota());
+
     private bool WorkASlice()
     {
         _pace.Begin();
@@ -142,7 +152,7 @@ internal sealed class Housekeeping : IHousekeeping
             return false;
         ulong applied = _storage.Machine.ConsistentIndex;
         // Who writes would soon have to wait for room instead.
-        _pace.End(yields: applied != _appliedAtSlice && _collector.HasAmpleRoom && !_collector.IsBehind);
+        _pace.End(yields: applied != _appliedAtSlice && _collector.HasAmpleRoom && !IsBehind);
         _appliedAtSlice = applied;
         return true;
     }
@@ -181,17 +191,25 @@ internal sealed class Housekeeping : IHousekeeping
 
     private bool Compact()
     {
+        long writes = _storage.Machine.Store.PutTotal + _storage.Machine.Store.DeleteTotal;
+        (long newWrites, _writesAtSlice) = (writes - _writesAtSlice, writes);
         if (!_storage.Machine.Compactor.HasWork)
             return false;
+        bool isUrgent = IsNearQuota();
+        // Collection cannot run during a pass, so passes that follow each other directly would starve it.
+        if (!isUrgent && !_storage.Machine.Compactor.IsRunning && _collector is { IsBehind: true, IsCollecting: true })
+            return false;
         long started = Stopwatch.GetTimestamp();
-        int left = _options.CompactionBatch;
+        int required = isUrgent ? (int)Math.Clamp(UnitsPerWrite * newWrites, 0, RequiredUnitsMax) : 0;
+        int left = Math.Max(required, _options.CompactionBatch);
         bool more;
         do
         {
             more = _storage.Machine.Compactor.Step(Math.Min(left, RecordsPerStep));
             left -= RecordsPerStep;
+            required -= RecordsPerStep;
         }
-        while (more && left > 0 && _pace.HasTime);
+        while (more && left > 0 && (required > 0 || _pace.HasTime));
         if (!more)
             _collector.Resume();
         Compacted(Stopwatch.GetElapsedTime(started), !more);

@@ -46,8 +46,10 @@ internal sealed class MemberParts : IDisposable
         // Segments may have been retained before the restart. Holds that are added by this constructor still apply.
         core.Writer.ReleaseBefore(storage.Checkpointer.LowestNeededIndex);
         var size = new StoreQuota(machine, options.QuotaBytes);
-        var memory = new MemoryQuota(() => machine.Store.Footprint, options.MemoryQuotaBytes, log);
+        var memory = new MemoryQuota(
+            () => machine.Store.Footprint, () => machine.Compactor.IsPending, options.MemoryQuotaBytes, log);
         memory.WarnWhenNearlyFull();
+        Housekeeping.IsNearQuota = () => size.IsNearlyFull || memory.IsNearlyFull;
         Quota = new QuotaGuard(size, memory, storage.Space, () => core.Pending.Bytes, alarm.Raise, time)
         {
             // Once there is the alarm, writes are refused anyway.

@@ -72,6 +72,27 @@ public sealed class InstallRaceTests : IDisposable
         }
     }
 
+    [Fact]
+    public async Task A_state_from_a_peer_is_stored_when_the_directory_of_a_later_store_is_lost()
+    {
+        Install(await StoreSnapshotAsync(100), 100);
+        await _member.Store.Checkpointer.Begin(_snapshotImage!);
+        string lost = _member.Store.Backend.Directory;
+        SimDisk disk = _disk.Clone();
+        foreach (string file in disk.List(lost))
+            disk.Delete(Path.Combine(lost, file));
+        disk.DeleteDirectory(lost);
+        MemberFilesOptions options = ToyMember.SimOptions with
+        {
+            Givers = static (_, _) => [static backend => ToyMember.Fill(backend, 150, 1, BytesMax)],
+        };
+
+        new ToyMember(disk, Data, options).Dispose();
+
+        using var restarted = new ToyMember(disk, Data, ToyMember.SimOptions);
+        restarted.AssertComplete(150, BytesMax);
+    }
+
     private async Task<IncomingStore> StoreSnapshotAsync(ulong index)
     {
         IncomingStore incoming = _member.Store.BeginInstall();

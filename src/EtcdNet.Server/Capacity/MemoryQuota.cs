@@ -13,9 +13,10 @@ namespace EtcdNet.Server.Capacity;
 /// must still be able to restart and to delete its keys.
 /// </remarks>
 /// <param name="footprint">Returns the current counts.</param>
+/// <param name="isCompacting">Returns whether a compaction has yet to release its records.</param>
 /// <param name="bytes">The limit; negative for no limit.</param>
 /// <param name="log">Receives the early warning.</param>
-internal sealed class MemoryQuota(Func<StoreFootprint> footprint, long bytes, ILogger log)
+internal sealed class MemoryQuota(Func<StoreFootprint> footprint, Func<bool> isCompacting, long bytes, ILogger log)
 {
     /// <summary>Memory for each record in the store, including the temporary memory of a recovery.</summary>
     public const int BytesPerRevision = 140;
@@ -46,9 +47,17 @@ internal sealed class MemoryQuota(Func<StoreFootprint> footprint, long bytes, IL
     /// <summary>The estimated peak memory for the current state.</summary>
     public long UsedBytes => Estimate(footprint());
 
+    /// <summary>The usage has reached the level of the warning.</summary>
+    public bool IsNearlyFull => bytes >= 0 && UsedBytes >= bytes / 100 * WarnAtPercent;
+
     /// <summary>Explains why the state must not grow, or returns null if it may. Thread-safe.</summary>
-    public string? FindExcess() =>
-        bytes >= 0 && UsedBytes > bytes ? $"the member is running out of memory: {Describe()}. {Advice}" : null;
+    public string? FindExcess()
+    {
+        if (bytes < 0 || UsedBytes <= bytes)
+            return null;
+        long allowance = isCompacting() ? bytes / StoreQuota.PendingCompactionShare : 0;
+        return UsedBytes - bytes > allowance ? $"the member is running out of memory: {Describe()}. {Advice}" : null;
+    }
 
     /// <summary>Logs one warning each time the usage approaches the limit. Thread-safe.</summary>
     public void WarnWhenNearlyFull()

@@ -1,5 +1,3 @@
-using EtcdNet.StateMachine.Mvcc;
-
 namespace EtcdNet.Server.Capacity;
 
 /// <summary>
@@ -13,14 +11,19 @@ internal sealed class StoreQuota(StateMachine.StateMachine machine, long configu
     /// <summary>The quota when none is configured.</summary>
     public const long DefaultBytes = 2L << 30;
 
+    /// <summary>
+    /// Records are released some time after their compaction was acknowledged. Until then a quota is 1/8 larger.
+    /// </summary>
+    public const int PendingCompactionShare = 8;
+
     // Records are aligned to 8 bytes. If that counted, very small pairs would use more of the quota than in etcd.
     private const int AlignmentBytes = 8;
 
-    // Records are released some time after their compaction was acknowledged. Until then the quota is 1/8 larger.
-    private const int PendingCompactionShare = 8;
-
     /// <summary>The limit in bytes; negative for no limit.</summary>
     public long Bytes { get; } = Effective(configuredBytes);
+
+    /// <summary>More than three quarters of the quota are in use.</summary>
+    public bool IsNearlyFull => Bytes >= 0 && machine.Backend.SizeInUseInBytes > Bytes / 4 * 3;
 
     /// <summary>Resolves the flag's value to the limit in bytes; negative for no limit.</summary>
     public static long Effective(long configuredBytes) => configuredBytes == 0 ? DefaultBytes : configuredBytes;
@@ -31,10 +34,9 @@ internal sealed class StoreQuota(StateMachine.StateMachine machine, long configu
         if (Bytes < 0 || machine.Backend.SizeInUseInBytes + cost <= Bytes)
             return null;
         // Read before the size, so that a compaction that finishes in between cannot cause a rejection.
-        MvccStore store = machine.Store;
-        bool isCompacting = store.CompactRevision > machine.Compactor.FinishedRevision;
+        bool isCompacting = machine.Compactor.IsPending;
         long inUse = machine.Backend.SizeInUseInBytes;
-        long excess = inUse - (store.Footprint.Revisions * AlignmentBytes) + cost - Bytes;
+        long excess = inUse - (machine.Store.Footprint.Revisions * AlignmentBytes) + cost - Bytes;
         return excess > (isCompacting ? Bytes / PendingCompactionShare : 0)
             ? $"the store takes {inUse} bytes of a quota of {Bytes}"
             : null;

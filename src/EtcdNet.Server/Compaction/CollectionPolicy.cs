@@ -62,7 +62,7 @@ internal sealed class CollectionPolicy(long deadBytesMin, long quotaBytes, long 
         _backlog += owed;
         IsBehind = _backlog > Math.Max(BacklogBytesMin, usage.InUseBytes / BacklogShare);
         // Twice the owed amount also reduces a backlog from the time when collection could not run.
-        RequiredBytes = IsBehind ? Math.Min(2 * owed, SliceBytesMax) : 0;
+        RequiredBytes = IsBehind ? Math.Min(RequiredBytes + (2 * owed), SliceBytesMax) : 0;
     }
 
     /// <summary>Accounts for the bytes that a slice has scanned.</summary>

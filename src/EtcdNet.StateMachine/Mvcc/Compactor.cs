@@ -44,11 +44,14 @@ public sealed class Compactor
     /// <summary>Bytes released by the pass that is under way; a restart will release them again. Applier's thread.</summary>
     internal long PassBytes => IsRunning ? _passBytes : 0;
 
+    /// <summary>A compaction was applied whose records have not all been released yet. Any thread.</summary>
+    public bool IsPending => _store.CompactRevision > FinishedRevision;
+
     /// <summary>There is something to do. Any thread may ask; exact on the applier's.</summary>
     public bool HasWork => IsRunning || CanStart;
 
     // Who reads below the target goes on first. Whoever pins from now on sees the compaction.
-    private bool CanStart => _store.CompactRevision > FinishedRevision && _store.Pins.Oldest >= _store.CompactRevision;
+    private bool CanStart => IsPending && _store.Pins.Oldest >= _store.CompactRevision;
 
     /// <summary>Records released since the start.</summary>
     public long ReleasedTotal { get; private set; }

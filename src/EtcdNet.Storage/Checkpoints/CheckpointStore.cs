@@ -154,7 +154,13 @@ public sealed class CheckpointStore
         lock (_lock)
         {
             if (_checkpoints is [var newest, ..] && newest.Generation > checkpoint.Generation)
-                return null;
+            {
+                // The log is about to depend on a snapshot, so a snapshot must never be discarded.
+                return checkpoint.IsInstall
+                    ? throw new InvalidOperationException($"store {checkpoint.Generation} is not the newest")
+                    : null;
+            }
+
             checkpoint = checkpoint with { Sequence = ++_lastSequence };
             WriteManifest(checkpoint);
             _checkpoints.Insert(0, checkpoint);
@@ -228,6 +234,8 @@ public sealed class CheckpointStore
             if (checkpoint is not null && checkpoint.Sequence == sequence)
             {
                 _checkpoints.Add(checkpoint);
+                // Its directory may be lost. A new store must still be newer, or its checkpoints would be discarded.
+                _lastGeneration = Math.Max(_lastGeneration, checkpoint.Generation);
                 return;
             }
         }

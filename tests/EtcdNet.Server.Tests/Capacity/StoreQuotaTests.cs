@@ -43,6 +43,35 @@ public sealed class StoreQuotaTests
     }
 
     [Fact]
+    public async Task Compaction_and_collection_keep_pace_with_large_batches_of_small_writes()
+    {
+        const int Keys = 40 * 1024;
+        const long SmallQuota = 8 << 20;
+        await using ClusterWorld world = await StartAsync(SmallQuota);
+        RunningMember member = world[1];
+        var value = ByteString.CopyFrom(new byte[120]);
+        long peak = 0;
+        for (int first = 0; first < 6 * Keys; first += 2048)
+        {
+            await Task.WhenAll(Enumerable.Range(first, 2048).Chunk(128).Select(async numbers =>
+            {
+                var txn = new TxnRequest();
+                txn.Success.AddRange(numbers.Select(number => new RequestOp
+                {
+                    RequestPut = new PutRequest { Key = ByteString.CopyFromUtf8($"k{number % Keys}"), Value = value },
+                }));
+                await ClusterWorld.RetryAsync(async () => await member.Services.Kv.TxnAsync(txn, new CallContext()));
+            }));
+            await CompactAsync(member, physical: false);
+            peak = Math.Max(peak, member.Backend.SizeInBytes);
+        }
+
+        Assert.False(member.Machine.Alarms.HasNoSpace);
+        Assert.InRange(member.Backend.SizeInUseInBytes, SmallQuota * 0.8, SmallQuota * 1.2);
+        Assert.InRange(peak, 0, 2 * SmallQuota);
+    }
+
+    [Fact]
     public async Task The_size_and_the_files_follow_the_live_data_far_below_the_quota()
     {
         await using ClusterWorld world = await StartAsync(quota: 0);
