@@ -22,6 +22,8 @@ internal sealed class Housekeeping : IHousekeeping
     // Each may have to come from the disk.
     private const int RecordsPerStep = 20;
 
+    private const double NearQuotaFraction = 0.75;
+
     // Compacting one write costs two units of the compactor's budget. Near a quota, slices do twice that.
     private const int UnitsPerWrite = 4;
     private const int RequiredUnitsMax = 50_000;
@@ -69,8 +71,8 @@ internal sealed class Housekeeping : IHousekeeping
     /// <summary>Called when keys were put since the last call, whoever proposed them.</summary>
     public Action StoreGrew { get; set; } = static () => { };
 
-    /// <summary>Returns whether a quota is nearly used up, so that compaction must keep pace with writes.</summary>
-    public Func<bool> IsNearQuota { get; set; } = static () => false;
+    /// <summary>Returns the used fraction of the fuller quota.</summary>
+    public Func<double> UsedQuota { get; set; } = static () => 0;
 
     /// <summary>Told how long each slice of a compaction held up the applier, and whether it was the last one.</summary>
     public Action<TimeSpan, bool> Compacted { get; set; } = static (_, _) => { };
@@ -142,7 +144,10 @@ internal sealed class Housekeeping : IHousekeeping
     private bool HasSlices =>
         !_storage.IsPinned && (_storage.Machine.Compactor.HasWork || _collector.IsCollecting || MayDefragment);
 
-    private bool IsBehind => _collector.IsBehind || (_storage.Machine.Compactor.HasWork && IsNearQuota());
+    private bool IsBehind => _collector.IsBehind || (_storage.Machine.Compactor.HasWork && IsNearQuota);
+
+    // From here on, compaction must keep pace with writes.
+    private bool IsNearQuota => UsedQuota() >= NearQuotaFraction;
 
     private bool WorkASlice()
     {
@@ -186,6 +191,9 @@ internal sealed class Housekeeping : IHousekeeping
         if (puts == _puts)
             return;
         _puts = puts;
+        // The compactor waits for the hashes, and writes can no longer wait for the compactor.
+        if (_hasher.IsBusy && UsedQuota() >= 1)
+            _hasher.CancelPending();
         StoreGrew();
     }
 
@@ -195,7 +203,7 @@ internal sealed class Housekeeping : IHousekeeping
         (long newWrites, _writesAtSlice) = (writes - _writesAtSlice, writes);
         if (!_storage.Machine.Compactor.HasWork)
             return false;
-        bool isUrgent = IsNearQuota();
+        bool isUrgent = IsNearQuota;
         // Collection cannot run during a pass, so passes that follow each other directly would starve it.
         if (!isUrgent && !_storage.Machine.Compactor.IsRunning && _collector is { IsBehind: true, IsCollecting: true })
             return false;

@@ -49,7 +49,7 @@ internal sealed class MemberParts : IDisposable
         var memory = new MemoryQuota(
             () => machine.Store.Footprint, () => machine.Compactor.IsPending, options.MemoryQuotaBytes, log);
         memory.WarnWhenNearlyFull();
-        Housekeeping.IsNearQuota = () => size.IsNearlyFull || memory.IsNearlyFull;
+        Housekeeping.UsedQuota = () => Math.Max(size.UsedFraction, memory.UsedFraction);
         Quota = new QuotaGuard(size, memory, storage.Space, () => core.Pending.Bytes, alarm.Raise, time)
         {
             // Once there is the alarm, writes are refused anyway.

@@ -32,8 +32,8 @@ internal sealed class MemoryQuota(Func<StoreFootprint> footprint, Func<bool> isC
     // The old and the new state are both in memory while a snapshot is installed.
     private const int CopiesOfKeys = 2;
 
-    private const int WarnAtPercent = 70;
-    private const int RearmBelowPercent = 60;
+    private const double WarnAt = 0.7;
+    private const double RearmBelow = 0.6;
 
     private const string Advice =
         "Delete keys and compact, or raise the member's memory limit (see --etcdnet-memory-quota-bytes)";
@@ -47,8 +47,8 @@ internal sealed class MemoryQuota(Func<StoreFootprint> footprint, Func<bool> isC
     /// <summary>The estimated peak memory for the current state.</summary>
     public long UsedBytes => Estimate(footprint());
 
-    /// <summary>The usage has reached the level of the warning.</summary>
-    public bool IsNearlyFull => bytes >= 0 && UsedBytes >= bytes / 100 * WarnAtPercent;
+    /// <summary>The used fraction of the quota; 0 if there is no limit.</summary>
+    public double UsedFraction => bytes < 0 ? 0 : (double)UsedBytes / bytes;
 
     /// <summary>Explains why the state must not grow, or returns null if it may. Thread-safe.</summary>
     public string? FindExcess()
@@ -62,12 +62,10 @@ internal sealed class MemoryQuota(Func<StoreFootprint> footprint, Func<bool> isC
     /// <summary>Logs one warning each time the usage approaches the limit. Thread-safe.</summary>
     public void WarnWhenNearlyFull()
     {
-        if (bytes < 0)
-            return;
-        double percent = 100.0 * UsedBytes / bytes;
-        if (percent < RearmBelowPercent)
+        double used = UsedFraction;
+        if (used < RearmBelow)
             Volatile.Write(ref _hasWarned, 0);
-        else if (percent >= WarnAtPercent && Interlocked.Exchange(ref _hasWarned, 1) == 0)
+        else if (used >= WarnAt && Interlocked.Exchange(ref _hasWarned, 1) == 0)
             _log.Warning("memory is low: {Usage:l}. At the quota, writes are rejected. {Advice:l}", Describe(), Advice);
     }
 

@@ -22,8 +22,8 @@ internal sealed class StoreQuota(StateMachine.StateMachine machine, long configu
     /// <summary>The limit in bytes; negative for no limit.</summary>
     public long Bytes { get; } = Effective(configuredBytes);
 
-    /// <summary>More than three quarters of the quota are in use.</summary>
-    public bool IsNearlyFull => Bytes >= 0 && machine.Backend.SizeInUseInBytes > Bytes / 4 * 3;
+    /// <summary>The used fraction of the quota; 0 if there is no limit.</summary>
+    public double UsedFraction => Bytes < 0 ? 0 : (double)machine.Backend.SizeInUseInBytes / Bytes;
 
     /// <summary>Resolves the flag's value to the limit in bytes; negative for no limit.</summary>
     public static long Effective(long configuredBytes) => configuredBytes == 0 ? DefaultBytes : configuredBytes;

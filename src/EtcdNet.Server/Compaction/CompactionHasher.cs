@@ -18,8 +18,12 @@ internal sealed class CompactionHasher(MvccStore store, Action wake, ILogger log
     /// <summary>Keys of the largest store whose compactions are hashed: some 30 MB for a second or two.</summary>
     private const long KeysMax = 1_000_000;
 
-    private readonly CancellationTokenSource _end = new();
+    // Only the hashes of the last ten compactions are kept anyway.
+    private const int PendingMax = 10;
+
     private readonly ILogger _log = log.ForContext<CompactionHasher>();
+    private CancellationTokenSource _pending = new();
+    private bool _isStopped;
     private Task _running = Task.CompletedTask;
     private int _hashing;
     private bool _isTold;
@@ -32,22 +36,38 @@ internal sealed class CompactionHasher(MvccStore store, Action wake, ILogger log
     {
         while (store.TakeScheduled() is { } compaction)
         {
-            if (store.LiveKeys > KeysMax || _end.IsCancellationRequested)
+            if (store.LiveKeys > KeysMax || _isStopped)
             {
                 compaction.Dispose();
                 TellOnce();
             }
             else
             {
-                Interlocked.Increment(ref _hashing);
-                _running = _running.ContinueWith(_ => Run(compaction), CancellationToken.None, TaskContinuationOptions.None, TaskScheduler.Default);
+                CancellationToken cancellation = _pending.Token;
+                int pending = Interlocked.Increment(ref _hashing);
+                _running = _running.ContinueWith(
+                    _ => Run(compaction, cancellation), CancellationToken.None, TaskContinuationOptions.None,
+                    TaskScheduler.Default);
+                // Compactions that arrive faster than they are hashed would otherwise block the compactor forever.
+                if (pending > PendingMax)
+                    CancelPending();
             }
         }
     }
 
+    /// <summary>
+    /// Applier's thread: skips the hashes that are not finished, so that the compactor can proceed. Members are not
+    /// compared at those compactions.
+    /// </summary>
+    public void CancelPending()
+    {
+        _pending.Cancel();
+        _pending = new CancellationTokenSource();
+    }
+
     private void TellOnce()
     {
-        if (_isTold || _end.IsCancellationRequested)
+        if (_isTold || _isStopped)
             return;
         _isTold = true;
         _log.Warning("a store of more than {KeysMax} keys is not hashed at compactions: members cannot be compared there", KeysMax);
@@ -56,19 +76,21 @@ internal sealed class CompactionHasher(MvccStore store, Action wake, ILogger log
     /// <summary>Applier's thread: gives up what is not done, and returns when nothing is read any more.</summary>
     public void Stop()
     {
-        _end.Cancel();
+        _isStopped = true;
+        CancelPending();
         _running.Wait();
     }
 
-    private void Run(ScheduledCompaction compaction)
+    private void Run(ScheduledCompaction compaction, CancellationToken cancellation)
     {
         try
         {
-            compaction.Hash(_end.Token);
+            cancellation.ThrowIfCancellationRequested();
+            compaction.Hash(cancellation);
         }
         catch (OperationCanceledException)
         {
-            // The member stops; the hash is not kept over a restart anyway.
+            // The corruption check compares only the hashes that a member has.
         }
         catch (BackendDamagedException damage)
         {
