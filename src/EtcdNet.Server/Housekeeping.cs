@@ -103,6 +103,9 @@ internal sealed class Housekeeping : IHousekeeping
         _entries.Trim(_core.Applier.IsCalm);
         _checkpoints.Poll();
         _hasher.Step();
+        // The compactor waits for the hashes, and above a quota the writes wait for the compactor.
+        if (_hasher.IsBusy && UsedQuota() > 1 && !_storage.Machine.Alarms.HasNoSpace)
+            _hasher.CancelPending();
         _collector.Observe();
         _storage.CloseRetired();
         TellOfGrowth();
@@ -191,9 +194,6 @@ internal sealed class Housekeeping : IHousekeeping
         if (puts == _puts)
             return;
         _puts = puts;
-        // The compactor waits for the hashes, and writes can no longer wait for the compactor.
-        if (_hasher.IsBusy && UsedQuota() >= 1)
-            _hasher.CancelPending();
         StoreGrew();
     }
 

@@ -46,15 +46,15 @@ internal sealed class MemberParts : IDisposable
         // Segments may have been retained before the restart. Holds that are added by this constructor still apply.
         core.Writer.ReleaseBefore(storage.Checkpointer.LowestNeededIndex);
         var size = new StoreQuota(machine, options.QuotaBytes);
-        var memory = new MemoryQuota(
-            () => machine.Store.Footprint, () => machine.Compactor.IsPending, options.MemoryQuotaBytes, log);
+        var memory = new MemoryQuota(() => machine.Store.Footprint, options.MemoryQuotaBytes, log);
         memory.WarnWhenNearlyFull();
-        Housekeeping.UsedQuota = () => Math.Max(size.UsedFraction, memory.UsedFraction);
         Quota = new QuotaGuard(size, memory, storage.Space, () => core.Pending.Bytes, alarm.Raise, time)
         {
+            IsCompacting = () => machine.Compactor.IsPending,
             // Once there is the alarm, writes are refused anyway.
             IsRoomComing = () => !machine.Alarms.HasNoSpace && (WalRetention.Reclaim() || Housekeeping.IsMakingRoom),
         };
+        Housekeeping.UsedQuota = () => Quota.UsedFraction(0);
         // The applier may be far behind the log, and the disk must not be full before it has seen that.
         core.Writer.Grew = () => CheckGrowth(storage.Entries.BytesBehind(core.State.AppliedIndex));
         Housekeeping.StoreGrew = () => CheckGrowth(0);

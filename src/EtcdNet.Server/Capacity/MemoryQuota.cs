@@ -13,10 +13,9 @@ namespace EtcdNet.Server.Capacity;
 /// must still be able to restart and to delete its keys.
 /// </remarks>
 /// <param name="footprint">Returns the current counts.</param>
-/// <param name="isCompacting">Returns whether a compaction has yet to release its records.</param>
 /// <param name="bytes">The limit; negative for no limit.</param>
 /// <param name="log">Receives the early warning.</param>
-internal sealed class MemoryQuota(Func<StoreFootprint> footprint, Func<bool> isCompacting, long bytes, ILogger log)
+internal sealed class MemoryQuota(Func<StoreFootprint> footprint, long bytes, ILogger log)
 {
     /// <summary>Memory for each record in the store, including the temporary memory of a recovery.</summary>
     public const int BytesPerRevision = 140;
@@ -50,14 +49,8 @@ internal sealed class MemoryQuota(Func<StoreFootprint> footprint, Func<bool> isC
     /// <summary>The used fraction of the quota; 0 if there is no limit.</summary>
     public double UsedFraction => bytes < 0 ? 0 : (double)UsedBytes / bytes;
 
-    /// <summary>Explains why the state must not grow, or returns null if it may. Thread-safe.</summary>
-    public string? FindExcess()
-    {
-        if (bytes < 0 || UsedBytes <= bytes)
-            return null;
-        long allowance = isCompacting() ? bytes / StoreQuota.PendingCompactionShare : 0;
-        return UsedBytes - bytes > allowance ? $"the member is running out of memory: {Describe()}. {Advice}" : null;
-    }
+    /// <summary>The reason for the alarm.</summary>
+    public string DescribeExcess() => $"the member is running out of memory: {Describe()}. {Advice}";
 
     /// <summary>Logs one warning each time the usage approaches the limit. Thread-safe.</summary>
     public void WarnWhenNearlyFull()

@@ -21,6 +21,11 @@ internal sealed class QuotaGuard
     // Every byte goes to the log and to the store.
     private const int WritesPerByte = 2;
 
+    // Records are released some time after their compaction was acknowledged. Until then, writes may exceed a quota
+    // by 1/16 before they have to wait, and writes in flight or through other members by 1/8 before the alarm.
+    private const double WaitForCompactionAbove = 1 + (1.0 / 16);
+    private const double AlarmDuringCompactionAbove = 1 + (1.0 / 8);
+
     // Well below the time that a write may take. A checkpoint of a small volume, where this matters, takes a tenth of a second.
     private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(3);
     private static readonly TimeSpan s_interval = TimeSpan.FromMilliseconds(10);
@@ -65,6 +70,12 @@ internal sealed class QuotaGuard
     /// can grow faster than checkpoints let go of it, which is no full disk.
     /// </summary>
     public Func<bool> IsRoomComing { get; set; } = static () => false;
+
+    /// <summary>Returns whether a compaction has yet to release its records.</summary>
+    public Func<bool> IsCompacting { get; init; } = static () => false;
+
+    /// <summary>The used fraction of the fuller quota after a write of this size.</summary>
+    public double UsedFraction(long cost) => Math.Max(_size.UsedFraction(cost), Memory.UsedFraction);
 
     /// <exception cref="EtcdException">NoSpace.</exception>
     public ValueTask CheckPutAsync(PutRequest request, CallContext call) => CheckAsync(CostOf(request), call);
@@ -111,15 +122,19 @@ internal sealed class QuotaGuard
     {
         Memory.WarnWhenNearlyFull();
         // Pending writes do not count: they were admitted against the same free space, and may be in the log by now.
-        if ((FindQuotaExcess(0) ?? _space.FindShortage(unappliedBytes)?.ToString()) is { } excess)
+        string? shortage = _space.FindShortage(unappliedBytes)?.ToString();
+        if ((FindQuotaExcess(0, AlarmDuringCompactionAbove) ?? shortage) is { } excess)
             _raiseAlarm(excess);
     }
 
     private ValueTask CheckAsync(long cost, CallContext call)
     {
-        if (FindQuotaExcess(cost) is { } excess)
-            throw Refuse(excess);
-        return _turn.CurrentCount == 0 || IsTight(cost) ? WaitForRoomAsync(cost, call.Cancellation) : ValueTask.CompletedTask;
+        bool isAboveQuota = UsedFraction(cost) > 1;
+        if (isAboveQuota)
+            ThrowIfQuotaIsUsedUp(cost);
+        return isAboveQuota || _turn.CurrentCount == 0 || IsTight(cost)
+            ? WaitForRoomAsync(cost, call.Cancellation)
+            : ValueTask.CompletedTask;
     }
 
     private async ValueTask WaitForRoomAsync(long cost, CancellationToken cancellation)
@@ -131,7 +146,10 @@ internal sealed class QuotaGuard
             bool shouldWait;
             while ((shouldWait = ShouldWait(cost)) && _time.GetElapsedTime(began) < s_patience)
                 await Task.Delay(s_interval, _time, cancellation).ConfigureAwait(false);
-            // A slow disk is not a full disk: the client may retry, and no alarm has to be disarmed afterwards.
+            // Space that is slow to come is not missing: the client may retry, and no alarm has to be disarmed.
+            if (shouldWait && MustWaitForCompaction(cost))
+                throw EtcdError.RequestTooManyRequests.ToException();
+            ThrowIfQuotaIsUsedUp(cost);
             if (FindShortage(cost) is { } shortage)
                 throw shouldWait ? EtcdError.RequestTooManyRequests.ToException() : Refuse(shortage);
             (_passedBytes, _passedAt) = (JustPassed() + cost, _time.GetTimestamp());
@@ -144,7 +162,8 @@ internal sealed class QuotaGuard
 
     // Pending writes are counted at their worst case, so a write that fails only because of them waits for them.
     private bool ShouldWait(long cost) =>
-        (IsTight(JustPassed() + cost) && IsRoomComing())
+        MustWaitForCompaction(cost)
+        || (IsTight(JustPassed() + cost) && IsRoomComing())
         || (FindShortage(cost) is not null && _space.FindShortage(WritesPerByte * cost) is null);
 
     /// <summary>What was let through a moment ago and may not be among the pending bytes yet.</summary>
@@ -156,7 +175,22 @@ internal sealed class QuotaGuard
         return EtcdError.NoSpace.ToException();
     }
 
-    private string? FindQuotaExcess(long cost) => _size.FindExcess(cost) ?? Memory.FindExcess();
+    private bool MustWaitForCompaction(long cost) => IsCompacting() && UsedFraction(cost) > WaitForCompactionAbove;
+
+    private void ThrowIfQuotaIsUsedUp(long cost)
+    {
+        if (FindQuotaExcess(cost, double.PositiveInfinity) is { } excess)
+            throw Refuse(excess);
+    }
+
+    private string? FindQuotaExcess(long cost, double limitDuringCompaction)
+    {
+        // Read before the usage, so that a compaction that finishes in between cannot cause an alarm.
+        double limit = IsCompacting() ? limitDuringCompaction : 1;
+        return _size.UsedFraction(cost) > limit ? _size.DescribeExcess()
+            : Memory.UsedFraction > limit ? Memory.DescribeExcess()
+            : null;
+    }
 
     // Neither log nor store may ever meet a full disk, so its reserve counts like the quota.
     private string? FindShortage(long cost) => _space.FindShortage(UnderWay(cost))?.ToString();

@@ -23,25 +23,17 @@ public sealed class MemoryQuotaTests
         var sink = new MessageSink();
         using Logger log = new LoggerConfiguration().WriteTo.Sink(sink).CreateLogger();
         long revisions = 0;
-        bool isCompacting = false;
         var quota = new MemoryQuota(
-            () => default(StoreFootprint) with { Revisions = revisions }, () => isCompacting,
-            100 * MemoryQuota.BytesPerRevision, log);
+            () => default(StoreFootprint) with { Revisions = revisions }, 100 * MemoryQuota.BytesPerRevision, log);
 
         foreach ((long percent, int warnings) in new[] { (69, 0), (70, 1), (65, 1), (100, 1), (59, 1), (90, 2) })
         {
             revisions = percent;
             quota.WarnWhenNearlyFull();
             Assert.Equal(warnings, sink.Messages.Count);
-            Assert.Null(quota.FindExcess());
+            Assert.Equal(percent / 100.0, quota.UsedFraction);
         }
 
-        revisions = 101;
-        Assert.Contains("running out of memory", quota.FindExcess(), StringComparison.Ordinal);
-        isCompacting = true;
-        Assert.Null(quota.FindExcess());
-        revisions = 113;
-        Assert.NotNull(quota.FindExcess());
         Assert.All(sink.Messages, static text => Assert.StartsWith("memory is low", text, StringComparison.Ordinal));
     }
 

@@ -1,9 +1,7 @@
 using EtcdNet.Protocol.Etcdserverpb;
-using EtcdNet.Server.Capacity;
 using EtcdNet.Server.Services;
 using EtcdNet.Server.Tests.Cluster;
 using EtcdNet.Storage.Faster;
-using EtcdNet.Storage.Records;
 using Google.Protobuf;
 
 namespace EtcdNet.Server.Tests.Capacity;
@@ -86,23 +84,6 @@ public sealed class StoreQuotaTests
         Assert.InRange(member.Backend.SizeInBytes, 1_000_000, 1_100_000 + (4 << 20));
         Assert.DoesNotContain(
             world.DiskOf(1).Files(), static path => path.EndsWith("/log.00000005", StringComparison.Ordinal));
-    }
-
-    [Fact]
-    public void A_pending_compaction_extends_the_quota_only_until_it_has_finished()
-    {
-        var machine = new StateMachine.StateMachine(new MemoryBackend(), minLeaseTtl: 2);
-        var put = new PutRequest { Key = ByteString.CopyFromUtf8("k"), Value = ByteString.CopyFrom(new byte[1000]) };
-        machine.Apply(1, 1, new InternalRaftRequest { Put = put });
-        var quota = new StoreQuota(machine, 1600);
-        Assert.NotNull(quota.FindExcess(700));
-
-        machine.Apply(2, 1, new InternalRaftRequest { Compaction = new CompactionRequest { Revision = 2 } });
-        Assert.Null(quota.FindExcess(700));
-        Assert.NotNull(quota.FindExcess(800));
-
-        Assert.False(machine.Compactor.Step(100));
-        Assert.NotNull(quota.FindExcess(700));
     }
 
     private static async Task<ClusterWorld> StartAsync(long quota)

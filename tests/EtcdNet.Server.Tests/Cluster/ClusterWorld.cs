@@ -178,8 +178,11 @@ internal sealed class ClusterWorld : IAsyncDisposable
     }
 
     private static bool IsPassing(EtcdException error) =>
-        new[] { EtcdError.Timeout, EtcdError.TimeoutDueToLeaderFail, EtcdError.TimeoutDueToConnectionLost, EtcdError.NoLeader, EtcdError.LeaderChanged }
-            .Any(passing => passing.Message == error.Message);
+        new[]
+        {
+            EtcdError.Timeout, EtcdError.TimeoutDueToLeaderFail, EtcdError.TimeoutDueToConnectionLost,
+            EtcdError.NoLeader, EtcdError.LeaderChanged, EtcdError.RequestTooManyRequests,
+        }.Any(passing => passing.Message == error.Message);
 
     private static string UrlOf(int number) => $"http://m{number}:2380";
 

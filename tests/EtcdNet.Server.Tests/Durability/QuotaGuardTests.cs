@@ -26,6 +26,7 @@ public sealed class QuotaGuardTests
     private long _pendingBytes;
     private int _asked;
     private bool _isRoomComing;
+    private bool _isCompacting;
 
     public QuotaGuardTests()
     {
@@ -62,6 +63,35 @@ public sealed class QuotaGuardTests
         Exception? refusal = Record.Exception(() => { Check(); });
         Assert.Equal(EtcdError.NoSpace.Message, Assert.IsType<EtcdException>(refusal).Message);
         Assert.Equal("the store takes 1000 bytes of a quota of 1000", Assert.Single(_alarms));
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task Above_the_quota_writes_wait_for_a_pending_compaction(bool freesEnough)
+    {
+        // The write costs 256 bytes.
+        (_isCompacting, _backend.SizeInUseInBytes) = (true, 800);
+        Assert.True(Check().IsCompletedSuccessfully);
+        _backend.SizeInUseInBytes = 1100;
+        _guard.CheckGrowth(0);
+        Task write = Check();
+        Assert.False(write.IsCompleted);
+        Assert.Empty(_alarms);
+
+        (_backend.SizeInUseInBytes, _isCompacting) = (freesEnough ? 700 : 800, false);
+        await AdvanceUntilDoneAsync(write);
+
+        await (freesEnough ? write : AssertRefusedAsync(write));
+        Assert.Equal(freesEnough ? 0 : 1, _alarms.Count);
+    }
+
+    [Fact]
+    public void Growth_through_other_members_is_limited_during_a_compaction_too()
+    {
+        (_isCompacting, _backend.SizeInUseInBytes) = (true, 1126);
+        _guard.CheckGrowth(0);
+        Assert.Single(_alarms);
     }
 
     [Fact]
@@ -189,10 +219,11 @@ public sealed class QuotaGuardTests
     private QuotaGuard NewGuard(DiskSpaceGuard space, long quota)
     {
         var size = new StoreQuota(new StateMachine.StateMachine(_backend, minLeaseTtl: 2), quota);
-        var memory = new MemoryQuota(static () => default, static () => false, bytes: -1, Logger.None);
+        var memory = new MemoryQuota(static () => default, bytes: -1, Logger.None);
         return new QuotaGuard(size, memory, space, () => _pendingBytes, _alarms.Add, _time)
         {
             IsRoomComing = () => _isRoomComing,
+            IsCompacting = () => _isCompacting,
         };
     }
 
