@@ -197,6 +197,8 @@ public sealed record MemberOptions
         RaftLogger = new RaftLogAdapter(log),
         Proposals = Proposals,
         SlowApply = SlowApply,
+        // Half of this may be applied entries that are kept for other followers.
+        ApplyBacklogBytesMax = 2 * CatchUpBytes,
         CatchUpStallLimit = CatchUpStallLimit,
     };
 

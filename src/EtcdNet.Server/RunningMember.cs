@@ -49,9 +49,9 @@ public sealed class RunningMember : IAsyncDisposable
         var recovered = new CoreParts(storage.Log, storage.Entries, storage.Machine, storage.Configuration, storage);
         _core = new MemberCore(
             recovered, options.ForCore(storage.MemberId, time, log), core => new Housekeeping(storage, options, core, result => Checkpointed?.Invoke(result), log), time, log);
-        storage.WriteFailed = fatal;
         VolumeFit.Report(storage, options, _log);
         _threads = new ConsensusThreads(_core.Loop, _core.Writer, _core.Applier, _core.StandIn, fatal, log);
+        storage.WriteFailed = _threads.Fail;
         _parts = new MemberParts(options, storage, _core, OnRemoved, time, log, _stopping.Token);
         _core.LeaderChanged = OnLeaderChanged;
         _core.NewTermApplied = OnNewTermApplied;

@@ -190,6 +190,7 @@ internal sealed class SimMember
             MessageBytesMax = settings.MessageBytesMax,
             InflightMessagesMax = settings.InflightMessagesMax,
             UncommittedBytesMax = settings.UncommittedBytesMax,
+            ApplyBacklogBytesMax = settings.ApplyBacklogBytesMax,
             SlowApply = TimeSpan.MaxValue,
             CatchUpStallLimit = TimeSpan.FromMicroseconds(50 * SimSettings.TickTime),
             RunInBackground = PlanWalRead,

@@ -23,6 +23,8 @@ internal sealed record SimSettings
 
     public required ulong UncommittedBytesMax { get; init; }
 
+    public required long ApplyBacklogBytesMax { get; init; }
+
     /// <summary>Entries kept for followers that lag.</summary>
     public required ulong CatchUpEntries { get; init; }
 
@@ -87,6 +89,7 @@ internal sealed record SimSettings
             MessageBytesMax = random.Next(stormy ? 2 : 4) == 0 ? 1UL : 1UL << random.Next(7, 13),
             InflightMessagesMax = random.Next(1, 17),
             UncommittedBytesMax = (ulong)(1 << random.Next(9, 18)),
+            ApplyBacklogBytesMax = random.Next(8) == 0 ? random.Next(2_000) : long.MaxValue,
             CatchUpEntries = (ulong)random.Next(40),
             CheckpointEntries = (ulong)random.Next(10, 120),
             CheckpointTimeMax = random.Next(2) == 0 ? 1_000 : random.Next(100_000, 2_000_000),

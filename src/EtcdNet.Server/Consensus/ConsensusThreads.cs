@@ -34,6 +34,19 @@ internal sealed class ConsensusThreads
     /// <summary>Completes when a thread has failed, after the failure has been reported.</summary>
     public Task Failed => _failed.Task;
 
+    /// <summary>Reports a fatal error, after which a stop no longer waits for the threads. Any thread.</summary>
+    public void Fail(Exception error)
+    {
+        try
+        {
+            _fatal(error);
+        }
+        finally
+        {
+            _failed.TrySetResult();
+        }
+    }
+
     public void Start()
     {
         _threads.Add(Start("raft-loop", _loop.Run));
@@ -130,7 +143,6 @@ internal sealed class ConsensusThreads
         {
             // The owner still has to learn of the failure.
         }
-        _fatal(error);
-        _failed.TrySetResult();
+        Fail(error);
     }
 }

@@ -57,7 +57,10 @@ internal sealed class MemberCore : IDisposable
         _outgoing = new OutgoingSnapshots(
             State, () => Math.Max(parts.Entries.FirstIndex, parts.Wal.Reader.FirstIndex), Applier.Run,
             () => parts.States.Capture(Applier.Configuration));
-        Inbox = new PeerInbox(State, Loop, machine.Members, Loop.Incoming, parts.States);
+        Inbox = new PeerInbox(State, Loop, machine.Members, Loop.Incoming, parts.States)
+        {
+            IsApplyBacklogFull = new ApplyBacklog(parts.Entries, State, settings.ApplyBacklogBytesMax).IsFull,
+        };
         parts.Entries.SetSnapshotSource(_outgoing.Offer);
         Loop.Outgoing = _outgoing;
         Loop.SendingSnapshot = CatchUps.Begin;
@@ -259,6 +262,9 @@ internal sealed record CoreSettings
 
     /// <summary>Most append messages on their way to one member.</summary>
     public int InflightMessagesMax { get; init; } = 512;
+
+    /// <summary>Memory for log entries above which a follower accepts no more until it has applied some.</summary>
+    public long ApplyBacklogBytesMax { get; init; } = long.MaxValue;
 
     /// <summary>Most payload bytes in the uncommitted tail.</summary>
     public ulong UncommittedBytesMax { get; init; } = 1UL << 30;

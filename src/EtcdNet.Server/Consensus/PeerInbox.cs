@@ -19,6 +19,9 @@ internal sealed class PeerInbox : IThreadPoolWorkItem
         (_state, _loop, _members, _snapshots, _states) = (state, loop, members, snapshots, states);
     }
 
+    /// <summary>Returns whether the applier is so far behind that no more entries should be accepted.</summary>
+    public Func<bool> IsApplyBacklogFull { get; init; } = static () => false;
+
     /// <summary>This member.</summary>
     public ulong MemberId => _state.MemberId;
 
@@ -41,6 +44,9 @@ internal sealed class PeerInbox : IThreadPoolWorkItem
             return ReceiveResult.Refused;
         if (Validate(peer, message) is var verdict and not ReceiveResult.Taken)
             return verdict;
+        // Raft treats this as a lost message: the leader sends the entries again after a heartbeat.
+        if (message is { Type: MessageType.App, Entries.Count: > 0 } && IsApplyBacklogFull())
+            return ReceiveResult.Taken;
         if (!_loop.StepQuietly(message, out bool wouldWake))
             return ReceiveResult.Stopped;
         if (!wouldWake)

@@ -180,6 +180,27 @@ public sealed class CatchUpTests : IAsyncLifetime
         await CompleteAsync();
     }
 
+    [Fact]
+    public async Task A_follower_with_a_slow_applier_accepts_only_a_limited_backlog()
+    {
+        const int BacklogBytes = 100_000;
+        _world = new ClusterWorld(3) { Adjust = static options => options with { CatchUpBytes = BacklogBytes / 2 } };
+        await _world.StartAllAsync();
+        _leader = await _world.LeaderAsync();
+        await WriteAsync(count: 1);
+        await _world.AgreeAsync();
+        RunningMember follower = _world.Running.First(member => member != _leader);
+        ulong before = follower.Status.Current.CommitIndex;
+        follower.RunOnApplier(() => _transfer.Task.Wait(Deadline.Limit));
+
+        await WriteAsync(count: 200);
+
+        // Messages that were accepted before the limit was reached may add to it.
+        Assert.InRange(follower.Status.Current.CommitIndex - before, 0UL, 100UL);
+        _transfer.SetResult();
+        await _world.AgreeAsync();
+    }
+
     private async Task StartAsync(int voters = 1, TimeSpan? stallLimit = null)
     {
         _world = new ClusterWorld(voters)
