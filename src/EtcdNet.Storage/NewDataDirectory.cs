@@ -64,6 +64,11 @@ public sealed class NewDataDirectory : IDisposable
             throw new DataDirectoryException($"{occupied}: it is a file");
         if (!isOwn && disk.List(root).FirstOrDefault(name => !IsHarmless(disk, root, name, isForEtcd)) is { } found)
             throw new DataDirectoryException($"{occupied}: it holds {found}");
+        if (!isOwn && EtcdHandover.HasCompleteLegacyImport(disk, root))
+        {
+            throw new DataDirectoryException(
+                $"{occupied}: it holds an imported member in {LegacyLayout.ImportName}, which the server would start");
+        }
         if (log is not null && (disk.FileExists(log) || (disk.DirectoryExists(log) && !IsOfEarlier(disk, staging, log))))
             throw new DataDirectoryException($"wal-dir \"{logDirectory}\" exists");
         if (log == root || log?.StartsWith(root + Path.DirectorySeparatorChar, StringComparison.Ordinal) == true)

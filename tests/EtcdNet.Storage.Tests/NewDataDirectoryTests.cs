@@ -82,6 +82,16 @@ public sealed class NewDataDirectoryTests(ITestOutputHelper output)
         Assert.DoesNotContain(disk.Files(), static path => path.Contains("tokens", StringComparison.Ordinal));
     }
 
+    [Fact]
+    public void A_complete_import_of_an_older_release_is_not_replaced()
+    {
+        var disk = new SimDisk();
+        DirectoryLayoutTests.Put(disk, "/data/.importing/.whole", [0]);
+        DirectoryLayoutTests.Put(disk, "/data/.importing/member/format", [1]);
+        Assert.Throws<DataDirectoryException>(() => Make(disk, null));
+        Assert.Equal([1], disk.Bytes("/data/.importing/member/format"));
+    }
+
     /// <summary>True when it did not come to its end.</summary>
     private static bool CrashAt(SimDisk disk, string? logDirectory, int step)
     {

@@ -9,6 +9,8 @@ namespace EtcdNet.Host.Commands;
 /// <summary><c>etcdnet snapshot restore</c>, with the flags of <c>etcdutl snapshot restore</c>.</summary>
 internal static class RestoreCommand
 {
+    private static readonly string[] s_dataDirVariables = ["ETCD_DATA_DIR", "ETCDNET_DEFAULT_DATA_DIR"];
+
     public static Command Definition { get; } = new("snapshot restore", "FILE", """
         Restores a snapshot file to the data directory of a member of a new cluster.
         For a cluster of several members, run it once per member with the same file, --initial-cluster and --initial-cluster-token, and with the name and peer URLs
@@ -32,6 +34,11 @@ internal static class RestoreCommand
 
     private static async Task<int> Run(CommandCall call)
     {
+        // The default in the working directory would be ignored by the server, or even lie inside its data directory.
+        if (call.Flags.Text("data-dir").Length == 0
+            && Array.Find(s_dataDirVariables, name => call.Terminal.Environment.GetValueOrDefault(name) is [_, ..])
+                is { } variable)
+            throw new ConfigurationException($"--data-dir is required because {variable} is set", exitCode: 2);
         using var serverLog = ServerLog.ToWriter(call.Terminal.Error, LogEventLevel.Information);
         RestorePlan plan = await ReadAsync(call.Words[0], call.Flags, serverLog.Logger).ConfigureAwait(false);
         ILogger log = serverLog.Logger.ForContext(typeof(SnapshotRestore)).With(("path", plan.File), ("data-dir", plan.DataDirectory), ("wal-dir", plan.LogDirectory ?? ""));

@@ -20,7 +20,12 @@ internal static class DefaultDataDirectory
     {
         if (!MayHoldMember(Own(name)))
         {
-            MemberData.WarnIfLost(Own(name), log);
+            if (MemberData.WarnIfLost(Own(name), log) && MayHoldMember(Etcd(name)))
+            {
+                log.With(("data-dir", Etcd(name)), ("ignored-data-dir", Own(name))).Warning(
+                    "using etcd's default data directory instead; if it is an old copy of a member of a running "
+                    + "cluster, stop this member and replace it, because an old copy can lose acknowledged writes");
+            }
             MemberData.WarnIfLost(Etcd(name), log);
         }
         else if (MayHoldMember(Etcd(name)))

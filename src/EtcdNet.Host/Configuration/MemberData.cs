@@ -22,21 +22,23 @@ internal static class MemberData
     }
 
     /// <summary>Logs a warning if the directory once held a member whose data is now missing.</summary>
-    public static void WarnIfLost(string directory, ILogger log)
+    /// <returns>Whether the warning was logged.</returns>
+    public static bool WarnIfLost(string directory, ILogger log)
     {
         try
         {
             if (!DataDirectory.HasLostMember(new FileDisk(), directory))
-                return;
+                return false;
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
             // Opening the directory reports this.
-            return;
+            return false;
         }
         log.With(("data-dir", directory)).Warning(
             "the data directory once held a member, but member/ is now missing or empty; if that is unexpected, stop "
             + "this member before clients use it without its data");
+        return true;
     }
 
     /// <summary>

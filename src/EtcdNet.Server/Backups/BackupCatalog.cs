@@ -11,7 +11,7 @@ namespace EtcdNet.Server.Backups;
 /// Verification survives restarts without extra files. Number N + 1 is used only after backup N was verified, and
 /// otherwise a number is skipped, so a backup with a direct successor need not be read again to be counted.
 /// </remarks>
-internal sealed class BackupCatalog(BackupOwner owner, IBackupTarget target, ILogger log)
+internal sealed class BackupCatalog(BackupOwner owner, IBackupTarget target, TimeProvider time, ILogger log)
 {
     private readonly Dictionary<BackupName, State> _backups = [];
     private readonly HashSet<ulong> _otherClusters = [];
@@ -184,8 +184,11 @@ internal sealed class BackupCatalog(BackupOwner owner, IBackupTarget target, ILo
     private bool IsUnknownToLog(BackupName backup)
     {
         IReadOnlyList<LogName> files = owner.PiecesIn(Files);
+        // The times of log files never decrease, so after the clock was corrected they say nothing about the order.
+        DateTimeOffset now = time.GetUtcNow();
         return (files.Count > 0 && _listedLate.Contains(backup)) || files.Any(file =>
-            file.Chain.Time < backup.Time && file.Time > backup.Time && file.After < backup.Sequence);
+            file.Chain.Time < backup.Time && file.Time > backup.Time && file.Time <= now
+            && file.After < backup.Sequence);
     }
 
     private async Task<bool> ExistsAsync(BackupName unlisted, CancellationToken cancellation)

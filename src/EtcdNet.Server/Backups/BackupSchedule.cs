@@ -33,7 +33,7 @@ internal sealed class BackupSchedule
     {
         (_interval, _owner, Target, Archive, _time) = (plan.Interval, owner, target, archive, time);
         _log = log.ForContext<BackupSchedule>().ForContext("target", target.Location);
-        _catalog = new BackupCatalog(owner, target, _log);
+        _catalog = new BackupCatalog(owner, target, time, _log);
         _pruner = new BackupPruner(plan.Retention, owner, target, _catalog, archive, time, _log);
     }
 

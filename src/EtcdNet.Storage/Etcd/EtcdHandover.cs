@@ -91,6 +91,11 @@ public sealed class EtcdHandover : IDisposable
         }
     }
 
+    /// <summary>Whether an older release was interrupted after it had completely imported a member.</summary>
+    internal static bool HasCompleteLegacyImport(IDisk disk, string root) =>
+        disk.FileExists(Path.Combine(root, LegacyLayout.ImportName, WholeName))
+        && disk.DirectoryExists(Path.Combine(root, LegacyLayout.ImportName, "member"));
+
     /// <summary>Removes an older release's unfinished import from a directory that no longer has a member.</summary>
     /// <exception cref="DataDirectoryException">The import is still running.</exception>
     internal static void DiscardLegacy(IDisk disk, string root)

@@ -51,6 +51,22 @@ public sealed class UnreliableDestinationTests(ITestOutputHelper output)
     }
 
     [Fact]
+    public async Task A_damaged_backup_does_not_keep_a_destination_full()
+    {
+        await using var world = new BackupWorld { Retention = new BackupRetention(3, default) };
+        await world.StartAsync();
+        await world.RunHoursAsync(2);
+        world.Target.Capacity = world.Target.UsedBytes;
+        BackupName damaged = world.Target.Backups[^1];
+        world.Target.Damage(damaged);
+        await world.StartAsync();
+        await world.RunHoursAsync(4);
+        Assert.All(world.Results, static result => Assert.Null(result.Error));
+        Assert.Equal(3, world.Target.Backups.Length);
+        Assert.DoesNotContain(damaged, world.Target.Backups);
+    }
+
+    [Fact]
     public async Task A_destination_that_does_not_say_that_it_is_full_recovers_too()
     {
         await using var world = new BackupWorld { Retention = new BackupRetention(0, 2.5 * s_hour) };
