@@ -30,13 +30,12 @@ public static class OptionsReader
     private static EtcdOptions ReadAllButTls(FlagValues values)
     {
         var name = values.Text("name");
-        var dataDir = values.Text("data-dir");
         var advertisePeer = AdvertisedPeerUrls(values, name);
         var discovery = DiscoveryReader.Read(values);
         return new EtcdOptions
         {
             Name = name,
-            DataDir = dataDir.Length > 0 ? dataDir : DefaultDataDirectory.Choose(name),
+            DataDir = values.Text("data-dir") is { Length: > 0 } dataDir ? dataDir : DefaultDataDirectory.Choose(name),
             WalDir = values.Text("wal-dir") is { Length: > 0 } walDir ? walDir : null,
             MemoryMlock = values.Bool("memory-mlock"),
             BootstrapDefragThresholdMegabytes = values.Integer("bootstrap-defrag-threshold-megabytes"),
