@@ -87,6 +87,7 @@ internal sealed class MemberStorage : IStateStore, IDisposable
         var storeOptions = new MemberFilesOptions
         {
             CatchUpEntries = options.CatchUpEntries,
+            CatchUpBytes = options.CatchUpBytes,
             LogDirectory = options.LogDirectory,
             Founding = options.IsFirstStart ? MemberIdentity.Of(options) : null,
             Givers = options.States is { } others ? new LostState(others, options, disk, time, log).Givers : null,

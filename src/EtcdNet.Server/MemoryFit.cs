@@ -3,8 +3,8 @@ namespace EtcdNet.Server;
 /// <summary>Fits the memory quota and the buffers for log entries to the heap limit of the process.</summary>
 internal static class MemoryFit
 {
-    // The rest of the heap is for log entries, connections, watchers and responses.
-    private const long ReserveBytesMin = 32L << 20;
+    // The rest of the heap is for the store's buffer, log entries, connections, watchers and responses.
+    private const long ReserveBytesMin = 48L << 20;
     private const int ReserveShare = 4;
 
     // Entries that are kept for followers.

@@ -21,7 +21,7 @@ public sealed class MemberFiles : IDisposable
     private readonly List<string> _problems = [];
     private Wal? _wal;
     private WalContents? _contents;
-    private (ulong From, WalReader Reader)? _read;
+    private (ulong AppliedIndex, WalReader Reader)? _read;
     private FasterBackend? _backend;
     private Checkpointer? _checkpointer;
 
@@ -334,11 +334,15 @@ public sealed class MemberFiles : IDisposable
     private void ReadLog(ulong appliedIndex)
     {
         ulong from = appliedIndex > _options.CatchUpEntries ? appliedIndex - _options.CatchUpEntries : 1;
-        if (_read is { } known && known.From == from)
+        if (_read is { } known && known.AppliedIndex == appliedIndex)
             return;
-        var reader = new WalReader(_disk, _directory.Wal, from);
+        var reader = new WalReader(_disk, _directory.Wal, from)
+        {
+            AppliedIndex = appliedIndex,
+            AppliedBytesMax = _options.CatchUpBytes,
+        };
         _contents = reader.ReadAll();
-        _read = (from, reader);
+        _read = (appliedIndex, reader);
     }
 
     private void OpenLog()

@@ -11,6 +11,9 @@ public sealed record MemberFilesOptions
     /// <summary>Entries kept in memory behind a checkpoint for followers that lag (etcd's --snapshot-catchup-entries: 5000).</summary>
     public ulong CatchUpEntries { get; init; } = 5000;
 
+    /// <summary>About how many bytes of those entries are loaded at startup.</summary>
+    public long CatchUpBytes { get; init; } = 64L << 20;
+
     /// <summary>Directory of the log when it is not in the data directory (<c>--wal-dir</c>); null: it is.</summary>
     public string? LogDirectory { get; init; }
 

@@ -218,6 +218,24 @@ public sealed class MemberFilesTests(ITestOutputHelper output)
         Assert.Equal((5001UL, 5000UL, 1UL), (log.FirstIndex, log.LastIndex, log.Term(5000)));
     }
 
+    [Theory]
+    [InlineData(1)]
+    [InlineData(20 * BytesMax)]
+    public async Task Startup_loads_a_limited_amount_of_the_log_before_the_checkpoint(int bytesMax)
+    {
+        SimDisk disk = await DiskWithTwoCheckpoints();
+        MemberFilesOptions options = ToyMember.SimOptions with { CatchUpEntries = 5000, CatchUpBytes = bytesMax };
+        using var member = new ToyMember(disk, Data, options);
+
+        member.AssertComplete(600, BytesMax);
+        ulong applied = member.Store.Recovered!.Image.AppliedIndex;
+        long cached = member.Store.Contents.Entries
+            .Where(entry => entry.Index < applied).Sum(entry => entry.Data.Length);
+        Assert.InRange(cached, bytesMax / 4, bytesMax);
+        EntryLog log = member.Store.NewEntryLog(new ConfState());
+        Assert.Equal((1UL, member.LastIndex), (log.Term(applied), log.LastIndex));
+    }
+
     private static bool StartsCompleteOrRefuses(SimDisk disk)
     {
         try

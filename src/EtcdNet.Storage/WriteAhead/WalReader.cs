@@ -16,9 +16,16 @@ internal sealed class WalReader(IDisk disk, string directory, ulong fromIndex)
     private ulong _start;
     private ulong _last;
     private long _tornBytes;
+    private long _appliedBytes;
     private (WalSegmentHeader Header, long Capacity, long End, uint LastCrc) _tail;
     private WalSyncedPlace? _synced;
     private readonly WalUnprovenEnd _unproven = new();
+
+    /// <summary>The last entry that a checkpoint contains. Entries before it are kept only as a cache.</summary>
+    internal ulong AppliedIndex { get; init; }
+
+    /// <summary>About how many bytes of that cache are kept.</summary>
+    internal long AppliedBytesMax { get; init; } = long.MaxValue;
 
     internal List<WalSegmentFile> Segments { get; } = [];
 
@@ -244,6 +251,19 @@ internal sealed class WalReader(IDisk disk, string directory, ulong fromIndex)
         if (position < _entries.Count)
             _entries.RemoveRange(position, _entries.Count - position);
         _entries.Add(WalRecord.ReadEntry(payload));
+        if (index <= AppliedIndex && (_appliedBytes += payload.Length) > AppliedBytesMax)
+            DropOldestEntries();
+    }
+
+    // Keeps the newest entry, which may be the checkpoint's, and those before it up to half of the limit.
+    private void DropOldestEntries()
+    {
+        int first = _entries.Count - 1;
+        _appliedBytes = _entries[first].Data.Length;
+        while (first > 0 && _appliedBytes + _entries[first - 1].Data.Length <= AppliedBytesMax / 2)
+            _appliedBytes += _entries[--first].Data.Length;
+        _entries.RemoveRange(0, first);
+        _start += (ulong)first;
     }
 
     private WalDamagedException Damaged(string name, long offset, string found) => new(Path.Combine(directory, name), offset, found);

@@ -25,7 +25,7 @@ public sealed class DebianPackageTests
         await root.SucceedAsync("dpkg", "--remove", "etcdnet");
         await root.SucceedAsync("test", "-e", "/etc/etcdnet/etcdnet.yml");
         Assert.Contains("the data in /var/lib/etcdnet is kept", await root.SucceedAsync("dpkg", "--purge", "etcdnet"), StringComparison.Ordinal);
-        Assert.Equal("member\n", await root.SucceedAsync("ls", "/var/lib/etcdnet"));
+        Assert.Equal("fixtures\nmember\n", await root.SucceedAsync("ls", "/var/lib/etcdnet"));
         Assert.NotEqual(0, (await root.RunAsync("test", "-e", "/etc/etcdnet")).ExitCode);
     }
 
