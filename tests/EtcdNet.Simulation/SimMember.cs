@@ -358,7 +358,8 @@ internal sealed class SimMember
         }
         catch (Exception e) when (e is not SimulationFailure)
         {
-            throw new SimulationFailure($"{this} cannot go on: {e.GetType().Name}: {e.Message}{(_world.IsTold ? $"\n{e.StackTrace}" : "")}");
+            throw new SimulationFailure(
+                $"{this} failed: {e.GetType().Name}: {e.Message}{(_world.IsTold ? $"\n{e.StackTrace}" : "")}");
         }
     }
 

@@ -28,7 +28,7 @@ internal sealed class MemoryQuota(Func<StoreFootprint> footprint, long bytes, IL
     private const int BytesPerLease = 600;
     private const int BytesPerLeasedKey = 300;
 
-    // The old and the new state are both in memory while a snapshot is installed.
+    // Key bytes count twice, so that long keys leave space for the second copy that a snapshot install needs.
     private const int CopiesOfKeys = 2;
 
     private const double WarnAt = 0.7;
@@ -46,7 +46,7 @@ internal sealed class MemoryQuota(Func<StoreFootprint> footprint, long bytes, IL
     /// <summary>The estimated peak memory for the current state.</summary>
     public long UsedBytes => Estimate(footprint());
 
-    /// <summary>The used fraction of the quota; 0 if there is no limit.</summary>
+    /// <summary>The used fraction of the quota, or 0 for an unlimited quota.</summary>
     public double UsedFraction => bytes < 0 ? 0 : (double)UsedBytes / bytes;
 
     /// <summary>The reason for the alarm.</summary>

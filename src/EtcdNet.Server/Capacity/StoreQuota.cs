@@ -20,7 +20,7 @@ internal sealed class StoreQuota(StateMachine.StateMachine machine, long configu
     /// <summary>Resolves the flag's value to the limit in bytes; negative for no limit.</summary>
     public static long Effective(long configuredBytes) => configuredBytes == 0 ? DefaultBytes : configuredBytes;
 
-    /// <summary>The used fraction of the quota after a write of this size; 0 if there is no limit.</summary>
+    /// <summary>The used fraction of the quota after a write of this size, or 0 for an unlimited quota.</summary>
     public double UsedFraction(long cost)
     {
         long used = machine.Backend.SizeInUseInBytes - (machine.Store.Footprint.Revisions * AlignmentBytes);

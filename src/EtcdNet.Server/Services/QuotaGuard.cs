@@ -77,17 +77,17 @@ internal sealed class QuotaGuard
     /// <summary>The used fraction of the fuller quota after a write of this size.</summary>
     public double UsedFraction(long cost) => Math.Max(_size.UsedFraction(cost), Memory.UsedFraction);
 
-    /// <exception cref="EtcdException">NoSpace.</exception>
+    /// <exception cref="EtcdException">NoSpace, or RequestTooManyRequests if space is not freed in time.</exception>
     public ValueTask CheckPutAsync(PutRequest request, CallContext call) => CheckAsync(CostOf(request), call);
 
-    /// <exception cref="EtcdException">NoSpace, when the transaction could put something.</exception>
+    /// <exception cref="EtcdException">As for a put, if the transaction could put something.</exception>
     public ValueTask CheckTxnAsync(TxnRequest request, CallContext call)
     {
         long cost = CostOf(request);
         return cost > 0 ? CheckAsync(cost, call) : ValueTask.CompletedTask;
     }
 
-    /// <exception cref="EtcdException">NoSpace.</exception>
+    /// <exception cref="EtcdException">NoSpace, or RequestTooManyRequests if space is not freed in time.</exception>
     public ValueTask CheckLeaseGrantAsync(CallContext call)
     {
         Memory.WarnWhenNearlyFull();
