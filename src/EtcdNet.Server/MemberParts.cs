@@ -50,8 +50,8 @@ internal sealed class MemberParts : IDisposable
         memory.WarnWhenNearlyFull();
         Quota = new QuotaGuard(size, memory, storage.Space, () => core.Pending.Bytes, alarm.Raise, time)
         {
-            IsCompacting = () => machine.Compactor.IsPending,
-            // Once there is the alarm, writes are refused anyway.
+            // Once the alarm is raised, writes are rejected anyway, so they must not wait.
+            IsCompacting = () => !machine.Alarms.HasNoSpace && machine.Compactor.IsPending,
             IsRoomComing = () => !machine.Alarms.HasNoSpace && (WalRetention.Reclaim() || Housekeeping.IsMakingRoom),
         };
         Housekeeping.UsedQuota = () => Quota.UsedFraction(0);

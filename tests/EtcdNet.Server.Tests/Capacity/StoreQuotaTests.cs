@@ -1,6 +1,7 @@
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Server.Services;
 using EtcdNet.Server.Tests.Cluster;
+using EtcdNet.StateMachine.Errors;
 using EtcdNet.Storage.Faster;
 using Google.Protobuf;
 
@@ -84,6 +85,26 @@ public sealed class StoreQuotaTests
         Assert.InRange(member.Backend.SizeInBytes, 1_000_000, 1_100_000 + (4 << 20));
         Assert.DoesNotContain(
             world.DiskOf(1).Files(), static path => path.EndsWith("/log.00000005", StringComparison.Ordinal));
+    }
+
+    [Fact]
+    public async Task Under_the_alarm_a_put_does_not_wait_for_a_pending_compaction()
+    {
+        await using ClusterWorld world = await StartAsync(Quota);
+        await ClusterWorld.PutAsync(world[1], "k", new string('v', 100_000));
+        await world.StopAsync(1);
+        world.Adjust = static options => options with { QuotaBytes = 50_000 };
+        await world.StartAsync(1);
+        RunningMember member = world[1];
+        await Assert.ThrowsAsync<EtcdException>(() => ClusterWorld.PutOnceAsync(member, "k", "v"));
+        await world.UntilAsync(() => member.Machine.Alarms.HasNoSpace, "the alarm");
+        using IDisposable? blocksCompactor = await member.Receiver.CaptureAsync(default);
+        await member.Services.Kv.CompactAsync(new CompactionRequest { Revision = 2 }, new CallContext());
+        Assert.True(member.Machine.Compactor.IsPending);
+
+        var error = await Assert.ThrowsAsync<EtcdException>(() => ClusterWorld.PutOnceAsync(member, "k", "v"));
+
+        Assert.Equal(EtcdError.NoSpace.Message, error.Message);
     }
 
     private static async Task<ClusterWorld> StartAsync(long quota)
