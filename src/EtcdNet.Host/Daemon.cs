@@ -94,7 +94,9 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
         using var addresses = ListenAddresses.Bind(options, tls);
         int connections = Listeners.ConnectionsMax();
         EtcdOptions watched = options with { AuthToken = TokenKeys.Watch(options.AuthToken, TimeProvider.System, serverLog.Logger) };
-        using var states = new StateDownload(options.PeerLocalAddress, tls.ForPeer, TimeProvider.System, owner.Token);
+        await using PeerListener peers = Listeners.ForPeers(addresses, connections, serverLog.Logger);
+        using var states = new StateDownload(
+            options.PeerLocalAddress, tls.ForPeer, peers.ServeAsync, TimeProvider.System, owner.Token);
         MemberOptions settings = await new Bootstrap(watched, serverLog.Logger, tls.ForPeer).PrepareAsync(owner.Token).ConfigureAwait(false) with { States = states };
         (CollectorRegistry registry, ServerMetrics metrics) = NewMetrics();
         await using OtlpExport? export = options.Telemetry.Any ? new OtlpExport(options.Telemetry, serverLog.Forwarded, registry, serverLog.Logger) : null;
@@ -104,7 +106,9 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
         {
             MemberMetrics.Bind(registry, metrics, member);
             options.FeatureGates.PublishTo(metrics.Consensus.FeatureEnabled);
-            await using var listeners = new Listeners(options, addresses, connections, tls.ForPeer, member, registry, metrics, export?.Tracing, serverLog);
+            await using var listeners = new Listeners(
+                options, addresses, peers, connections, tls.ForPeer, member, registry, metrics,
+                export?.Tracing, serverLog);
             await listeners.StartPeersAsync().ConfigureAwait(false);
             LogPeers();
             Task removed = WaitRemovedAsync(member);

@@ -31,9 +31,11 @@ internal sealed class Listeners : IAsyncDisposable
     private readonly List<GrpcHost> _clients = [];
     private readonly List<GrpcHost> _others = [];
     private readonly PeerNetwork _peers;
+    private readonly PeerListener _peerListener;
 
     /// <param name="options">The options.</param>
     /// <param name="addresses">Taken already; the listeners close what they serve.</param>
+    /// <param name="peerListener">From <see cref="ForPeers"/>; it may be running already.</param>
     /// <param name="connections">From <see cref="ConnectionsMax"/>.</param>
     /// <param name="peerTls">Makes the settings of one connection to another member.</param>
     /// <param name="member">Who answers.</param>
@@ -42,7 +44,8 @@ internal sealed class Listeners : IAsyncDisposable
     /// <param name="tracing">Makes spans of calls; null: none.</param>
     /// <param name="serverLog">Log of the process.</param>
     public Listeners(
-        EtcdOptions options, ListenAddresses addresses, int connections, Func<SslClientAuthenticationOptions> peerTls, RunningMember member,
+        EtcdOptions options, ListenAddresses addresses, PeerListener peerListener, int connections,
+        Func<SslClientAuthenticationOptions> peerTls, RunningMember member,
         CollectorRegistry registry, ServerMetrics metrics, CallTracing? tracing, ServerLog serverLog)
     {
         ILogger log = serverLog.Logger;
@@ -63,13 +66,19 @@ internal sealed class Listeners : IAsyncDisposable
         GrpcServerOptions client = ClientOptions(options, connections - (connections / 4), new CallObserver(methods, registry, metrics, options.ExtensiveMetrics, slow, tracing, log), frameworkLog);
 
         _clients.Add(new GrpcHost(client, addresses.Clients, methods, http.HandleClientAsync));
-        AddHttp(addresses.Peers, _peers.HandleAsync, connections / 8, frameworkLog);
+        _peerListener = peerListener;
         AddHttp(addresses.Metrics, http.HandleMetricsAsync, connections / 8, frameworkLog);
     }
+
+    /// <summary>Creates the server for the peer URLs, which may be needed before the member is open.</summary>
+    public static PeerListener ForPeers(ListenAddresses addresses, int connections, ILogger log) => new(
+        addresses.Peers,
+        new GrpcServerOptions { MaxConnections = connections / 8, LoggerFactory = new FrameworkLog(log) });
 
     /// <summary>Other members and those who watch this one are answered before it is ready: they help it to become so.</summary>
     public async Task StartPeersAsync()
     {
+        await _peerListener.ServeAsync(_peers.HandleAsync).ConfigureAwait(false);
         foreach (GrpcHost host in _others)
             await host.StartAsync().ConfigureAwait(false);
     }
@@ -81,13 +90,16 @@ internal sealed class Listeners : IAsyncDisposable
     }
 
     /// <summary>Ends all connections at once: nobody is there any more to answer.</summary>
-    public Task CutAsync() => Task.WhenAll(_clients.Concat(_others).Select(static host => host.StopAsync(new CancellationToken(canceled: true))));
+    public Task CutAsync() => Task.WhenAll(_clients.Concat(_others)
+        .Select(static host => host.StopAsync(new CancellationToken(canceled: true)))
+        .Append(_peerListener.StopAsync(new CancellationToken(canceled: true))));
 
     public async ValueTask DisposeAsync()
     {
         foreach (GrpcHost host in _clients)
             await host.DisposeAsync().ConfigureAwait(false);
         await _peers.DisposeAsync().ConfigureAwait(false);
+        await _peerListener.DisposeAsync().ConfigureAwait(false);
         foreach (GrpcHost host in _others)
             await host.DisposeAsync().ConfigureAwait(false);
     }

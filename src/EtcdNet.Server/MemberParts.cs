@@ -81,13 +81,13 @@ internal sealed class MemberParts : IDisposable
         Versions = new ClusterVersionMonitor(members, core.State, core.Proposer, () => core.Client, time, log) { DowngradeInterval = options.DowngradeCheckInterval };
         _ownHash = new LocalKvHasher(machine, log);
         Corruption = new CorruptionCheck(machine, _ownHash, storage.MemberId, core.Reads, core.State, core.Proposer, () => core.Client, time, log);
-        Receiver = new PeerReceiver(
-            core.Inbox, removed, _leaseRouter, _changes, machine, _ownHash, core.Applier.Run,
-            () => storage.Capture(core.Applier.Configuration), core.Stopped);
         _autoCompactor = AutoCompactor.For(options, machine.Store, core.State, core.Proposer, time, log);
         Snapshots = new DatabaseSnapshots(machine, core.Applier.Run, time, log, core.Stopped);
         Backups = new MemberBackups(options, storage, Snapshots, core.State, time, log);
         Services = MakeServices(options, machine, core, time, log, stopping);
+        Receiver = new PeerReceiver(
+            core.Inbox, removed, _leaseRouter, Services.Cluster.PromoteForwardedAsync, machine, _ownHash,
+            core.Applier.Run, () => storage.Capture(core.Applier.Configuration), core.Stopped);
     }
 
     public Housekeeping Housekeeping { get; }

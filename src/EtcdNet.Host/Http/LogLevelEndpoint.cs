@@ -2,7 +2,6 @@ using System.Text.Json;
 using EtcdNet.Grpc;
 using EtcdNet.Host.Gateway;
 using EtcdNet.Host.Logging;
-using EtcdNet.Host.Rpc;
 using EtcdNet.Server.Auth;
 using EtcdNet.Server.Services;
 using EtcdNet.StateMachine.Errors;

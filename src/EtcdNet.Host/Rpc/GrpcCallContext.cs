@@ -1,4 +1,5 @@
 using EtcdNet.Grpc;
+using EtcdNet.Server.Auth;
 using EtcdNet.Server.Services;
 using Google.Protobuf;
 

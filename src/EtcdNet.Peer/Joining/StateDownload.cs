@@ -3,31 +3,48 @@ using System.Net.Security;
 using EtcdNet.Peer.Listening;
 using EtcdNet.Peer.Transport;
 using EtcdNet.Server.Snapshots;
+using Microsoft.AspNetCore.Http;
 
 namespace EtcdNet.Peer.Joining;
 
 /// <summary>Fetches the state of another member (<c>GET /etcdnet/state</c>) for one that has lost its own.</summary>
 /// <param name="local">Address that connections leave from; null: the system picks one.</param>
 /// <param name="tls">Makes the settings of one connection; null: the platform's.</param>
+/// <param name="listen">Serves the peer URLs with a handler, and returns when they accept connections.</param>
 /// <param name="time">Clock.</param>
 /// <param name="stop">Ends whatever is waited for.</param>
-public sealed class StateDownload(IPAddress? local, Func<SslClientAuthenticationOptions>? tls, TimeProvider time, CancellationToken stop) : IStateSource, IDisposable
+public sealed class StateDownload(
+    IPAddress? local, Func<SslClientAuthenticationOptions>? tls, Func<RequestDelegate, Task> listen, TimeProvider time,
+    CancellationToken stop) : IStateSource, IDisposable
 {
     private const int ReasonBytesMax = 500;
-    private static readonly TimeSpan s_answerLimit = TimeSpan.FromSeconds(10);
 
-    private readonly HttpClient _http = new(BoundDialer.NewHandler(local, tls)) { Timeout = s_answerLimit };
+    /// <summary>Covers two connections: the request, and the other member's callback.</summary>
+    private static readonly TimeSpan s_responseTimeout = TimeSpan.FromSeconds(30);
+
+    private readonly HttpClient _http = NewClient(local, tls);
+    private readonly PendingRequests _pending = new();
 
     /// <inheritdoc/>
     public CancellationToken Stop => stop;
 
     /// <inheritdoc/>
-    public Stream Open(ulong member, ulong cluster, string peerUrl)
+    public void Listen(ulong member) => listen(context =>
+    {
+        if (context.Request.Path.Value == PendingRequests.Path)
+            return ConfirmationEndpoint.HandleAsync(context, member, _pending);
+        // For all other purposes the member is still down.
+        context.Abort();
+        return Task.CompletedTask;
+    }).GetAwaiter().GetResult();
+
+    /// <inheritdoc/>
+    public Stream Open(ulong member, ulong cluster, ulong peer, string peerUrl)
     {
         var options = new PeerTransportOptions { MemberId = member, ClusterId = cluster, AdvertisedUrls = [], Time = time };
         try
         {
-            return Open(options, peerUrl);
+            return Open(options, peer, peerUrl);
         }
         catch (Exception error) when (error is HttpRequestException or TaskCanceledException or IOException)
         {
@@ -39,11 +56,19 @@ public sealed class StateDownload(IPAddress? local, Func<SslClientAuthentication
     /// <inheritdoc/>
     public void Dispose() => _http.Dispose();
 
-    private BlockingReadStream Open(PeerTransportOptions options, string url)
+    private static HttpClient NewClient(IPAddress? local, Func<SslClientAuthenticationOptions>? tls)
+    {
+        SocketsHttpHandler handler = BoundDialer.NewHandler(local, tls);
+        handler.AllowAutoRedirect = false;
+        return new HttpClient(handler) { Timeout = s_responseTimeout };
+    }
+
+    private BlockingReadStream Open(PeerTransportOptions options, ulong peer, string url)
     {
         using var request = new HttpRequestMessage(HttpMethod.Get, new Uri(PeerUri.ParseUsable(url), StateEndpoint.Path));
         request.Headers.Add(PeerHeaders.ClusterId, PeerHeaders.Hex(options.ClusterId));
         request.Headers.Add(PeerHeaders.From, PeerHeaders.Hex(options.MemberId));
+        using IDisposable pending = _pending.Register(request, peer);
         HttpResponseMessage answer = _http.Send(request, HttpCompletionOption.ResponseHeadersRead, stop);
         try
         {

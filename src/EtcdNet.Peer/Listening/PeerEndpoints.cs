@@ -21,9 +21,7 @@ namespace EtcdNet.Peer;
 public sealed class PeerEndpoints(
     MemberStore members, ulong clusterId, Func<string> versionJson, TimeProvider time, PeerTransport? transport = null)
 {
-    private readonly RaftEndpoints? _raft = transport is null ? null : new RaftEndpoints(transport);
-    private readonly StateEndpoint? _state = transport is null ? null : new StateEndpoint(transport);
-    private readonly QuestionEndpoints? _questions = transport is null ? null : new QuestionEndpoints(transport.Receiver);
+    private readonly MemberRoutes? _routes = transport is null ? null : new MemberRoutes(transport);
 
     /// <summary>Answers one request.</summary>
     public Task HandleAsync(HttpContext context)
@@ -35,7 +33,7 @@ public sealed class PeerEndpoints(
             "/members" => IfGet(context, WriteMembers),
             "/version" => IfGet(context, buffer => buffer.WriteRawValue(versionJson())),
             "/raft/probing" => IfGet(context, WriteProbe, "text/plain; charset=utf-8"), // as Go's server guesses it
-            _ => _raft?.TryHandleAsync(context) ?? _questions?.TryHandleAsync(context) ?? _state?.TryHandleAsync(context)
+            _ => _routes?.TryHandleAsync(context)
                 ?? PlainText.WriteAsync(context, StatusCodes.Status404NotFound, "404 page not found"),
         };
     }
@@ -64,5 +62,27 @@ public sealed class PeerEndpoints(
         json.WriteBoolean("OK", true);
         json.WriteString("Now", time.GetUtcNow().ToString("yyyy-MM-dd'T'HH:mm:ss.fffffff'Z'", CultureInfo.InvariantCulture));
         json.WriteEndObject();
+    }
+
+    /// <summary>The routes that need a transport.</summary>
+    private sealed class MemberRoutes
+    {
+        private readonly PeerTransport _transport;
+        private readonly RaftEndpoints _raft;
+        private readonly QuestionEndpoints _questions;
+        private readonly StateEndpoint _state;
+
+        public MemberRoutes(PeerTransport transport)
+        {
+            var senders = new SenderVerifier(transport);
+            _transport = transport;
+            _raft = new RaftEndpoints(transport);
+            _questions = new QuestionEndpoints(transport.Receiver, new PromotionAuthorizer(transport, senders));
+            _state = new StateEndpoint(transport, senders);
+        }
+
+        public Task? TryHandleAsync(HttpContext context) => context.Request.Path.Value == PendingRequests.Path
+            ? ConfirmationEndpoint.HandleAsync(context, _transport.Options.MemberId, _transport.Pending)
+            : _raft.TryHandleAsync(context) ?? _questions.TryHandleAsync(context) ?? _state.TryHandleAsync(context);
     }
 }

@@ -13,7 +13,7 @@ using Microsoft.AspNetCore.Http;
 namespace EtcdNet.Peer.Listening;
 
 /// <summary>Answers what followers pass on to their leader; codes and texts are etcd's (surface section 5.1).</summary>
-internal sealed class QuestionEndpoints(IPeerReceiver receiver)
+internal sealed class QuestionEndpoints(IPeerReceiver receiver, PromotionAuthorizer promotions)
 {
     private const string PromotePath = "/members/promote/";
     private const int QuestionBytesMax = 64 << 10;
@@ -86,7 +86,7 @@ internal sealed class QuestionEndpoints(IPeerReceiver receiver)
             return;
         }
 
-        var members = await receiver.PromoteAsync(id, context.RequestAborted).ConfigureAwait(false);
+        var members = await promotions.PromoteAsync(context, id).ConfigureAwait(false);
         await JsonAnswer.WriteAsync(context, json =>
         {
             json.WriteStartArray();
@@ -144,6 +144,7 @@ internal sealed class QuestionEndpoints(IPeerReceiver receiver)
         _ when error.Message == EtcdError.MemberNotFound.Message => StatusCodes.Status404NotFound,
         _ when error.Message == EtcdError.MemberNotLearner.Message || error.Message == EtcdError.LearnerNotReady.Message => StatusCodes.Status412PreconditionFailed,
         _ when error.Message.StartsWith(EtcdError.Timeout.Message, StringComparison.Ordinal) => StatusCodes.Status408RequestTimeout,
+        _ when AuthErrors.Find(error.Message) is not null => StatusCodes.Status403Forbidden,
         _ => StatusCodes.Status400BadRequest,
     };
 

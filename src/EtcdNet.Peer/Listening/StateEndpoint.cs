@@ -5,10 +5,12 @@ using Microsoft.AspNetCore.Http.Features;
 
 namespace EtcdNet.Peer.Listening;
 
-/// <summary>Gives the state to a member whose store is damaged. It starts with it, and goes on from its own log.</summary>
-internal sealed class StateEndpoint(PeerTransport transport)
+/// <summary>Sends the state to a member whose store is damaged, once that member has confirmed the request.</summary>
+internal sealed class StateEndpoint(PeerTransport transport, SenderVerifier senders)
 {
     public const string Path = "/etcdnet/state";
+
+    private readonly RefusedRequests _rejected = new(transport.Options, transport.Log);
 
     /// <returns>Null when the path belongs to somebody else.</returns>
     public Task? TryHandleAsync(HttpContext context) => context.Request.Path.Value == Path ? HandleAsync(context) : null;
@@ -21,22 +23,13 @@ internal sealed class StateEndpoint(PeerTransport transport)
             await PlainText.WriteAsync(context, StatusCodes.Status405MethodNotAllowed, "Method Not Allowed").ConfigureAwait(false);
             return;
         }
-        if (context.Request.Headers[PeerHeaders.ClusterId] != PeerHeaders.Hex(transport.Options.ClusterId))
+        if (await VerifyAsync(context).ConfigureAwait(false) is { } failure)
         {
-            await PlainText.WriteAsync(context, StatusCodes.Status412PreconditionFailed, PeerHeaders.ClusterMismatch).ConfigureAwait(false);
+            _rejected.Note(context, "a request for the state", failure.Reason);
+            await PlainText.WriteAsync(context, failure.Status, failure.Reason).ConfigureAwait(false);
             return;
         }
-        if (!PeerHeaders.TryParseId(context.Request.Headers[PeerHeaders.From], out ulong from) || transport.Receiver.IsRemoved(from) || transport.FindMember(from) is null)
-        {
-            await PlainText.WriteAsync(context, StatusCodes.Status403Forbidden, "only members of the cluster get the state").ConfigureAwait(false);
-            return;
-        }
-        // Whoever reaches the port can claim to be a member, and this is everything, with the hashes of passwords. Only accepted certificates get here.
-        if (transport.Receiver.IsAuthEnabled && context.Features.Get<ITlsConnectionFeature>()?.ClientCertificate is null)
-        {
-            await PlainText.WriteAsync(context, StatusCodes.Status403Forbidden, "with authentication the state is only given to members that show a certificate (--peer-client-cert-auth)").ConfigureAwait(false);
-            return;
-        }
+        _ = PeerHeaders.TryParseId(context.Request.Headers[PeerHeaders.From], out ulong from);
         using IOutgoingSnapshot? state = await transport.Receiver.CaptureAsync(context.RequestAborted).ConfigureAwait(false);
         if (state is null)
         {
@@ -45,6 +38,22 @@ internal sealed class StateEndpoint(PeerTransport transport)
         }
         transport.Log.Information("sending the state at index {Index} to member {RemotePeerId:x}, whose own is damaged", state.Metadata.Index, from);
         await SendAsync(context, state, transport.Metrics.LabelOf(from)).ConfigureAwait(false);
+    }
+
+    private async Task<VerificationFailure?> VerifyAsync(HttpContext context)
+    {
+        if (context.Request.Headers[PeerHeaders.ClusterId] != PeerHeaders.Hex(transport.Options.ClusterId))
+            return new(StatusCodes.Status412PreconditionFailed, PeerHeaders.ClusterMismatch);
+        // The state includes password hashes. Only certificates that the listener has accepted get here.
+        if (transport.Receiver.IsAuthEnabled
+            && context.Features.Get<ITlsConnectionFeature>()?.ClientCertificate is null)
+        {
+            return new(
+                StatusCodes.Status403Forbidden,
+                "with authentication the state is only given to members that show a certificate "
+                + "(--peer-client-cert-auth)");
+        }
+        return await senders.VerifyAsync(context).ConfigureAwait(false);
     }
 
     private async Task SendAsync(HttpContext context, IOutgoingSnapshot state, string label)

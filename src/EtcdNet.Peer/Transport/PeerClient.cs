@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Net;
 using System.Net.Http.Headers;
+using System.Text;
 using System.Text.Json;
 using EtcdNet.Peer.Wire;
 using EtcdNet.Protocol.Etcdserverpb;
@@ -53,10 +54,11 @@ public sealed class PeerClient(PeerTransport transport) : IPeerClient
     }
 
     /// <inheritdoc/>
-    public async ValueTask<IReadOnlyList<Member>> PromoteAsync(ulong leader, ulong id, CancellationToken cancellation)
+    public async ValueTask<IReadOnlyList<Member>> PromoteAsync(
+        ulong leader, ulong id, ForwardedUser user, CancellationToken cancellation)
     {
         var path = string.Create(CultureInfo.InvariantCulture, $"/members/promote/{id}");
-        var (status, body) = await PostAsync(leader, path, null, cancellation).ConfigureAwait(false);
+        var (status, body) = await PostAsync(leader, path, null, cancellation, user).ConfigureAwait(false);
         switch (status)
         {
             case HttpStatusCode.OK:
@@ -69,6 +71,8 @@ public sealed class PeerClient(PeerTransport transport) : IPeerClient
                 throw (notReady ? EtcdError.LearnerNotReady : EtcdError.MemberNotLearner).ToException();
             case HttpStatusCode.BadRequest when body.AsSpan().IndexOf("not enough started members"u8) >= 0:
                 throw EtcdError.MemberNotEnoughStarted.ToException();
+            case HttpStatusCode.Forbidden when AuthErrors.Find(Encoding.UTF8.GetString(body).TrimEnd()) is { } denied:
+                throw denied.ToException();
             default:
                 throw Failure(status);
         }
@@ -106,7 +110,8 @@ public sealed class PeerClient(PeerTransport transport) : IPeerClient
     private static EtcdException Failure(HttpStatusCode status) =>
         (status == HttpStatusCode.RequestTimeout ? EtcdError.Timeout : EtcdError.NotLeader).ToException();
 
-    private async Task<(HttpStatusCode Status, byte[] Body)> PostAsync(ulong leader, string path, IMessage? question, CancellationToken cancellation)
+    private async Task<(HttpStatusCode Status, byte[] Body)> PostAsync(
+        ulong leader, string path, IMessage? question, CancellationToken cancellation, ForwardedUser user = default)
     {
         if (transport.FindMember(leader) is not { } peer)
             throw EtcdError.NotLeader.ToException();
@@ -115,6 +120,10 @@ public sealed class PeerClient(PeerTransport transport) : IPeerClient
         watch.Expect(link.Options.QuestionTimeout);
         using var request = link.Request(HttpMethod.Post, link.Urls.Current, path);
         request.Content = new ByteArrayContent(question?.ToByteArray() ?? []) { Headers = { ContentType = Protobuf } };
+        // etcd expects the token without a scheme.
+        if (user.Token is { } token && !token.AsSpan().ContainsAnyExceptInRange('!', '~'))
+            request.Headers.TryAddWithoutValidation("Authorization", token);
+        using var pending = user.Name is { } name ? transport.Pending.Register(request, leader, name) : null;
         try
         {
             using var answer = await link.Http.SendAsync(request, watch.Token).ConfigureAwait(false);

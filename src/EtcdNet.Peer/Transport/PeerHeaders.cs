@@ -14,6 +14,11 @@ internal static class PeerHeaders
     public const string To = "X-Raft-To";
     public const string PeerUrls = "X-PeerURLs";
 
+    // EtcdNet's own headers, which etcd ignores. See PendingRequests.
+    public const string Nonce = "X-Etcdnet-Nonce";
+    public const string User = "X-Etcdnet-User";
+    public const string RequestDigest = "X-Etcdnet-Request-Digest";
+
     /// <summary>
     /// The oldest release that this one talks to. Members below it read it in each request and keep away on their own account, so that
     /// nothing of what they do not know reaches them from here. (etcd says 3.0.0.)

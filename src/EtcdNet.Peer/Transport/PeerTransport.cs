@@ -48,6 +48,8 @@ public sealed class PeerTransport : IPeerTransport, IAsyncDisposable
 
     internal IPeerReceiver Receiver => _receiver;
 
+    internal PendingRequests Pending { get; } = new();
+
     /// <inheritdoc/>
     public void Send(Message message)
     {
@@ -63,7 +65,8 @@ public sealed class PeerTransport : IPeerTransport, IAsyncDisposable
     {
         ArgumentNullException.ThrowIfNull(message);
         ArgumentNullException.ThrowIfNull(state);
-        if (_peers.TryGetValue(message.To, out var peer))
+        // As in etcd, a snapshot goes only to a registered URL, never to one that a caller has supplied.
+        if (FindMember(message.To) is { } peer)
         {
             peer.SendSnapshot(message, state);
             return;

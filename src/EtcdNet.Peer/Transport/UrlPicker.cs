@@ -7,6 +7,8 @@ internal sealed class UrlPicker(IReadOnlyList<Uri> urls)
 
     public Uri Current => _state.Current;
 
+    public IReadOnlyList<Uri> All => _state.Urls;
+
     /// <summary>Nobody answered at this URL; ignored when it is not in use any more.</summary>
     public void Failed(Uri url)
     {

@@ -27,7 +27,8 @@ public interface IPeerClient
 
     /// <summary>Asks the leader to make a learner a voter; gives the members after that.</summary>
     /// <exception cref="StateMachine.Errors.EtcdException">
-    /// MemberNotFound, MemberNotLearner, LearnerNotReady; a time-out, or NotLeader when the asked one leads no more.
+    /// MemberNotFound, MemberNotLearner, LearnerNotReady, an authorization error, a timeout, or NotLeader.
     /// </exception>
-    ValueTask<IReadOnlyList<Member>> PromoteAsync(ulong leader, ulong id, CancellationToken cancellation);
+    ValueTask<IReadOnlyList<Member>> PromoteAsync(
+        ulong leader, ulong id, ForwardedUser user, CancellationToken cancellation);
 }

@@ -68,7 +68,14 @@ public interface IPeerReceiver
     /// <exception cref="StateMachine.Errors.EtcdException">This member does not lead, or is not up to date in time.</exception>
     ValueTask<LeaseTimeToLiveResponse?> LeaseTimeToLiveAsync(LeaseTimeToLiveRequest request, CancellationToken cancellation);
 
-    /// <summary>Makes a learner a voter; gives the members after that.</summary>
-    /// <exception cref="StateMachine.Errors.EtcdException">MemberNotFound, MemberNotLearner, LearnerNotReady, or a time-out.</exception>
-    ValueTask<IReadOnlyList<Member>> PromoteAsync(ulong id, CancellationToken cancellation);
+    /// <summary>Makes a learner a voter, writes an audit line, and returns the members.</summary>
+    /// <param name="id">The learner.</param>
+    /// <param name="user">Needs the root role while authentication is on. Its name is trusted as given.</param>
+    /// <param name="remote">The follower's address, for the audit line.</param>
+    /// <param name="cancellation">Signals that the follower has disconnected.</param>
+    /// <exception cref="StateMachine.Errors.EtcdException">
+    /// An authorization error, NotLeader, MemberNotFound, MemberNotLearner, LearnerNotReady, or a timeout.
+    /// </exception>
+    ValueTask<IReadOnlyList<Member>> PromoteAsync(
+        ulong id, ForwardedUser user, string remote, CancellationToken cancellation);
 }

@@ -57,7 +57,8 @@ internal sealed class MembershipChanges(
 
     /// <summary>Makes a learner a voter; passed on to the leader, which alone knows how far the learner is.</summary>
     /// <exception cref="EtcdException">MemberNotFound, MemberNotLearner, LearnerNotReady, MemberNotEnoughStarted; or what proposals throw.</exception>
-    public async ValueTask<IReadOnlyList<Member>> PromoteAsync(ulong id, CancellationToken cancellation)
+    public async ValueTask<IReadOnlyList<Member>> PromoteAsync(
+        ulong id, ForwardedUser user, CancellationToken cancellation)
     {
         long started = time.GetTimestamp();
         bool isUnknown = false;
@@ -70,7 +71,11 @@ internal sealed class MembershipChanges(
                 if (now.IsLeader)
                     return await PromoteHereAsync(id, cancellation).ConfigureAwait(false);
                 if (now.Leader != 0 && client() is { } link)
-                    return await LeaderQuestion.AskAsync(now, asking => link.PromoteAsync(now.Leader, id, asking), cancellation).ConfigureAwait(false);
+                {
+                    return await LeaderQuestion
+                        .AskAsync(now, asking => link.PromoteAsync(now.Leader, id, user, asking), cancellation)
+                        .ConfigureAwait(false);
+                }
             }
             catch (EtcdException error) when (error.Message == EtcdError.NotLeader.Message)
             {

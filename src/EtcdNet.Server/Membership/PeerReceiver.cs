@@ -17,14 +17,16 @@ namespace EtcdNet.Server.Membership;
 /// <param name="inbox">Takes messages and snapshots.</param>
 /// <param name="removed">Called when another member says that this one was removed.</param>
 /// <param name="leases">Knows the time of leases.</param>
-/// <param name="changes">Promotes learners.</param>
+/// <param name="promote">Authorizes and runs a forwarded promotion.</param>
 /// <param name="machine">The replicated state.</param>
 /// <param name="own">Hashes it.</param>
 /// <param name="runOnApplier">Runs something between two batches; false when the applier has stopped.</param>
 /// <param name="capture">Pins the state, on the applier's thread.</param>
 /// <param name="stopped">Signals that the member has stopped.</param>
 internal sealed class PeerReceiver(
-    PeerInbox inbox, Action removed, LeaseRouter leases, MembershipChanges changes, StateMachine.StateMachine machine, LocalKvHasher own,
+    PeerInbox inbox, Action removed, LeaseRouter leases,
+    Func<ulong, ForwardedUser, string, CancellationToken, ValueTask<IReadOnlyList<Member>>> promote,
+    StateMachine.StateMachine machine, LocalKvHasher own,
     Func<Action, bool> runOnApplier, Func<IOutgoingSnapshot?> capture, CancellationToken stopped) : IPeerReceiver
 {
     /// <inheritdoc/>
@@ -96,5 +98,7 @@ internal sealed class PeerReceiver(
         leases.TimeToLiveHereAsync(request, cancellation);
 
     /// <inheritdoc/>
-    public ValueTask<IReadOnlyList<Member>> PromoteAsync(ulong id, CancellationToken cancellation) => changes.PromoteHereAsync(id, cancellation);
+    public ValueTask<IReadOnlyList<Member>> PromoteAsync(
+        ulong id, ForwardedUser user, string remote, CancellationToken cancellation) =>
+        promote(id, user, remote, cancellation);
 }

@@ -79,11 +79,10 @@ public sealed class ClusterService
     public async ValueTask<MemberPromoteResponse> MemberPromoteAsync(MemberPromoteRequest request, CallContext call)
     {
         Caller caller = await _guard.RequireAdminAsync(call).ConfigureAwait(false);
-        string subject = $"{request.ID:x}";
-        Task<IReadOnlyList<StateMachine.Cluster.Member>> promoting = _changes.PromoteAsync(request.ID, call.Cancellation).AsTask();
-        await _audit.WatchAsync(new ValueTask(promoting), "MemberPromote", subject, caller, call).ConfigureAwait(false);
-        IReadOnlyList<StateMachine.Cluster.Member> members = await promoting.ConfigureAwait(false);
-        _audit.Note("MemberPromote", subject, caller, call);
+        ForwardedUser user = caller.IsNobody ? default : new ForwardedUser(call.Token, caller.Name);
+        IReadOnlyList<StateMachine.Cluster.Member> members = await AuditPromotionAsync(
+            _changes.PromoteAsync(request.ID, user, call.Cancellation).AsTask(), request.ID, caller, call)
+            .ConfigureAwait(false);
         var response = new MemberPromoteResponse { Header = _headers.Header(0) };
         response.Members.AddRange(members.Select(ToMessage));
         return response;
@@ -98,6 +97,27 @@ public sealed class ClusterService
         var response = new MemberListResponse { Header = _headers.Header(0) };
         response.Members.AddRange(_members.Members.Select(ToMessage));
         return response;
+    }
+
+    /// <inheritdoc cref="IPeerReceiver.PromoteAsync"/>
+    internal async ValueTask<IReadOnlyList<StateMachine.Cluster.Member>> PromoteForwardedAsync(
+        ulong id, ForwardedUser user, string remote, CancellationToken cancellation)
+    {
+        var call = new CallContext
+        {
+            Token = user.Token, CertificateUser = user.Name, Remote = remote, Cancellation = cancellation,
+        };
+        Caller caller = await _guard.RequireAdminAsync(call).ConfigureAwait(false);
+        return await AuditPromotionAsync(_changes.PromoteHereAsync(id, cancellation).AsTask(), id, caller, call)
+            .ConfigureAwait(false);
+    }
+
+    private async Task<T> AuditPromotionAsync<T>(Task<T> promotion, ulong id, Caller caller, CallContext call)
+    {
+        string subject = $"{id:x}";
+        await _audit.WatchAsync(new ValueTask(promotion), "MemberPromote", subject, caller, call).ConfigureAwait(false);
+        _audit.Note("MemberPromote", subject, caller, call);
+        return await promotion.ConfigureAwait(false);
     }
 
     private static Protocol.Etcdserverpb.Member ToMessage(StateMachine.Cluster.Member member)

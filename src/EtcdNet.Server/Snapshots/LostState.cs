@@ -33,9 +33,15 @@ internal sealed class LostState(IStateSource source, MemberOptions options, IDis
     /// <exception cref="OperationCanceledException">The process is to end.</exception>
     public IEnumerable<StateFetcher> Givers(WalMetadata self, IReadOnlyList<Checkpoint> damaged)
     {
-        List<Giver> givers = [.. damaged.SelectMany(checkpoint => UrlsOfOthers(checkpoint, self.MemberId)).Distinct().Select(static url => new Giver(url))];
+        List<Giver> givers =
+            [.. damaged.SelectMany(checkpoint => Others(checkpoint, self.MemberId)).DistinctBy(peer => peer.Url)];
         if (givers.Count > 0)
-            _log.ForContext("peer-urls", Urls(givers)).Warning("the store is damaged, and none of the checkpoints can be used; asking the other members for the state");
+        {
+            _log.ForContext("peer-urls", Urls(givers)).Warning(
+                "the store is damaged, and none of the checkpoints can be used; "
+                + "asking the other members for the state");
+            source.Listen(self.MemberId);
+        }
         for (TimeSpan pause = s_pauseMin; givers.Count > 0; pause = pause * 2 < s_pauseMax ? pause * 2 : s_pauseMax)
         {
             foreach (Giver giver in givers)
@@ -62,7 +68,7 @@ internal sealed class LostState(IStateSource source, MemberOptions options, IDis
         giver.HasGiven = false;
         try
         {
-            using Stream stream = source.Open(self.MemberId, self.ClusterId, giver.Url);
+            using Stream stream = source.Open(self.MemberId, self.ClusterId, giver.Id, giver.Url);
             StateImage image = StateStream.Read(StateStream.ReadOpening(stream), stream, backend, () => ThrowWithoutRoom(backend), RefuseLaterRelease);
             new StateMachine.StateMachine(backend, options.LeaseTtlMin, options.MaxLearners).Restore(image, backend);
             _log.ForContext("address", giver.Url).ForContext("index", image.AppliedIndex).ForContext("revision", image.Revision).Information("took over the state of another member in the place of the damaged one");
@@ -101,8 +107,10 @@ internal sealed class LostState(IStateSource source, MemberOptions options, IDis
 
     private static string[] Urls(IEnumerable<Giver> givers) => [.. givers.Select(static giver => giver.Url)];
 
-    private static IEnumerable<string> UrlsOfOthers(Checkpoint checkpoint, ulong self) =>
-        SmallState.Parser.ParseFrom(checkpoint.Image.SmallState.Span).Members.Select(MemberCodec.Read).Where(member => member.Id != self).SelectMany(static member => member.PeerUrls);
+    private static IEnumerable<Giver> Others(Checkpoint checkpoint, ulong self) =>
+        SmallState.Parser.ParseFrom(checkpoint.Image.SmallState.Span).Members.Select(MemberCodec.Read)
+            .Where(member => member.Id != self)
+            .SelectMany(static member => member.PeerUrls.Select(url => new Giver(member.Id, url)));
 
     private void ThrowWithoutRoom(FasterBackend backend)
     {
@@ -112,8 +120,10 @@ internal sealed class LostState(IStateSource source, MemberOptions options, IDis
     }
 
     /// <summary>Somebody to ask.</summary>
-    private sealed class Giver(string url)
+    private sealed class Giver(ulong id, string url)
     {
+        public ulong Id => id;
+
         public string Url => url;
 
         /// <summary>The last answer was a whole state.</summary>

@@ -1,6 +1,8 @@
 using System.Net;
+using EtcdNet.Peer.Tests.Support;
 using EtcdNet.Peer.Transport;
 using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Raft;
 using EtcdNet.Server;
 using EtcdNet.Server.Services;
 using EtcdNet.StateMachine.Errors;
@@ -11,7 +13,6 @@ using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.Extensions.Logging;
-using Serilog.Core;
 
 namespace EtcdNet.Peer.Tests.Cluster;
 
@@ -32,6 +33,20 @@ internal sealed class ClusterMember(int port, IReadOnlyList<int> cluster) : IAsy
 
     public ulong AppliedIndex => _member!.Status.Current.AppliedIndex;
 
+    public string PeerUrl => Url(port);
+
+    public MemberServices Services => _member!.Services;
+
+    public PeerClient Client => new(_transport!);
+
+    public LogLines Log { get; } = new();
+
+    /// <summary>Makes this leader believe that another member has all applied entries.</summary>
+    public void Acknowledge(ulong from) => _member!.Receiver.Receive(from, new Message
+    {
+        Type = MessageType.AppResp, From = from, To = Id, Term = _member.Status.Current.Term, Index = AppliedIndex,
+    });
+
     private static string Url(int port) => $"http://127.0.0.1:{port}";
 
     public async Task StartAsync()
@@ -42,12 +57,13 @@ internal sealed class ClusterMember(int port, IReadOnlyList<int> cluster) : IAsy
                 Name = $"m{port}", DataDirectory = _files.At("data"), PeerUrls = [Url(port)], ClientUrls = ["http://127.0.0.1:1"],
                 InitialCluster = [.. cluster.Select(p => (IReadOnlyList<string>)[Url(p)])],
                 Store = new FasterOptions { PageBits = 21, MemoryBits = 23, SegmentBits = 24 },
+                BcryptCost = 4, StrictReconfigurationCheck = false,
             },
-            e => _fatal = e, TimeProvider.System, Logger.None);
+            e => _fatal = e, TimeProvider.System, Log.NewLogger());
         var status = _member.Status.Current;
         _transport = new PeerTransport(
             new PeerTransportOptions { MemberId = status.MemberId, ClusterId = status.ClusterId, AdvertisedUrls = [Url(port)] },
-            _member.Receiver, new Prometheus.CollectorRegistry(), Logger.None);
+            _member.Receiver, new Prometheus.CollectorRegistry(), Log.NewLogger());
         var endpoints = new PeerEndpoints(_member.Machine.Members, status.ClusterId, () => """{"etcdserver":"3.6.14","etcdnet":"test"}""", TimeProvider.System, _transport);
 
         var builder = WebApplication.CreateSlimBuilder();
@@ -56,7 +72,7 @@ internal sealed class ClusterMember(int port, IReadOnlyList<int> cluster) : IAsy
         _web = builder.Build();
         _web.Run(endpoints.HandleAsync);
         await _web.StartAsync();
-        _member.Connect(_transport);
+        _member.Connect(_transport, Client);
         using var limit = new CancellationTokenSource(Support.Wait.Limit);
         await _member.StartAsync(limit.Token);
     }

@@ -47,5 +47,7 @@ internal abstract class SilentReceiver : IPeerReceiver
     public virtual ValueTask<LeaseTimeToLiveResponse?> LeaseTimeToLiveAsync(LeaseTimeToLiveRequest request, CancellationToken cancellation) =>
         throw EtcdError.NotLeader.ToException();
 
-    public virtual ValueTask<IReadOnlyList<Member>> PromoteAsync(ulong id, CancellationToken cancellation) => throw EtcdError.NotLeader.ToException();
+    public virtual ValueTask<IReadOnlyList<Member>> PromoteAsync(
+        ulong id, ForwardedUser user, string remote, CancellationToken cancellation) =>
+        throw EtcdError.NotLeader.ToException();
 }

@@ -2,6 +2,7 @@ using System.Text;
 using EtcdNet.Peer.Tests.Support;
 using EtcdNet.Peer.Transport;
 using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Server.Consensus;
 using EtcdNet.Server.Membership;
 using EtcdNet.StateMachine.Errors;
 using Member = EtcdNet.StateMachine.Cluster.Member;
@@ -26,7 +27,7 @@ public sealed class QuestionTests
     public async Task A_learner_is_promoted_through_the_leader()
     {
         await using var cluster = await Pair.StartAsync();
-        var members = await cluster.Client.PromoteAsync(2, 5, CancellationToken.None);
+        var members = await cluster.Client.PromoteAsync(2, 5, default, CancellationToken.None);
         Assert.Equal((5ul, "five", false), (members.Single().Id, members.Single().Name, members.Single().IsLearner));
     }
 
@@ -38,7 +39,8 @@ public sealed class QuestionTests
     {
         await using var cluster = await Pair.StartAsync();
         cluster.Questions.Error = error;
-        var thrown = await Assert.ThrowsAsync<EtcdException>(async () => await cluster.Client.PromoteAsync(2, 5, CancellationToken.None));
+        var thrown = await Assert.ThrowsAsync<EtcdException>(
+            async () => await cluster.Client.PromoteAsync(2, 5, default, CancellationToken.None));
         Assert.Equal((error.Code, error.Message), (thrown.Code, thrown.Message));
     }
 
@@ -183,7 +185,8 @@ public sealed class QuestionTests
             return ValueTask.FromResult<LeaseTimeToLiveResponse?>(answer);
         }
 
-        public override ValueTask<IReadOnlyList<Member>> PromoteAsync(ulong id, CancellationToken cancellation)
+        public override ValueTask<IReadOnlyList<Member>> PromoteAsync(
+            ulong id, ForwardedUser user, string remote, CancellationToken cancellation)
         {
             ThrowIfAsked(Error ?? id switch
             {

@@ -12,7 +12,7 @@ public sealed class StateEndpointTests
     private const string Member = "2";
 
     [Theory]
-    [InlineData(Member, "8d9fa1f3dd2c1d34", false, HttpStatusCode.ServiceUnavailable, "this member has no state yet")]
+    [InlineData(Member, "8d9fa1f3dd2c1d34", false, HttpStatusCode.Forbidden, "the request has no proof")]
     [InlineData(Member, "8d9fa1f3dd2c1d34", true, HttpStatusCode.Forbidden, "with authentication the state is only given")]
     [InlineData(Member, "1", false, HttpStatusCode.PreconditionFailed, "cluster ID mismatch")]
     [InlineData("77", "8d9fa1f3dd2c1d34", false, HttpStatusCode.Forbidden, "only members of the cluster")]
@@ -37,12 +37,15 @@ public sealed class StateEndpointTests
     public async Task Who_is_refused_need_not_ask_again(ulong from, bool hasUsers, bool later)
     {
         await using var peer = await TestPeer.StartAsync(1, receiver: new Receiver { IsAuthEnabled = hasUsers });
-        await using var other = await TestPeer.StartAsync(2);
-        peer.Knows(other);
-        using var download = new StateDownload(null, null, TimeProvider.System, CancellationToken.None);
-        Exception? error = await Record.ExceptionAsync(() => Task.Run(() => download.Open(from, TestPeer.ClusterId, peer.Url.ToString())));
+        await using var other = await TestPeer.StartAsync(3);
+        peer.Knows((2, other.Url));
+        using var download = NewDownload(CancellationToken.None);
+        Exception? error = await Record.ExceptionAsync(
+            () => Task.Run(() => download.Open(from, TestPeer.ClusterId, 1, peer.Url.ToString())));
         Assert.Equal(later ? typeof(IOException) : typeof(StateRefusedException), error?.GetType());
-        Assert.Contains(later ? "503 Service Unavailable: this member has no state yet" : "403 Forbidden: ", error!.Message, StringComparison.Ordinal);
+        Assert.Contains(
+            later ? "503 Service Unavailable: cannot confirm the request" : "403 Forbidden: ",
+            error!.Message, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -50,8 +53,9 @@ public sealed class StateEndpointTests
     {
         using var listener = new TcpListener(IPAddress.Loopback, 0);
         listener.Start();
-        using var download = new StateDownload(null, null, TimeProvider.System, CancellationToken.None);
-        Task<Stream> opening = Task.Run(() => download.Open(2, TestPeer.ClusterId, $"http://{listener.LocalEndpoint}"));
+        using var download = NewDownload(CancellationToken.None);
+        Task<Stream> opening = Task.Run(
+            () => download.Open(2, TestPeer.ClusterId, 1, $"http://{listener.LocalEndpoint}"));
         using RawHttp asker = await RawHttp.AcceptAsync(listener);
         await asker.WriteAsync("HTTP/1.1 200 OK\r\nX-Server-Version: 3.8.1\r\nX-Min-Cluster-Version: 3.7.0\r\nContent-Length: 0\r\n\r\n");
         StateRefusedException refused = await Assert.ThrowsAsync<StateRefusedException>(() => opening.WaitAsync(Wait.Limit));
@@ -66,10 +70,10 @@ public sealed class StateEndpointTests
         using var listener = new TcpListener(IPAddress.Loopback, 0);
         listener.Start();
         using var stop = new CancellationTokenSource();
-        using var download = new StateDownload(null, null, TimeProvider.System, stop.Token);
+        using var download = NewDownload(stop.Token);
         Task reading = Task.Run(() =>
         {
-            using Stream stream = download.Open(2, TestPeer.ClusterId, $"http://{listener.LocalEndpoint}");
+            using Stream stream = download.Open(2, TestPeer.ClusterId, 1, $"http://{listener.LocalEndpoint}");
             stream.ReadExactly(new byte[100]);
         });
         using RawHttp asker = await RawHttp.AcceptAsync(listener);
@@ -78,6 +82,9 @@ public sealed class StateEndpointTests
         Exception? error = await Record.ExceptionAsync(() => reading.WaitAsync(TimeSpan.FromSeconds(8)));
         Assert.True(error is OperationCanceledException or IOException, $"{error}");
     }
+
+    private static StateDownload NewDownload(CancellationToken stop) =>
+        new(null, null, static _ => Task.CompletedTask, TimeProvider.System, stop);
 
     private sealed class Receiver : SilentReceiver;
 }

@@ -20,5 +20,7 @@ internal abstract class SilentClient : IPeerClient
     public virtual ValueTask<LeaseTimeToLiveResponse?> LeaseTimeToLiveAsync(ulong leader, LeaseTimeToLiveRequest request, CancellationToken cancellation) =>
         throw EtcdError.NotLeader.ToException();
 
-    public virtual ValueTask<IReadOnlyList<Member>> PromoteAsync(ulong leader, ulong id, CancellationToken cancellation) => throw EtcdError.NotLeader.ToException();
+    public virtual ValueTask<IReadOnlyList<Member>> PromoteAsync(
+        ulong leader, ulong id, ForwardedUser user, CancellationToken cancellation) =>
+        throw EtcdError.NotLeader.ToException();
 }

@@ -104,8 +104,13 @@ public sealed class LostStateTests : IDisposable, ILogEventSink
 
         public Task StopAsync() => _stop.CancelAsync();
 
-        public Stream Open(ulong member, ulong cluster, string peerUrl)
+        public ulong? Listening { get; private set; }
+
+        public void Listen(ulong member) => Listening = member;
+
+        public Stream Open(ulong member, ulong cluster, ulong peer, string peerUrl)
         {
+            Assert.Equal((member, $"http://127.0.0.1:{peer}"), (Listening, peerUrl));
             Asked.Enqueue(peerUrl);
             return Answer(peerUrl);
         }

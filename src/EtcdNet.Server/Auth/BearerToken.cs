@@ -1,7 +1,7 @@
-namespace EtcdNet.Host.Rpc;
+namespace EtcdNet.Server.Auth;
 
 /// <summary>The token in an <c>Authorization</c> header. HTTP clients may name the scheme, in letters of any case (etcd from 3.6.12 on: <c>Bearer</c> only).</summary>
-internal static class BearerToken
+public static class BearerToken
 {
     private const string Scheme = "Bearer ";
 
