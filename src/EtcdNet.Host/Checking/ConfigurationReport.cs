@@ -36,6 +36,7 @@ internal sealed record ConfigurationReport(string File, IReadOnlyList<Setting> S
             sink.Findings.AddRange(StartRefusals.Find(options, log));
             sink.Findings.AddRange(PathChecks.Find(options));
             sink.Findings.AddRange([.. ClusterRisks.Find(options), .. NetworkRisks.Find(options), .. TlsRisks.Find(options, TimeProvider.System), .. DiskRisks.Find(options, loader.Path, log)]);
+            sink.Findings.AddRange(SharedTrustRisks.Find(options, SharedTrustRisks.SystemRoots));
         }
         catch (ConfigurationException error)
         {

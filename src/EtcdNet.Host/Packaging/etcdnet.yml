@@ -45,9 +45,9 @@ initial-cluster-state: new
 #  trusted-ca-file: /etc/etcdnet/ca.crt
 #  client-cert-auth: true
 
-# TLS between members.
+# TLS between members. Use a separate CA: any certificate that is accepted here has full access to the cluster.
 #peer-transport-security:
 #  cert-file: /etc/etcdnet/peer.crt
 #  key-file: /etc/etcdnet/peer.key
-#  trusted-ca-file: /etc/etcdnet/ca.crt
+#  trusted-ca-file: /etc/etcdnet/peer-ca.crt
 #  client-cert-auth: true
