@@ -68,6 +68,27 @@ public sealed class StateConfirmationTests : IAsyncLifetime, IDisposable
     }
 
     [Fact]
+    public async Task A_member_without_a_state_can_be_asked_again()
+    {
+        string url = NewUrl();
+        Register(url);
+        _state.IsEmpty = true;
+        using StateDownload download = await ListenAsync(url);
+        IOException error = await Assert.ThrowsAsync<IOException>(() => FetchAsync(download, 1, _donor.Url));
+        Assert.EndsWith("this member has no state yet", error.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task A_snapshot_is_not_sent_to_a_URL_that_a_caller_supplied()
+    {
+        await using var leader = await TestPeer.StartAsync(3);
+        using var supplied = new FakeMember();
+        leader.Transport.AddStranger(2, supplied.Url.ToString());
+        leader.Transport.SendSnapshot(new Message { Type = MessageType.Snap, From = 3, To = 2 }, new State());
+        Assert.Equal((2ul, false), Assert.Single(leader.Receiver.SnapshotReports));
+    }
+
+    [Fact]
     public async Task A_URL_in_the_request_is_not_dialed()
     {
         using var supplied = new TcpListener(IPAddress.Loopback, 0);
@@ -209,10 +230,12 @@ public sealed class StateConfirmationTests : IAsyncLifetime, IDisposable
     {
         public int Captures { get; private set; }
 
+        public bool IsEmpty { get; set; }
+
         public override ValueTask<IOutgoingSnapshot?> CaptureAsync(CancellationToken cancellation)
         {
             Captures++;
-            return new(new State());
+            return new(IsEmpty ? null : new State());
         }
     }
 
