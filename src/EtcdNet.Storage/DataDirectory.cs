@@ -140,7 +140,7 @@ public sealed class DataDirectory : IDisposable
     private static DataDirectory OpenChecked(IDisk disk, string root, string? logDirectory)
     {
         RefuseFile(disk, root);
-        MakeWithParents(disk, root);
+        disk.CreateDirectoryWithParents(root);
         string member = Path.Combine(root, "member");
         RefuseForeign(disk, root, member);
         if (!disk.DirectoryExists(member))
@@ -161,14 +161,6 @@ public sealed class DataDirectory : IDisposable
             (directory ?? @lock).Dispose();
             throw;
         }
-    }
-
-    internal static void MakeWithParents(IDisk disk, string path)
-    {
-        if (disk.DirectoryExists(path))
-            return;
-        MakeWithParents(disk, Path.GetDirectoryName(path) ?? throw new DataDirectoryException($"directory {path} cannot be made"));
-        disk.CreateDirectoryDurably(path);
     }
 
     internal static void RefuseNeighbours(IDisk disk, string root)

@@ -73,7 +73,7 @@ public sealed class NewDataDirectory : IDisposable
             throw new DataDirectoryException($"wal-dir \"{logDirectory}\" exists");
         if (log == root || log?.StartsWith(root + Path.DirectorySeparatorChar, StringComparison.Ordinal) == true)
             throw new DataDirectoryException($"wal-dir \"{logDirectory}\" is inside of the data directory; leave it out, or name a directory elsewhere");
-        DataDirectory.MakeWithParents(disk, staging);
+        disk.CreateDirectoryWithParents(staging);
         IDisposable @lock = disk.TryLock(Path.Combine(staging, LockName))
             ?? throw new DataDirectoryException($"data-dir \"{path}\" is being made by another process");
         var made = new NewDataDirectory(newDisk, disk, root, isOwn, log, isForEtcd, @lock);
@@ -137,7 +137,7 @@ public sealed class NewDataDirectory : IDisposable
         RemoveLog(_disk);
         _disk.RemoveTree(Path.Combine(Staging, "member"));
         if (StagingLog is { } log)
-            DataDirectory.MakeWithParents(_disk, Path.GetDirectoryName(log)!);
+            _disk.CreateDirectoryWithParents(Path.GetDirectoryName(log)!);
     }
 
     private void Abandon(IDisk disk)

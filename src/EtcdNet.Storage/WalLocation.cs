@@ -55,7 +55,7 @@ internal sealed class WalLocation : IDisposable
         if (root == data || root.StartsWith(data + Path.DirectorySeparatorChar, StringComparison.Ordinal))
             throw new DataDirectoryException($"{Option} {root} is inside of the data directory {data}; give it a directory of its own");
         RefuseForeign(disk, root);
-        DataDirectory.MakeWithParents(disk, root);
+        disk.CreateDirectoryWithParents(root);
         IDisposable @lock = disk.TryLock(Path.Combine(root, LockName))
             ?? throw new DataDirectoryException($"{Option} {root} is in use: another process holds the lock {Path.Combine(root, LockName)}");
         return new WalLocation(disk, member, root, @lock);

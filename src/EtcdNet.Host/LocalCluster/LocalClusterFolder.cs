@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Net;
 using EtcdNet.Host.Configuration;
+using EtcdNet.Storage.Disk;
 
 namespace EtcdNet.Host.LocalCluster;
 
@@ -33,7 +34,7 @@ internal sealed class LocalClusterFolder(string path)
         int[] ports = firstPort is { } first ? [.. Enumerable.Range(first, needed)] : LocalPorts.Free(needed);
         LocalMember[] members = [.. ports.Chunk(PortsPerMember).Select(static (pair, index) => new LocalMember($"m{index + 1}", pair[0], pair[1]))];
         DemandFree(members, "choose another --port, or leave it out for free ones");
-        Directory.CreateDirectory(Path);
+        new FileDisk().CreateDirectoryWithParents(Path);
         File.WriteAllLines(MembersFile, members.Select(static member => $"{member.Name} {member.ClientPort} {member.PeerPort}"));
         return members;
     }

@@ -113,6 +113,21 @@ public static class DiskExtensions
         disk.SyncDirectory(Path.GetDirectoryName(path)!);
     }
 
+    /// <summary>
+    /// Durably creates a directory and its missing parents, all with mode 0700. <see cref="Directory"/> would apply a
+    /// mode only to the last one. Existing directories keep their modes.
+    /// </summary>
+    /// <param name="disk">The file system.</param>
+    /// <param name="path">An absolute path.</param>
+    public static void CreateDirectoryWithParents(this IDisk disk, string path)
+    {
+        if (disk.DirectoryExists(path))
+            return;
+        disk.CreateDirectoryWithParents(
+            Path.GetDirectoryName(path) ?? throw new IOException($"cannot create directory {path}"));
+        disk.CreateDirectoryDurably(path);
+    }
+
     /// <summary>Renames a file or directory and syncs both parent directories.</summary>
     public static void RenameDurably(this IDisk disk, string from, string to)
     {
