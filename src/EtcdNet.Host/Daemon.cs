@@ -89,6 +89,8 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
         LogStart();
         if (options.MemoryMlock)
             MemoryLock.LockAll();
+        // An embedded member does not pass through Program.
+        HomeDirectory.EnsureKnown();
         // Whatever can fail comes before the first byte of a new member: a start that failed must leave no trace.
         MemberTls tls = MemberTls.Load(options, TimeProvider.System, serverLog.Logger);
         using var addresses = ListenAddresses.Bind(options, tls);
@@ -99,6 +101,7 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
             options.PeerLocalAddress, tls.ForPeer, peers.ServeAsync, TimeProvider.System, owner.Token);
         MemberOptions settings = await new Bootstrap(watched, serverLog.Logger, tls.ForPeer).PrepareAsync(owner.Token).ConfigureAwait(false) with { States = states };
         (CollectorRegistry registry, ServerMetrics metrics) = NewMetrics();
+        using var expiry = new ExpiryMonitor(tls.Files, registry, TimeProvider.System, serverLog.Logger);
         await using OtlpExport? export = options.Telemetry.Any ? new OtlpExport(options.Telemetry, serverLog.Forwarded, registry, serverLog.Logger) : null;
         RunningMember member = OpenPatiently(settings, addresses, metrics, owner);
         bool hasFailed = false;

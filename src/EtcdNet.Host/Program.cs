@@ -12,6 +12,7 @@ var environment = new Dictionary<string, string>(StringComparer.Ordinal);
 foreach (DictionaryEntry variable in Environment.GetEnvironmentVariables())
     environment[(string)variable.Key] = (string?)variable.Value ?? "";
 
+HomeDirectory.EnsureKnown();
 bool isCommand = CommandRunner.IsCommand(args);
 if (!isCommand || args[0] == LocalClusterCommand.Definition.Name)
 {

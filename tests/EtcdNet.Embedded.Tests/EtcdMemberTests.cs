@@ -64,6 +64,19 @@ public sealed class EtcdMemberTests
     }
 
     [Fact]
+    public async Task Each_member_exports_the_expiry_of_its_own_certificates()
+    {
+        const string Series = "\netcdnet_certificate_expiry_timestamp_seconds{flag=\"peer-auto-tls\"";
+        var options = new EtcdMemberOptions { PeerUrl = "https://127.0.0.1:0", Flags = { ["peer-auto-tls"] = "true" } };
+        await using EtcdMember secure = await EtcdMember.StartAsync(options);
+        await using EtcdMember plain = await EtcdMember.StartAsync();
+        using var http = new HttpClient();
+        Assert.Contains(Series, await http.GetStringAsync(secure.ClientUrl + "/metrics"), StringComparison.Ordinal);
+        string withoutTls = await http.GetStringAsync(plain.ClientUrl + "/metrics");
+        Assert.DoesNotContain(Series, withoutTls, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task Urls_and_flags_are_those_of_etcd()
     {
         var options = new EtcdMemberOptions { ClientUrl = "http://localhost:0", Flags = { ["max-request-bytes"] = "1000", ["--listen-metrics-urls"] = "" } };

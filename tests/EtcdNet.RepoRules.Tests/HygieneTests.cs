@@ -14,6 +14,10 @@ public sealed partial class HygieneTests
     [Fact]
     public void Tests_do_not_hide() => AssertNowhere(Skip(), "tests");
 
+    /// <summary>Use <c>CreateDirectoryWithParents</c>: .NET creates missing parents with mode 0755.</summary>
+    [Fact]
+    public void Directories_are_created_with_a_private_mode() => AssertNowhere(CreateDirectory(), "src");
+
     private static void AssertNowhere(Regex pattern, string folder)
     {
         IEnumerable<string> found =
@@ -30,6 +34,9 @@ public sealed partial class HygieneTests
 
     [GeneratedRegex(@"Thread\.Sleep\(|Task\.Delay\(")]
     private static partial Regex Sleep();
+
+    [GeneratedRegex(@"\bDirectory\.CreateDirectory\(|\.CreateSubdirectory\(")]
+    private static partial Regex CreateDirectory();
 
     [GeneratedRegex(@"\bSkip\s*=|Assert\.Skip")]
     private static partial Regex Skip();

@@ -3,6 +3,7 @@ using System.Security.Authentication;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using EtcdNet.Host.Configuration;
+using EtcdNet.Host.Tls;
 
 namespace EtcdNet.Host.Client;
 
@@ -34,9 +35,10 @@ internal static class ClientTls
 
     private static SslStreamCertificateContext ReadIdentity(ClientOptions options)
     {
-        X509Certificate2Collection chain = ReadCertificates(options.FlagPrefix + "cert", options.CertFile);
-        X509Certificate2 identity = Read(options.FlagPrefix + "key", options.KeyFile, () => X509Certificate2.CreateFromPemFile(options.CertFile, options.KeyFile));
-        return SslStreamCertificateContext.Create(identity, chain, offline: true);
+        // Read separately first, so that an error names the right flag.
+        ReadCertificates(options.FlagPrefix + "cert", options.CertFile);
+        string flag = options.FlagPrefix + "key";
+        return Read(flag, options.KeyFile, () => Identity.Read(options.CertFile, options.KeyFile).Context);
     }
 
     private static X509Certificate2Collection ReadCertificates(string flag, string path)
@@ -57,6 +59,10 @@ internal static class ClientTls
         try
         {
             return read();
+        }
+        catch (TlsFileException error)
+        {
+            throw Unusable(flag, path, error.Reason);
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException or CryptographicException or ArgumentException)
         {

@@ -1,3 +1,4 @@
+using System.Formats.Asn1;
 using System.Net.Security;
 using System.Security.Authentication;
 using System.Security.Cryptography;
@@ -8,14 +9,26 @@ namespace EtcdNet.Host.Tls;
 /// <summary>The certificate that this member shows, with its key and those that lead to its authority.</summary>
 internal sealed class Identity
 {
-    private const string RsaAlgorithm = "1.2.840.113549.1.1.1";
+    /// <summary>The object identifier of RSA keys.</summary>
+    public const string RsaAlgorithm = "1.2.840.113549.1.1.1";
+
     private const string EcAlgorithm = "1.2.840.10045.2.1";
 
     private readonly Lock _gate = new();
     private Task<SharedSettings?>? _settings;
 
-    private Identity(X509Certificate2 certificate, IEnumerable<X509Certificate2> others) =>
-        Context = SslStreamCertificateContext.Create(certificate, [.. others], offline: true);
+    private Identity(X509Certificate2 withKey, X509Certificate2[] certificates, int leaf)
+    {
+        var chain = new PresentedChain(withKey, [.. certificates.Where((_, i) => i != leaf)], DateTimeOffset.UtcNow);
+        (Context, Omitted) = (chain.CreateContext(), [.. chain.Omitted]);
+        Expiries = [.. certificates.Select((each, i) => Expiry.Of(i == leaf ? "certificate" : "chain", i, each))];
+    }
+
+    /// <summary>CA certificates of the file that some verifiers may need, but that cannot be sent.</summary>
+    public IReadOnlyList<X509Certificate2> Omitted { get; }
+
+    /// <summary>When each certificate of the file expires.</summary>
+    public IReadOnlyList<Expiry> Expiries { get; }
 
     /// <summary>For a TLS connection.</summary>
     public SslStreamCertificateContext Context { get; }
@@ -27,7 +40,7 @@ internal sealed class Identity
     {
         Task<SharedSettings?> settings;
         lock (_gate)
-            settings = _settings ??= SharedSettings.TryMakeAsync(Context, versions, resumes);
+            settings = _settings ??= Task.Run(() => SharedSettings.TryCreate(Context, versions, resumes));
         return await settings.ConfigureAwait(false) is not null;
     }
 
@@ -37,15 +50,45 @@ internal sealed class Identity
     {
         X509Certificate2[] certificates = PemFile.ReadCertificates(certFile);
         byte[] key = ReadKey(keyFile);
-        foreach (X509Certificate2 certificate in certificates)
+        for (int i = 0; i < certificates.Length; i++)
         {
-            if (TryJoin(certificate, key) is { } joined)
-                return new Identity(joined, certificates.Where(other => other != certificate));
+            if (TryJoin(certificates[i], key) is not { } joined)
+                continue;
+            try
+            {
+                return new Identity(joined, certificates, i);
+            }
+            catch (Exception error) when (error is CryptographicException or NotSupportedException)
+            {
+                throw new TlsFileException(certFile, $"the certificate cannot be used for TLS: {error.Message}");
+            }
         }
-        string algorithm = certificates[0].GetKeyAlgorithm();
-        throw new TlsFileException(keyFile, algorithm is RsaAlgorithm or EcAlgorithm
-            ? $"the private key does not match the public key of {certFile}, or is damaged"
-            : $"keys of the kind that {certFile} has are not supported ({algorithm}): use RSA or EC");
+        throw new TlsFileException(keyFile, UnsupportedKeyType(key) is { } type
+            ? $"{type} keys are not supported by .NET's TLS; issue {certFile} for an RSA or ECDSA key instead"
+            : $"the private key does not match the public key of {certFile}, or is damaged");
+    }
+
+    /// <summary>Names the algorithm of a PKCS#8 key, unless it is RSA or EC.</summary>
+    private static string? UnsupportedKeyType(byte[] key)
+    {
+        try
+        {
+            AsnReader info = new AsnReader(key, AsnEncodingRules.BER).ReadSequence();
+            info.ReadIntegerBytes();
+            return info.ReadSequence().ReadObjectIdentifier() switch
+            {
+                RsaAlgorithm or EcAlgorithm => null,
+                "1.3.101.112" => "Ed25519",
+                "1.3.101.113" => "Ed448",
+                "1.2.840.113549.1.1.10" => "RSA-PSS",
+                "1.2.840.10040.4.1" => "DSA",
+                var other => other,
+            };
+        }
+        catch (AsnContentException)
+        {
+            return null;
+        }
     }
 
     private static byte[] ReadKey(string path)

@@ -1,6 +1,7 @@
 using System.Net.Security;
 using EtcdNet.Host.Configuration;
 using EtcdNet.Host.Logging;
+using EtcdNet.Storage.Disk;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Serilog;
 
@@ -15,6 +16,7 @@ internal sealed class MemberTls
     private MemberTls(EtcdOptions options, TransportSecurity clients, TransportSecurity peers, TimeProvider time, ILogger log)
     {
         _peers = peers;
+        Files = [.. clients.ExpiringFiles(""), .. peers.ExpiringFiles("peer-")];
         // Members found in the DNS may have certificates for the domain instead of their hosts.
         _domain = peers.Options.TrustedCaFile.Length == 0 ? options.DiscoverySrv : "";
         var resolver = new SystemResolver();
@@ -30,6 +32,9 @@ internal sealed class MemberTls
             listener.Secure(listen);
         };
     }
+
+    /// <summary>All loaded files of certificates and CRLs.</summary>
+    public IReadOnlyList<ExpiringFile> Files { get; }
 
     /// <summary>For listeners that serve clients.</summary>
     public Action<ListenOptions> Clients { get; }
@@ -51,7 +56,7 @@ internal sealed class MemberTls
         IReadOnlyList<EtcdUrl> clientUrls = [.. options.ListenClientUrls, .. options.ListenClientHttpUrls, .. options.ListenMetricsUrls];
         try
         {
-            TransportSecurity peers = Read(options.PeerTls, "peer", options.ListenPeerUrls);
+            TransportSecurity peers = Read(options.PeerTls, "peer", options.ListenPeerUrls, TlsRoles.Client);
             // Without a listener that wants them the files are ignored, and need not even be there.
             TransportSecurity clients = Read(clientUrls.Any(static url => url.IsTls) ? options.ClientTls : new TlsOptions(), "client", clientUrls);
             return new MemberTls(options, clients, peers, time, log);
@@ -61,7 +66,7 @@ internal sealed class MemberTls
             throw new ConfigurationException(error.Message) { LogMessage = "cannot use the files for TLS", IsFatal = true };
         }
 
-        TransportSecurity Read(TlsOptions section, string kind, IReadOnlyList<EtcdUrl> urls)
+        TransportSecurity Read(TlsOptions section, string kind, IReadOnlyList<EtcdUrl> urls, TlsRoles roles = default)
         {
             ILogger line = log.ForContext<MemberTls>();
             TlsOptions files = section with { Auto = section.Auto && section.IsEmpty };
@@ -71,7 +76,9 @@ internal sealed class MemberTls
             if (files.Auto)
             {
                 (string cert, string key) = SelfSignedCertificate.Provide(
-                    Path.Combine(options.DataDir, "fixtures", kind), urls.Where(static url => !url.IsUnix).Select(static url => url.Host), options.SelfSignedCertValidity, time, line);
+                    new FileDisk(), Path.Combine(options.DataDir, "fixtures", kind),
+                    urls.Where(static url => !url.IsUnix).Select(static url => url.Host),
+                    options.SelfSignedCertValidity, time, line);
                 files = files with { CertFile = cert, KeyFile = key };
             }
             if (!files.IsEmpty)
@@ -81,7 +88,9 @@ internal sealed class MemberTls
                         ("crl-file", files.CrlFile), ("cipher-suites", options.CipherSuites.ToArray()))
                     .Information($"starting with {kind} TLS");
             }
-            return new TransportSecurity(files, options.TlsVersions, suites, log);
+            if (urls.Any(static url => url.IsTls))
+                roles |= TlsRoles.Server;
+            return new TransportSecurity(files, options.TlsVersions, suites, log, roles);
         }
     }
 }

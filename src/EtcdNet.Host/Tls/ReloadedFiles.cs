@@ -13,6 +13,9 @@ namespace EtcdNet.Host.Tls;
 internal sealed class ReloadedFiles<T>
     where T : class
 {
+    /// <summary>Unusable files are read again this often, because changes of permissions leave no mark.</summary>
+    private static readonly TimeSpan s_retryInterval = TimeSpan.FromSeconds(1);
+
     private readonly string[] _paths;
     private readonly Func<T> _read;
     private readonly ILogger _log;
@@ -22,6 +25,7 @@ internal sealed class ReloadedFiles<T>
     private volatile Version _version;
     private long _looked;
     private string? _reported;
+    private (FileMark[] Marks, long At)? _failed;
 
     /// <param name="paths">The files. Links are followed, as Kubernetes changes them.</param>
     /// <param name="read">Reads them; an exception says what is wrong.</param>
@@ -62,17 +66,20 @@ internal sealed class ReloadedFiles<T>
             FileMark[] marks = Look();
             if (_version.Marks.SequenceEqual(marks))
                 return _version.Value;
+            // Reading may include test handshakes, which are too expensive to repeat for every connection.
+            if (_failed is var (same, at) && same.SequenceEqual(marks) && _time.GetElapsedTime(at) < s_retryInterval)
+                return _version.Value;
             try
             {
                 _version = new Version(marks, _read());
-                _reported = null;
+                (_reported, _failed) = (null, null);
                 _log.With(("files", _paths)).Information("reloaded changed files");
             }
             catch (Exception error) when (error is not OutOfMemoryException)
             {
                 if (_reported != error.Message)
                     _log.With(("files", _paths), ("error", error.Message)).Warning("cannot use changed files; what they held before stays in force");
-                _reported = error.Message;
+                (_reported, _failed) = (error.Message, (marks, _time.GetTimestamp()));
             }
             return _version.Value;
         }

@@ -10,10 +10,14 @@ namespace EtcdNet.Host.Tls;
 internal sealed class RevocationList
 {
     private readonly HashSet<string> _serials = [];
+    private readonly List<Expiry> _expiries = [];
 
     private RevocationList()
     {
     }
+
+    /// <summary>nextUpdate of each list in the file that has one. It is reported, but not enforced.</summary>
+    public IReadOnlyList<Expiry> Expiries => _expiries;
 
     /// <summary>Reads a list in DER form, or one or more in PEM form.</summary>
     /// <exception cref="TlsFileException">There is none, or it is damaged.</exception>
@@ -27,8 +31,8 @@ internal sealed class RevocationList
         var all = new RevocationList();
         try
         {
-            foreach (byte[] list in lists)
-                all.Add(list);
+            for (int i = 0; i < lists.Length; i++)
+                all.Add(lists[i], i + 1);
         }
         catch (AsnContentException error)
         {
@@ -41,20 +45,37 @@ internal sealed class RevocationList
     public bool Has(X509Certificate2 certificate) => _serials.Contains(Convert.ToHexString(certificate.SerialNumberBytes.Span));
 
     /// <summary>CertificateList of RFC 5280, section 5.1.</summary>
-    private void Add(byte[] der)
+    private void Add(byte[] der, int position)
     {
         AsnReader list = new AsnReader(der, AsnEncodingRules.DER).ReadSequence().ReadSequence();
         if (list.PeekTag().HasSameClassAndValue(Asn1Tag.Integer))
             list.ReadIntegerBytes();
         list.ReadSequence();
-        list.ReadSequence();
+        var issuer = new X500DistinguishedName(list.ReadEncodedValue().Span);
+        var times = new List<ReadOnlyMemory<byte>>();
         while (list.HasData && IsTime(list.PeekTag()))
-            list.ReadEncodedValue();
+            times.Add(list.ReadEncodedValue());
+        if (times is [_, var encoded] && TryDecodeTime(encoded) is { } nextUpdate)
+            _expiries.Add(new Expiry(Expiry.CrlKind, position, Refusal.Short(issuer.Name), "", nextUpdate));
         if (!list.HasData || !list.PeekTag().HasSameClassAndValue(Asn1Tag.Sequence))
             return;
         AsnReader entries = list.ReadSequence();
         while (entries.HasData)
             _serials.Add(Convert.ToHexString(entries.ReadSequence().ReadIntegerBytes().Span));
+    }
+
+    /// <summary>A malformed date does not invalidate the revocations.</summary>
+    private static DateTimeOffset? TryDecodeTime(ReadOnlyMemory<byte> encoded)
+    {
+        var reader = new AsnReader(encoded, AsnEncodingRules.BER);
+        try
+        {
+            return reader.PeekTag() == Asn1Tag.UtcTime ? reader.ReadUtcTime() : reader.ReadGeneralizedTime();
+        }
+        catch (AsnContentException)
+        {
+            return null;
+        }
     }
 
     private static bool IsTime(Asn1Tag tag) => tag.HasSameClassAndValue(Asn1Tag.UtcTime) || tag.HasSameClassAndValue(Asn1Tag.GeneralizedTime);

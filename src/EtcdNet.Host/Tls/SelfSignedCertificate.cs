@@ -1,10 +1,10 @@
 using System.Net;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
+using System.Text;
 using EtcdNet.Host.Logging;
+using EtcdNet.Storage.Disk;
 using Serilog;
-
-#pragma warning disable CA1416 // File modes; this server runs on Linux only.
 
 namespace EtcdNet.Host.Tls;
 
@@ -13,28 +13,33 @@ internal static class SelfSignedCertificate
 {
     private const int SerialBytes = 16;
     private const int DaysOfYear = 365;
+    private const int FileBytesMax = 1 << 20;
 
-    /// <summary>The files in the directory; made there unless both exist.</summary>
+    /// <summary>Returns the files in the directory, and durably creates them unless both are complete.</summary>
+    /// <param name="disk">The file system.</param>
     /// <param name="directory">Of this certificate alone.</param>
     /// <param name="hosts">Names and addresses that it is valid for.</param>
     /// <param name="years">How long.</param>
     /// <param name="time">The clock.</param>
     /// <param name="log">Told that one is made.</param>
-    public static (string CertFile, string KeyFile) Provide(string directory, IEnumerable<string> hosts, long years, TimeProvider time, ILogger log)
+    public static (string CertFile, string KeyFile) Provide(
+        IDisk disk, string directory, IEnumerable<string> hosts, long years, TimeProvider time, ILogger log)
     {
-        (string certFile, string keyFile) = (Path.GetFullPath(Path.Combine(directory, "cert.pem")), Path.GetFullPath(Path.Combine(directory, "key.pem")));
-        if (File.Exists(certFile) && File.Exists(keyFile))
+        directory = Path.GetFullPath(directory);
+        (string certFile, string keyFile) = (Path.Combine(directory, "cert.pem"), Path.Combine(directory, "key.pem"));
+        if (IsComplete(disk, certFile) && IsComplete(disk, keyFile))
             return (certFile, keyFile);
-        Directory.CreateDirectory(directory, UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute);
+        disk.CreateDirectoryWithParents(directory);
         using ECDsa key = ECDsa.Create(ECCurve.NamedCurves.nistP521);
         DateTimeOffset now = time.GetUtcNow();
         using X509Certificate2 certificate = Make(key, hosts, now, now.AddDays(Math.Min(years * DaysOfYear, (DateTimeOffset.MaxValue - now).Days)));
         log.With(("certificate-validity-bound-not-after", certificate.NotAfter.ToUniversalTime())).Warning("automatically generate certificates");
-        // The key last: a start that was interrupted before it begins anew.
-        File.Delete(keyFile);
-        Write(certFile, certificate.ExportCertificatePem());
+        // The key is removed first and written last, so that a crash never leaves a pair that does not match.
+        disk.Delete(keyFile);
+        disk.SyncDirectory(directory);
+        disk.Replace(certFile, Encoding.ASCII.GetBytes(certificate.ExportCertificatePem() + "\n"));
         log.With(("path", certFile)).Information("created cert file");
-        Write(keyFile, key.ExportECPrivateKeyPem());
+        disk.Replace(keyFile, Encoding.ASCII.GetBytes(key.ExportECPrivateKeyPem() + "\n"));
         log.With(("path", keyFile)).Information("created key file");
         return (certFile, keyFile);
     }
@@ -60,15 +65,7 @@ internal static class SelfSignedCertificate
         return request.Create(request.SubjectName, X509SignatureGenerator.CreateForECDsa(key), from, to, serial);
     }
 
-    private static void Write(string path, string text)
-    {
-        using var file = new FileStream(path, new FileStreamOptions
-        {
-            Mode = FileMode.Create,
-            Access = FileAccess.Write,
-            UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite,
-        });
-        using var writer = new StreamWriter(file);
-        writer.WriteLine(text);
-    }
+    /// <summary>etcd and earlier releases do not sync these files, so a crash may have truncated them.</summary>
+    private static bool IsComplete(IDisk disk, string path) =>
+        disk.FileExists(path) && PemFile.Blocks(disk.ReadAll(path, FileBytesMax)).Count > 0;
 }

@@ -25,13 +25,25 @@ internal sealed class TransportSecurity
     /// <param name="versions">Versions of TLS.</param>
     /// <param name="cipherSuites">From <see cref="CipherSuites.Policy"/>.</param>
     /// <param name="log">Told of changes.</param>
+    /// <param name="roles">The roles in which the certificates are tested with a handshake.</param>
     /// <exception cref="TlsFileException">One cannot be used.</exception>
-    public TransportSecurity(TlsOptions options, SslProtocols versions, CipherSuitesPolicy? cipherSuites, ILogger log)
+    public TransportSecurity(
+        TlsOptions options, SslProtocols versions, CipherSuitesPolicy? cipherSuites, ILogger log,
+        TlsRoles roles = TlsRoles.None)
     {
         (Options, _versions, _cipherSuites, _isSelfMade) = (options, versions, cipherSuites, options.Auto);
-        _identity = Watch(options.CertFile, [options.CertFile, options.KeyFile], () => Identity.Read(options.CertFile, options.KeyFile));
+        // Peers are configured alike: they ask for a client certificate only if this member does.
+        TlsRoles required = roles.HasFlag(TlsRoles.Server) && options.DemandsCertificate ? roles : TlsRoles.Server;
+        var check = new HandshakeCheck(versions, cipherSuites, required, log.ForContext<HandshakeCheck>());
         // One without the other is refused where certificates are used, and means nothing where they are not.
-        _callerIdentity = Watch(options.ClientKeyFile.Length > 0 ? options.ClientCertFile : "", [options.ClientCertFile, options.ClientKeyFile], () => Identity.Read(options.ClientCertFile, options.ClientKeyFile)) ?? _identity;
+        string callerCertFile = options.ClientKeyFile.Length > 0 ? options.ClientCertFile : "";
+        TlsRoles mainRoles = callerCertFile.Length == 0 ? roles : roles & TlsRoles.Server;
+        _identity = Watch(
+            options.CertFile, [options.CertFile, options.KeyFile],
+            () => check.Read(options.CertFile, options.KeyFile, mainRoles));
+        _callerIdentity = Watch(
+            callerCertFile, [callerCertFile, options.ClientKeyFile],
+            () => check.Read(callerCertFile, options.ClientKeyFile, roles & TlsRoles.Client)) ?? _identity;
         _trusted = Watch(options.TrustedCaFile, [options.TrustedCaFile], () => TrustedAuthorities.Read(options.TrustedCaFile));
         _revoked = Watch(options.CrlFile, [options.CrlFile], () => RevocationList.Read(options.CrlFile));
 
@@ -44,6 +56,22 @@ internal sealed class TransportSecurity
 
     /// <summary>What this member shows to those that it connects to; null: nothing. Another object after every change.</summary>
     public SslStreamCertificateContext? CallerCertificate => _callerIdentity?.Current.Context;
+
+    /// <summary>Returns the loaded files, for monitoring their expiry.</summary>
+    /// <param name="prefix">The prefix of the section's flags: empty or <c>peer-</c>.</param>
+    public IEnumerable<ExpiringFile> ExpiringFiles(string prefix) =>
+    [
+        .. ExpiringFile.Of(
+            prefix + (_isSelfMade ? "auto-tls" : "cert-file"), Options.CertFile, _identity, static own => own.Expiries),
+        .. ExpiringFile.Of(
+            prefix + "client-cert-file", Options.ClientCertFile, _callerIdentity == _identity ? null : _callerIdentity,
+            static own => own.Expiries),
+        .. ExpiringFile.Of(
+            prefix + "trusted-ca-file", Options.TrustedCaFile, _trusted,
+            static trusted => trusted.All.Select(static (ca, index) => Expiry.Of("ca", index, ca))),
+        .. ExpiringFile.Of(
+            (prefix == "" ? "client-" : prefix) + "crl-file", Options.CrlFile, _revoked, static crl => crl.Expiries),
+    ];
 
     /// <summary>Settings for one connection that somebody opened to this member.</summary>
     /// <param name="protocols">What can be spoken on it.</param>

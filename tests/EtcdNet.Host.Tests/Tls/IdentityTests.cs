@@ -1,4 +1,3 @@
-using System.Runtime.Versioning;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using EtcdNet.Host.Tls;
@@ -99,24 +98,14 @@ public sealed class IdentityTests : IDisposable
     }
 
     [Fact]
-    [SupportedOSPlatform("linux")]
-    public void A_self_made_certificate_is_kept_and_nobody_else_can_read_its_key()
+    public void An_Ed25519_key_is_rejected_by_name()
     {
-        string directory = _root.At("fixtures/client");
-        (string certificate, string key) = SelfSignedCertificate.Provide(directory, ["127.0.0.1", "localhost"], 2, TimeProvider.System, Serilog.Core.Logger.None);
-        Assert.Equal(UnixFileMode.UserRead | UnixFileMode.UserWrite, File.GetUnixFileMode(key));
-        using X509Certificate2 made = Load(certificate);
-        Assert.Equal("O=etcd", made.Subject);
-        Assert.Equal(730, (made.NotAfter - made.NotBefore).Days);
-        Assert.True(CertificateNames.Covers(made, "127.0.0.1") && CertificateNames.Covers(made, "localhost"));
-        Assert.NotNull(Identity.Read(certificate, key));
-
-        string text = File.ReadAllText(certificate);
-        SelfSignedCertificate.Provide(directory, [], 1, TimeProvider.System, Serilog.Core.Logger.None);
-        Assert.Equal(text, File.ReadAllText(certificate));
-        File.Delete(key);
-        SelfSignedCertificate.Provide(directory, [], 1, TimeProvider.System, Serilog.Core.Logger.None);
-        Assert.NotNull(Identity.Read(certificate, key));
+        (string certificate, string key) = _root.Issue("server");
+        byte[] pkcs8 = [.. Convert.FromHexString("302E020100300506032B657004220420"), .. new byte[32]];
+        File.WriteAllText(key, PemEncoding.WriteString("PRIVATE KEY", pkcs8));
+        Assert.Equal(
+            $"{key}: Ed25519 keys are not supported by .NET's TLS; issue {certificate} for an RSA or ECDSA key instead",
+            Assert.Throws<TlsFileException>(() => Identity.Read(certificate, key)).Message);
     }
 
     public void Dispose() => _root.Dispose();

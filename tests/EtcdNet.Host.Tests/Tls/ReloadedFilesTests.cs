@@ -78,6 +78,26 @@ public sealed class ReloadedFilesTests : IDisposable
     }
 
     [Fact]
+    public void Unusable_files_are_read_again_once_a_second_or_when_they_change()
+    {
+        var time = new ManualTimeProvider();
+        string path = _certificates.At("text");
+        (int reads, bool fails) = (0, false);
+        File.WriteAllText(path, "one");
+        var files = new ReloadedFiles<string>(
+            [path], () => ++reads > 0 && fails ? throw new IOException() : File.ReadAllText(path), _log.Logger,
+            time: time);
+        fails = true;
+        File.WriteAllText(path, "second");
+        Assert.Equal(("one", "one", 2), (files.Current, files.Current, reads));
+        File.WriteAllText(path, "the third");
+        Assert.Equal(("one", 3), (files.Current, reads));
+        fails = false;
+        time.Advance(TimeSpan.FromSeconds(1));
+        Assert.Equal("the third", files.Current);
+    }
+
+    [Fact]
     public void Keys_of_web_tokens_that_vanish_during_the_start_are_named()
     {
         string key = _certificates.Issue("tokens").Key;
