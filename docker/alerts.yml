@@ -78,6 +78,25 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "recent revisions cannot be restored from the backups of {{ $labels.instance }}: its log says why"
+      - alert: EtcdCertificateExpiresSoon
+        expr: (etcdnet_certificate_expiry_timestamp_seconds{job="etcd", kind!="crl"} - time()) / 86400 < 30
+        # Automatic renewal often begins 30 days before the expiry.
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.subject }} in --{{ $labels.flag }} of {{ $labels.instance }} has less than 30 days left"
+      - alert: EtcdCertificateExpiryImminent
+        expr: (etcdnet_certificate_expiry_timestamp_seconds{job="etcd", kind!="crl"} - time()) / 86400 < 3
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.subject }} in --{{ $labels.flag }} of {{ $labels.instance }} has less than 3 days left"
+      - alert: EtcdCrlOutdated
+        # Many CRLs are valid for only a few days, and an outdated one causes no outage.
+        expr: etcdnet_certificate_expiry_timestamp_seconds{job="etcd", kind="crl"} < time()
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: "the CRL of {{ $labels.subject }} in --{{ $labels.flag }} of {{ $labels.instance }} is outdated"
       - alert: EtcdManyDescriptors
         expr: process_open_fds{job="etcd"} / process_max_fds{job="etcd"} > 0.8
         for: 5m

@@ -47,6 +47,33 @@ public sealed partial class FileTests
     }
 
     [Theory]
+    [InlineData("certificate", 31, "")]
+    [InlineData("ca", 29, "EtcdCertificateExpiresSoon")]
+    [InlineData("certificate", 2, "EtcdCertificateExpiresSoon EtcdCertificateExpiryImminent")]
+    [InlineData("chain", 0, "EtcdCertificateExpiresSoon EtcdCertificateExpiryImminent")]
+    [InlineData("crl", 2, "")]
+    [InlineData("crl", 0, "EtcdCrlOutdated")]
+    public async Task Expiry_alerts_depend_on_the_kind_and_the_days_left(string kind, int days, string firing)
+    {
+        IEnumerable<string> samples = firing.Split(' ', StringSplitOptions.RemoveEmptyEntries)
+            .Select(static name => $"{{labels: '{{alertname=\"{name}\"}}', value: 1}}");
+        using var directory = new TempDirectory();
+        await File.WriteAllTextAsync(directory.At("test.yml"), $$"""
+            rule_files: ['{{DockerFolder.PathOf("alerts.yml")}}']
+            tests:
+            - interval: 1m
+              input_series:
+              - series: 'etcdnet_certificate_expiry_timestamp_seconds{job="etcd",kind="{{kind}}"}'
+                values: '{{days * 86_400}}+0x70'
+              promql_expr_test:
+              - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+                eval_time: 65m
+                exp_samples: [{{string.Join(", ", samples)}}]
+            """);
+        await AssertSucceedsAsync("promtool", "test", "rules", directory.At("test.yml"));
+    }
+
+    [Theory]
     [MemberData(nameof(ComposeFiles))]
     public async Task Compose_takes_its_files(string file)
     {

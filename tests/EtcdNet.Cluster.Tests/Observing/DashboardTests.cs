@@ -66,7 +66,8 @@ public sealed class DashboardTests
     [Fact]
     public async Task Every_panel_has_data()
     {
-        await using ProcessCluster cluster = await ProcessCluster.OnLoopbackAsync(3, "--metrics", "extensive");
+        await using ProcessCluster cluster =
+            await ProcessCluster.OnLoopbackAsync(3, "--metrics", "extensive", "--peer-auto-tls");
         await using var prometheus = new PrometheusServer(cluster.Members.Select(static member => member.Server.Endpoint));
         using var stop = new CancellationTokenSource();
         Task load = Task.WhenAll(cluster.Members.Select(member => WriteAsync(member.Server.ClientUrl, stop.Token)));
