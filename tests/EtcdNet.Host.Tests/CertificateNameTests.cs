@@ -1,6 +1,6 @@
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
-using EtcdNet.Host.Rpc;
+using EtcdNet.Host.Tls;
 
 namespace EtcdNet.Host.Tests;
 
@@ -11,14 +11,14 @@ public sealed class CertificateNameTests
     [InlineData("CN=bob", "bob")]
     [InlineData("O=root, CN=bob, C=DE", "bob")]
     [InlineData("CN=\"bob, CN=root\"", "bob, CN=root")]
-    [InlineData("O=\"x, CN=root\"", null)]
-    [InlineData("O=root", null)]
-    [InlineData("", null)]
-    public void It_is_the_common_name_and_nothing_that_looks_like_one(string subject, string? user)
+    [InlineData("O=\"x, CN=root\"", "")]
+    [InlineData("O=root", "")]
+    [InlineData("", "")]
+    public void It_is_the_common_name_and_nothing_that_looks_like_one(string subject, string user)
     {
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
         using X509Certificate2 certificate = new CertificateRequest(subject, key, HashAlgorithmName.SHA256).CreateSelfSigned(DateTimeOffset.UtcNow, DateTimeOffset.UtcNow.AddDays(1));
-        Assert.Equal(user, CertificateName.Of(certificate));
+        Assert.Equal(user, CertificateNames.CommonName(certificate));
     }
 
     [Fact]
@@ -32,6 +32,6 @@ public sealed class CertificateNameTests
         using X509Certificate2 certificate = new CertificateRequest(new X500DistinguishedName(encoded), key, HashAlgorithmName.SHA256)
             .CreateSelfSigned(DateTimeOffset.UtcNow, DateTimeOffset.UtcNow.AddDays(1));
         string[] inOrder = [.. certificate.SubjectName.EnumerateRelativeDistinguishedNames(reversed: false).Select(static part => part.GetSingleElementValue()!)];
-        Assert.Equal(inOrder[^1], CertificateName.Of(certificate));
+        Assert.Equal(inOrder[^1], CertificateNames.CommonName(certificate));
     }
 }

@@ -1,4 +1,5 @@
 using EtcdNet.Grpc;
+using EtcdNet.Host.Tls;
 using EtcdNet.Server.Auth;
 using EtcdNet.Server.Services;
 using Google.Protobuf;
@@ -27,7 +28,9 @@ internal sealed class GrpcCallContext(GrpcCall call, bool certificatesAreUsers) 
     public override string? Token => BearerToken.Of(call.Metadata("token") ?? call.Metadata("authorization"));
 
     public override string? CertificateUser =>
-        certificatesAreUsers && call.ClientCertificate is { } certificate && call.Metadata(GatewayMark) is null ? CertificateName.Of(certificate) : null;
+        certificatesAreUsers && call.ClientCertificate is { } certificate && call.Metadata(GatewayMark) is null
+            ? CertificateNames.CommonName(certificate)
+            : null;
 
     public override bool RequireLeader => call.Metadata("hasleader") == "true";
 

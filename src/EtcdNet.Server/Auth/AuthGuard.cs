@@ -179,7 +179,11 @@ public sealed class AuthGuard(AuthStore store, LeaseStore leases, ITokenProvider
             if (!auth.Enabled)
                 return new Admission(auth, Caller.Nobody);
             if (call.Token is not { } token)
-                return new Admission(auth, call.CertificateUser is { Length: > 0 } name ? new Caller(name, auth.Revision) : Caller.Nobody);
+            {
+                // An empty common name is an unknown user, as in etcd: no account can have that name.
+                string? name = call.CertificateUser;
+                return new Admission(auth, name is null ? Caller.Nobody : new Caller(name, auth.Revision));
+            }
             Caller? caller = await tokens.IdentifyAsync(token, auth.Revision, call.Cancellation).ConfigureAwait(false);
             if (ReferenceEquals(store.View, auth))
                 return new Admission(auth, caller ?? throw EtcdError.InvalidAuthToken.ToException());

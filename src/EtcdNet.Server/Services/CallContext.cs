@@ -25,7 +25,7 @@ public class CallContext : IProposalClient
 
     /// <summary>
     /// Common name of the client's certificate, which was verified and stands for a user (<c>--client-cert-auth</c>); a token comes first. Null for
-    /// none, and for whatever came through somebody else's connection, like the JSON gateway.
+    /// none, and for calls through a gateway, such as the JSON gateway. Empty for a certificate without a common name.
     /// </summary>
     public virtual string? CertificateUser { get; init; }
 

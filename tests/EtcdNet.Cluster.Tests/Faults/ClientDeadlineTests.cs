@@ -5,6 +5,7 @@ using System.Text.RegularExpressions;
 using EtcdNet.Protocol;
 using EtcdNet.Testing.Clients;
 using EtcdNet.Testing.Processes;
+using EtcdNet.Testing.Requests;
 using Google.Protobuf;
 
 namespace EtcdNet.Cluster.Tests.Faults;

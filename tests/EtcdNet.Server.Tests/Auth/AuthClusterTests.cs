@@ -38,6 +38,37 @@ public sealed class AuthClusterTests
     }
 
     [Fact]
+    public async Task Every_member_rejects_the_replicated_writes_of_a_certificate_without_a_common_name()
+    {
+        await using ClusterWorld world = await StartAsync(3);
+        MemberServices services = world[1].Services;
+        CallContext root = As(await TokenAsync(world[1], "root")), nameless = new() { CertificateUser = "" };
+        var grant = new LeaseGrantRequest { TTL = 600 };
+        long lease = 0;
+        await ClusterWorld.RetryAsync(async () => lease = (await services.Lease.LeaseGrantAsync(grant, nameless)).ID);
+        var put = new PutRequest { Key = s_secret, Lease = lease };
+        await ClusterWorld.RetryAsync(async () => await services.Kv.PutAsync(put, root));
+
+        Func<Task>[] writes =
+        [
+            async () => await services.Kv.PutAsync(Put("new"), nameless),
+            async () => await services.Kv.DeleteRangeAsync(new DeleteRangeRequest { Key = s_secret }, nameless),
+            async () => await services.Lease.LeaseRevokeAsync(new LeaseRevokeRequest { ID = lease }, nameless),
+        ];
+        foreach (Func<Task> write in writes)
+            await DeniedAsync(EtcdError.PermissionDenied, write);
+        await DeniedAsync(EtcdError.UserEmpty, async () => await services.Auth.AuthDisableAsync(new(), nameless));
+
+        var all = new RangeRequest { Key = ByteString.CopyFrom(0), RangeEnd = ByteString.CopyFrom(0) };
+        foreach (RunningMember member in world.Running)
+        {
+            await ClusterWorld.RetryAsync(async () =>
+                Assert.Equal(s_secret, Assert.Single((await member.Services.Kv.RangeAsync(all, root)).Kvs).Key));
+            Assert.True(member.Machine.Auth.View.Enabled);
+        }
+    }
+
+    [Fact]
     public async Task Leases_expire_with_keys_that_only_root_may_write()
     {
         await using ClusterWorld world = await StartAsync(1);
@@ -234,7 +265,8 @@ public sealed class AuthClusterTests
         }
         await services.Auth.UserListAsync(new AuthUserListRequest(), new CallContext { CertificateUser = "root" });
         await DeniedAsync(EtcdError.PermissionDenied, async () => await services.Kv.PutAsync(Put("b1"), new CallContext { CertificateUser = "stranger" }));
-        await DeniedAsync(EtcdError.UserEmpty, async () => await services.Kv.PutAsync(Put("b1"), new CallContext { CertificateUser = "" }));
+        await DeniedAsync(EtcdError.PermissionDenied,
+            async () => await services.Kv.PutAsync(Put("b1"), new CallContext { CertificateUser = "" }));
     }
 
     [Fact]

@@ -54,7 +54,7 @@ public sealed class TestCertificates : IDisposable
     {
         wishes ??= new CertificateWishes();
         using AsymmetricAlgorithm key = wishes.IsRsa ? RSA.Create(2048) : ECDsa.Create(ECCurve.NamedCurves.nistP256);
-        var subject = new X500DistinguishedName($"CN={wishes.CommonName ?? name}");
+        X500DistinguishedName subject = wishes.Subject ?? new($"CN={wishes.CommonName ?? name}");
         CertificateRequest request = key is RSA rsa
             ? new CertificateRequest(subject, rsa, HashAlgorithmName.SHA256, RSASignaturePadding.Pkcs1)
             : new CertificateRequest(subject, (ECDsa)key, HashAlgorithmName.SHA256);
@@ -151,6 +151,9 @@ public sealed record CertificateWishes
 
     /// <summary>The common name; null: the name of the file.</summary>
     public string? CommonName { get; init; }
+
+    /// <summary>The complete subject, instead of <see cref="CommonName"/>.</summary>
+    public X500DistinguishedName? Subject { get; init; }
 
     /// <summary>Host names and addresses.</summary>
     public IReadOnlyList<string> Names { get; init; } = ["127.0.0.1"];

@@ -1,5 +1,6 @@
 using System.Net;
 using System.Net.Http.Headers;
+using System.Net.Security;
 using System.Net.Sockets;
 using System.Text;
 using EtcdNet.Protocol;
@@ -8,8 +9,8 @@ using Google.Protobuf;
 namespace EtcdNet.Testing.Clients;
 
 /// <summary>
-/// A gRPC client over HTTP/2 without TLS, small enough to be trusted, with access to the raw bytes so that a test can send what no real client would.
-/// Thread-safe.
+/// A gRPC client over HTTP/2, small enough to be trusted, with access to the raw bytes so that a test can send what no
+/// real client would. Thread-safe.
 /// </summary>
 public sealed class GrpcTestClient : IDisposable
 {
@@ -17,7 +18,7 @@ public sealed class GrpcTestClient : IDisposable
     private readonly HttpClient _http;
 
     /// <summary>A client with connections of its own to one server.</summary>
-    public GrpcTestClient(Uri server)
+    public GrpcTestClient(Uri server, SslClientAuthenticationOptions? tls = null)
     {
         var handler = new SocketsHttpHandler
         {
@@ -26,6 +27,7 @@ public sealed class GrpcTestClient : IDisposable
             // One character a byte, so that a test can send headers that are no text.
             RequestHeaderEncodingSelector = static (_, _) => Encoding.Latin1,
             ConnectCallback = ConnectAsync,
+            SslOptions = tls ?? new SslClientAuthenticationOptions(),
         };
         _http = new HttpClient(handler)
         {

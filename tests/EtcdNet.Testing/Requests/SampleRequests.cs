@@ -4,10 +4,10 @@ using EtcdNet.Protocol.V3electionpb;
 using EtcdNet.Protocol.V3lockpb;
 using Google.Protobuf;
 
-namespace EtcdNet.Cluster.Tests.Faults;
+namespace EtcdNet.Testing.Requests;
 
 /// <summary>A request for each unary method that gets past the checks of its form. Without a quorum most have to wait.</summary>
-internal static class SampleRequests
+public static class SampleRequests
 {
     private static readonly ByteString s_name = ByteString.CopyFromUtf8("queue");
     private static readonly PutRequest s_put = new() { Key = s_name, Value = s_name };
