@@ -62,7 +62,9 @@ public sealed class GrpcCall : IServiceProvidersFeature, IServiceProvider
     /// <summary>Time until the client stops waiting, not above zero when it has; null for no deadline.</summary>
     public TimeSpan? TimeLeft => _timeout is { } timeout ? timeout - Stopwatch.GetElapsedTime(_startedAt) : null;
 
-    /// <summary>Fires when the client is gone, the deadline has passed or, for calls with a stream, the host stops.</summary>
+    /// <summary>
+    /// Fires when the client is gone, the deadline has passed or, for long-lived calls, the host stops.
+    /// </summary>
     public CancellationToken Cancellation
     {
         get
@@ -116,7 +118,7 @@ public sealed class GrpcCall : IServiceProvidersFeature, IServiceProvider
     private bool IsStream => Method.Kind != MethodType.Unary;
 
     /// <summary>Whether more can cancel it than its client's leaving.</summary>
-    private bool EndsByItself => IsStream || _timeout is not null;
+    private bool EndsByItself => Method.IsLongLived || _timeout is not null;
 
     internal bool HasOutput => _output is not null;
 
@@ -239,7 +241,8 @@ public sealed class GrpcCall : IServiceProvidersFeature, IServiceProvider
     {
         if (Volatile.Read(ref _ended) is { } known)
             return known;
-        var made = CancellationTokenSource.CreateLinkedTokenSource(Http.RequestAborted, IsStream ? _host.Stopping : default);
+        CancellationToken stopping = Method.IsLongLived ? _host.Stopping : default;
+        var made = CancellationTokenSource.CreateLinkedTokenSource(Http.RequestAborted, stopping);
         TimeSpan? left = TimeLeft;
         if (left <= TimeSpan.Zero)
             made.Cancel();
@@ -265,7 +268,8 @@ public sealed class GrpcCall : IServiceProvidersFeature, IServiceProvider
             return new Status(StatusCode.DeadlineExceeded, GrpcTexts.DeadlineExceeded, error);
         if (_hasLeft || Http.RequestAborted.IsCancellationRequested)
             return new Status(StatusCode.Cancelled, GrpcTexts.Canceled, error);
-        if (EndsByItself && _host.IsStopping)
+        // Never Canceled: Go clients of etcd retry every call that ends with it, even a write that was applied.
+        if (_host.IsStopping && (Method.IsLongLived || error is OperationCanceledException))
             return new Status(StatusCode.Unavailable, _host.Options.ShutdownMessage, error);
         return error is OperationCanceledException ? new Status(StatusCode.Cancelled, GrpcTexts.Canceled, error) : null;
     }

@@ -87,8 +87,8 @@ public sealed class GrpcHost : IAsyncDisposable
     }
 
     /// <summary>
-    /// Ends open streams with Unavailable, lets unary calls finish, says GOAWAY and closes. What is still open after
-    /// <see cref="GrpcServerOptions.ShutdownGrace"/>, or when the token fires, is cut.
+    /// Stops listening, sends GOAWAY, ends long-lived calls with Unavailable, lets the other calls finish, and closes.
+    /// What is still open after <see cref="GrpcServerOptions.ShutdownGrace"/>, or when the token fires, is cut.
     /// </summary>
     /// <remarks>Later calls wait for the first one.</remarks>
     public Task StopAsync(CancellationToken cancellationToken = default)
@@ -114,11 +114,13 @@ public sealed class GrpcHost : IAsyncDisposable
         await Task.Yield();
         using var grace = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         grace.CancelAfter(_options.ShutdownGrace);
-        await _state.StopAsync().ConfigureAwait(false);
+        // The listeners close first, or clients would reconnect to this host when they receive GOAWAY.
+        Task stopped = _server.StopAsync(grace.Token);
+        await _state.DrainAsync().ConfigureAwait(false);
         // A client of .NET that reads both at once takes the end of the connection for that of its call, and the status is lost.
-        if (_state.HasConnections)
-            await Task.Delay(TimeForLastAnswers, CancellationToken.None).ConfigureAwait(false);
-        await _server.StopAsync(grace.Token).ConfigureAwait(false);
+        await Task.WhenAny(stopped, Task.Delay(TimeForLastAnswers, CancellationToken.None)).ConfigureAwait(false);
+        await _state.CloseAsync().ConfigureAwait(false);
+        await stopped.ConfigureAwait(false);
     }
 
     private void ConfigureWeb(IWebHostBuilder web)

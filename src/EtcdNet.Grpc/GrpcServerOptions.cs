@@ -39,7 +39,7 @@ public sealed class GrpcServerOptions
     /// <summary>Time that open calls have to end when the host stops; then connections are cut.</summary>
     public TimeSpan ShutdownGrace { get; init; } = TimeSpan.FromSeconds(5);
 
-    /// <summary>Text of the Unavailable status that open streams and late calls get when the host stops.</summary>
+    /// <summary>Text of the Unavailable status that long-lived calls get when the host stops.</summary>
     public string ShutdownMessage { get; init; } = "server stopped";
 
     /// <summary>Metrics and logs hook.</summary>

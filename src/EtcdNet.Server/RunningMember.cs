@@ -187,8 +187,14 @@ public sealed class RunningMember : IAsyncDisposable
         transport.MembersChanged(Machine.Members.Members, Machine.Members.Removed);
     }
 
-    /// <summary>Before a stop: hands the leadership over, if this member has it and another one can take it.</summary>
-    public Task LeaveLeadershipAsync(CancellationToken cancellation) => _parts.Leadership.LeaveAsync(cancellation);
+    /// <summary>
+    /// Prepares a shutdown: stops expiring leases, and transfers the leadership if another member can take it.
+    /// </summary>
+    public Task LeaveLeadershipAsync(CancellationToken cancellation)
+    {
+        Leases.StopExpiring();
+        return _parts.Leadership.LeaveAsync(cancellation);
+    }
 
     /// <summary>Asks for another leader; nothing happens when it cannot be done. The new one shows in <see cref="Status"/>.</summary>
     public void TransferLeader(ulong to) => _core.Loop.TransferLeader(to);

@@ -16,10 +16,13 @@ internal sealed class Calls(HostState host, MethodTable methods)
     public Task RunAsync(HttpContext http, string path, Http2Stream? stream)
     {
         TimeSpan? timeout = null;
-        if ((stream is not { Request.IsPlainCall: true } || host.IsStopping) && Refusal(http, out timeout) is { } refusal)
+        if (stream is not { Request.IsPlainCall: true } && Refusal(http, out timeout) is { } refusal)
             return Refuse(http, refusal);
         if (!methods.TryFind(path, out GrpcMethod? method, out RequestDelegate? endpoint))
             return Refuse(http, methods.WhyNot(path));
+        // Other calls that crossed the GOAWAY are served: clients do not retry a write or a login that was rejected.
+        if (method.IsLongLived && host.IsStopping)
+            return Refuse(http, new Status(StatusCode.Unavailable, host.Options.ShutdownMessage));
         var call = new GrpcCall(host, method, http, stream, timeout);
         host.Observer?.CallStarted(call);
         return method.TryRun(call, host) ?? RunAsync(call, endpoint!, http);
@@ -51,7 +54,7 @@ internal sealed class Calls(HostState host, MethodTable methods)
     }
 
     /// <summary>What the package would take, and grpc-go does not.</summary>
-    private Status? Refusal(HttpContext http, out TimeSpan? timeout)
+    private static Status? Refusal(HttpContext http, out TimeSpan? timeout)
     {
         timeout = null;
         IHeaderDictionary headers = http.Request.Headers;
@@ -62,8 +65,6 @@ internal sealed class Calls(HostState host, MethodTable methods)
         }
         if (headers.GrpcTimeout.Count > 0 && TakeTimeout(http, out timeout) is { } refusal)
             return refusal;
-        if (host.IsStopping)
-            return new Status(StatusCode.Unavailable, host.Options.ShutdownMessage);
         StringValues encoding = headers.GrpcEncoding;
         return encoding.Count > 0 ? RefuseEncoding(http, encoding.ToString()) : null;
     }

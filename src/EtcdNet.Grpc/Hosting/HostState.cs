@@ -7,15 +7,18 @@ namespace EtcdNet.Grpc.Hosting;
 /// <summary>What all calls of a host share.</summary>
 internal sealed partial class HostState : IDisposable
 {
+    private readonly CancellationTokenSource _draining = new();
     private readonly CancellationTokenSource _stopping = new();
+    private readonly CancellationTokenSource _closing = new();
     private readonly ILogger _log;
-    private int _connections;
 
     public HostState(GrpcServerOptions options)
     {
         Options = options;
         Observer = options.Observer;
+        Draining = _draining.Token;
         Stopping = _stopping.Token;
+        Closing = _closing.Token;
         _log = (options.LoggerFactory ?? NullLoggerFactory.Instance).CreateLogger(typeof(GrpcHost).FullName!);
     }
 
@@ -23,15 +26,29 @@ internal sealed partial class HostState : IDisposable
 
     public IGrpcObserver? Observer { get; }
 
-    /// <summary>Fires when the host begins to stop.</summary>
+    /// <summary>The first step of a shutdown: HTTP/2 connections send GOAWAY.</summary>
+    public CancellationToken Draining { get; }
+
+    /// <summary>The second step of a shutdown: calls with <see cref="GrpcMethod.IsLongLived"/> are cancelled.</summary>
     public CancellationToken Stopping { get; }
 
-    /// <summary>Whether any connection is open.</summary>
-    public bool HasConnections => Volatile.Read(ref _connections) > 0;
+    /// <summary>The last step of a shutdown: each HTTP/2 connection closes as soon as it has no calls.</summary>
+    public CancellationToken Closing { get; }
 
     public bool IsStopping => _stopping.IsCancellationRequested;
 
-    public Task StopAsync() => _stopping.CancelAsync();
+    /// <summary>
+    /// Sends GOAWAY and then cancels long-lived calls. In this order, a client that reopens a stream at once
+    /// already knows that it has to use another connection.
+    /// </summary>
+    public async Task DrainAsync()
+    {
+        await _draining.CancelAsync().ConfigureAwait(false);
+        await _stopping.CancelAsync().ConfigureAwait(false);
+    }
+
+    /// <summary>Lets the connections close.</summary>
+    public Task CloseAsync() => _closing.CancelAsync();
 
     /// <summary>An error of a service as the client sees it. The package would name none but those that are RpcExceptions.</summary>
     public Status StatusOf(GrpcMethod method, Exception error)
@@ -44,13 +61,14 @@ internal sealed partial class HostState : IDisposable
         return new Status(StatusCode.Unknown, error.Message, error);
     }
 
-    public void ConnectionOpened() => Interlocked.Increment(ref _connections);
-
-    public void ConnectionClosed() => Interlocked.Decrement(ref _connections);
-
     /// <summary>The fallback threw what it should have answered.</summary>
     [LoggerMessage(Level = LogLevel.Error, Message = "a request failed")]
     public partial void RequestFailed(Exception error);
 
-    public void Dispose() => _stopping.Dispose();
+    public void Dispose()
+    {
+        _draining.Dispose();
+        _stopping.Dispose();
+        _closing.Dispose();
+    }
 }

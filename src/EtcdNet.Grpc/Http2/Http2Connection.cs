@@ -80,9 +80,9 @@ internal sealed class Http2Connection : IThreadPoolWorkItem
         _connection.Features.Get<IConnectionHeartbeatFeature>()?.OnHeartbeat(static self => ((Keepalive)self).Beat(), _keepalive);
         _reader.Greet();
         Output.Flush();
-        CancellationToken closing = _connection.Features.Get<IConnectionLifetimeNotificationFeature>()?.ConnectionClosedRequested ?? default;
         // From here on: the client hears the greeting before the farewell.
-        await using (closing.UnsafeRegister(static self => ((Http2Connection)self!).AskToLeave(), this).ConfigureAwait(false))
+        await using (_host.Draining.UnsafeRegister(static self => ((Http2Connection)self!).AskToLeave(), this))
+        await using (_host.Closing.UnsafeRegister(static self => ((Http2Connection)self!).CloseWhenIdle(), this))
         {
             Exception? error = await ReadAsync().ConfigureAwait(false);
             await EndAsync(error).ConfigureAwait(false);
@@ -158,10 +158,14 @@ internal sealed class Http2Connection : IThreadPoolWorkItem
 
     private void AskToLeave()
     {
-        _isClosing = true;
         // Streams that are under way to here are served too.
         Output.WriteGoAway(int.MaxValue, Http2Error.None, []);
         Output.Flush();
+    }
+
+    private void CloseWhenIdle()
+    {
+        _isClosing = true;
         _connection.Transport.Input.CancelPendingRead();
     }
 

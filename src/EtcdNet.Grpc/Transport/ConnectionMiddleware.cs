@@ -16,17 +16,9 @@ internal sealed class ConnectionMiddleware(GrpcEndpoint endpoint, HostState host
     {
         var state = new ConnectionState(endpoint, connection.RemoteEndPoint);
         connection.Features.Set(state);
-        host.ConnectionOpened();
-        try
-        {
-            await (isHttp2 ?? HasChosenHttp2(connection)
-                ? new Http2Connection(connection, state, host, application()).RunAsync()
-                : next(connection)).ConfigureAwait(false);
-        }
-        finally
-        {
-            host.ConnectionClosed();
-        }
+        await (isHttp2 ?? HasChosenHttp2(connection)
+            ? new Http2Connection(connection, state, host, application()).RunAsync()
+            : next(connection)).ConfigureAwait(false);
     };
 
     private static bool HasChosenHttp2(ConnectionContext connection) =>

@@ -21,7 +21,7 @@ public sealed partial class LeaseExpirer
         CancellationToken leading;
         lock (_gate)
         {
-            if (_leading is null)
+            if (_leading is null || _isShuttingDown)
                 return;
             leading = _leading.Token;
             long now = _clock.Now;

@@ -29,6 +29,7 @@ public sealed partial class LeaseExpirer : ILeaseObserver, IDisposable
     private readonly ITimer _scan;
     private CancellationTokenSource? _leading;
     private int _revokesInFlight;
+    private bool _isShuttingDown;
 
     /// <summary>Takes the leases that are there and observes the store from now on. Call before anything is applied.</summary>
     public LeaseExpirer(
@@ -117,6 +118,16 @@ public sealed partial class LeaseExpirer : ILeaseObserver, IDisposable
     {
         lock (_gate)
             DemoteUnderLock();
+    }
+
+    /// <summary>
+    /// Stops revoking expired leases, permanently. Clients cannot renew leases at a member that is shutting down, and
+    /// the next leader restarts every TTL anyway.
+    /// </summary>
+    public void StopExpiring()
+    {
+        lock (_gate)
+            _isShuttingDown = true;
     }
 
     /// <summary>

@@ -55,25 +55,11 @@ public sealed class AuthService
         AskAsync<AuthStatusResponse>(new InternalRaftRequest { AuthStatus = request }, call, static answer => answer.Header);
 
     /// <summary>A token for a name and its password.</summary>
-    /// <exception cref="EtcdException">AuthNotEnabled, AuthFailed; Unknown for a user that has no password.</exception>
-    public async ValueTask<AuthenticateResponse> AuthenticateAsync(AuthenticateRequest request, CallContext call)
-    {
-        await _reads.WaitAsync(call.Cancellation).ConfigureAwait(false);
-        while (true)
-        {
-            ulong revision = await CheckPasswordAsync(request, call).ConfigureAwait(false);
-            // The password stays here: it is in no entry of the log.
-            var proposal = new InternalAuthenticateRequest { Name = request.Name, SimpleToken = _tokens.NewPrefix() };
-            var answer = (AuthenticateResponse)await _proposer
-                .ProposeAsync(new InternalRaftRequest { Authenticate = proposal }, call.Cancellation).ConfigureAwait(false);
-            // If anything has changed since the check, the password may have, too.
-            if (revision != _store.View.Revision)
-                continue;
-            answer.Token = _tokens.Issue(request.Name, revision, answer.Token);
-            _headers.Complete(answer.Header);
-            return answer;
-        }
-    }
+    /// <exception cref="EtcdException">
+    /// AuthNotEnabled, AuthFailed; Unknown for a user that has no password; Unavailable for every temporary failure.
+    /// </exception>
+    public ValueTask<AuthenticateResponse> AuthenticateAsync(AuthenticateRequest request, CallContext call) =>
+        LoginRetry.RunAsync(() => LogInAsync(request, call));
 
     /// <summary>Adds a user.</summary>
     /// <exception cref="EtcdException">UserEmpty, UserAlreadyExist; InvalidArgument for a name that is too long.</exception>
@@ -161,6 +147,26 @@ public sealed class AuthService
     /// <exception cref="EtcdException">RoleNotFound, PermissionNotGranted.</exception>
     public ValueTask<AuthRoleRevokePermissionResponse> RoleRevokePermissionAsync(AuthRoleRevokePermissionRequest request, CallContext call) =>
         AskAsync<AuthRoleRevokePermissionResponse>(new InternalRaftRequest { AuthRoleRevokePermission = request }, call, static answer => answer.Header);
+
+    private async ValueTask<AuthenticateResponse> LogInAsync(AuthenticateRequest request, CallContext call)
+    {
+        await _reads.WaitAsync(call.Cancellation).ConfigureAwait(false);
+        while (true)
+        {
+            ulong revision = await CheckPasswordAsync(request, call).ConfigureAwait(false);
+            // The password stays here: it is in no entry of the log.
+            var proposal = new InternalAuthenticateRequest { Name = request.Name, SimpleToken = _tokens.NewPrefix() };
+            var answer = (AuthenticateResponse)await _proposer
+                .ProposeAsync(new InternalRaftRequest { Authenticate = proposal }, call.Cancellation)
+                .ConfigureAwait(false);
+            // If anything has changed since the check, the password may have, too.
+            if (revision != _store.View.Revision)
+                continue;
+            answer.Token = _tokens.Issue(request.Name, revision, answer.Token);
+            _headers.Complete(answer.Header);
+            return answer;
+        }
+    }
 
     private async ValueTask<T> AskAsync<T>(InternalRaftRequest request, CallContext call, Func<T, ResponseHeader> headerOf)
         where T : IMessage

@@ -182,7 +182,7 @@ internal sealed class ClusterWorld : IAsyncDisposable
         {
             EtcdError.Timeout, EtcdError.TimeoutDueToLeaderFail, EtcdError.TimeoutDueToConnectionLost,
             EtcdError.NoLeader, EtcdError.LeaderChanged, EtcdError.RequestTooManyRequests,
-        }.Any(passing => passing.Message == error.Message);
+        }.Any(passing => error.Message.EndsWith(passing.Message, StringComparison.Ordinal));
 
     private static string UrlOf(int number) => $"http://m{number}:2380";
 

@@ -28,6 +28,17 @@ public sealed class LeaseExpirerTests(ITestOutputHelper output)
     }
 
     [Fact]
+    public void A_leader_that_is_shutting_down_expires_nothing()
+    {
+        using var world = new LeaseWorld();
+        world.Promote(_election);
+        world.Leases.Grant(1, 10);
+        world.Expirer.StopExpiring();
+        world.Seconds(100);
+        Assert.Empty(world.Proposer.Revoked);
+    }
+
+    [Fact]
     public void A_follower_expires_nothing()
     {
         using var world = new LeaseWorld();

@@ -62,17 +62,26 @@ public sealed class Command : IAsyncDisposable
     }
 
     /// <summary>The next line of the standard output.</summary>
-    /// <exception cref="TimeoutException">No line came within ten seconds.</exception>
-    public async Task<string> ReadLineAsync()
+    /// <exception cref="TimeoutException">No line came within the limit (default 10 s).</exception>
+    public async Task<string> ReadLineAsync(TimeSpan? limit = null)
     {
         try
         {
-            return await _lines.Reader.ReadAsync().AsTask().WaitAsync(TimeSpan.FromSeconds(10));
+            return await _lines.Reader.ReadAsync().AsTask().WaitAsync(limit ?? TimeSpan.FromSeconds(10));
         }
         catch (ChannelClosedException)
         {
             throw new InvalidOperationException($"{_process.StartInfo.FileName} ended without another line; stderr: {await _error}");
         }
+    }
+
+    /// <summary>The lines of the standard output that have arrived and were not read yet.</summary>
+    public IReadOnlyList<string> TakeLines()
+    {
+        var lines = new List<string>();
+        while (_lines.Reader.TryRead(out var line))
+            lines.Add(line);
+        return lines;
     }
 
     /// <summary>Waits for the end of the program and gives the output that was not read yet.</summary>
@@ -89,9 +98,7 @@ public sealed class Command : IAsyncDisposable
         }
 
         await _process.WaitForExitAsync();
-        var rest = new List<string>();
-        while (_lines.Reader.TryRead(out var line))
-            rest.Add(line);
+        IReadOnlyList<string> rest = TakeLines();
         return new CommandResult(_process.ExitCode, string.Concat(rest.Select(l => l + "\n")), await _error);
     }
 

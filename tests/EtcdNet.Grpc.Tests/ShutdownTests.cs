@@ -1,0 +1,91 @@
+using System.Text;
+using EtcdNet.Protocol.Etcdserverpb;
+using Google.Protobuf;
+
+namespace EtcdNet.Grpc.Tests;
+
+/// <summary>What clients receive while the host shuts down, frame by frame.</summary>
+public sealed class ShutdownTests
+{
+    private const string ShutdownMessage = "going-down";
+
+    private static readonly GrpcServerOptions s_options =
+        new() { ShutdownMessage = ShutdownMessage, ShutdownGrace = TimeSpan.FromMinutes(10) };
+
+    [Theory]
+    [InlineData(EchoHost.Watch)]
+    [InlineData(EchoHost.Lock)]
+    public async Task A_long_lived_call_ends_with_unavailable_after_the_goaway(string path)
+    {
+        await using EchoHost host = await EchoHost.StartAsync(s_options);
+        using RawHttp2 client = await RawHttp2.ConnectAsync(host.Port);
+        await client.SendAsync(Call(path, 1, "", isComplete: path == EchoHost.Lock));
+        await Eventually.TrueAsync(() => host.OpenWatches + host.OpenWaits == 1, "the call is open");
+
+        Task stopping = host.Host.StopAsync();
+        Frame? frame;
+        while ((frame = await client.ReadAsync(Frame.GoAway, Frame.Headers)) is { Type: Frame.Headers })
+            Assert.Equal(0, frame.Flags & Frame.EndStream);
+        Assert.Contains(ShutdownMessage, await ReadTrailersAsync(client, 1), StringComparison.Ordinal);
+        await stopping.WaitAsync(TimeSpan.FromMinutes(1));
+    }
+
+    [Fact]
+    public async Task Of_the_calls_that_cross_the_goaway_only_long_lived_ones_are_rejected()
+    {
+        await using EchoHost host = await EchoHost.StartAsync(s_options);
+        using RawHttp2 client = await RawHttp2.ConnectAsync(host.Port);
+        // The first call keeps the connection open. The end of the second shows that the shutdown is under way.
+        await client.SendAsync([.. Call(EchoHost.Wait, 1, ""), .. Call(EchoHost.Lock, 3, "")]);
+        await Eventually.TrueAsync(() => host.OpenWaits == 2, "both calls wait");
+        Task stopping = host.Host.StopAsync();
+        await ReadTrailersAsync(client, 3);
+
+        await client.SendAsync(Call(EchoHost.Range, 5, "a"));
+        Assert.Equal(1, (await client.ReadRangeAsync(5)).Header.Revision);
+        await client.SendAsync(Call(EchoHost.Throw, 7, "7:denied"));
+        Assert.Contains("denied", await ReadTrailersAsync(client, 7), StringComparison.Ordinal);
+        await client.SendAsync(Call(EchoHost.Lock, 9, ""));
+        Assert.Contains(ShutdownMessage, await ReadTrailersAsync(client, 9), StringComparison.Ordinal);
+
+        host.Gate.SetResult();
+        await stopping.WaitAsync(TimeSpan.FromMinutes(1));
+    }
+
+    // Go clients of etcd would retry a write that ends with Canceled, although it may have been applied.
+    [Fact]
+    public async Task A_call_that_outlasts_the_grace_period_gets_no_status()
+    {
+        await using EchoHost host = await EchoHost.StartAsync(
+            new GrpcServerOptions { ShutdownGrace = TimeSpan.FromMilliseconds(100) });
+        using RawHttp2 client = await RawHttp2.ConnectAsync(host.Port);
+        await client.SendAsync(Call(EchoHost.Wait, 1, ""));
+        await Eventually.TrueAsync(() => host.OpenWaits == 1, "the call waits");
+        await host.Host.StopAsync().WaitAsync(TimeSpan.FromMinutes(1));
+        Assert.Null(await client.ReadAsync(Frame.Headers, Frame.Reset));
+    }
+
+    /// <summary>A call with a deadline, like most calls of real clients.</summary>
+    private static Frame[] Call(string path, int stream, string key, bool isComplete = true)
+    {
+        byte[] headers =
+        [
+            .. RawHttp2.HeaderBlock(path, "localhost", huffman: false),
+            0x00, .. RawHttp2.PlainString("grpc-timeout"), .. RawHttp2.PlainString("1H"),
+        ];
+        byte[] body = GrpcClient.Frame(new RangeRequest { Key = ByteString.CopyFromUtf8(key) }.ToByteArray());
+        var begin = new Frame(Frame.Headers, Frame.EndHeaders, stream, headers);
+        return isComplete ? [begin, new Frame(Frame.Data, Frame.EndStream, stream, body)] : [begin];
+    }
+
+    private static async Task<string> ReadTrailersAsync(RawHttp2 client, int stream)
+    {
+        while (true)
+        {
+            Frame? frame = await client.ReadAsync(Frame.Headers);
+            Assert.NotNull(frame);
+            if (frame.Stream == stream && (frame.Flags & Frame.EndStream) != 0)
+                return Encoding.Latin1.GetString(frame.Payload);
+        }
+    }
+}
