@@ -265,6 +265,21 @@ public sealed class ConfigCheckTests : IDisposable
         Assert.Contains($"error: {oldKey}: the private key does not match the public key of {cert}", output, StringComparison.Ordinal);
     }
 
+    [Fact]
+    public async Task Expiring_CAs_are_reported_but_a_current_CRL_is_not()
+    {
+        using var root = new TestCertificates("root");
+        using var middle = new TestCertificates("middle", root);
+        (string cert, string key) = middle.Issue("server");
+        (_, string output, _) = await RunAsync(
+            [], "--listen-client-urls=https://127.0.0.1:1", "--advertise-client-urls=https://127.0.0.1:1",
+            "--cert-file", cert, "--key-file", key, "--trusted-ca-file", root.Authority,
+            "--client-crl-file", root.Revoke());
+        Assert.Contains($"the CA certificate O=middle in {cert} expires on ", output, StringComparison.Ordinal);
+        Assert.Contains($"the CA certificate O=root in {root.Authority} expires on ", output, StringComparison.Ordinal);
+        Assert.DoesNotContain("the CRL", output, StringComparison.Ordinal);
+    }
+
     [Theory]
     [InlineData("--peer-client-cert-file=/nonexistent")]
     [InlineData("--client-cert-file=/nonexistent")]

@@ -1,4 +1,3 @@
-using System.Security.Cryptography.X509Certificates;
 using EtcdNet.Host.Configuration;
 using EtcdNet.Host.Tls;
 
@@ -7,8 +6,6 @@ namespace EtcdNet.Host.Checking;
 /// <summary>Certificates that end soon, and keys that others can read. Files that cannot be used at all are refused by <see cref="StartRefusals"/>.</summary>
 internal static class TlsRisks
 {
-    private static readonly TimeSpan s_notice = TimeSpan.FromDays(30);
-
     public static IEnumerable<Finding> Find(EtcdOptions options, TimeProvider time)
     {
         IEnumerable<EtcdUrl> clients = [.. options.ListenClientUrls, .. options.ListenClientHttpUrls, .. options.ListenMetricsUrls];
@@ -20,27 +17,43 @@ internal static class TlsRisks
     }
 
     private static IEnumerable<Finding> Find(TlsOptions tls, TimeProvider time) =>
-        [.. Pair(tls.CertFile, tls.KeyFile, time), .. Pair(tls.ClientCertFile, tls.ClientKeyFile, time)];
+    [
+        .. Pair(tls.CertFile, tls.KeyFile, time),
+        .. Pair(tls.ClientCertFile, tls.ClientKeyFile, time),
+        .. Expiring(tls.TrustedCaFile, Read(tls.TrustedCaFile, TrustedAuthorities.Read)?.All.Select(Expiry.OfCa), time),
+        .. Expiring(tls.CrlFile, Read(tls.CrlFile, RevocationList.Read)?.Expiries, time),
+    ];
 
     private static IEnumerable<Finding> Pair(string certFile, string keyFile, TimeProvider time)
     {
-        if (certFile.Length == 0 || Read(certFile, keyFile) is not { } certificate)
+        if (Read(certFile, path => Identity.Read(path, keyFile)) is not { } identity)
             yield break;
-        DateTime end = certificate.NotAfter.ToUniversalTime();
-        DateTime now = time.GetUtcNow().UtcDateTime;
-        if (end < now)
-            yield return Finding.Warning($"the certificate in {certFile} expired on {end:yyyy-MM-dd}");
-        else if (end < now + s_notice)
-            yield return Finding.Warning($"the certificate in {certFile} expires on {end:yyyy-MM-dd}");
+        foreach (Finding finding in Expiring(certFile, identity.Expiries, time))
+            yield return finding;
         if (!OperatingSystem.IsWindows() && (File.GetUnixFileMode(keyFile) & UnixFileMode.OtherRead) != 0)
             yield return Finding.Warning($"every user of this machine can read the private key {keyFile}; run chmod o= {keyFile}");
     }
 
-    private static X509Certificate2? Read(string certFile, string keyFile)
+    /// <summary>Many CRLs are valid for only a few days, so a CRL is reported only after it has expired.</summary>
+    private static IEnumerable<Finding> Expiring(string path, IEnumerable<Expiry>? expiries, TimeProvider time) =>
+        from expiry in expiries ?? []
+        let left = expiry.Time - time.GetUtcNow()
+        where left < (expiry.Kind == Expiry.CrlKind ? TimeSpan.Zero : Expiry.Notice)
+        let name = expiry.Kind switch
+        {
+            Expiry.OwnKind => "the certificate",
+            Expiry.CrlKind => $"the CRL of {expiry.Subject}",
+            _ => $"the CA certificate {expiry.Subject}",
+        }
+        select Finding.Warning(
+            $"{name} in {path} {(left < TimeSpan.Zero ? "expired" : "expires")} on {expiry.Time:yyyy-MM-dd}");
+
+    private static T? Read<T>(string path, Func<string, T> read)
+        where T : class
     {
         try
         {
-            return Identity.Read(certFile, keyFile).Context.TargetCertificate;
+            return path.Length == 0 ? null : read(path);
         }
         catch (TlsFileException)
         {

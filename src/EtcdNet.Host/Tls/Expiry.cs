@@ -12,11 +12,17 @@ namespace EtcdNet.Host.Tls;
 /// <param name="Time">notAfter of a certificate, or nextUpdate of a CRL.</param>
 internal sealed record Expiry(string Kind, int Position, string Subject, string Serial, DateTimeOffset Time)
 {
+    /// <summary>The <see cref="Kind"/> of the member's own certificate.</summary>
+    public const string OwnKind = "certificate";
+
     /// <summary>The <see cref="Kind"/> of a CRL.</summary>
     public const string CrlKind = "crl";
 
     /// <summary>How long before the expiry warnings begin.</summary>
     public static readonly TimeSpan Notice = TimeSpan.FromDays(30);
+
+    /// <summary>Describes the certificate at a zero-based index of a trusted CA file.</summary>
+    public static Expiry OfCa(X509Certificate2 certificate, int index) => Of("ca", index, certificate);
 
     /// <summary>Describes the certificate at a zero-based index of a file.</summary>
     public static Expiry Of(string kind, int index, X509Certificate2 certificate) => new(

@@ -21,7 +21,7 @@ internal sealed class Identity
     {
         var chain = new PresentedChain(withKey, [.. certificates.Where((_, i) => i != leaf)], DateTimeOffset.UtcNow);
         (Context, Omitted) = (chain.CreateContext(), [.. chain.Omitted]);
-        Expiries = [.. certificates.Select((each, i) => Expiry.Of(i == leaf ? "certificate" : "chain", i, each))];
+        Expiries = [.. certificates.Select((each, i) => Expiry.Of(i == leaf ? Expiry.OwnKind : "chain", i, each))];
     }
 
     /// <summary>CA certificates of the file that some verifiers may need, but that cannot be sent.</summary>

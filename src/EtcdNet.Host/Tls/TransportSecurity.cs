@@ -68,7 +68,7 @@ internal sealed class TransportSecurity
             static own => own.Expiries),
         .. ExpiringFile.Of(
             prefix + "trusted-ca-file", Options.TrustedCaFile, _trusted,
-            static trusted => trusted.All.Select(static (ca, index) => Expiry.Of("ca", index, ca))),
+            static trusted => trusted.All.Select(Expiry.OfCa)),
         .. ExpiringFile.Of(
             (prefix == "" ? "client-" : prefix) + "crl-file", Options.CrlFile, _revoked, static crl => crl.Expiries),
     ];
