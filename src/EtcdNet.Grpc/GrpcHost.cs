@@ -163,7 +163,7 @@ public sealed class GrpcHost : IAsyncDisposable
         // Proxies and TLS terminators send a scheme and a host of their own; nothing here reads either.
         kestrel.AllowAlternateSchemes = true;
         kestrel.AllowHostHeaderOverride = true;
-        KestrelLimits.Apply(kestrel.Limits);
+        KestrelLimits.Apply(kestrel.Limits, _options.ReadTimeout);
         foreach (var listener in _listeners)
             Listen(kestrel, listener);
     }
@@ -204,6 +204,8 @@ public sealed class GrpcHost : IAsyncDisposable
         kestrel.Listen(listener.Share(share), listen =>
         {
             listen.Protocols = protocols;
+            if (_options.ReadTimeout is { } timeout)
+                listen.Use(new SilentConnections(timeout, _options.TimeProvider).Wrap);
             if (endpoint.Tls is { } tls)
                 listen.UseHttps(tls);
             endpoint.Secure?.Invoke(listen);

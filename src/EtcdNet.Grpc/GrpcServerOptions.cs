@@ -36,6 +36,12 @@ public sealed class GrpcServerOptions
     /// <summary>Time a client has to answer the server's ping (etcd: <c>--grpc-keepalive-timeout</c>, 20 s). Shortest 1 s.</summary>
     public TimeSpan KeepaliveTimeout { get; init; } = TimeSpan.FromSeconds(20);
 
+    /// <summary>
+    /// Closes a connection that is silent for this long before its first byte. HTTP/1.1 connections are also closed
+    /// between requests, within request headers and when a request body stalls. Null: connections may stay idle.
+    /// </summary>
+    public TimeSpan? ReadTimeout { get; init; }
+
     /// <summary>Time that open calls have to end when the host stops; then connections are cut.</summary>
     public TimeSpan ShutdownGrace { get; init; } = TimeSpan.FromSeconds(5);
 

@@ -24,9 +24,7 @@ namespace EtcdNet.Host;
 /// <param name="comparison">Compares names with addresses; null: with the system's resolver.</param>
 internal sealed class Bootstrap(EtcdOptions options, ILogger log, Func<SslClientAuthenticationOptions>? tls = null, PeerUrlComparison? comparison = null)
 {
-    private static readonly TimeSpan JoinPatience = TimeSpan.FromSeconds(5);
-    private static readonly TimeSpan FounderPatience = TimeSpan.FromSeconds(3);
-
+    private readonly ConnectTimeouts _connect = new(options.ElectionTimeout, TimeProvider.System);
     private readonly ILogger _log = log.ForContext<Bootstrap>();
     private readonly PeerUrlComparison _comparison = comparison ?? new(log);
     private InitialCluster _cluster = options.InitialCluster;
@@ -60,6 +58,15 @@ internal sealed class Bootstrap(EtcdOptions options, ILogger log, Func<SslClient
         // The id of a founder is made of the URLs that the others know it by, which may name the hosts that it advertises by address.
         return isFirstStart ? settings with { IsFirstStart = true, PeerUrls = [.. OwnUrls.Select(static url => url.Text)] } : settings;
     }
+
+    private TimeSpan ConnectTimeout =>
+        _connect.Total(_cluster.Members.Values.Any(static urls => urls.Any(static url => url.IsTls)));
+
+    /// <summary>A member cannot join without a response, so it waits at least etcd's 10 s.</summary>
+    private TimeSpan JoinPatience => new[] { TimeSpan.FromSeconds(10), ConnectTimeout + options.RaftReadTimeout }.Max();
+
+    /// <summary>A slow connection must not hide an existing cluster from an initial member.</summary>
+    private TimeSpan FounderPatience => ConnectTimeout + TimeSpan.FromSeconds(1);
 
     private IReadOnlyList<EtcdUrl> OwnUrls => _cluster.Members[options.Name];
 
@@ -169,7 +176,8 @@ internal sealed class Bootstrap(EtcdOptions options, ILogger log, Func<SslClient
 
     private async Task<IReadOnlyList<RunningCluster>> AskAsync(TimeSpan patience, LogLevelOfSilence level, CancellationToken cancellation)
     {
-        using var inquiry = new ClusterInquiry(patience, BoundDialer.NewHandler(options.PeerLocalAddress, tls));
+        using var inquiry = new ClusterInquiry(
+            patience, BoundDialer.NewHandler(options.PeerLocalAddress, tls, timeouts: _connect));
         return await inquiry.AskAsync(OthersUrls, Note, cancellation).ConfigureAwait(false);
 
         void Note(string url, string reason)

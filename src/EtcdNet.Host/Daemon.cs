@@ -96,7 +96,7 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
         using var addresses = ListenAddresses.Bind(options, tls);
         int connections = Listeners.ConnectionsMax();
         EtcdOptions watched = options with { AuthToken = TokenKeys.Watch(options.AuthToken, TimeProvider.System, serverLog.Logger) };
-        await using PeerListener peers = Listeners.ForPeers(addresses, connections, serverLog.Logger);
+        await using PeerListener peers = Listeners.ForPeers(options, addresses, connections, serverLog.Logger);
         using var states = new StateDownload(
             options.PeerLocalAddress, tls.ForPeer, peers.ServeAsync, TimeProvider.System, owner.Token);
         MemberOptions settings = await new Bootstrap(watched, serverLog.Logger, tls.ForPeer).PrepareAsync(owner.Token).ConfigureAwait(false) with { States = states };

@@ -71,9 +71,13 @@ internal sealed class Listeners : IAsyncDisposable
     }
 
     /// <summary>Creates the server for the peer URLs, which may be needed before the member is open.</summary>
-    public static PeerListener ForPeers(ListenAddresses addresses, int connections, ILogger log) => new(
-        addresses.Peers,
-        new GrpcServerOptions { MaxConnections = connections / 8, LoggerFactory = new FrameworkLog(log) });
+    public static PeerListener ForPeers(EtcdOptions options, ListenAddresses addresses, int connections, ILogger log) =>
+        new(addresses.Peers, new GrpcServerOptions
+        {
+            MaxConnections = connections / 8,
+            LoggerFactory = new FrameworkLog(log),
+            ReadTimeout = options.RaftReadTimeout,
+        });
 
     /// <summary>Other members and those who watch this one are answered before it is ready: they help it to become so.</summary>
     public async Task StartPeersAsync()

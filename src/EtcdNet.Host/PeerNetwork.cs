@@ -25,6 +25,7 @@ internal sealed class PeerNetwork : IAsyncDisposable
         {
             MemberId = self.MemberId,
             ClusterId = self.ClusterId,
+            ElectionTimeout = options.ElectionTimeout,
             ReadTimeout = options.RaftReadTimeout,
             WriteTimeout = options.RaftWriteTimeout,
             LocalAddress = options.PeerLocalAddress,

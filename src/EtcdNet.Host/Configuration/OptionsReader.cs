@@ -13,6 +13,9 @@ public static class OptionsReader
     private const long CatchUpEntriesDefault = 5000;
     private static readonly TimeSpan RaftTimeoutMin = TimeSpan.FromSeconds(5);
 
+    /// <summary>Timers support at most 49 days, and other timeouts are added to this one.</summary>
+    private static readonly TimeSpan RaftTimeoutMax = TimeSpan.FromDays(30);
+
     /// <summary>Reads <paramref name="values"/>, whose old names are already resolved.</summary>
     /// <exception cref="ConfigurationException">A value is wrong in itself; what depends on others is <see cref="OptionsValidator"/>'s.</exception>
     public static EtcdOptions Read(FlagValues values)
@@ -63,8 +66,8 @@ public static class OptionsReader
             SnapshotCatchUpEntries = (ulong)(values.Integer("snapshot-catchup-entries") is var kept && kept == 0 ? CatchUpEntriesDefault : kept),
             DowngradeCheckTime = values.Duration("downgrade-check-time"),
             CompactionBatchLimit = values.Integer("compaction-batch-limit") is var batch && batch == 0 ? CompactionBatchDefault : batch,
-            RaftReadTimeout = AtLeast(RaftTimeoutMin, values.Duration("raft-read-timeout")),
-            RaftWriteTimeout = AtLeast(RaftTimeoutMin, values.Duration("raft-write-timeout")),
+            RaftReadTimeout = RaftTimeout(values.Duration("raft-read-timeout")),
+            RaftWriteTimeout = RaftTimeout(values.Duration("raft-write-timeout")),
             SocketReusePort = values.Bool("socket-reuse-port"),
             Telemetry = Telemetry(values),
             LogRotation = values.Bool("enable-log-rotation") ? LogRotation.Parse(values.Text("log-rotation-config-json")) : null,
@@ -154,7 +157,8 @@ public static class OptionsReader
     };
 
     /// <summary>As etcd does, without a word.</summary>
-    private static TimeSpan AtLeast(TimeSpan min, TimeSpan value) => value < min ? min : value;
+    private static TimeSpan RaftTimeout(TimeSpan value) =>
+        TimeSpan.FromTicks(Math.Clamp(value.Ticks, RaftTimeoutMin.Ticks, RaftTimeoutMax.Ticks));
 
     private static TimeSpan Milliseconds(FlagValues values, string name) =>
         TimeSpan.FromMilliseconds(Math.Min(values.Integer(name), int.MaxValue));

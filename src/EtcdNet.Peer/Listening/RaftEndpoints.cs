@@ -108,6 +108,11 @@ internal sealed class RaftEndpoints(PeerTransport transport)
         {
             body = null;
         }
+        catch (OperationCanceledException)
+        {
+            context.Abort();
+            return;
+        }
 
         if (body is null)
         {
@@ -144,7 +149,16 @@ internal sealed class RaftEndpoints(PeerTransport transport)
         Message message;
         try
         {
-            message = await SnapshotFrame.ReadAsync(context.Request.Body, context.RequestAborted).ConfigureAwait(false);
+            using var watch = new StreamWatch(_options, context.RequestAborted);
+            watch.Expect(_options.ReadTimeout);
+            message = await SnapshotFrame
+                .ReadAsync(context.Request.Body, watch.Token, () => watch.Expect(_options.ReadTimeout))
+                .ConfigureAwait(false);
+        }
+        catch (OperationCanceledException)
+        {
+            context.Abort();
+            return;
         }
         catch (Exception e) when (e is InvalidDataException or IOException)
         {
@@ -245,14 +259,24 @@ internal sealed class RaftEndpoints(PeerTransport transport)
     }
 
     /// <summary>Null when the body is larger than any message.</summary>
-    private static async Task<byte[]?> ReadBodyAsync(HttpContext context)
+    /// <exception cref="OperationCanceledException">The sender disconnected or stalled.</exception>
+    private async Task<byte[]?> ReadBodyAsync(HttpContext context)
     {
         if (context.Features.Get<IHttpMaxRequestBodySizeFeature>() is { IsReadOnly: false } size)
             size.MaxRequestBodySize = (long)FrameReader.MaxFrame;
         if (context.Request.ContentLength > (long)FrameReader.MaxFrame)
             return null;
         using var body = new MemoryStream();
-        await context.Request.Body.CopyToAsync(body, context.RequestAborted).ConfigureAwait(false);
-        return body.ToArray();
+        using var watch = new StreamWatch(_options, context.RequestAborted);
+        while (true)
+        {
+            watch.Expect(_options.ReadTimeout);
+            var read = await context.Request.BodyReader.ReadAsync(watch.Token).ConfigureAwait(false);
+            foreach (var segment in read.Buffer)
+                body.Write(segment.Span);
+            context.Request.BodyReader.AdvanceTo(read.Buffer.End);
+            if (read.IsCompleted)
+                return body.ToArray();
+        }
     }
 }

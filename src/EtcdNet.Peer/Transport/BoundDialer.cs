@@ -13,11 +13,20 @@ namespace EtcdNet.Peer.Transport;
 /// <param name="local">An address of this machine; connecting fails while it is none. Null: the system picks one.</param>
 /// <param name="tls">Makes the settings of one connection; null: the platform's.</param>
 /// <param name="open">Makes a stream of a connected socket; null: .NET's.</param>
-public sealed class BoundDialer(IPAddress? local, Func<SslClientAuthenticationOptions>? tls = null, Func<Socket, Stream>? open = null)
+/// <param name="timeouts">Limits for the steps of connecting; null: only the request's own timeout applies.</param>
+public sealed class BoundDialer(
+    IPAddress? local,
+    Func<SslClientAuthenticationOptions>? tls = null,
+    Func<Socket, Stream>? open = null,
+    ConnectTimeouts? timeouts = null)
 {
     /// <summary>A handler whose connections are opened in this way.</summary>
-    public static SocketsHttpHandler NewHandler(IPAddress? local, Func<SslClientAuthenticationOptions>? tls = null, Func<Socket, Stream>? open = null) =>
-        new() { UseProxy = false, ConnectCallback = new BoundDialer(local, tls, open).ConnectAsync };
+    public static SocketsHttpHandler NewHandler(
+        IPAddress? local,
+        Func<SslClientAuthenticationOptions>? tls = null,
+        Func<Socket, Stream>? open = null,
+        ConnectTimeouts? timeouts = null) =>
+        new() { UseProxy = false, ConnectCallback = new BoundDialer(local, tls, open, timeouts).ConnectAsync };
 
     /// <summary>
     /// Proves that connections can leave from there. A member that asks nobody because it cannot would take its cluster for one that does not exist.
@@ -58,14 +67,37 @@ public sealed class BoundDialer(IPAddress? local, Func<SslClientAuthenticationOp
     {
         DnsEndPoint to = context.DnsEndPoint;
         string? socket = PeerUri.SocketOf(to.Host);
-        Stream stream = socket is not null ? await ConnectPathAsync(socket, cancellation).ConfigureAwait(false)
-            : local is null ? await ConnectAsync(to, null, cancellation).ConfigureAwait(false)
-            : await ConnectFromAsync(local, to, cancellation).ConfigureAwait(false);
+        Stream stream = await LimitAsync("dial", timeouts?.Dial, DialAsync, cancellation).ConfigureAwait(false);
         if (tls is null || context.InitialRequestMessage.RequestUri?.Scheme != Uri.UriSchemeHttps)
             return stream;
         // A certificate names no path: what counts is the name of the file, as in unixs://localhost:2380.
         string host = socket is null ? to.Host : Path.GetFileName(socket).Split(':')[0];
-        return await SecureAsync(stream, host, tls(), cancellation).ConfigureAwait(false);
+        return await LimitAsync(
+            "TLS handshake", ConnectTimeouts.Handshake, token => SecureAsync(stream, host, tls(), token), cancellation)
+            .ConfigureAwait(false);
+
+        Task<Stream> DialAsync(CancellationToken token) => socket is not null ? ConnectPathAsync(socket, token).AsTask()
+            : local is null ? ConnectAsync(to, null, token)
+            : ConnectFromAsync(local, to, token);
+    }
+
+    /// <summary>Runs one step of connecting within its time limit.</summary>
+    /// <exception cref="TimeoutException">The limit was exceeded. The message names the step.</exception>
+    private async Task<Stream> LimitAsync(
+        string step, TimeSpan? limit, Func<CancellationToken, Task<Stream>> run, CancellationToken cancellation)
+    {
+        if (timeouts is null || limit is not { } timeout)
+            return await run(cancellation).ConfigureAwait(false);
+        using var timer = new CancellationTokenSource(timeout, timeouts.Time);
+        using var either = CancellationTokenSource.CreateLinkedTokenSource(timer.Token, cancellation);
+        try
+        {
+            return await run(either.Token).ConfigureAwait(false);
+        }
+        catch (OperationCanceledException) when (!cancellation.IsCancellationRequested)
+        {
+            throw new TimeoutException(FormattableString.Invariant($"{step} timeout after {timeout.TotalSeconds} s"));
+        }
     }
 
     /// <summary>The handler leaves a stream alone that is encrypted already.</summary>
@@ -74,7 +106,8 @@ public sealed class BoundDialer(IPAddress? local, Func<SslClientAuthenticationOp
         var secured = new SslStream(stream);
         try
         {
-            options.TargetHost = host;
+            // The settings may require another server name than the host in the URL.
+            options.TargetHost ??= host;
             await secured.AuthenticateAsClientAsync(options, cancellation).ConfigureAwait(false);
             return secured;
         }

@@ -77,7 +77,7 @@ internal sealed class IncomingStream(PeerLink link, StreamKind kind)
         {
             if (attempt == Attempt.Connected)
                 link.Disconnected($"{Name} stream closed: {PeerLink.Root(e)}", cancellation.IsCancellationRequested);
-            else if (e is HttpRequestException { HttpRequestError: HttpRequestError.ConnectionError })
+            else if (IsRejected(e, began))
                 attempt = Attempt.NobodyListens;
             if (!cancellation.IsCancellationRequested)
                 Failed(url, began, e, attempt);
@@ -86,11 +86,17 @@ internal sealed class IncomingStream(PeerLink link, StreamKind kind)
         return attempt;
     }
 
+    /// <summary>Whether connecting failed promptly. A timeout shows only that one of the members is slow.</summary>
+    private bool IsRejected(Exception error, long began) =>
+        error is HttpRequestException { HttpRequestError: HttpRequestError.ConnectionError }
+        && error.InnerException is not TimeoutException
+        && _options.Time.GetElapsedTime(began) < _options.ReadTimeout;
+
     private async Task<HttpResponseMessage> DialAsync(Uri url, StreamWatch watch)
     {
         using var request = link.Request(HttpMethod.Get, url, _path);
         request.Headers.TryAddWithoutValidation(PeerHeaders.To, link.Name);
-        watch.Expect(_options.DialTimeout);
+        watch.Expect(_options.ResponseTimeout(url));
         var answer = await link.Streams.SendAsync(request, HttpCompletionOption.ResponseHeadersRead, watch.Token).ConfigureAwait(false);
         try
         {

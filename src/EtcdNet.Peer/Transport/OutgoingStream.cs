@@ -34,7 +34,7 @@ internal sealed class OutgoingStream(PeerLink link, StreamKind kind)
         if (_isStopped)
             connection.Close("stopped");
         link.Connected();
-        TimeSpan interval = link.Options.WriteTimeout / 3;
+        TimeSpan interval = link.Options.LinkHeartbeatInterval;
         using ITimer timer = link.Options.Time.CreateTimer(static c => ((OutgoingConnection)c!).Beat(), connection, interval, interval);
         try
         {

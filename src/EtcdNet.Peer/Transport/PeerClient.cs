@@ -29,7 +29,7 @@ public sealed class PeerClient(PeerTransport transport) : IPeerClient
 
     /// <inheritdoc/>
     public ValueTask<string?> AskServerVersionAsync(ulong member, CancellationToken cancellation) => transport.FindMember(member) is { } peer
-        ? PeerInquiry.AskAsync(peer.Link, "/version", null, peer.Link.Options.DialTimeout,
+        ? PeerInquiry.AskVersionAsync(peer.Link,
             static json => json.TryGetProperty("etcdserver", out var version) ? version.GetString() : null, cancellation)
         : new((string?)null);
 

@@ -8,6 +8,11 @@ internal static class PeerInquiry
 {
     private static readonly MediaTypeHeaderValue Json = new("application/json");
 
+    /// <summary>Reads the member's <c>/version</c>; returns the default if there is no valid response.</summary>
+    public static ValueTask<T?> AskVersionAsync<T>(
+        PeerLink link, Func<JsonElement, T?> read, CancellationToken cancellation) =>
+        AskAsync(link, "/version", null, link.Options.ResponseTimeout(link.Urls.Current), read, cancellation);
+
     /// <summary>The answer, or the default when there is none in time, or none that makes sense.</summary>
     public static async ValueTask<T?> AskAsync<T>(
         PeerLink link, string path, byte[]? question, TimeSpan limit, Func<JsonElement, T?> read, CancellationToken cancellation)

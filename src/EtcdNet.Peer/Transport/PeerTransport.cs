@@ -162,12 +162,13 @@ public sealed class PeerTransport : IPeerTransport, IAsyncDisposable
 
     private HttpClient NewClient(Func<Socket, Stream>? open)
     {
-        SocketsHttpHandler handler = BoundDialer.NewHandler(Options.LocalAddress, Options.Tls, open);
+        SocketsHttpHandler handler = BoundDialer.NewHandler(Options.LocalAddress, Options.Tls, open, Options.Connect);
         handler.AllowAutoRedirect = false;
         handler.UseCookies = false;
         handler.UseProxy = false;
-        handler.ConnectTimeout = Options.DialTimeout;
-        handler.PooledConnectionIdleTimeout = TimeSpan.FromSeconds(30);
+        // Longer than the probe interval, so that probes reuse a connection; shorter than the 5 s after which the peer
+        // closes it, so that a message is not posted on a connection that is being closed.
+        handler.PooledConnectionIdleTimeout = TimeSpan.FromSeconds(4.5);
         return new HttpClient(handler) { Timeout = Timeout.InfiniteTimeSpan, MaxResponseContentBufferSize = AnswerBytesMax };
     }
 

@@ -20,14 +20,23 @@ public sealed class PeerTransportOptions
     /// <summary>The release that others take us for.</summary>
     public string ServerVersion { get; init; } = EtcdVersion.Server;
 
-    /// <summary>Time to open a connection and get the head of the answer.</summary>
-    public TimeSpan DialTimeout { get; init; } = TimeSpan.FromSeconds(2);
+    /// <summary>The election timeout, from which the dial and request timeouts are derived.</summary>
+    public TimeSpan ElectionTimeout { get; init; } = TimeSpan.FromSeconds(1);
+
+    /// <summary>Limits for opening a connection.</summary>
+    public ConnectTimeouts Connect => new(ElectionTimeout, Time);
 
     /// <summary>A stream on which nothing comes for so long, not even a link heartbeat, is opened anew.</summary>
     public TimeSpan ReadTimeout { get; init; } = TimeSpan.FromSeconds(5);
 
-    /// <summary>A connection that takes no byte for so long is closed. A third of it is the interval of link heartbeats.</summary>
+    /// <summary>A connection that takes no byte for so long is closed.</summary>
     public TimeSpan WriteTimeout { get; init; } = TimeSpan.FromSeconds(5);
+
+    /// <summary>
+    /// Interval of link heartbeats on an idle stream. Raising the timeouts does not lengthen it, because the peer that
+    /// reads the stream may still use the default read timeout.
+    /// </summary>
+    public TimeSpan LinkHeartbeatInterval => new[] { ReadTimeout, WriteTimeout, TimeSpan.FromSeconds(5) }.Min() / 3;
 
     /// <summary>
     /// First pause between two attempts to connect; doubles up to <see cref="DialRetryMax"/>. Shorter than etcd's (100 ms): a dying
@@ -39,10 +48,10 @@ public sealed class PeerTransportOptions
     public TimeSpan DialRetryMax { get; init; } = TimeSpan.FromMilliseconds(800);
 
     /// <summary>Time that the leader may take to answer what was passed on to it (<see cref="PeerClient"/>).</summary>
-    public TimeSpan QuestionTimeout { get; init; } = TimeSpan.FromSeconds(7);
+    public TimeSpan QuestionTimeout => TimeSpan.FromSeconds(5) + (2 * ElectionTimeout);
 
     /// <summary>Time that a member may take to hash all its keys: some seconds for some million.</summary>
-    public TimeSpan HashTimeout { get; init; } = TimeSpan.FromSeconds(30);
+    public TimeSpan HashTimeout => new[] { TimeSpan.FromSeconds(30), QuestionTimeout }.Max();
 
     /// <summary>Interval of round-trip measurements.</summary>
     public TimeSpan ProbeInterval { get; init; } = TimeSpan.FromSeconds(4);
@@ -85,4 +94,10 @@ public sealed class PeerTransportOptions
 
     /// <summary>The clock.</summary>
     public TimeProvider Time { get; init; } = TimeProvider.System;
+
+    /// <summary>Time to connect to <paramref name="url"/> and get a response that needs no work by the peer.</summary>
+    public TimeSpan ResponseTimeout(Uri url) => Connect.Total(url.Scheme == Uri.UriSchemeHttps) + ReadTimeout;
+
+    /// <summary>Time to connect to <paramref name="url"/> and deliver a message.</summary>
+    public TimeSpan SendTimeout(Uri url) => Connect.Total(url.Scheme == Uri.UriSchemeHttps) + WriteTimeout;
 }

@@ -49,7 +49,7 @@ internal sealed class Pipeline(PeerLink link)
         try
         {
             using var watch = new StreamWatch(link.Options, cancellation);
-            watch.Expect(link.Options.DialTimeout + link.Options.WriteTimeout);
+            watch.Expect(link.Options.SendTimeout(url));
             using var request = link.Request(HttpMethod.Post, url, "/raft");
             var body = MessageCodec.Encode(message, PeerHeaders.FormFor(link.Version));
             request.Content = new ByteArrayContent(body) { Headers = { ContentType = Protobuf } };

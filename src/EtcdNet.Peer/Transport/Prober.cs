@@ -33,7 +33,7 @@ internal sealed class Prober(PeerLink link, PeerMetrics metrics)
         try
         {
             using var watch = new StreamWatch(link.Options, cancellation);
-            watch.Expect(link.Options.ProbeInterval);
+            watch.Expect(link.Options.ResponseTimeout(url));
             using var request = link.Request(HttpMethod.Get, url, "/raft/probing");
             var started = time.GetTimestamp();
             using var answer = await link.Http.SendAsync(request, watch.Token).ConfigureAwait(false);

@@ -78,8 +78,8 @@ internal sealed class SnapshotSender(PeerLink link, PeerMetrics metrics)
     /// <summary>A member that runs etcd needs the state as etcd stores it: from anything else it does not recover.</summary>
     private async Task SendInItsFormAsync(Message message, IOutgoingSnapshot state, CancellationToken cancellation)
     {
-        var isEtcdNet = await PeerInquiry.AskAsync<bool?>(
-            link, "/version", null, link.Options.DialTimeout, static json => json.TryGetProperty("etcdnet", out _), cancellation).ConfigureAwait(false)
+        var isEtcdNet = await PeerInquiry.AskVersionAsync<bool?>(
+            link, static json => json.TryGetProperty("etcdnet", out _), cancellation).ConfigureAwait(false)
             ?? throw new IOException("the member does not tell what it runs");
         if (isEtcdNet)
         {
@@ -102,7 +102,7 @@ internal sealed class SnapshotSender(PeerLink link, PeerMetrics metrics)
     {
         var url = link.Urls.Current;
         using var watch = new StreamWatch(link.Options, cancellation);
-        watch.Expect(link.Options.DialTimeout + link.Options.WriteTimeout);
+        watch.Expect(link.Options.SendTimeout(url));
         using var request = link.Request(HttpMethod.Post, url, "/raft/snapshot");
         request.Headers.TransferEncodingChunked = true;
         request.Content = new SnapshotContent(link, message, writeState, watch);
@@ -140,6 +140,8 @@ internal sealed class SnapshotSender(PeerLink link, PeerMetrics metrics)
             {
                 using var paced = new PacedStream(stream, _link.Options, _watch, _link.SentBytes);
                 paced.Write(head.WrittenSpan);
+                // The receiver closes a connection that is silent before the message, and the store may be slow.
+                paced.Flush();
                 _writeState(paced);
                 paced.Flush();
             }).ConfigureAwait(false);

@@ -19,9 +19,12 @@ internal static class SnapshotFrame
     }
 
     /// <summary>Reads the message and nothing of what follows.</summary>
+    /// <param name="body">The request body.</param>
+    /// <param name="cancellation">Cancels the read.</param>
+    /// <param name="progressed">Called after each chunk of the message.</param>
     /// <exception cref="InvalidDataException">The message is too large or no raftpb.Message.</exception>
     /// <exception cref="EndOfStreamException">The body ended before.</exception>
-    public static async Task<Message> ReadAsync(Stream body, CancellationToken cancellation)
+    public static async Task<Message> ReadAsync(Stream body, CancellationToken cancellation, Action? progressed = null)
     {
         var head = new byte[sizeof(ulong)];
         await body.ReadExactlyAsync(head, cancellation).ConfigureAwait(false);
@@ -39,6 +42,7 @@ internal static class SnapshotFrame
                 var wanted = (int)Math.Min((ulong)chunk.Length, length - (ulong)message.Length);
                 await body.ReadExactlyAsync(chunk.AsMemory(0, wanted), cancellation).ConfigureAwait(false);
                 message.Write(chunk, 0, wanted);
+                progressed?.Invoke();
             }
         }
         finally
