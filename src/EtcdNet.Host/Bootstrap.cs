@@ -29,6 +29,9 @@ internal sealed class Bootstrap(EtcdOptions options, ILogger log, Func<SslClient
     private readonly PeerUrlComparison _comparison = comparison ?? new(log);
     private InitialCluster _cluster = options.InitialCluster;
 
+    /// <summary>Called when SRV discovery has found members with TLS, before any of them is contacted.</summary>
+    public Action? DiscoveredTlsPeers { get; init; }
+
     /// <summary>The settings of the member that is to start.</summary>
     /// <exception cref="ConfigurationException">With etcd's text.</exception>
     public async Task<MemberOptions> PrepareAsync(CancellationToken cancellation)
@@ -42,7 +45,11 @@ internal sealed class Bootstrap(EtcdOptions options, ILogger log, Func<SslClient
             if (options.PeerLocalAddress is { } local)
                 BoundDialer.Check(local);
             if (options.DiscoverySrv.Length > 0)
-                _cluster = new DnsDiscovery(log).Find(options);
+            {
+                _cluster = await new DnsDiscovery(log).FindAsync(options, cancellation).ConfigureAwait(false);
+                if (HasTlsPeers)
+                    DiscoveredTlsPeers?.Invoke();
+            }
             if (options.Discovery is { } service)
                 _cluster = await new ClusterDiscovery(options, service, TimeProvider.System, log).JoinAsync(cancellation).ConfigureAwait(false);
             if (options.IsNewCluster)
@@ -59,8 +66,9 @@ internal sealed class Bootstrap(EtcdOptions options, ILogger log, Func<SslClient
         return isFirstStart ? settings with { IsFirstStart = true, PeerUrls = [.. OwnUrls.Select(static url => url.Text)] } : settings;
     }
 
-    private TimeSpan ConnectTimeout =>
-        _connect.Total(_cluster.Members.Values.Any(static urls => urls.Any(static url => url.IsTls)));
+    private bool HasTlsPeers => _cluster.Members.Values.Any(static urls => urls.Any(static url => url.IsTls));
+
+    private TimeSpan ConnectTimeout => _connect.Total(HasTlsPeers);
 
     /// <summary>A member cannot join without a response, so it waits at least etcd's 10 s.</summary>
     private TimeSpan JoinPatience => new[] { TimeSpan.FromSeconds(10), ConnectTimeout + options.RaftReadTimeout }.Max();

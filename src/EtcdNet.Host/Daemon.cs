@@ -99,7 +99,11 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
         await using PeerListener peers = Listeners.ForPeers(options, addresses, connections, serverLog.Logger);
         using var states = new StateDownload(
             options.PeerLocalAddress, tls.ForPeer, peers.ServeAsync, TimeProvider.System, owner.Token);
-        MemberOptions settings = await new Bootstrap(watched, serverLog.Logger, tls.ForPeer).PrepareAsync(owner.Token).ConfigureAwait(false) with { States = states };
+        var bootstrap = new Bootstrap(watched, serverLog.Logger, tls.ForPeer)
+        {
+            DiscoveredTlsPeers = tls.RequireDiscoveryDomain,
+        };
+        MemberOptions settings = await bootstrap.PrepareAsync(owner.Token).ConfigureAwait(false) with { States = states };
         (CollectorRegistry registry, ServerMetrics metrics) = NewMetrics();
         using var expiry = new ExpiryMonitor(tls.Files, registry, TimeProvider.System, serverLog.Logger);
         await using OtlpExport? export = options.Telemetry.Any ? new OtlpExport(options.Telemetry, serverLog.Forwarded, registry, serverLog.Logger) : null;

@@ -1,74 +1,92 @@
 using System.Net;
 using EtcdNet.Host.Configuration;
+using EtcdNet.Host.Logging;
 using EtcdNet.Host.Platform;
-using EtcdNet.Testing;
+using EtcdNet.Host.Tls;
 using Serilog.Core;
+using Serilog.Events;
 
 namespace EtcdNet.Host.Tests;
 
 /// <summary>Members of a new cluster from DNS.</summary>
-public sealed class DnsDiscoveryTests
+public sealed class DnsDiscoveryTests : IDisposable
 {
-    // Three records with compressed owner names, as a server sent them.
-    private const string Recorded =
-        "38cc818000010003000000000c5f657463642d736572766572045f746370076578616d706c6504746573740000210001c00c002100010000003c001700010000305d026d31076578616d706c65047465737400c00c002100010000003c001700020000305e026d32076578616d706c65047465737400c00c002100010000003c001700030000305f026d33076578616d706c65047465737400";
+    private const string Plain = "_etcd-server._tcp.example.test";
+    private const string Secure = "_etcd-server-ssl._tcp.example.test";
 
-    [Fact]
-    public void Service_records_are_read_from_the_wire_format() =>
-        Assert.Equal(
-            [new ServiceRecord("m1.example.test", 12381), new ServiceRecord("m2.example.test", 12382), new ServiceRecord("m3.example.test", 12383)],
-            ServiceRecords.Parse(Convert.FromHexString(Recorded)));
+    private readonly MockNameServer _dns = new();
+    private readonly StringWriter _lines = new();
 
-    [Fact]
-    public void Damaged_answers_are_refused_and_never_read_for_ever()
+    public void Dispose()
     {
-        byte[] answer = Convert.FromHexString(Recorded);
-        for (int length = 0; length < answer.Length; length++)
-        {
-            int cut = length;
-            Assert.Throws<FormatException>(() => ServiceRecords.Parse(answer.AsSpan(0, cut)));
-        }
-        byte[] circle = [.. answer];
-        (circle[12], circle[13]) = (0xC0, 12);
-        Assert.Throws<FormatException>(() => ServiceRecords.Parse(circle));
-        int seed = TestSeed.Next();
-        var random = new Random(seed);
-        for (int round = 0; round < 20_000; round++)
-        {
-            byte[] damaged = [.. answer];
-            for (int i = random.Next(1, 6); i > 0; i--)
-                damaged[random.Next(damaged.Length)] = (byte)random.Next(256);
-            Exception? refused = Record.Exception(() => ServiceRecords.Parse(damaged));
-            Assert.True(refused is null or FormatException, $"seed {seed} round {round}: {refused}");
-        }
-    }
-
-    [Fact]
-    public void Other_members_are_numbered_and_this_one_is_known_by_its_address()
-    {
-        DnsDiscovery discovery = Discovery(("_etcd-server._tcp.example.test", [new("m1.example.test", 2380), new("m2.example.test", 2380)]));
-        EtcdOptions options = Starter.Run("--name", "me", "--discovery-srv", "example.test", "--initial-advertise-peer-urls", "http://10.0.0.2:2380").Options;
-        Assert.Equal("0=http://m1.example.test:2380,me=http://m2.example.test:2380", discovery.Find(options).ToString());
-    }
-
-    [Fact]
-    public void Secure_records_and_the_suffix_of_the_service_count()
-    {
-        DnsDiscovery discovery = Discovery(
-            ("_etcd-server-ssl-blue._tcp.example.test", [new("m1.example.test", 2380)]), ("_etcd-server-blue._tcp.example.test", [new("m2.example.test", 2380)]));
-        EtcdOptions options = Starter.Run(
-            "--name", "me", "--discovery-srv", "example.test", "--discovery-srv-name", "blue", "--initial-advertise-peer-urls", "http://M2.example.test:2380").Options;
-        Assert.Equal("0=https://m1.example.test:2380,me=http://m2.example.test:2380", discovery.Find(options).ToString());
+        _dns.Dispose();
+        _lines.Dispose();
     }
 
     [Theory]
-    [InlineData("other.test", "no SRV records")]
-    [InlineData("example.test", "cannot find local etcd member \"me\"")]
-    public void What_cannot_found_a_cluster_is_refused(string domain, string text)
+    [InlineData("me", "0=http://m1.example.test:2380,me=http://m2.example.test:2380")]
+    [InlineData("0", "0=http://m2.example.test:2380,1=http://m1.example.test:2380")]
+    public async Task Other_members_are_numbered_and_this_one_is_known_by_its_address(string name, string expected)
     {
-        DnsDiscovery discovery = Discovery(("_etcd-server._tcp.example.test", [new("m1.example.test", 2380)]));
-        EtcdOptions options = Starter.Run("--name", "me", "--discovery-srv", domain, "--initial-advertise-peer-urls", "http://10.0.0.7:2380").Options;
-        Assert.Contains(text, Assert.Throws<ConfigurationException>(() => discovery.Find(options)).Message, StringComparison.Ordinal);
+        _dns.AddService(Plain, "m1.example.test", 2380);
+        _dns.AddService(Plain, "m2.example.test", 2380);
+        Assert.Equal(expected, await FindAsync("http://127.0.0.2:2380", "--name", name));
+    }
+
+    [Fact]
+    public async Task Secure_records_and_the_suffix_of_the_service_count()
+    {
+        _dns.AddService("_etcd-server-ssl-blue._tcp.example.test", "m1.example.test", 2380);
+        _dns.AddService("_etcd-server-blue._tcp.example.test", "m2.example.test", 2380);
+        Assert.Equal(
+            "0=https://m1.example.test:2380,me=http://m2.example.test:2380",
+            await FindAsync("http://M2.example.test:2380", "--discovery-srv-name", "blue"));
+    }
+
+    [Theory]
+    [InlineData(Secure, ".", null)]
+    [InlineData(Plain, "m1.example.test", null)]
+    [InlineData(Plain, "gone.example.test", "the host cannot be resolved")]
+    [InlineData(Plain, "a,b=c.wildcard.test", "the host cannot be resolved")]
+    [InlineData(Secure, "m1.example.test", "has scheme mismatch with expected peer http://127.0.0.1:2380")]
+    public async Task An_unusable_or_repeated_record_adds_no_member(string service, string target, string? warning)
+    {
+        _dns.AddService(Plain, "m1.example.test", 2380);
+        _dns.AddService(service, target, 2380);
+        Assert.Equal("me=http://m1.example.test:2380", await FindAsync("http://127.0.0.1:2380"));
+        Assert.Equal(warning is not null, _lines.ToString().Contains(warning ?? "warn", StringComparison.Ordinal));
+    }
+
+    [Theory]
+    [InlineData("_etcd-server._tcp.other.test", "m1.example.test", "no SRV records")]
+    [InlineData(Plain, "m1.example.test", "cannot find local etcd member \"me\"")]
+    [InlineData(Plain, "gone.example.test", "ignoring http://gone.example.test:2380")]
+    public async Task Discovery_fails_without_a_record_for_this_member(string service, string target, string text)
+    {
+        _dns.AddService(service, target, 2380);
+        var error = await Assert.ThrowsAsync<ConfigurationException>(() => FindAsync("http://127.0.0.7:2380"));
+        Assert.Contains(text, error.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task A_failure_of_the_name_server_is_reported()
+    {
+        _dns.Alter = static response => [.. response[..3], 0x85, .. response[4..]];
+        var error = await Assert.ThrowsAsync<ConfigurationException>(() => FindAsync("http://127.0.0.1:2380"));
+        Assert.Contains($"lookup {Plain}. on {_dns.Address}: Query Refused", error.Message, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData(false, "example.test")]
+    [InlineData(true, null)]
+    public void Without_a_ca_file_discovered_peers_must_prove_the_domain(bool hasCaFile, string? serverName)
+    {
+        using var ca = new Testing.Certificates.TestCertificates();
+        string[] flags = ["--discovery-srv", "example.test.", "--peer-trusted-ca-file", hasCaFile ? ca.Authority : ""];
+        MemberTls tls = MemberTls.Load(Starter.Run(flags).Options, TimeProvider.System, Logger.None);
+        Assert.Null(tls.ForPeer().TargetHost);
+        tls.RequireDiscoveryDomain();
+        Assert.Equal(serverName, tls.ForPeer().TargetHost);
     }
 
     [Fact]
@@ -79,13 +97,22 @@ public sealed class DnsDiscoveryTests
         Assert.Contains("multiple discovery or bootstrap flags are set", start.Error, StringComparison.Ordinal);
     }
 
-    private static DnsDiscovery Discovery(params (string Name, ServiceRecord[] Records)[] zone) => new(
-        name => zone.FirstOrDefault(entry => entry.Name == name).Records ?? [],
-        host => host switch
+    private static Task<IPAddress[]> ResolveAsync(string host, CancellationToken _) => Task.FromResult<IPAddress[]>(
+        host switch
         {
-            "m1.example.test" => [IPAddress.Parse("10.0.0.1")],
-            "m2.example.test" => [IPAddress.Parse("10.0.0.2")],
+            "m1.example.test." or "a,b=c.wildcard.test." => [IPAddress.Parse("127.0.0.1")],
+            "m2.example.test." => [IPAddress.Parse("127.0.0.2")],
+            // A search domain with a wildcard record would match this relative name.
+            "gone.example.test" => [IPAddress.Parse("127.0.0.9")],
             _ => IPAddress.TryParse(host, out IPAddress? address) ? [address] : [],
-        },
-        Logger.None);
+        });
+
+    private async Task<string> FindAsync(string advertised, params string[] flags)
+    {
+        string[] common = ["--name=me", "--discovery-srv=example.test", "--initial-advertise-peer-urls", advertised];
+        using ServerLog log = ServerLog.ToWriter(_lines, LogEventLevel.Information);
+        var discovery = new DnsDiscovery(new DnsLookup(_dns.Configuration), ResolveAsync, log.Logger);
+        EtcdOptions options = Starter.Run([.. common, .. flags]).Options;
+        return (await discovery.FindAsync(options, CancellationToken.None)).ToString();
+    }
 }

@@ -1,55 +1,87 @@
 using System.Net;
+using System.Net.Sockets;
 
 namespace EtcdNet.Host.Platform;
 
-/// <summary>
-/// All names of an address: those in /etc/hosts, else those in the DNS, as Go looks for them. .NET's own resolver gives the first one only.
-/// </summary>
+/// <summary>Maps between host names and addresses as Go does: /etc/hosts first, then DNS.</summary>
 internal static class HostNames
 {
     private const string HostsFile = "/etc/hosts";
-    private const int TypePointer = 12;
 
-    /// <summary>The names without the last dot; none when nobody knows any.</summary>
+    /// <summary>
+    /// A TLS handshake waits for the lookup, and DnsClient notices a name server that is down only by a timeout.
+    /// </summary>
+    private static readonly TimeSpan s_reverseTimeout = TimeSpan.FromSeconds(1);
+
+    /// <summary>
+    /// All names of an address, without the trailing dot; .NET's resolver returns only the first. Blocks the thread.
+    /// </summary>
     public static string[] Of(IPAddress address)
     {
-        string[] known = File.Exists(HostsFile) ? InFile(File.ReadLines(HostsFile), address) : [];
-        if (known.Length > 0)
+        if (InFile(ReadHostsFile(), address) is { Length: > 0 } known)
             return known;
-        ReadOnlySpan<byte> answer = DnsAnswer.Ask(PointerName(address), TypePointer);
-        return answer.IsEmpty ? [] : Parse(answer);
+        var dns = new DnsLookup(ResolverConfiguration.Read() with { Timeout = s_reverseTimeout, Attempts = 1 });
+        try
+        {
+            return dns.NamesAsync(address, CancellationToken.None).GetAwaiter().GetResult();
+        }
+        catch (IOException)
+        {
+            return [];
+        }
     }
 
-    /// <summary>Looks for an address in the lines of a hosts file.</summary>
+    /// <summary>The addresses of a host, or none. A trailing dot turns off the search domains.</summary>
+    public static async Task<IPAddress[]> AddressesAsync(string host, CancellationToken cancellation)
+    {
+        if (IPAddress.TryParse(host.TrimEnd('.'), out IPAddress? literal))
+            return [literal];
+        // The C library does not find a name with a trailing dot in the hosts file.
+        if (InFile(ReadHostsFile(), host) is { Length: > 0 } known)
+            return known;
+        try
+        {
+            return await Dns.GetHostAddressesAsync(host, cancellation).ConfigureAwait(false);
+        }
+        catch (Exception error) when (error is SocketException or ArgumentException)
+        {
+            return [];
+        }
+    }
+
+    /// <summary>The names of an address in the lines of a hosts file.</summary>
     public static string[] InFile(IEnumerable<string> lines, IPAddress address) =>
+        [.. from entry in Entries(lines) where entry.Address.Equals(address) select entry.Name];
+
+    /// <summary>The addresses of a host in the lines of a hosts file.</summary>
+    public static IPAddress[] InFile(IEnumerable<string> lines, string host) =>
     [
-        .. from line in lines
-           let fields = line.Split('#')[0].Split((char[]?)null, StringSplitOptions.RemoveEmptyEntries)
-           where fields.Length > 1 && IPAddress.TryParse(fields[0], out IPAddress? own) && own.Equals(address)
-           from name in fields.Skip(1)
-           select name.TrimEnd('.'),
+        .. from entry in Entries(lines)
+           where entry.Name.Equals(host.TrimEnd('.'), StringComparison.OrdinalIgnoreCase)
+           select entry.Address,
     ];
 
-    /// <summary>Reads an answer in wire format (RFC 1035 §4).</summary>
-    /// <exception cref="FormatException">It is cut off or contradicts itself.</exception>
-    public static string[] Parse(ReadOnlySpan<byte> answer)
+    private static IEnumerable<(IPAddress Address, string Name)> Entries(IEnumerable<string> lines)
     {
-        var names = new List<string>();
-        foreach (Range record in DnsAnswer.Records(answer, TypePointer))
+        foreach (string line in lines)
         {
-            int at = record.Start.Value;
-            names.Add(DnsAnswer.ReadName(answer, ref at));
+            string[] fields = line.Split('#')[0].Split((char[]?)null, StringSplitOptions.RemoveEmptyEntries);
+            if (fields.Length < 2 || !IPAddress.TryParse(fields[0], out IPAddress? address))
+                continue;
+            foreach (string name in fields.Skip(1))
+                yield return (address, name.TrimEnd('.'));
         }
-        return [.. names];
     }
 
-    /// <summary>What the DNS calls an address (RFC 1035 §3.5, RFC 3596 §2.5).</summary>
-    public static string PointerName(IPAddress address)
+    private static string[] ReadHostsFile()
     {
-        byte[] bytes = address.GetAddressBytes();
-        Array.Reverse(bytes);
-        return bytes.Length == 4
-            ? $"{string.Join('.', bytes)}.in-addr.arpa"
-            : $"{string.Join('.', bytes.Select(static two => $"{two & 0xF:x}.{two >> 4:x}"))}.ip6.arpa";
+        try
+        {
+            return File.ReadAllLines(HostsFile);
+        }
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+        {
+            return [];
+        }
     }
 }

@@ -12,13 +12,14 @@ internal sealed class MemberTls
 {
     private readonly TransportSecurity _peers;
     private readonly string _domain;
+    private volatile bool _requiresDomain;
 
     private MemberTls(EtcdOptions options, TransportSecurity clients, TransportSecurity peers, TimeProvider time, ILogger log)
     {
         _peers = peers;
         Files = [.. clients.ExpiringFiles(""), .. peers.ExpiringFiles("peer-")];
         // Members found in the DNS may have certificates for the domain instead of their hosts.
-        _domain = peers.Options.TrustedCaFile.Length == 0 ? options.DiscoverySrv : "";
+        _domain = peers.Options.TrustedCaFile.Length == 0 ? options.DiscoverySrv.TrimEnd('.') : "";
         var resolver = new SystemResolver();
         var refusedClients = new RefusalLog("rejected connection on client endpoint", time, log.ForContext<TlsListener>());
         var refusedPeers = new RefusalLog("rejected connection on peer endpoint", time, log.ForContext<TlsListener>());
@@ -46,7 +47,19 @@ internal sealed class MemberTls
     public Action<ListenOptions> Peers { get; }
 
     /// <summary>Settings of one connection to another member.</summary>
-    public SslClientAuthenticationOptions ForPeer() => _peers.ForServer(_domain);
+    public SslClientAuthenticationOptions ForPeer()
+    {
+        SslClientAuthenticationOptions settings = _peers.ForServer(_domain);
+        if (_requiresDomain)
+            settings.TargetHost = _domain;
+        return settings;
+    }
+
+    /// <summary>
+    /// Without a CA file, requires the certificates of peers to be valid for the discovery domain, as etcd does.
+    /// A forged SRV record could otherwise name any host that has a certificate from a public CA.
+    /// </summary>
+    public void RequireDiscoveryDomain() => _requiresDomain = _domain.Length > 0;
 
     /// <summary>Reads all files, and makes the certificates that are to be made.</summary>
     /// <exception cref="ConfigurationException">A file cannot be used.</exception>
