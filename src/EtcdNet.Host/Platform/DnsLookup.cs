@@ -1,4 +1,6 @@
+using System.Globalization;
 using System.Net;
+using System.Text;
 using DnsClient;
 using DnsClient.Protocol;
 
@@ -48,8 +50,19 @@ internal sealed class DnsLookup(ResolverConfiguration configuration)
         return [.. records.Select(static record => Text(record.PtrDomainName))];
     }
 
-    /// <summary>The name as the server sent it. URLs and certificates use punycode, not the decoded form.</summary>
-    private static string Text(DnsString name) => name.Original.TrimEnd('.');
+    /// <summary>The name as the server sent it. DnsClient decodes punycode, which URLs and certificates use.</summary>
+    private static string Text(DnsString name)
+    {
+        string text = name.Value.TrimEnd('.');
+        try
+        {
+            return Ascii.IsValid(text) ? text : new IdnMapping().GetAscii(text);
+        }
+        catch (ArgumentException error)
+        {
+            throw new IOException($"the DNS response has an invalid host name: {text}", error);
+        }
+    }
 
     private async Task<T[]> SearchAsync<T>(string name, QueryType type, CancellationToken cancellation)
         where T : DnsResourceRecord

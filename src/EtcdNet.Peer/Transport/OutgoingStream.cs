@@ -30,12 +30,13 @@ internal sealed class OutgoingStream(PeerLink link, StreamKind kind)
     public async Task ServeAsync(PipeWriter output, string? version, CancellationToken aborted)
     {
         using var connection = new OutgoingConnection(link, StreamEncoder.For(kind, PeerHeaders.FormFor(version)), output, aborted);
+        TimeSpan interval = link.Options.LinkHeartbeatInterval;
+        using ITimer timer = link.Options.Time.CreateTimer(
+            static c => ((OutgoingConnection)c!).Beat(), connection, interval, interval);
         Interlocked.Exchange(ref _connection, connection)?.Close("replaced by a new connection");
         if (_isStopped)
             connection.Close("stopped");
         link.Connected();
-        TimeSpan interval = link.Options.LinkHeartbeatInterval;
-        using ITimer timer = link.Options.Time.CreateTimer(static c => ((OutgoingConnection)c!).Beat(), connection, interval, interval);
         try
         {
             await connection.Ended.ConfigureAwait(false);

@@ -41,8 +41,8 @@ public sealed class TimeoutTests
         using RawHttp other = await fake.DialStreamAsync(peer.Url, "message", Self);
         await Wait.UntilAsync(() => peer.Transport.HasStreamsTo(FakeMember.Id));
 
-        TimeSpan elapsed = await AdvanceUntilAsync(stream.ReadBodyAsync(1), TimeSpan.FromSeconds(4));
-        Assert.True(elapsed < TimeSpan.FromSeconds(5), $"the first heartbeat came after {elapsed}");
+        _time.Advance(TimeSpan.FromSeconds(4));
+        Assert.Equal([0], await stream.ReadBodyAsync(1));
     }
 
     [Theory]
@@ -96,25 +96,12 @@ public sealed class TimeoutTests
         await sender.WriteAsync([0, 0, 0, 0, 0, 8, 0, 0, .. new byte[100_000]]);
 
         Task<bool> closed = sender.IsClosedAsync();
-        await AdvanceUntilAsync(closed, TimeSpan.FromHours(1));
-        Assert.True(await closed);
-    }
-
-    /// <summary>Waits for the task while advancing the clock by at most the limit. Returns the time advanced.</summary>
-    private async Task<TimeSpan> AdvanceUntilAsync(Task task, TimeSpan limit)
-    {
-        TimeSpan step = TimeSpan.FromSeconds(2), elapsed = TimeSpan.Zero;
         await Wait.UntilAsync(() =>
         {
-            if (!task.IsCompleted && elapsed < limit)
-            {
-                _time.Advance(step);
-                elapsed += step;
-            }
-            return task.IsCompleted;
+            _time.Advance(TimeSpan.FromSeconds(5));
+            return closed.IsCompleted;
         });
-        await task;
-        return elapsed;
+        Assert.True(await closed);
     }
 
     private PeerTransportOptions Options(int election = 1, int read = 5, int write = 5) => new()
