@@ -103,7 +103,8 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
         {
             DiscoveredTlsPeers = tls.RequireDiscoveryDomain,
         };
-        MemberOptions settings = await bootstrap.PrepareAsync(owner.Token).ConfigureAwait(false) with { States = states };
+        MemberOptions settings =
+            await bootstrap.PrepareAsync(owner.Token).ConfigureAwait(false) with { States = states };
         (CollectorRegistry registry, ServerMetrics metrics) = NewMetrics();
         using var expiry = new ExpiryMonitor(tls.Files, registry, TimeProvider.System, serverLog.Logger);
         await using OtlpExport? export = options.Telemetry.Any ? new OtlpExport(options.Telemetry, serverLog.Forwarded, registry, serverLog.Logger) : null;

@@ -14,9 +14,23 @@ public sealed class ArrowTests
         { "EtcdNet.Server", ["EtcdNet.StateMachine", "EtcdNet.Storage"], ["BCrypt.Net-Next", "Microsoft.Extensions.Http", "Microsoft.IdentityModel.JsonWebTokens", "Serilog", "prometheus-net"] },
         { "EtcdNet.Grpc", [], ["Google.Protobuf", "Grpc.AspNetCore"] },
         { "EtcdNet.Peer", ["EtcdNet.Server"], [] },
-        { "EtcdNet.Host", ["EtcdNet.Grpc", "EtcdNet.Peer", "EtcdNet.Server"], ["DnsClient", "Grpc.AspNetCore.Server.Reflection", "Grpc.Net.Client", "Serilog", "YamlDotNet", "prometheus-net.AspNetCore"] },
+        {
+            "EtcdNet.Host", ["EtcdNet.Grpc", "EtcdNet.Peer", "EtcdNet.Server"],
+            [
+                "DnsClient", "Grpc.AspNetCore.Server.Reflection", "Grpc.Net.Client", "Serilog", "YamlDotNet",
+                "prometheus-net.AspNetCore",
+            ]
+        },
         // Its package holds all of the above, and has to name what they use.
-        { "EtcdNet.Embedded", ["EtcdNet.Host"], ["BCrypt.Net-Next", "DnsClient", "Google.Protobuf", "Grpc.AspNetCore", "Grpc.AspNetCore.Server.Reflection", "Grpc.Net.Client", "Microsoft.FASTER.Core", "Microsoft.IdentityModel.JsonWebTokens", "Serilog", "YamlDotNet", "prometheus-net", "prometheus-net.AspNetCore"] },
+        {
+            "EtcdNet.Embedded", ["EtcdNet.Host"],
+            [
+                "BCrypt.Net-Next", "DnsClient", "Google.Protobuf", "Grpc.AspNetCore",
+                "Grpc.AspNetCore.Server.Reflection", "Grpc.Net.Client", "Microsoft.FASTER.Core",
+                "Microsoft.IdentityModel.JsonWebTokens", "Serilog", "YamlDotNet", "prometheus-net",
+                "prometheus-net.AspNetCore",
+            ]
+        },
     };
 
     [Theory]

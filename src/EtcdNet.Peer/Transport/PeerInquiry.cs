@@ -8,7 +8,7 @@ internal static class PeerInquiry
 {
     private static readonly MediaTypeHeaderValue Json = new("application/json");
 
-    /// <summary>Reads the member's <c>/version</c>; returns the default if there is no valid response.</summary>
+    /// <summary>Reads the member's <c>/version</c>; returns the default without a valid response.</summary>
     public static ValueTask<T?> AskVersionAsync<T>(
         PeerLink link, Func<JsonElement, T?> read, CancellationToken cancellation) =>
         AskAsync(link, "/version", null, link.Options.ResponseTimeout(link.Urls.Current), read, cancellation);
