@@ -95,16 +95,11 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
         MemberTls tls = MemberTls.Load(options, TimeProvider.System, serverLog.Logger);
         using var addresses = ListenAddresses.Bind(options, tls);
         int connections = Listeners.ConnectionsMax();
-        EtcdOptions watched = options with { AuthToken = TokenKeys.Watch(options.AuthToken, TimeProvider.System, serverLog.Logger) };
         await using PeerListener peers = Listeners.ForPeers(options, addresses, connections, serverLog.Logger);
         using var states = new StateDownload(
-            options.PeerLocalAddress, tls.ForPeer, peers.ServeAsync, TimeProvider.System, owner.Token);
-        var bootstrap = new Bootstrap(watched, serverLog.Logger, tls.ForPeer)
-        {
-            DiscoveredTlsPeers = tls.RequireDiscoveryDomain,
-        };
-        MemberOptions settings =
-            await bootstrap.PrepareAsync(owner.Token).ConfigureAwait(false) with { States = states };
+            options.PeerLocalAddress, tls.ForPeer, peers.ServeAsync,
+            new(options.ElectionTimeout, TimeProvider.System), owner.Token);
+        MemberOptions settings = await BootstrapAsync(tls, owner.Token).ConfigureAwait(false) with { States = states };
         (CollectorRegistry registry, ServerMetrics metrics) = NewMetrics();
         using var expiry = new ExpiryMonitor(tls.Files, registry, TimeProvider.System, serverLog.Logger);
         await using OtlpExport? export = options.Telemetry.Any ? new OtlpExport(options.Telemetry, serverLog.Forwarded, registry, serverLog.Logger) : null;
@@ -159,6 +154,16 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
         {
             await EndAsync(member, hasFailed, owner).ConfigureAwait(false);
         }
+    }
+
+    private Task<MemberOptions> BootstrapAsync(MemberTls tls, CancellationToken cancellation)
+    {
+        var token = TokenKeys.Watch(options.AuthToken, TimeProvider.System, serverLog.Logger);
+        var bootstrap = new Bootstrap(options with { AuthToken = token }, serverLog.Logger, tls.ForPeer)
+        {
+            DiscoveredTlsPeers = tls.RequireDiscoveryDomain,
+        };
+        return bootstrap.PrepareAsync(cancellation);
     }
 
     private async Task<int> FailAsync(Listeners listeners, IMemberOwner owner)

@@ -11,18 +11,15 @@ namespace EtcdNet.Peer.Joining;
 /// <param name="local">Address that connections leave from; null: the system picks one.</param>
 /// <param name="tls">Makes the settings of one connection; null: the platform's.</param>
 /// <param name="listen">Serves the peer URLs with a handler, and returns when they accept connections.</param>
-/// <param name="time">Clock.</param>
+/// <param name="timeouts">Limits for connecting, and the clock.</param>
 /// <param name="stop">Ends whatever is waited for.</param>
 public sealed class StateDownload(
-    IPAddress? local, Func<SslClientAuthenticationOptions>? tls, Func<RequestDelegate, Task> listen, TimeProvider time,
-    CancellationToken stop) : IStateSource, IDisposable
+    IPAddress? local, Func<SslClientAuthenticationOptions>? tls, Func<RequestDelegate, Task> listen,
+    ConnectTimeouts timeouts, CancellationToken stop) : IStateSource, IDisposable
 {
     private const int ReasonBytesMax = 500;
 
-    /// <summary>Covers two connections: the request, and the other member's callback.</summary>
-    private static readonly TimeSpan s_responseTimeout = TimeSpan.FromSeconds(30);
-
-    private readonly HttpClient _http = NewClient(local, tls);
+    private readonly HttpClient _http = NewClient(local, tls, timeouts);
     private readonly PendingRequests _pending = new();
 
     /// <inheritdoc/>
@@ -41,7 +38,10 @@ public sealed class StateDownload(
     /// <inheritdoc/>
     public Stream Open(ulong member, ulong cluster, ulong peer, string peerUrl)
     {
-        var options = new PeerTransportOptions { MemberId = member, ClusterId = cluster, AdvertisedUrls = [], Time = time };
+        var options = new PeerTransportOptions
+        {
+            MemberId = member, ClusterId = cluster, AdvertisedUrls = [], Time = timeouts.Time,
+        };
         try
         {
             return Open(options, peer, peerUrl);
@@ -56,11 +56,13 @@ public sealed class StateDownload(
     /// <inheritdoc/>
     public void Dispose() => _http.Dispose();
 
-    private static HttpClient NewClient(IPAddress? local, Func<SslClientAuthenticationOptions>? tls)
+    private static HttpClient NewClient(
+        IPAddress? local, Func<SslClientAuthenticationOptions>? tls, ConnectTimeouts timeouts)
     {
-        SocketsHttpHandler handler = BoundDialer.NewHandler(local, tls);
+        SocketsHttpHandler handler = BoundDialer.NewHandler(local, tls, timeouts: timeouts);
         handler.AllowAutoRedirect = false;
-        return new HttpClient(handler) { Timeout = s_responseTimeout };
+        // Covers two connections: the request, and the other member's callback.
+        return new HttpClient(handler) { Timeout = (2 * timeouts.Total(isTls: true)) + TimeSpan.FromSeconds(10) };
     }
 
     private BlockingReadStream Open(PeerTransportOptions options, ulong peer, string url)

@@ -39,7 +39,7 @@ internal sealed class SenderVerifier(PeerTransport transport)
         string digest = PendingRequests.Digest(nonce, context.Request.Path.Value!, user);
         SemaphoreSlim slots = _slots.GetValue(link, static _ => new SemaphoreSlim(ConcurrencyMax));
         using var watch = new StreamWatch(link.Options, context.RequestAborted);
-        watch.Expect(link.Options.QuestionTimeout);
+        watch.Expect(link.Urls.All.Select(link.Options.ResponseTimeout).Append(link.Options.QuestionTimeout).Max());
         try
         {
             await slots.WaitAsync(watch.Token).ConfigureAwait(false);

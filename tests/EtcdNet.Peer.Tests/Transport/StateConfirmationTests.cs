@@ -196,7 +196,8 @@ public sealed class StateConfirmationTests : IAsyncLifetime, IDisposable
     private async Task<StateDownload> ListenAsync(string url)
     {
         var download = new StateDownload(
-            null, null, handler => ServeAsync(url, handler), TimeProvider.System, CancellationToken.None);
+            null, null, handler => ServeAsync(url, handler), new(TimeSpan.FromSeconds(1), TimeProvider.System),
+            CancellationToken.None);
         await Task.Run(() => download.Listen(2));
         return download;
     }

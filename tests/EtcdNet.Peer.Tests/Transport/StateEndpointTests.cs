@@ -84,7 +84,7 @@ public sealed class StateEndpointTests
     }
 
     private static StateDownload NewDownload(CancellationToken stop) =>
-        new(null, null, static _ => Task.CompletedTask, TimeProvider.System, stop);
+        new(null, null, static _ => Task.CompletedTask, new(TimeSpan.FromSeconds(1), TimeProvider.System), stop);
 
     private sealed class Receiver : SilentReceiver;
 }
