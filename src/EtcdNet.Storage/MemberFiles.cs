@@ -220,7 +220,12 @@ public sealed class MemberFiles : IDisposable
         if (index > Contents.LastIndex)
             return $"it is a leader's snapshot of entry {index} whose install did not finish; the log ends at {Contents.LastIndex}";
         if (index + 1 < Contents.FirstIndex)
-            return $"it ends at entry {index}, but the log begins at {Contents.FirstIndex}";
+        {
+            string gap = $"it ends at entry {index}, but the log begins at {Contents.FirstIndex}";
+            return Contents.AbsentSegment is { } segment
+                ? $"{gap} (segment {segment:x16} is missing from {_directory.Wal})"
+                : gap;
+        }
         if (index >= Contents.FirstIndex && Contents.Entries[(int)(index - Contents.FirstIndex)].Term != term)
             return $"entry {index} has another term than {term}";
         return null;

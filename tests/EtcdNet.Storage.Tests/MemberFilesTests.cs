@@ -67,6 +67,21 @@ public sealed class MemberFilesTests(ITestOutputHelper output)
         Assert.Contains(StoreDirectory(disk), refused.Message, StringComparison.Ordinal);
     }
 
+    [Fact]
+    public async Task The_error_names_a_missing_first_segment_that_the_checkpoints_need()
+    {
+        SimDisk disk = await DiskWithTwoCheckpoints();
+        string[] segments = [.. disk.Files().Where(static path => path.EndsWith(".log", StringComparison.Ordinal))];
+        // A segment is named SEQUENCE-FIRSTINDEX.log, and the newest checkpoint ends at entry 400.
+        string[] lost = [.. segments.TakeWhile(static path => Convert.ToInt64(path[^20..^4], 16) <= 401)];
+        Array.ForEach(lost, disk.Lose);
+
+        var error = Assert.Throws<DataDirectoryException>(() => new ToyMember(disk, Data, ToyMember.SimOptions));
+
+        string sequence = Path.GetFileName(lost[^1])[..16];
+        Assert.Contains($"segment {sequence} is missing from {Data}/member/wal", error.Message, StringComparison.Ordinal);
+    }
+
     /// <summary>The log ends at entry 600 and begins at 201 or before; all its entries are of term 1.</summary>
     [Theory]
     [InlineData(550, 1, 600, 1)]

@@ -99,12 +99,15 @@ internal sealed class WalReader(IDisk disk, string directory, ulong fromIndex)
         ulong lastTerm = _entries.Count > 0 ? _entries[^1].Term : 0;
         if (lastTerm > _hardState.Term)
             _hardState = new HardState(lastTerm, 0, _hardState.Commit);
+        ulong firstIndex = _entries.Count > 0 ? _start : _last + 1;
+        bool startsWithFirstSegment = Segments[0].Sequence > 0 && Segments[0].FirstIndex >= firstIndex;
         return new WalContents
         {
             Metadata = metadata,
             HardState = _hardState,
             Entries = _entries,
-            FirstIndex = _entries.Count > 0 ? _start : _last + 1,
+            FirstIndex = firstIndex,
+            AbsentSegment = startsWithFirstSegment ? Segments[0].Sequence - 1 : null,
             TornBytes = _tornBytes,
             EndFile = Path.Combine(directory, Segments[^1].Name),
             EndOffset = _tail.End,

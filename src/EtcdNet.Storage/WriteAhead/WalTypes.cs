@@ -66,6 +66,12 @@ public sealed class WalContents
     /// <summary>Index of the last entry in the log.</summary>
     public ulong LastIndex => FirstIndex + (ulong)Entries.Count - 1;
 
+    /// <summary>
+    /// The sequence number of the segment that held the entry before <see cref="FirstIndex"/>, if that segment is not
+    /// in the directory. This is normal after a checkpoint, and indicates a lost file if no checkpoint reaches the log.
+    /// </summary>
+    public ulong? AbsentSegment { get; init; }
+
     /// <summary>The file that the log ends in, with its path.</summary>
     public required string EndFile { get; init; }
 
