@@ -78,8 +78,8 @@ public sealed class MemberFilesTests(ITestOutputHelper output)
 
         var error = Assert.Throws<DataDirectoryException>(() => new ToyMember(disk, Data, ToyMember.SimOptions));
 
-        string sequence = Path.GetFileName(lost[^1])[..16];
-        Assert.Contains($"segment {sequence} is missing from {Data}/member/wal", error.Message, StringComparison.Ordinal);
+        string expected = $"segment {Path.GetFileName(lost[^1])[..16]} is missing from {Data}/member/wal";
+        Assert.Contains(expected, error.Message, StringComparison.Ordinal);
     }
 
     /// <summary>The log ends at entry 600 and begins at 201 or before; all its entries are of term 1.</summary>

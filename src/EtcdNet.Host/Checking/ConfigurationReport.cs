@@ -1,4 +1,5 @@
 using EtcdNet.Host.Configuration;
+using EtcdNet.Host.Tls;
 using Serilog;
 using Serilog.Core;
 
@@ -36,7 +37,7 @@ internal sealed record ConfigurationReport(string File, IReadOnlyList<Setting> S
             sink.Findings.AddRange(StartRefusals.Find(options, log));
             sink.Findings.AddRange(PathChecks.Find(options));
             sink.Findings.AddRange([.. ClusterRisks.Find(options), .. NetworkRisks.Find(options), .. TlsRisks.Find(options, TimeProvider.System), .. DiskRisks.Find(options, loader.Path, log)]);
-            sink.Findings.AddRange(SharedTrustRisks.Find(options, SharedTrustRisks.SystemRoots));
+            sink.Findings.AddRange(SharedTrustRisks.Find(options, static () => [.. TrustedAuthorities.OfSystem.All]));
         }
         catch (ConfigurationException error)
         {

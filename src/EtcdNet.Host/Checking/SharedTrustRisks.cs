@@ -1,7 +1,7 @@
-using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using EtcdNet.Host.Configuration;
 using EtcdNet.Host.Tls;
+using EtcdNet.Host.Tls.Validation;
 
 namespace EtcdNet.Host.Checking;
 
@@ -28,20 +28,6 @@ internal static class SharedTrustRisks
                 + "a client could act as a member and bypass authentication. Give the members their own CA in "
                 + "--peer-trusted-ca-file, or set --peer-cert-allowed-cn or --peer-cert-allowed-hostname"),
         ];
-    }
-
-    /// <summary>Reads the system's CAs; none if the store cannot be read.</summary>
-    public static X509Certificate2[] SystemRoots()
-    {
-        try
-        {
-            using var store = new X509Store(StoreName.Root, StoreLocation.LocalMachine, OpenFlags.ReadOnly);
-            return [.. store.Certificates];
-        }
-        catch (CryptographicException)
-        {
-            return [];
-        }
     }
 
     private static string? SharedTrust(TlsOptions clients, TlsOptions peers, Func<X509Certificate2[]> systemRoots)
@@ -80,27 +66,10 @@ internal static class SharedTrustRisks
         one.Subject == other.Subject && one.GetPublicKey().SequenceEqual(other.GetPublicKey());
 
     /// <summary>Ignores dates: a CA that is not valid today is a risk once it is renewed.</summary>
-    private static bool IsSignedBy(X509Certificate2 certificate, X509Certificate2 issuer)
-    {
-        if (certificate.Issuer != issuer.Subject)
-            return false;
-        using var chain = new X509Chain();
-        chain.ChainPolicy.TrustMode = X509ChainTrustMode.CustomRootTrust;
-        chain.ChainPolicy.CustomTrustStore.Add(issuer);
-        chain.ChainPolicy.RevocationMode = X509RevocationMode.NoCheck;
-        chain.ChainPolicy.DisableCertificateDownloads = true;
-        try
-        {
-            chain.Build(certificate);
-            return chain.ChainElements is [var signed, var signer, ..] && IsSameCa(signer.Certificate, issuer)
-                && !signed.ChainElementStatus.Any(
-                    static status => status.Status.HasFlag(X509ChainStatusFlags.NotSignatureValid));
-        }
-        catch (CryptographicException)
-        {
-            return false;
-        }
-    }
+    private static bool IsSignedBy(X509Certificate2 certificate, X509Certificate2 issuer) =>
+        certificate.Issuer == issuer.Subject
+        && new ParsedCertificate(issuer).Key is { } key
+        && new ParsedCertificate(certificate).Signature?.IsFrom(key) == true;
 
     /// <summary>Returns nothing for a file that cannot be used, which <see cref="StartRefusals"/> reports.</summary>
     private static X509Certificate2[] Read(string path)

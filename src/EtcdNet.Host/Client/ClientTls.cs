@@ -17,20 +17,30 @@ internal static class ClientTls
         var tls = new SslClientAuthenticationOptions
         {
             EnabledSslProtocols = SslProtocols.Tls12 | SslProtocols.Tls13,
-            CertificateChainPolicy = new X509ChainPolicy { RevocationMode = X509RevocationMode.NoCheck, DisableCertificateDownloads = true },
+            // A resumed session does not include the server's intermediate certificates.
+            AllowTlsResume = false,
+            CertificateChainPolicy = OfflineChainPolicy.Create(),
         };
-        if (options.TrustedCaFile.Length > 0)
-        {
-            tls.CertificateChainPolicy.TrustMode = X509ChainTrustMode.CustomRootTrust;
-            tls.CertificateChainPolicy.CustomTrustStore.AddRange(ReadCertificates(options.FlagPrefix + "cacert", options.TrustedCaFile));
-        }
+        TrustedAuthorities? trusted = options.TrustedCaFile.Length > 0
+            ? new TrustedAuthorities(ReadCertificates(options.FlagPrefix + "cacert", options.TrustedCaFile))
+            : null;
         if (options.CertFile.Length > 0)
             tls.ClientCertificateContext = ReadIdentity(options);
-        if (options.SkipVerify)
-#pragma warning disable CA5359 // The user asked for it with --insecure-skip-tls-verify.
-            tls.RemoteCertificateValidationCallback = static (_, _, _, _) => true;
-#pragma warning restore CA5359
+        tls.RemoteCertificateValidationCallback = (connection, certificate, chain, _) =>
+            options.SkipVerify || VerifyServer(((SslStream)connection).TargetHostName, certificate, chain, trusted);
         return tls;
+    }
+
+    /// <summary>Applies the rules of etcdctl. Throws instead of returning false, so that the user sees why.</summary>
+    private static bool VerifyServer(string host, X509Certificate? shown, X509Chain? chain, TrustedAuthorities? trusted)
+    {
+        if (shown is not X509Certificate2 certificate)
+            throw new AuthenticationException("tls: server didn't provide a certificate");
+        X509Certificate2Collection sent = CertificateChain.Sent(chain);
+        Refusal? refusal = CertificateChain.Judge(certificate, sent, trusted, CertificateChain.ServerPurpose);
+        if (refusal is null && !CertificateNames.Covers(certificate, host))
+            refusal = new Refusal(CertificateNames.DescribeMismatch(certificate, host), certificate);
+        return refusal is null ? true : throw new AuthenticationException(refusal.ToString());
     }
 
     private static SslStreamCertificateContext ReadIdentity(ClientOptions options)

@@ -1,57 +1,70 @@
 using System.Formats.Asn1;
 using System.Net;
 using System.Security.Cryptography.X509Certificates;
+using EtcdNet.Host.Tls.Validation;
 
 namespace EtcdNet.Host.Tls;
 
 /// <summary>Who a certificate was made out to.</summary>
 internal static class CertificateNames
 {
-    private const string CommonNameAttribute = "2.5.4.3";
-
     /// <summary>The common name; the last one when there are several, as in Go. Empty: there is none that can be read.</summary>
     public static string CommonName(X509Certificate2 certificate)
     {
-        string name = "";
         try
         {
-            AsnReader sets = new AsnReader(certificate.SubjectName.RawData, AsnEncodingRules.DER).ReadSequence();
-            while (sets.HasData)
-            {
-                AsnReader attributes = sets.ReadSetOf(skipSortOrderValidation: true);
-                while (attributes.HasData)
-                {
-                    AsnReader attribute = attributes.ReadSequence();
-                    if (attribute.ReadObjectIdentifier() == CommonNameAttribute)
-                        name = attribute.ReadCharacterString((UniversalTagNumber)attribute.PeekTag().TagValue);
-                }
-            }
-            return name;
+            return DistinguishedName.ReadCommonName(certificate.SubjectName);
         }
-        catch (Exception error) when (error is AsnContentException or ArgumentException)
+        catch (AsnContentException)
         {
             return "";
         }
     }
 
     /// <summary>The host names that it is valid for.</summary>
-    public static string[] Hosts(X509Certificate2 certificate) => [.. Alternatives(certificate).SelectMany(static names => names.EnumerateDnsNames())];
+    public static string[] Hosts(X509Certificate2 certificate) => [.. Alternatives(certificate).DnsNames];
 
     /// <summary>The addresses that it is valid for. To Go an IPv4 address and its form in IPv6 are the same.</summary>
-    public static IPAddress[] Addresses(X509Certificate2 certificate) => [.. Alternatives(certificate).SelectMany(static names => names.EnumerateIPAddresses()).Select(Plain)];
+    public static IPAddress[] Addresses(X509Certificate2 certificate) =>
+        [.. Alternatives(certificate).Addresses.Select(static bytes => HostName.Normalize(new IPAddress(bytes)))];
 
     /// <summary>Whether it is valid for a host name or an address. The common name does not count.</summary>
-    public static bool Covers(X509Certificate2 certificate, string host)
+    public static bool Covers(X509Certificate2 certificate, string host) => HostName.ParseAddress(host) is { } address
+        ? Addresses(certificate).Contains(address)
+        : Hosts(certificate).Any(pattern => DnsName.Matches(pattern, host));
+
+    /// <summary>Explains why the certificate is not valid for the host, and names the usual mistakes.</summary>
+    public static string DescribeMismatch(X509Certificate2 certificate, string host)
     {
-        if (IPAddress.TryParse(host, out IPAddress? address))
-            return Addresses(certificate).Contains(Plain(address));
-        return Uri.CheckHostName(host) == UriHostNameType.Dns
-            ? certificate.MatchesHostname(host, allowWildcards: true, allowCommonName: false)
-            : Hosts(certificate).Contains(host, StringComparer.OrdinalIgnoreCase);
+        string[] hosts = Hosts(certificate);
+        IPAddress[] addresses = Addresses(certificate);
+        if (HostName.ParseAddress(host) is { } address)
+        {
+            if (hosts.Any(name => address.Equals(HostName.ParseAddress(name))))
+                return $"x509: certificate has {host} as a DNS SAN, but an address must be an IP SAN";
+            return addresses.Length == 0
+                ? $"x509: cannot validate certificate for {host} because it doesn't contain any IP SANs"
+                : $"x509: certificate is valid for {string.Join(", ", addresses.AsEnumerable())}, not {host}";
+        }
+        if (hosts.Length > 0)
+            return $"x509: certificate is valid for {string.Join(", ", hosts)}, not {host}";
+        return DnsName.Matches(CommonName(certificate), host)
+            ? "x509: certificate relies on legacy Common Name field, use SANs instead"
+            : $"x509: certificate is not valid for any names, but wanted to match {host}";
     }
 
-    private static IPAddress Plain(IPAddress address) => address.IsIPv4MappedToIPv6 ? address.MapToIPv4() : address;
-
-    private static IEnumerable<X509SubjectAlternativeNameExtension> Alternatives(X509Certificate2 certificate) =>
-        certificate.Extensions.OfType<X509SubjectAlternativeNameExtension>();
+    /// <summary>The SANs; empty if the extension is malformed, in which case chain validation fails.</summary>
+    private static GeneralNames Alternatives(X509Certificate2 certificate)
+    {
+        try
+        {
+            return certificate.Extensions.OfType<X509SubjectAlternativeNameExtension>().FirstOrDefault() is { } names
+                ? GeneralNames.ReadAlternativeNames(names.RawData)
+                : new GeneralNames();
+        }
+        catch (AsnContentException)
+        {
+            return new GeneralNames();
+        }
+    }
 }

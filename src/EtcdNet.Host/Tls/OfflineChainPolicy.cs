@@ -2,7 +2,10 @@ using System.Security.Cryptography.X509Certificates;
 
 namespace EtcdNet.Host.Tls;
 
-/// <summary>The chain policy for examining this member's own certificates.</summary>
+/// <summary>
+/// The policy for chains that do not decide trust: this member's own, and the one that SslStream always builds before
+/// it calls the validation callback.
+/// </summary>
 internal static class OfflineChainPolicy
 {
     /// <summary>Creates a policy that trusts nothing and downloads nothing.</summary>

@@ -92,7 +92,7 @@ internal sealed class TransportSecurity
             // Shared settings resume none either, whatever .NET allows.
             AllowTlsResume = isShared || !Options.DemandsCertificate,
             ClientCertificateRequired = Options.DemandsCertificate,
-            CertificateChainPolicy = CertificateChain.Policy(_trusted?.Current.All),
+            CertificateChainPolicy = OfflineChainPolicy.Create(),
             RemoteCertificateValidationCallback = !Options.DemandsCertificate ? null : (_, certificate, chain, _) =>
             {
                 Refusal? refusal = certificate is X509Certificate2 shown
@@ -112,7 +112,7 @@ internal sealed class TransportSecurity
         EnabledSslProtocols = _versions,
         CipherSuitesPolicy = _cipherSuites,
         AllowTlsResume = false,
-        CertificateChainPolicy = CertificateChain.Policy(_trusted?.Current.All),
+        CertificateChainPolicy = OfflineChainPolicy.Create(),
         RemoteCertificateValidationCallback = (connection, certificate, chain, _) =>
             JudgeServer(((SslStream)connection).TargetHostName, otherName, certificate as X509Certificate2, chain) is { } refusal
                 // The only way to tell the reason to whoever dialled.
@@ -131,17 +131,17 @@ internal sealed class TransportSecurity
             return refusal;
         return CertificateNames.Covers(certificate, host) || (otherName.Length > 0 && CertificateNames.Covers(certificate, otherName))
             ? null
-            : new Refusal($"x509: certificate is valid for {string.Join(", ", [.. CertificateNames.Hosts(certificate), .. CertificateNames.Addresses(certificate).AsEnumerable()])}, not {host}", certificate);
+            : new Refusal(CertificateNames.DescribeMismatch(certificate, host), certificate);
     }
 
     /// <summary>Authority, time and purpose, then names, then revocation.</summary>
     private Refusal? Judge(X509Certificate2 certificate, X509Chain? chain, string purpose)
     {
-        if (CertificateChain.Judge(certificate, chain, _trusted?.Current, purpose) is { } refusal)
+        X509Certificate2Collection sent = CertificateChain.Sent(chain);
+        if (CertificateChain.Judge(certificate, sent, _trusted?.Current, purpose) is { } refusal)
             return refusal;
         if (!IsAllowed(certificate))
             return new Refusal("client certificate authentication failed", certificate);
-        X509Certificate2Collection sent = chain?.ChainPolicy.ExtraStore ?? [];
         return _revoked?.Current is { } revoked && sent.Prepend(certificate).FirstOrDefault(revoked.Has) is { } found
             ? new Refusal($"transport: certificate serial {found.SerialNumber.ToLowerInvariant()} revoked", found)
             : null;

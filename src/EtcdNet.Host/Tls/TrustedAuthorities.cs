@@ -1,32 +1,65 @@
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
+using EtcdNet.Host.Tls.Validation;
 
 namespace EtcdNet.Host.Tls;
 
-/// <summary>The certificates of a CA bundle. Each is trusted by itself, as in Go, whether it signed itself or not.</summary>
+/// <summary>The certificates of a CA bundle. Each is a trust anchor, as in Go, even if it is not self-signed.</summary>
 internal sealed class TrustedAuthorities
 {
-    private readonly HashSet<string> _hashes;
-    private readonly ILookup<string, X509Certificate2> _byName;
+    private static readonly TimeSpan s_systemLifetime = TimeSpan.FromMinutes(1);
+    private static readonly Lock s_systemGate = new();
+    private static (TrustedAuthorities Authorities, long ReadAt)? s_system;
 
-    private TrustedAuthorities(X509Certificate2[] certificates)
+    /// <param name="certificates">The trust anchors.</param>
+    public TrustedAuthorities(IEnumerable<X509Certificate2> certificates)
     {
         All = [.. certificates];
-        _hashes = [.. certificates.Select(Hash)];
-        _byName = certificates.ToLookup(static certificate => certificate.Subject, StringComparer.Ordinal);
+        Pool = new CertificatePool(All.Select(static certificate => new ParsedCertificate(certificate)));
+    }
+
+    /// <summary>The CAs of the operating system. They are read again when they are more than a minute old.</summary>
+    public static TrustedAuthorities OfSystem
+    {
+        get
+        {
+            lock (s_systemGate)
+            {
+                if (s_system is not { } known || TimeProvider.System.GetElapsedTime(known.ReadAt) > s_systemLifetime)
+                    s_system = known = (ReadSystem(), TimeProvider.System.GetTimestamp());
+                return known.Authorities;
+            }
+        }
     }
 
     /// <summary>All of them.</summary>
     public X509Certificate2Collection All { get; }
 
+    /// <summary>The same certificates, indexed for validation.</summary>
+    public CertificatePool Pool { get; }
+
     /// <exception cref="TlsFileException">The file has none.</exception>
     public static TrustedAuthorities Read(string path) => new(PemFile.ReadCertificates(path));
 
-    /// <summary>Those of one name: several while an authority is replaced.</summary>
-    public IEnumerable<X509Certificate2> Named(string subject) => _byName[subject];
+    private static TrustedAuthorities ReadSystem()
+    {
+        // On Linux, .NET splits the system's bundle into two stores by whether a certificate is self-signed.
+        // On other systems, the second store is only a cache and must not be trusted.
+        X509Certificate2Collection rest = OperatingSystem.IsLinux() ? ReadStore(StoreName.CertificateAuthority) : [];
+        return new TrustedAuthorities([.. ReadStore(StoreName.Root), .. rest]);
+    }
 
-    /// <summary>Whether exactly this certificate is in the bundle.</summary>
-    public bool Contains(X509Certificate2 certificate) => _hashes.Contains(Hash(certificate));
-
-    private static string Hash(X509Certificate2 certificate) => certificate.GetCertHashString(HashAlgorithmName.SHA256);
+    /// <summary>A store that cannot be read trusts nothing.</summary>
+    private static X509Certificate2Collection ReadStore(StoreName name)
+    {
+        try
+        {
+            using var store = new X509Store(name, StoreLocation.LocalMachine, OpenFlags.ReadOnly);
+            return store.Certificates;
+        }
+        catch (CryptographicException)
+        {
+            return [];
+        }
+    }
 }

@@ -99,12 +99,22 @@ internal sealed partial class Ed25519Key : SecurityKey, ICryptoProvider
         }
     }
 
-    private bool Verify(byte[] message, byte[] signature)
+    /// <summary>Verifies one signature with a raw public key.</summary>
+    public static bool Verify(byte[] publicKey, byte[] message, byte[] signature)
+    {
+        using NativeKey key = NewPublic(KindEd25519, 0, publicKey, (nuint)publicKey.Length);
+        Check(!key.IsInvalid);
+        return Verify(key, message, signature);
+    }
+
+    private bool Verify(byte[] message, byte[] signature) => Verify(_key, message, signature);
+
+    private static bool Verify(NativeKey key, byte[] message, byte[] signature)
     {
         nint context = NewContext();
         try
         {
-            Check(context != 0 && VerifyInit(context, 0, 0, 0, _key) == 1);
+            Check(context != 0 && VerifyInit(context, 0, 0, 0, key) == 1);
             return signature.Length == SignatureBytes && Verify(context, signature, SignatureBytes, message, (nuint)message.Length) == 1;
         }
         finally

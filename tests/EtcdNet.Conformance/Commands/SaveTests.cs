@@ -58,4 +58,19 @@ public sealed class SaveTests : IDisposable
         await EtcdNetCommand.SucceedAsync([.. save, "--cacert", authority.Authority, "--cert", certificate, "--key", key]);
         await EtcdNetCommand.SucceedAsync("snapshot", "verify", file);
     }
+
+    [Fact]
+    public async Task The_server_certificate_is_validated_as_by_etcdctl()
+    {
+        if (!ServerTarget.UnderTest.IsEtcdNet)
+            return;
+        using var root = new TestCertificates("root");
+        using var intermediate = new TestCertificates("intermediate", root);
+        await using SecureServer server = await SecureServer.StartAsync(ServerTarget.EtcdNet, intermediate);
+        string[] save = ["snapshot", "save", _directory.At("saved.db"), "--cacert", intermediate.Authority];
+
+        await EtcdNetCommand.SucceedAsync([.. save, "--endpoints", server.Url]);
+        await EtcdNetCommand.AssertRefusedAsync(
+            "wanted to match localhost", [.. save, "--endpoints", server.Url.Replace("127.0.0.1", "localhost")]);
+    }
 }

@@ -4,6 +4,7 @@ using System.Net;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using EtcdNet.Host.Tls;
+using EtcdNet.Host.Tls.Validation;
 using EtcdNet.Testing.Certificates;
 
 namespace EtcdNet.Host.Tests.Tls;
@@ -80,15 +81,22 @@ public sealed class CertificateChainTests : IDisposable
     [Fact]
     public void Whoever_sends_many_certificates_does_not_keep_the_member_busy()
     {
-        using var stranger = new TestCertificates("root");
-        var all = new List<TestCertificates>();
-        for (int i = 0; i < 60; i++)
-            all.Add(new TestCertificates("root", stranger));
-        X509Certificate2Collection sent = [.. all.Select(static one => one.Certificate)];
-        X509Certificate2 caller = Read(all[0].Issue("a", new CertificateWishes { WithIntermediates = false }).Certificate)[0];
-        Assert.Equal(16, CertificatePaths.Find(caller, sent, TrustedAuthorities.Read(_root.Authority)).Count());
-        Assert.Empty(CertificatePaths.Find(caller, sent, TrustedAuthorities.Read(_middle.Authority)));
+        // Every one of them has the name of the caller's issuer, so each costs a signature check.
+        List<TestCertificates> all =
+            [.. Enumerable.Range(0, ChainValidator.MaxCandidates).Select(static _ => new TestCertificates("middle"))];
+        var wishes = new CertificateWishes { WithIntermediates = false };
+        X509Certificate2 caller = Read(_middle.Issue("a", wishes).Certificate)[0];
+        X509Certificate2[] decoys = [.. all.Select(static one => one.Certificate)];
+        var trusted = TrustedAuthorities.Read(_root.Authority);
+        using var oneMore = new TestCertificates("middle");
+
+        Assert.Null(JudgeWith(caller, [.. decoys, _middle.Certificate]));
+        Assert.Equal($"x509: certificate {Unknown}", JudgeWith(caller, [.. decoys]));
+        Assert.EndsWith("limit reached", JudgeWith(caller, [.. decoys, oneMore.Certificate]), StringComparison.Ordinal);
         all.ForEach(static one => one.Dispose());
+
+        string? JudgeWith(X509Certificate2 leaf, X509Certificate2Collection sent) =>
+            CertificateChain.Judge(leaf, sent, trusted, CertificateChain.ClientPurpose)?.Reason;
     }
 
     [Fact]

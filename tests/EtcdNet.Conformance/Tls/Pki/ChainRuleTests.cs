@@ -1,0 +1,92 @@
+using System.Security.Cryptography.X509Certificates;
+using EtcdNet.Testing.Processes;
+
+namespace EtcdNet.Conformance.Tls.Pki;
+
+/// <summary>Fixed chains that OpenSSL's rules treat differently from etcd's, each with its expected outcome.</summary>
+public sealed class ChainRuleTests
+{
+    private const string Rejected = AdmissionProbe.Rejected;
+
+    private static readonly string s_admitted = AdmissionProbe.Admitted("john.doe");
+
+    private readonly List<(PkiCase Case, string Expected)> _cases = [];
+
+    [Fact]
+    public async Task Chains_are_validated_by_the_rules_of_etcd()
+    {
+        Add("plain", s_admitted);
+        Add("trusted intermediate", s_admitted, pki => pki.TrustsIntermediate = true);
+        Add("expired trusted intermediate", Rejected, pki => Trusted(pki).Days = (-900, -365));
+        Add("future trusted intermediate", Rejected, pki => Trusted(pki).Days = (365, 900));
+        Add("root without basic constraints", Rejected, pki => pki.Root = new(pki.Root.Subject, pki.Root.Subject));
+        Add("version 1 root", s_admitted, pki => pki.Root.IsVersion1 = true);
+        Add("version 1 intermediate", Rejected, pki => pki.Intermediate.IsVersion1 = true);
+        Add("renewed with another key identifier", s_admitted, pki =>
+        {
+            pki.Intermediate.With(new X509SubjectKeyIdentifierExtension([1, 2, 3], critical: false));
+            pki.Leaf.With(X509AuthorityKeyIdentifierExtension.CreateFromSubjectKeyIdentifier([4, 5, 6]));
+        });
+        Add("renewed with another serial", s_admitted, pki =>
+        {
+            var root = new X500DistinguishedName(pki.Root.Subject.Name);
+            byte[] serial = [0x7F];
+            pki.Leaf.With(X509AuthorityKeyIdentifierExtension.CreateFromIssuerNameAndSerialNumber(root, serial));
+        });
+        Add("DNS constraints and a CN with a dot", s_admitted, pki => pki.Root.WithNameConstraints(["DNS:a.test"], []));
+        if (ServerTarget.UnderTest.AtLeast(3, 5))
+        {
+            Add("explicit policy required", Rejected, pki => pki.Intermediate.WithPolicyConstraints(0));
+            Add("wildcard over an excluded name", Rejected, pki =>
+            {
+                pki.Root.WithNameConstraints([], ["DNS:x.a.test"]);
+                pki.Leaf.WithNames(["DNS:*.a.test"]);
+            });
+        }
+
+        using var probe = new AdmissionProbe([.. _cases.Select(static one => one.Case)]);
+        string[] outcomes = await probe.RunAsync(ServerTarget.UnderTest);
+
+        Assert.Equal(
+            _cases.Select(static one => $"{one.Case.Description}: {one.Expected}"),
+            _cases.Zip(outcomes, static (one, outcome) => $"{one.Case.Description}: {outcome}"));
+    }
+
+    private static CertificateSpec Trusted(ThreeLevels pki)
+    {
+        pki.TrustsIntermediate = true;
+        return pki.Intermediate;
+    }
+
+    private void Add(string name, string expected, Action<ThreeLevels>? change = null)
+    {
+        var pki = new ThreeLevels(name);
+        change?.Invoke(pki);
+        string intermediate = pki.Intermediate.ToPem();
+        string trusted = pki.TrustsIntermediate ? intermediate : pki.Root.ToPem();
+        var one = new PkiCase(name, [trusted], [pki.Leaf.ToPem(), intermediate], pki.Leaf.Subject.Key);
+        _cases.Add((one with { Candidates = ["john.doe"] }, expected));
+    }
+
+    private sealed class ThreeLevels
+    {
+        public ThreeLevels(string name)
+        {
+            Entity root = Named($"{name} 0", 0), intermediate = Named($"{name} 1", 1);
+            Root = new CertificateSpec(root, root).AsCa();
+            Intermediate = new CertificateSpec(intermediate, root).AsCa();
+            Leaf = new CertificateSpec(Named("john.doe", 2), intermediate);
+        }
+
+        public CertificateSpec Root { get; set; }
+
+        public CertificateSpec Intermediate { get; }
+
+        public CertificateSpec Leaf { get; }
+
+        public bool TrustsIntermediate { get; set; }
+
+        private static Entity Named(string commonName, int key) =>
+            new(Der.Sequence(Der.Rdn(Der.Attribute("2.5.4.3", commonName))), TestKey.Get(KeyKind.P256, key));
+    }
+}

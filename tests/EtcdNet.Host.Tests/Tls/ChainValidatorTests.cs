@@ -1,0 +1,120 @@
+using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
+using EtcdNet.Host.Tls;
+using EtcdNet.Host.Tls.Validation;
+using EtcdNet.Testing;
+using EtcdNet.Testing.Certificates;
+
+namespace EtcdNet.Host.Tests.Tls;
+
+/// <summary>Time, damaged input and messages. The rules are compared with etcd in the conformance tests.</summary>
+public sealed class ChainValidatorTests : IDisposable
+{
+    private readonly TestCertificates _root = new("root");
+
+    public void Dispose() => _root.Dispose();
+
+    [Fact]
+    public void A_trusted_intermediate_is_valid_from_its_first_to_its_last_second()
+    {
+        DateTimeOffset from = DateTimeOffset.FromUnixTimeSeconds(2_000_000_000), to = from.AddDays(1);
+        using var intermediate = new TestCertificates("middle", _root, new CertificateWishes { From = from, To = to });
+        X509Certificate2 leaf = Issue(intermediate, new() { From = from.AddDays(-9), To = to.AddDays(9) });
+        CertificatePool trusted = TrustedAuthorities.Read(intermediate.Authority).Pool;
+
+        Assert.Null(At(from));
+        Assert.Null(At(to));
+        Assert.EndsWith("is before 2033-05-18T03:33:20Z", At(from.AddSeconds(-1))?.Reason, StringComparison.Ordinal);
+        Assert.EndsWith("is after 2033-05-19T03:33:20Z", At(to.AddSeconds(1))?.Reason, StringComparison.Ordinal);
+        Assert.Equal("O=middle", At(to.AddSeconds(1))?.Certificate.Subject);
+
+        ChainError? At(DateTimeOffset now) =>
+            ChainValidator.Validate(leaf, [], trusted, CertificateChain.ClientPurpose, now.UtcDateTime);
+    }
+
+    [Fact]
+    public void A_chain_with_any_changed_byte_is_rejected_without_an_exception()
+    {
+        int seed = TestSeed.Next();
+        var random = new Random(seed);
+        using var intermediate = new TestCertificates("middle", _root);
+        var wishes = new CertificateWishes { Names = ["a.test", "10.0.0.1"], Purposes = [CertificateWishes.Client] };
+        byte[][] original = [Issue(intermediate, wishes).RawData, intermediate.Certificate.RawData];
+        var trusted = TrustedAuthorities.Read(_root.Authority);
+        Assert.Null(Validate(Load(original)!));
+
+        int validated = 0;
+        for (int round = 0; round < 1000; round++)
+        {
+            byte[][] changed = [[.. original[0]], [.. original[1]]];
+            byte[] target = changed[random.Next(2)];
+            int offset = random.Next(target.Length);
+            target[offset] ^= (byte)random.Next(1, 256);
+            if (Load(changed) is not { } chain)
+                continue;
+            validated++;
+            Assert.True(Validate(chain) is not null, $"seed {seed}, round {round}: byte {offset} was changed");
+        }
+        Assert.InRange(validated, 300, 1000);
+
+        Refusal? Validate(X509Certificate2[] chain) =>
+            CertificateChain.Judge(chain[0], [chain[1]], trusted, CertificateChain.ClientPurpose);
+    }
+
+    [Fact]
+    public void Without_a_trusted_file_only_the_CAs_of_the_system_are_trusted()
+    {
+        DateTime now = DateTime.Now;
+        X509Certificate2 known = TrustedAuthorities.OfSystem.All.First(ca => ca.NotAfter > now.AddDays(1));
+
+        Assert.Null(CertificateChain.Judge(known, [], trusted: null, CertificateChain.ServerPurpose));
+        X509Certificate2 unknown = Issue(_root, new());
+        Assert.Equal(
+            "x509: certificate signed by unknown authority",
+            CertificateChain.Judge(unknown, [_root.Certificate], null, CertificateChain.ServerPurpose)?.Reason);
+    }
+
+    [Theory]
+    [InlineData("DNS:127.0.0.1", "127.0.0.1", "has 127.0.0.1 as a DNS SAN, but an address must be an IP SAN")]
+    [InlineData("DNS:a.test", "10.0.0.1", "for 10.0.0.1 because it doesn't contain any IP SANs")]
+    [InlineData("DNS:a.test IP:10.0.0.2", "10.0.0.1", "is valid for 10.0.0.2, not 10.0.0.1")]
+    [InlineData("DNS:a.test IP:10.0.0.2", "b.test", "is valid for a.test, not b.test")]
+    [InlineData("IP:10.0.0.2", "b.test", "is not valid for any names, but wanted to match b.test")]
+    [InlineData("IP:0.0.0.1", "1", "is not valid for any names, but wanted to match 1")]
+    [InlineData("IP:10.0.0.2", "cn.test", "relies on legacy Common Name field, use SANs instead")]
+    public void A_name_mismatch_names_its_cause(string names, string host, string expected)
+    {
+        using ECDsa key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
+        var request = new CertificateRequest("CN=cn.test", key, HashAlgorithmName.SHA256);
+        var builder = new SubjectAlternativeNameBuilder();
+        foreach (string name in names.Split(' '))
+        {
+            if (name.StartsWith("IP:", StringComparison.Ordinal))
+                builder.AddIpAddress(System.Net.IPAddress.Parse(name[3..]));
+            else
+                builder.AddDnsName(name[4..]);
+        }
+        request.CertificateExtensions.Add(builder.Build());
+        DateTimeOffset now = DateTimeOffset.UtcNow;
+        using X509Certificate2 certificate = request.CreateSelfSigned(now, now.AddDays(1));
+
+        Assert.False(CertificateNames.Covers(certificate, host));
+        Assert.EndsWith(expected, CertificateNames.DescribeMismatch(certificate, host), StringComparison.Ordinal);
+    }
+
+    private static X509Certificate2 Issue(TestCertificates ca, CertificateWishes wishes) =>
+        PemFile.ReadCertificates(ca.Issue("leaf", wishes).Certificate)[0];
+
+    /// <summary>Null if the TLS library cannot load the bytes, in which case validation is never called.</summary>
+    private static X509Certificate2[]? Load(byte[][] chain)
+    {
+        try
+        {
+            return [.. chain.Select(static bytes => X509CertificateLoader.LoadCertificate(bytes))];
+        }
+        catch (CryptographicException)
+        {
+            return null;
+        }
+    }
+}
