@@ -36,7 +36,6 @@ public abstract class GrpcMethod
         Service = path[1..slash];
         Name = path[(slash + 1)..];
         Kind = kind;
-        IsLongLived = kind != MethodType.Unary;
         Request = request;
         Response = response;
     }
@@ -55,9 +54,10 @@ public abstract class GrpcMethod
 
     /// <summary>
     /// Whether a call may stay open indefinitely. A shutdown cancels such calls instead of waiting for them.
-    /// True for all streaming methods and for those from <see cref="BlockingUnary"/>.
+    /// Unary calls never count, even if they wait: the client's retry at another server would race with the cleanup
+    /// of the cancelled call.
     /// </summary>
-    public bool IsLongLived { get; private init; }
+    public bool IsLongLived => Kind != MethodType.Unary;
 
     /// <summary>The type of the request messages.</summary>
     public MessageDescriptor Request { get; }
@@ -85,14 +85,6 @@ public abstract class GrpcMethod
         where TRequest : class, IMessage<TRequest>, new()
         where TResponse : class, IMessage<TResponse>, new() =>
         new UnaryMethod<TRequest, TResponse>(path, parser, handler, reader, writer: null);
-
-    /// <summary>A unary method whose handler may wait indefinitely (see <see cref="IsLongLived"/>).</summary>
-    public static GrpcMethod BlockingUnary<TRequest, TResponse>(
-        string path, MessageParser<TRequest> parser, Func<TRequest, GrpcCall, ValueTask<TResponse>> handler,
-        GrpcMessageReader<TRequest>? reader = null)
-        where TRequest : class, IMessage<TRequest>, new()
-        where TResponse : class, IMessage<TResponse>, new() =>
-        new UnaryMethod<TRequest, TResponse>(path, parser, handler!, reader, writer: null) { IsLongLived = true };
 
     /// <summary>A method that answers one request with many messages, through <see cref="GrpcCall.Output"/>.</summary>
     public static GrpcMethod ServerStreaming<TRequest, TResponse>(

@@ -17,7 +17,6 @@ internal sealed class EchoHost : IAsyncDisposable
     public const string Watch = "/etcdserverpb.Watch/Watch";
     public const string Snapshot = "/etcdserverpb.Maintenance/Snapshot";
     public const string Wait = "/test.Control/Wait";
-    public const string Lock = "/test.Control/Lock";
     public const string Block = "/test.Control/Block";
     public const string Throw = "/test.Control/Throw";
     public const string Inspect = "/test.Control/Inspect";
@@ -87,7 +86,6 @@ internal sealed class EchoHost : IAsyncDisposable
         GrpcMethod.ServerStreaming<SnapshotRequest, SnapshotResponse>(Snapshot, SnapshotRequest.Parser, SnapshotAsync),
         GrpcMethod.Duplex<WatchRequest, WatchResponse>(Watch, WatchRequest.Parser, WatchAsync),
         GrpcMethod.Unary(Wait, RangeRequest.Parser, WaitAsync),
-        GrpcMethod.BlockingUnary(Lock, RangeRequest.Parser, WaitAsync),
         GrpcMethod.Unary(Block, RangeRequest.Parser, BlockAsync),
         GrpcMethod.Unary<RangeRequest, RangeResponse>(Throw, RangeRequest.Parser, ThrowAsync),
         GrpcMethod.Unary(Inspect, RangeRequest.Parser, InspectAsync),

@@ -12,15 +12,13 @@ public sealed class ShutdownTests
     private static readonly GrpcServerOptions s_options =
         new() { ShutdownMessage = ShutdownMessage, ShutdownGrace = TimeSpan.FromMinutes(10) };
 
-    [Theory]
-    [InlineData(EchoHost.Watch)]
-    [InlineData(EchoHost.Lock)]
-    public async Task A_long_lived_call_ends_with_unavailable_after_the_goaway(string path)
+    [Fact]
+    public async Task A_stream_ends_with_unavailable_after_the_goaway()
     {
         await using EchoHost host = await EchoHost.StartAsync(s_options);
         using RawHttp2 client = await RawHttp2.ConnectAsync(host.Port);
-        await client.SendAsync(Call(path, 1, "", isComplete: path == EchoHost.Lock));
-        await Eventually.TrueAsync(() => host.OpenWatches + host.OpenWaits == 1, "the call is open");
+        await client.SendAsync(Call(EchoHost.Watch, 1, "", isComplete: false));
+        await Eventually.TrueAsync(() => host.OpenWatches == 1, "the call is open");
 
         Task stopping = host.Host.StopAsync();
         Frame? frame;
@@ -36,8 +34,8 @@ public sealed class ShutdownTests
         await using EchoHost host = await EchoHost.StartAsync(s_options);
         using RawHttp2 client = await RawHttp2.ConnectAsync(host.Port);
         // The first call keeps the connection open. The end of the second shows that the shutdown is under way.
-        await client.SendAsync([.. Call(EchoHost.Wait, 1, ""), .. Call(EchoHost.Lock, 3, "")]);
-        await Eventually.TrueAsync(() => host.OpenWaits == 2, "both calls wait");
+        await client.SendAsync([.. Call(EchoHost.Wait, 1, ""), .. Call(EchoHost.Watch, 3, "", isComplete: false)]);
+        await Eventually.TrueAsync(() => host.OpenWaits == 1 && host.OpenWatches == 1, "both calls wait");
         Task stopping = host.Host.StopAsync();
         await ReadTrailersAsync(client, 3);
 
@@ -45,7 +43,7 @@ public sealed class ShutdownTests
         Assert.Equal(1, (await client.ReadRangeAsync(5)).Header.Revision);
         await client.SendAsync(Call(EchoHost.Throw, 7, "7:denied"));
         Assert.Contains("denied", await ReadTrailersAsync(client, 7), StringComparison.Ordinal);
-        await client.SendAsync(Call(EchoHost.Lock, 9, ""));
+        await client.SendAsync(Call(EchoHost.Watch, 9, "", isComplete: false));
         Assert.Contains(ShutdownMessage, await ReadTrailersAsync(client, 9), StringComparison.Ordinal);
 
         host.Gate.SetResult();

@@ -68,9 +68,9 @@ internal sealed class RpcTable(CallGate gate)
         Unary("/etcdserverpb.Auth/RoleDelete", AuthRoleDeleteRequest.Parser, services.Auth.RoleDeleteAsync),
         Unary("/etcdserverpb.Auth/RoleGrantPermission", AuthRoleGrantPermissionRequest.Parser, services.Auth.RoleGrantPermissionAsync),
         Unary("/etcdserverpb.Auth/RoleRevokePermission", AuthRoleRevokePermissionRequest.Parser, services.Auth.RoleRevokePermissionAsync),
-        BlockingUnary("/v3lockpb.Lock/Lock", LockRequest.Parser, services.Lock.LockAsync),
+        Unary("/v3lockpb.Lock/Lock", LockRequest.Parser, services.Lock.LockAsync),
         Unary("/v3lockpb.Lock/Unlock", UnlockRequest.Parser, services.Lock.UnlockAsync),
-        BlockingUnary("/v3electionpb.Election/Campaign", CampaignRequest.Parser, services.Election.CampaignAsync),
+        Unary("/v3electionpb.Election/Campaign", CampaignRequest.Parser, services.Election.CampaignAsync),
         Unary("/v3electionpb.Election/Proclaim", ProclaimRequest.Parser, services.Election.ProclaimAsync),
         Unary("/v3electionpb.Election/Leader", LeaderRequest.Parser, services.Election.LeaderAsync),
         ServerStreaming("/v3electionpb.Election/Observe", LeaderRequest.Parser, (LeaderRequest request, IResponseStream<LeaderResponse> responses, CallContext call) =>
@@ -115,13 +115,6 @@ internal sealed class RpcTable(CallGate gate)
         where TRequest : class, IMessage<TRequest>, new()
         where TResponse : class, IMessage<TResponse>, new() =>
         GrpcMethod.Unary<TRequest, TResponse>(path, parser, (request, call) => handler(request, gate.Enter(call, request)), ReaderOf(reader), writer);
-
-    private GrpcMethod BlockingUnary<TRequest, TResponse>(
-        string path, MessageParser<TRequest> parser, Func<TRequest, CallContext, ValueTask<TResponse>> handler)
-        where TRequest : class, IMessage<TRequest>, new()
-        where TResponse : class, IMessage<TResponse>, new() =>
-        GrpcMethod.BlockingUnary<TRequest, TResponse>(
-            path, parser, (request, call) => handler(request, gate.Enter(call, request)), ReaderOf<TRequest>());
 
     private GrpcMethod ServerStreaming<TRequest, TResponse>(
         string path, MessageParser<TRequest> parser, Func<TRequest, IResponseStream<TResponse>, CallContext, Task> handler)
