@@ -56,6 +56,9 @@ internal static class CertificateNames
     /// <summary>The SANs; empty if the extension is malformed, in which case chain validation fails.</summary>
     private static GeneralNames Alternatives(X509Certificate2 certificate)
     {
+        // Validation ignores the extensions of older versions, so their names were not checked against constraints.
+        if (certificate.Version < 3)
+            return new GeneralNames();
         try
         {
             return certificate.Extensions.OfType<X509SubjectAlternativeNameExtension>().FirstOrDefault() is { } names

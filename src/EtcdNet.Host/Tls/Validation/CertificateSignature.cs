@@ -22,7 +22,9 @@ internal sealed class CertificateSignature
         if (!signed.PeekEncodedValue().Span.SequenceEqual(outer.PeekEncodedValue().Span))
             throw new AsnContentException("inner and outer signature algorithm identifiers do not match");
         _algorithm = SignatureAlgorithm.Read(outer.ReadSequence());
-        _value = outer.ReadBitString(out _);
+        _value = outer.ReadBitString(out int unusedBits);
+        if (unusedBits != 0)
+            throw new AsnContentException("the signature is not a whole number of bytes");
     }
 
     /// <summary>Whether the signature algorithm is accepted.</summary>

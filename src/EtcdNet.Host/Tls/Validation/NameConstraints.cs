@@ -30,9 +30,8 @@ internal sealed class NameConstraints
     public int Count => _permitted.Count + _excluded.Count;
 
     /// <summary>Describes the first violation; null if the CA may certify all of the names.</summary>
-    public string? Check(GeneralNames names) => Count == 0
-        ? null
-        : names.Addresses.Select(CheckAddress)
+    public string? Check(GeneralNames names) =>
+        names.Addresses.Select(CheckAddress)
             .Concat(names.DnsNames.Select(CheckDnsName))
             .Concat(names.Uris.Select(CheckUri))
             .Concat(names.Emails.Select(CheckEmail))
@@ -75,8 +74,12 @@ internal sealed class NameConstraints
     private static Func<string, bool, bool> DomainMatcher(string name) => (constraint, isExclusion) =>
         DnsName.IsInSubtree(name, constraint) || (isExclusion && DnsName.WildcardOverlaps(name, constraint));
 
+    private static bool IsMapped(byte[] address) => new IPAddress(address).IsIPv4MappedToIPv6;
+
+    /// <summary>An IPv4-mapped address stands for an IPv4 host, so a range such as ::/0 does not contain it.</summary>
     private static bool IsIn(byte[] address, byte[] network) =>
         network.Length == 2 * address.Length
+        && IsMapped(address) == IsMapped(network[..address.Length])
         && Enumerable.Range(0, address.Length).All(i => ((address[i] ^ network[i]) & network[address.Length + i]) == 0);
 
     private static GeneralNames ReadSubtrees(AsnReader fields, int tagNumber)

@@ -23,6 +23,9 @@ internal sealed class CertificateSpec(Entity subject, Entity issuer)
     /// <summary>A version 1 certificate is written without its extensions.</summary>
     public bool IsVersion1 { get; set; }
 
+    /// <summary>Writes the extensions even in a version 1 certificate, where a verifier must ignore them.</summary>
+    public bool KeepsExtensions { get; set; }
+
     public long Serial { get; set; } = 1;
 
     /// <summary>The validity period, in days from now.</summary>
@@ -91,6 +94,7 @@ internal sealed class CertificateSpec(Entity subject, Entity issuer)
     {
         (byte[] algorithm, Func<byte[], byte[]> sign) = issuer.Key.CreateSigner(Hash, UsesPss);
         DateTimeOffset now = DateTimeOffset.UtcNow;
+        bool hasExtensions = _extensions.Count > 0 && (!IsVersion1 || KeepsExtensions);
         byte[] signed = Der.Sequence(
             IsVersion1 ? [] : Der.Tagged(0xA0, Der.Integer(2)),
             Der.Integer(Serial),
@@ -99,7 +103,7 @@ internal sealed class CertificateSpec(Entity subject, Entity issuer)
             Der.Sequence(Der.Time(now.AddDays(Days.From)), Der.Time(now.AddDays(Days.To))),
             subject.Name,
             subject.Key.PublicKey,
-            IsVersion1 || _extensions.Count == 0 ? [] : Der.Tagged(0xA3, Der.Sequence(_extensions)));
+            hasExtensions ? Der.Tagged(0xA3, Der.Sequence(_extensions)) : []);
         byte[] signature = sign(signed);
         if (HasCorruptSignature)
             signature[^2] ^= 1;

@@ -43,9 +43,33 @@ public sealed class ChainRuleTests
                 pki.Leaf.WithNames(["DNS:*.a.test"]);
             });
         }
+        Add("IPv4-mapped address outside the IPv4 range", Rejected, pki =>
+        {
+            pki.Root.WithNameConstraints(["IP:10.0.0.0/8", "IP:::/0"], []);
+            pki.Leaf.WithNames(["IP:::ffff:192.168.1.1"]);
+        });
 
+        await AssertOutcomesAsync();
+    }
+
+    [Fact]
+    public async Task The_names_in_a_version_1_certificate_do_not_count()
+    {
+        Add("version 3", s_admitted, pki => pki.Leaf.WithNames(["DNS:b.test"]));
+        Add("version 1 outside the constraints", Rejected, pki =>
+        {
+            pki.Root.WithNameConstraints(["DNS:a.test"], []);
+            pki.Leaf.WithNames(["DNS:b.test"]);
+            (pki.Leaf.IsVersion1, pki.Leaf.KeepsExtensions) = (true, true);
+        });
+
+        await AssertOutcomesAsync("--client-cert-allowed-hostname", "b.test");
+    }
+
+    private async Task AssertOutcomesAsync(params string[] flags)
+    {
         using var probe = new AdmissionProbe([.. _cases.Select(static one => one.Case)]);
-        string[] outcomes = await probe.RunAsync(ServerTarget.UnderTest);
+        string[] outcomes = await probe.RunAsync(ServerTarget.UnderTest, flags);
 
         Assert.Equal(
             _cases.Select(static one => $"{one.Case.Description}: {one.Expected}"),
