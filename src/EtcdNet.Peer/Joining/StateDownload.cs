@@ -74,7 +74,7 @@ public sealed class StateDownload(
         HttpResponseMessage answer = _http.Send(request, HttpCompletionOption.ResponseHeadersRead, stop);
         try
         {
-            ThrowUnlessGiven(answer);
+            ThrowUnlessGiven(answer, options);
             RefuseOtherRelease(options, answer);
             return new BlockingReadStream(answer.Content.ReadAsStream(stop), options, stop);
         }
@@ -85,11 +85,11 @@ public sealed class StateDownload(
         }
     }
 
-    private void ThrowUnlessGiven(HttpResponseMessage answer)
+    private void ThrowUnlessGiven(HttpResponseMessage answer, PeerTransportOptions options)
     {
         if (answer.StatusCode == HttpStatusCode.OK)
             return;
-        using var reader = new StreamReader(answer.Content.ReadAsStream(stop));
+        using var reader = new StreamReader(new BlockingReadStream(answer.Content.ReadAsStream(stop), options, stop));
         char[] text = new char[ReasonBytesMax];
         string reason = $"it answered {(int)answer.StatusCode} {answer.ReasonPhrase}: {new string(text, 0, reader.ReadBlock(text)).Trim()}";
         // What the asker did wrong it will do again.
