@@ -38,6 +38,8 @@ public sealed class ShutdownTests
         await Eventually.TrueAsync(() => host.OpenWaits == 1 && host.OpenWatches == 1, "both calls wait");
         Task stopping = host.Host.StopAsync();
         await ReadTrailersAsync(client, 3);
+        // The client has not finished its side of that stream, so the server resets it.
+        Assert.Equal(3, (await client.ReadAsync(Frame.Reset))?.Stream);
 
         await client.SendAsync(Call(EchoHost.Range, 5, "a"));
         Assert.Equal(1, (await client.ReadRangeAsync(5)).Header.Revision);

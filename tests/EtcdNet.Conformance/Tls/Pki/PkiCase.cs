@@ -18,4 +18,7 @@ internal sealed record PkiCase(
 
     /// <summary>A difference in SECURITY.md that lets EtcdNet reject this client although etcd admits it.</summary>
     public string? KnownDifference { get; init; }
+
+    /// <summary>A difference in SECURITY.md that lets EtcdNet admit this client although etcd rejects it.</summary>
+    public string? KnownLeniency { get; init; }
 }

@@ -112,6 +112,9 @@ internal sealed class RandomPki
             Candidates = [.. _candidates.Distinct().DefaultIfEmpty(PkiCase.Users[0])],
             UsesTls12 = usesTls12,
             KnownDifference = KnownDifference(sent, usesTls12),
+            KnownLeniency = trusted.Contains(leaf) && leaf.Issuer.Key.Kind == KeyKind.Ed448 && !usesTls12
+                ? "trusted client certificate signed with Ed448"
+                : null,
         };
     }
 

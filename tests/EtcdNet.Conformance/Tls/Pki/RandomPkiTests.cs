@@ -39,7 +39,10 @@ public sealed class RandomPkiTests(ITestOutputHelper output)
             foreach ((PkiCase pki, string expected, string actual) in cases.Zip(results[0], results[1]))
             {
                 string result = expected;
-                if (actual != expected && actual == AdmissionProbe.Rejected && pki.KnownDifference is { } known)
+                string? known = actual == AdmissionProbe.Rejected ? pki.KnownDifference
+                    : expected == AdmissionProbe.Rejected ? pki.KnownLeniency
+                    : null;
+                if (actual != expected && known is not null)
                     result = $"known difference: {known}";
                 else if (actual != expected)
                     differences.Add($"etcd: {expected}; EtcdNet: {actual}; {pki.Description}");
