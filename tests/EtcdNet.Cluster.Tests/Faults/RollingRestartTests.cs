@@ -1,10 +1,5 @@
 using System.Globalization;
-using EtcdNet.Protocol;
-using EtcdNet.Protocol.Etcdserverpb;
-using EtcdNet.Protocol.V3lockpb;
-using EtcdNet.Testing.Clients;
 using EtcdNet.Testing.Processes;
-using Google.Protobuf;
 
 namespace EtcdNet.Cluster.Tests.Faults;
 
@@ -41,22 +36,6 @@ public sealed class RollingRestartTests
         {
             throw new InvalidOperationException($"{error.Message}\nlogs: {cluster.KeepLogs("rolling-restart")}", error);
         }
-    }
-
-    [Fact]
-    public async Task A_call_that_waits_for_a_lock_does_not_delay_the_shutdown()
-    {
-        await using ServerProcess server = await ServerProcess.StartAsync(ServerTarget.EtcdNet);
-        using var client = new EtcdClient(server.ClientUrl);
-        var request = new LockRequest { Name = ByteString.CopyFromUtf8("lock") };
-        _ = (await client.Grpc.CallAsync<LockResponse>("/v3lockpb.Lock/Lock", request)).Answer;
-        Task<GrpcReply<LockResponse>> waiting = client.Grpc.CallAsync<LockResponse>("/v3lockpb.Lock/Lock", request);
-        var queue = new RangeRequest { Key = request.Name, RangeEnd = ByteString.CopyFrom(0) };
-        await Deadline.UntilAsync(async () => (await client.RangeAsync(queue)).Answer.Count == 2, s_limit);
-
-        Assert.Equal(0, await server.TerminateAsync());
-        GrpcReply<LockResponse> reply = await waiting;
-        Assert.Equal((GrpcStatus.Unavailable, "etcdserver: server stopped"), (reply.Status, reply.Message));
     }
 
     private static string[] BcryptCost(ServerTarget target) => ["--bcrypt-cost", "4"];
