@@ -185,7 +185,8 @@ public sealed class DiscoveryTests
             "--client-cert-auth", "--trusted-ca-file", certificates.Authority);
         await service.SetSizeAsync("tls", "1");
         string[] identity = ["--discovery-cert", certificate, "--discovery-key", key];
-        await TriesInVainAsync("errors in the certificate chain", [.. identity, "--discovery-cacert", strangers.Authority]);
+        await TriesInVainAsync(
+            "certificate signed by unknown authority", [.. identity, "--discovery-cacert", strangers.Authority]);
         await TriesInVainAsync("set --discovery-cert and --discovery-key", ["--discovery-cacert", certificates.Authority]);
         await RefusedAsync(service, "tls", $"--discovery-cacert {key}: it holds no certificate", [.. identity, "--discovery-cacert", key]);
         await using (var careless = Member("tls", [.. identity, "--discovery-insecure-skip-tls-verify"]))
