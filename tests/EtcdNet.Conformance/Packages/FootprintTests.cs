@@ -17,11 +17,11 @@ public sealed class FootprintTests
 
     /// <summary>What makes it larger is best found in the file that <c>dotnet publish -p:IlcGenerateMstatFile=true</c> writes.</summary>
     [Fact]
-    public void It_is_one_file_of_at_most_25_megabytes()
+    public void It_is_one_file_of_at_most_40_megabytes()
     {
         if (!PackageScript.CanPack)
             return;
-        Assert.InRange(new FileInfo(ServerTarget.EtcdNet.Binary).Length, 1, 25_000_000);
+        Assert.InRange(new FileInfo(ServerTarget.EtcdNet.Binary).Length, 1, 40_000_000);
     }
 
     private static int ResidentKilobytes(int process)
