@@ -1,6 +1,5 @@
 using System.Formats.Asn1;
 using System.Net.Security;
-using System.Security.Authentication;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 
@@ -13,9 +12,6 @@ internal sealed class Identity
     public const string RsaAlgorithm = "1.2.840.113549.1.1.1";
 
     private const string EcAlgorithm = "1.2.840.10045.2.1";
-
-    private readonly Lock _gate = new();
-    private Task<SharedSettings?>? _settings;
 
     private Identity(X509Certificate2 withKey, X509Certificate2[] certificates, int leaf)
     {
@@ -32,17 +28,6 @@ internal sealed class Identity
 
     /// <summary>For a TLS connection.</summary>
     public SslStreamCertificateContext Context { get; }
-
-    /// <summary>Sees to it that the connections of a listener have OpenSSL's settings in common; false where that cannot be.</summary>
-    /// <param name="versions">Versions of TLS, always the same.</param>
-    /// <param name="resumes">Whether sessions may be resumed, always the same.</param>
-    public async ValueTask<bool> ShareSettingsAsync(SslProtocols versions, bool resumes)
-    {
-        Task<SharedSettings?> settings;
-        lock (_gate)
-            settings = _settings ??= Task.Run(() => SharedSettings.TryCreate(Context, versions, resumes));
-        return await settings.ConfigureAwait(false) is not null;
-    }
 
     /// <summary>Reads both files; they may be one. The certificate is the one that belongs to the key, wherever it stands.</summary>
     /// <exception cref="TlsFileException">One of them cannot be used, or they do not belong together.</exception>

@@ -12,16 +12,14 @@ internal sealed class MemoryConnection : IDisposable
 
     private readonly Pipe _toServer = new(s_inline);
     private readonly Pipe _toClient = new(s_inline);
+    private readonly SslStream _server;
     private readonly SslStream _client;
 
     public MemoryConnection()
     {
-        Server = new SslStream(new DuplexStream(new Pipes(_toServer.Reader, _toClient.Writer)));
+        _server = new SslStream(new DuplexStream(new Pipes(_toServer.Reader, _toClient.Writer)));
         _client = new SslStream(new DuplexStream(new Pipes(_toClient.Reader, _toServer.Writer)));
     }
-
-    /// <summary>The server's end.</summary>
-    public SslStream Server { get; }
 
     /// <summary>Runs the handshake. Returns the cause of a failure, or null on success.</summary>
     /// <param name="server">The server's options.</param>
@@ -35,7 +33,7 @@ internal sealed class MemoryConnection : IDisposable
         client.CertificateChainPolicy = OfflineChainPolicy.Create();
         server.CertificateChainPolicy = OfflineChainPolicy.Create();
         Task<Exception?[]> ends = Task.WhenAll(
-            RunAsync(() => Server.AuthenticateAsServerAsync(server), _toClient),
+            RunAsync(() => _server.AuthenticateAsServerAsync(server), _toClient),
             RunAsync(() => _client.AuthenticateAsClientAsync(client), _toServer));
         return ends.GetAwaiter().GetResult().OfType<Exception>().MinBy(IsCausedByOtherEnd);
     }
@@ -43,7 +41,7 @@ internal sealed class MemoryConnection : IDisposable
     /// <inheritdoc/>
     public void Dispose()
     {
-        Server.Dispose();
+        _server.Dispose();
         _client.Dispose();
     }
 

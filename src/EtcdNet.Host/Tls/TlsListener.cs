@@ -76,7 +76,8 @@ internal sealed class TlsListener(TransportSecurity security, bool comparesAddre
         using var either = CancellationTokenSource.CreateLinkedTokenSource(limit.Token, closing);
         try
         {
-            SslServerAuthenticationOptions options = await security.ForCallerAsync(protocols, verdict => (isJudged, refusal) = (true, verdict)).ConfigureAwait(false);
+            SslServerAuthenticationOptions options =
+                security.ForCaller(protocols, verdict => (isJudged, refusal) = (true, verdict));
             await tls.AuthenticateAsServerAsync(options, either.Token).ConfigureAwait(false);
             // A resumed session would be one that was judged by the files of an earlier moment.
             if (!isJudged)

@@ -76,33 +76,27 @@ internal sealed class TransportSecurity
     /// <summary>Settings for one connection that somebody opened to this member.</summary>
     /// <param name="protocols">What can be spoken on it.</param>
     /// <param name="judged">Told why the certificate of the caller is not accepted; null: it is. Not called when none is demanded.</param>
-    public async ValueTask<SslServerAuthenticationOptions> ForCallerAsync(List<SslApplicationProtocol> protocols, Action<Refusal?> judged)
+    public SslServerAuthenticationOptions ForCaller(
+        List<SslApplicationProtocol> protocols, Action<Refusal?> judged) => new()
     {
-        Identity identity = _identity!.Current;
-        // With chosen cipher suites .NET makes settings for each connection.
-        bool isShared = _cipherSuites is null && await identity.ShareSettingsAsync(_versions, resumes: !Options.DemandsCertificate).ConfigureAwait(false);
-        return new SslServerAuthenticationOptions
+        ServerCertificateContext = _identity!.Current.Context,
+        ApplicationProtocols = protocols,
+        EnabledSslProtocols = _versions,
+        CipherSuitesPolicy = _cipherSuites,
+        AllowRenegotiation = false,
+        // A resumed session could outlive its CA or a revocation, and it lacks the client's intermediate certificates.
+        AllowTlsResume = !Options.DemandsCertificate,
+        ClientCertificateRequired = Options.DemandsCertificate,
+        CertificateChainPolicy = OfflineChainPolicy.Create(),
+        RemoteCertificateValidationCallback = !Options.DemandsCertificate ? null : (_, certificate, chain, _) =>
         {
-            ServerCertificateContext = identity.Context,
-            ApplicationProtocols = protocols,
-            EnabledSslProtocols = _versions,
-            CipherSuitesPolicy = _cipherSuites,
-            AllowRenegotiation = false,
-            // A resumed session is one that was judged by the files of an earlier moment, and it lacks the intermediate certificates of the caller.
-            // Shared settings resume none either, whatever .NET allows.
-            AllowTlsResume = isShared || !Options.DemandsCertificate,
-            ClientCertificateRequired = Options.DemandsCertificate,
-            CertificateChainPolicy = OfflineChainPolicy.Create(),
-            RemoteCertificateValidationCallback = !Options.DemandsCertificate ? null : (_, certificate, chain, _) =>
-            {
-                Refusal? refusal = certificate is X509Certificate2 shown
-                    ? Judge(shown, chain, CertificateChain.ClientPurpose)
-                    : new Refusal("tls: client didn't provide a certificate", null);
-                judged(refusal);
-                return refusal is null;
-            },
-        };
-    }
+            Refusal? refusal = certificate is X509Certificate2 shown
+                ? Judge(shown, chain, CertificateChain.ClientPurpose)
+                : new Refusal("tls: client didn't provide a certificate", null);
+            judged(refusal);
+            return refusal is null;
+        },
+    };
 
     /// <summary>Settings for connections that this member opens; the certificate is that of the moment.</summary>
     /// <param name="otherName">A name that servers may have beside the one that was dialled; empty: none.</param>

@@ -12,7 +12,7 @@ using Serilog.Core;
 
 namespace EtcdNet.Host.Tests.Tls;
 
-/// <summary>Connections share OpenSSL's settings, and callers that want to go on with an earlier session are judged like all others.</summary>
+/// <summary>A .NET client that tries to resume an earlier session is validated like any other client.</summary>
 public sealed class ResumedSessionTests : IDisposable
 {
     private const string SuiteOfGo = "TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256";
@@ -30,29 +30,23 @@ public sealed class ResumedSessionTests : IDisposable
         (_caller, _callerKey) = _middle.Issue("alice");
     }
 
-    /// <summary>With chosen cipher suites each connection has settings of its own.</summary>
+    /// <summary>.NET configures OpenSSL differently when cipher suites are set.</summary>
     public static TheoryData<SslProtocols, string> Connections => new()
     {
         { SslProtocols.Tls12, "" }, { SslProtocols.Tls13, "" }, { SslProtocols.Tls12, SuiteOfGo }, { SslProtocols.Tls13, SuiteOfGo },
     };
 
-    [Theory]
-    [InlineData(SslProtocols.None)]
-    [InlineData(SslProtocols.Tls12)]
-    [InlineData(SslProtocols.Tls13)]
-    public async Task Settings_are_shared(SslProtocols versions)
-    {
-        foreach (bool resumes in new[] { true, false })
-            Assert.True(await Identity.Read(_server, _serverKey).ShareSettingsAsync(versions, resumes));
-    }
-
     [Fact]
-    public async Task Nothing_is_fetched_to_share_settings()
+    public async Task A_handshake_downloads_no_issuer()
     {
         using var web = new TcpListener(IPAddress.Loopback, 0);
         web.Start();
-        (string certificate, string key) = _root.Issue("fetching", new CertificateWishes { AuthorityUrl = $"http://{web.LocalEndpoint}/ca.crt" });
-        Assert.True(await Identity.Read(certificate, key).ShareSettingsAsync(SslProtocols.None, resumes: false));
+        var wishes = new CertificateWishes { Names = ["localhost"], AuthorityUrl = $"http://{web.LocalEndpoint}/ca" };
+        (string certificate, string key) = _root.Issue("fetching", wishes);
+        var options = new TlsOptions { CertFile = certificate, KeyFile = key, TrustedCaFile = _root.Authority };
+        await using GrpcHost host = await StartAsync(options);
+        string response = await AskAsync(host, SslProtocols.Tls13, Security(options));
+        Assert.Contains("CN=fetching", response, StringComparison.Ordinal);
         Assert.False(web.Pending());
     }
 
