@@ -141,7 +141,6 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
                 await started.ConfigureAwait(false);
                 if (!early)
                     await listeners.StartClientsAsync().ConfigureAwait(false);
-                _ = ExecutableMemory.ReleaseAfterStartAsync(owner.Token);
                 LogReady();
                 owner.Serving(member);
                 owner.Notify(SystemdNotifier.Ready);
