@@ -58,7 +58,8 @@ public sealed class ListenSocket : IDisposable
     /// <exception cref="GrpcBindException">Somebody does.</exception>
     public void ThrowIfServed()
     {
-        if (Address is not UnixDomainSocketEndPoint)
+        // Only Linux lets two sockets bind one address. Elsewhere, our own socket already excludes all others.
+        if (OperatingSystem.IsLinux() && Address is not UnixDomainSocketEndPoint)
             Bind(Address, _reusePort).Dispose();
     }
 

@@ -37,7 +37,7 @@ internal sealed class Bootstrap(EtcdOptions options, ILogger log, Func<SslClient
     public async Task<MemberOptions> PrepareAsync(CancellationToken cancellation)
     {
         WalMetadata? joins = null;
-        bool isFirstStart = !DataDirectory.HasMember(new FileDisk(), options.DataDir)
+        bool isFirstStart = !DataDirectory.HasMember(FileDisk.Create(), options.DataDir)
             || await new EarlierFounding(options, log).GivesWayAsync(() => AskAsync(FounderPatience, LogLevelOfSilence.Debug, cancellation)).ConfigureAwait(false);
         if (isFirstStart)
         {

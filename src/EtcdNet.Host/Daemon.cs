@@ -208,7 +208,7 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
     private RunningMember OpenPatiently(MemberOptions settings, ListenAddresses addresses, ServerMetrics metrics, IMemberOwner owner)
     {
         using var patience = new Timer(_ => owner.Notify(SystemdNotifier.StillStarting), null, TimeSpan.FromSeconds(10), TimeSpan.FromSeconds(10));
-        EtcdTakeover.RunIfDue(settings, static () => new FileDisk(), TimeProvider.System, serverLog.Logger, owner.Token);
+        EtcdTakeover.RunIfDue(settings, FileDisk.Create, TimeProvider.System, serverLog.Logger, owner.Token);
         return Open(settings, addresses, metrics);
     }
 
@@ -235,7 +235,7 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
     {
         try
         {
-            DirectoryLayout.Update(new FileDisk(), options.DataDir, options.WalDir);
+            DirectoryLayout.Update(FileDisk.Create(), options.DataDir, options.WalDir);
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {

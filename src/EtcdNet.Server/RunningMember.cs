@@ -155,7 +155,7 @@ public sealed class RunningMember : IAsyncDisposable
     /// <exception cref="Storage.DataDirectoryException">The directory cannot be used.</exception>
     public static RunningMember Open(
         MemberOptions options, Action<Exception> fatal, TimeProvider time, ILogger log, Storage.WriteAhead.IWalObserver? walObserver = null) =>
-        Open(options, new FileDisk(), fatal, time, log, walObserver);
+        Open(options, FileDisk.Create(), fatal, time, log, walObserver);
 
     /// <summary>As <see cref="Open(MemberOptions, Action{Exception}, TimeProvider, ILogger, Storage.WriteAhead.IWalObserver?)"/>, on any disk.</summary>
     internal static RunningMember Open(

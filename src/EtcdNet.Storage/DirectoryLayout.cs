@@ -43,7 +43,7 @@ public static class DirectoryLayout
         string? log = logDirectory is null ? null : Path.GetFullPath(logDirectory);
         // The new guards come first, so that the directories are never unprotected.
         EtcdGuard.ProtectMember(disk, Path.Combine(root, "member"));
-        if (log is not null && !log.StartsWith(root + Path.DirectorySeparatorChar, StringComparison.Ordinal))
+        if (log is not null && !Paths.IsWithin(log, root))
         {
             EtcdGuard.ProtectWal(disk, log);
             LegacyLayout.MigrateWalDirectory(disk, log);

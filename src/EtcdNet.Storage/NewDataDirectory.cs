@@ -71,7 +71,7 @@ public sealed class NewDataDirectory : IDisposable
         }
         if (log is not null && (disk.FileExists(log) || (disk.DirectoryExists(log) && !IsOfEarlier(disk, staging, log))))
             throw new DataDirectoryException($"wal-dir \"{logDirectory}\" exists");
-        if (log == root || log?.StartsWith(root + Path.DirectorySeparatorChar, StringComparison.Ordinal) == true)
+        if (log is not null && Paths.IsWithin(log, root))
             throw new DataDirectoryException($"wal-dir \"{logDirectory}\" is inside of the data directory; leave it out, or name a directory elsewhere");
         disk.CreateDirectoryWithParents(staging);
         IDisposable @lock = disk.TryLock(Path.Combine(staging, LockName))

@@ -49,10 +49,10 @@ internal sealed class WalLocation : IDisposable
     internal static WalLocation Open(IDisk disk, string member, string? path)
     {
         string? root = path is null ? null : Path.TrimEndingDirectorySeparator(Path.GetFullPath(path));
-        if (root is null || root == Path.Combine(member, LogName))
+        if (root is null || Paths.AreEqual(root, Path.Combine(member, LogName)))
             return new WalLocation(disk, member, null, null);
         string data = Path.GetDirectoryName(member)!;
-        if (root == data || root.StartsWith(data + Path.DirectorySeparatorChar, StringComparison.Ordinal))
+        if (Paths.IsWithin(root, data))
             throw new DataDirectoryException($"{Option} {root} is inside of the data directory {data}; give it a directory of its own");
         RefuseForeign(disk, root);
         disk.CreateDirectoryWithParents(root);
@@ -76,7 +76,8 @@ internal sealed class WalLocation : IDisposable
         if (record is null)
             throw new DataDirectoryException(
                 $"the log of this member is in {_inside}, where it was founded; {Option} can only be given to a new member. Start it without {Option}, or let a new member with an empty data directory take its place in the cluster");
-        if (record.Path != _root)
+        // A path of another operating system cannot be kept after a move. The tokens still prove whose log it is.
+        if (!Paths.AreEqual(record.Path, _root) && Path.IsPathFullyQualified(record.Path))
             throw new DataDirectoryException($"the log of this member is in {record.Path}, where it was founded, not in {Option} {_root}");
         if (!HasFiles(Directory))
         {
@@ -107,7 +108,8 @@ internal sealed class WalLocation : IDisposable
             throw new DataDirectoryException(
                 $"a first start without {Option} was interrupted and has left {_inside}, or {_root} is that directory by another name: start the member without {Option}, or remove its data directory, in which nothing was acknowledged");
         WalLocationRecord? owner = WalLocationRecord.Read(_disk, Owner);
-        bool goesOn = record?.Path == _root && (owner is null || IsOwn(owner, record));
+        bool goesOn = record is not null && Paths.AreEqual(record.Path, _root)
+            && (owner is null || IsOwn(owner, record));
         if (!goesOn && (record is not null || HasFiles(Directory) || owner is not null))
             throw new DataDirectoryException($"{Option} {_root} holds a log, or another directory was given before, but the data directory is new. All is left as it is: give the new member an empty directory, or the old one its data directory. {DamageAdvice.Text}");
         Bind(WalLocationRecord.New(_root, owner?.Token ?? default));

@@ -4,7 +4,7 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Embedded.Tests;
 
-public sealed class EtcdClusterTests
+public abstract class EtcdClusterTests
 {
     private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(30);
 

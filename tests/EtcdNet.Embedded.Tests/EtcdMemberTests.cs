@@ -5,7 +5,7 @@ using Microsoft.Extensions.Logging;
 
 namespace EtcdNet.Embedded.Tests;
 
-public sealed class EtcdMemberTests
+public abstract class EtcdMemberTests
 {
     [Fact]
     public async Task A_member_serves_clients_and_leaves_nothing_behind()

@@ -7,7 +7,7 @@ using Microsoft.Extensions.Logging;
 
 namespace EtcdNet.Embedded.Tests;
 
-public sealed class HostedMemberTests
+public abstract class HostedMemberTests
 {
     [Fact]
     public async Task A_member_starts_before_the_application_serves_and_stops_after_it()

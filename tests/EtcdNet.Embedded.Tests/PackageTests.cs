@@ -115,6 +115,8 @@ public sealed partial class PackageTests : IDisposable
             content.Position = 0;
             using var assembly = new PEReader(content);
             Assert.True(assembly.PEHeaders.CorHeader!.Flags.HasFlag(CorFlags.ILOnly), $"{file.FullName} holds machine code");
+            // AnyCPU assemblies are marked as I386. Any other value would not load on ARM64.
+            Assert.True(assembly.PEHeaders.CoffHeader.Machine == Machine.I386, $"{file.FullName} is not AnyCPU");
         }
         using Stream description = files.GetEntry("EtcdNet.nuspec")!.Open();
         XDocument nuspec = XDocument.Load(description);

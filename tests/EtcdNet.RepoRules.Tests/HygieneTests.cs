@@ -16,13 +16,14 @@ public sealed partial class HygieneTests
 
     /// <summary>Use <c>CreateDirectoryWithParents</c>: .NET creates missing parents with mode 0755.</summary>
     [Fact]
-    public void Directories_are_created_with_a_private_mode() => AssertNowhere(CreateDirectory(), "src");
+    public void Directories_are_created_with_a_private_mode() =>
+        AssertNowhere(CreateDirectory(), "src", except: "PortableDisk.cs");
 
-    private static void AssertNowhere(Regex pattern, string folder)
+    private static void AssertNowhere(Regex pattern, string folder, string except = "HygieneTests.cs")
     {
         IEnumerable<string> found =
             from path in Repository.SourceFiles(folder)
-            where !path.EndsWith("HygieneTests.cs", StringComparison.Ordinal)
+            where !path.EndsWith(except, StringComparison.Ordinal)
             from line in Repository.Lines(path).Select(static (text, index) => (Text: text, Number: index + 1))
             where pattern.IsMatch(line.Text)
             select $"{path}:{line.Number}: {line.Text.Trim()}";

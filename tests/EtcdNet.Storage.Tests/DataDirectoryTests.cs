@@ -3,9 +3,9 @@ using EtcdNet.Storage.Disk;
 namespace EtcdNet.Storage.Tests;
 
 /// <summary>What is not ours is refused with a sentence for the operator, and left alone.</summary>
-public sealed class DataDirectoryTests
+public abstract class DataDirectoryTests(DiskKind kind)
 {
-    private readonly FileDisk _disk = new();
+    private readonly FileDisk _disk = kind.Create();
 
     [Fact]
     public void A_second_opener_is_told_who_is_in_the_way()
@@ -13,7 +13,7 @@ public sealed class DataDirectoryTests
         using var temp = new TempDirectory();
         using DataDirectory first = DataDirectory.Open(_disk, temp.Path);
         Assert.True(first.IsNew);
-        DataDirectoryException refused = Assert.Throws<DataDirectoryException>(() => DataDirectory.Open(new FileDisk(), temp.Path));
+        DataDirectoryException refused = Assert.Throws<DataDirectoryException>(() => DataDirectory.Open(kind.Create(), temp.Path));
         Assert.Contains(temp.Path, refused.Message, StringComparison.Ordinal);
         Assert.Contains("another process", refused.Message, StringComparison.Ordinal);
     }
@@ -107,3 +107,7 @@ public sealed class DataDirectoryTests
         Assert.Contains("is a file", Assert.Throws<DataDirectoryException>(() => DataDirectory.Open(_disk, path)).Message, StringComparison.Ordinal);
     }
 }
+
+public sealed class NativeDataDirectoryTests() : DataDirectoryTests(DiskKind.Native);
+
+public sealed class PortableDataDirectoryTests() : DataDirectoryTests(DiskKind.Portable);

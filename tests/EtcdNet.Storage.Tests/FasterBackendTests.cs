@@ -16,14 +16,15 @@ public sealed class FasterBackendTests(ITestOutputHelper output)
 {
     private static readonly FasterOptions s_small = new() { PageBits = 21, MemoryBits = 23, SegmentBits = 22 };
 
-    [Fact]
-    public void Random_operations_give_the_same_as_memory()
+    [Theory]
+    [MemberData(nameof(RealDisk.Kinds), MemberType = typeof(RealDisk))]
+    public void Random_operations_give_the_same_as_memory(DiskKind kind)
     {
         using var temp = new TempDirectory();
         int seed = TestSeed.Next();
         output.WriteLine($"seed {seed}");
         var random = new Random(seed);
-        using FasterBackend faster = FasterBackend.Create(new FileDisk(), temp.Sub("store"), s_small);
+        using FasterBackend faster = FasterBackend.Create(kind.Create(), temp.Sub("store"), s_small);
         var memory = new MemoryBackend();
         var live = new List<Revision>();
         for (int main = 2; main < 4000; main++)
@@ -54,11 +55,12 @@ public sealed class FasterBackendTests(ITestOutputHelper output)
         AssertScanCovers(memory, faster);
     }
 
-    [Fact]
-    public void Reading_many_ends_before_what_is_missing_or_not_taken()
+    [Theory]
+    [MemberData(nameof(RealDisk.Kinds), MemberType = typeof(RealDisk))]
+    public void Reading_many_ends_before_what_is_missing_or_not_taken(DiskKind kind)
     {
         using var temp = new TempDirectory();
-        using FasterBackend faster = FasterBackend.Create(new FileDisk(), temp.Sub("store"), s_small);
+        using FasterBackend faster = FasterBackend.Create(kind.Create(), temp.Sub("store"), s_small);
         Revision[] revisions = [.. Enumerable.Range(2, 10).Select(static main => new Revision(main, 0))];
         foreach (Revision revision in revisions.Where(static revision => revision.Main != 7))
             faster.Put(revision, revision.Main == 4, [(byte)revision.Main]);
@@ -71,11 +73,12 @@ public sealed class FasterBackendTests(ITestOutputHelper output)
         Assert.True(faster.TryRead(revisions[6], new ArrayBufferWriter<byte>(), out _));
     }
 
-    [Fact]
-    public async Task A_checkpoint_brings_back_exactly_what_was_there()
+    [Theory]
+    [MemberData(nameof(RealDisk.Kinds), MemberType = typeof(RealDisk))]
+    public async Task A_checkpoint_brings_back_exactly_what_was_there(DiskKind kind)
     {
         using var temp = new TempDirectory();
-        var disk = new FileDisk();
+        var disk = kind.Create();
         string manifests = temp.Sub("checkpoint");
         string root = temp.Sub("store");
         var memory = new MemoryBackend();
@@ -117,11 +120,12 @@ public sealed class FasterBackendTests(ITestOutputHelper output)
         Assert.Equal("again"u8.ToArray(), read.WrittenSpan.ToArray());
     }
 
-    [Fact]
-    public async Task Readers_see_every_record_while_it_is_written_collected_and_checkpointed()
+    [Theory]
+    [MemberData(nameof(RealDisk.Kinds), MemberType = typeof(RealDisk))]
+    public async Task Readers_see_every_record_while_it_is_written_collected_and_checkpointed(DiskKind kind)
     {
         using var temp = new TempDirectory();
-        var disk = new FileDisk();
+        var disk = kind.Create();
         var checkpoints = new CheckpointStore(disk, temp.Sub("checkpoint"), temp.Sub("store"));
         (ulong generation, string directory) = checkpoints.NewGeneration();
         using FasterBackend backend = FasterBackend.Create(disk, directory, s_small);

@@ -5,12 +5,16 @@ using EtcdNet.Storage.Disk;
 namespace EtcdNet.Storage.Tests;
 
 /// <summary>What the simulated disk has no idea of: links, mount points, and locks of other programs.</summary>
-public sealed class FileDiskTests : IDisposable
+public abstract class FileDiskTests(DiskKind kind) : IDisposable
 {
     private readonly TempDirectory _directory = new();
-    private readonly FileDisk _disk = new();
+    private readonly FileDisk _disk = kind.Create();
 
-    public void Dispose() => _directory.Dispose();
+    public void Dispose()
+    {
+        _directory.Dispose();
+        GC.SuppressFinalize(this);
+    }
 
     [Fact]
     public void Links_and_mount_points_are_elsewhere()
@@ -43,16 +47,71 @@ public sealed class FileDiskTests : IDisposable
     }
 
     [Fact]
-    [SupportedOSPlatform("linux")]
-    public void A_part_that_is_locked_by_fcntl_is_noticed()
+    public void Open_files_can_be_renamed_replaced_and_deleted()
     {
-        string path = Path.Combine(_directory.Path, "file");
-        using FileStream file = File.Create(path);
-        Assert.False(_disk.IsPartLocked(path));
-        file.Lock(3, 4);
-        Assert.True(_disk.IsPartLocked(path));
-        file.Unlock(3, 4);
-        Assert.False(_disk.IsPartLocked(path));
+        (string first, string second) = (At("first"), At("second"));
+        _disk.Replace(second, "old"u8);
+        using IDiskFile file = _disk.Open(first, DiskOpenMode.Create);
+        file.Allocate(8192);
+        _disk.RenameDurably(first, second);
+        file.Write(0, "new"u8);
+        Assert.Equal([.. "new"u8, .. new byte[8189]], _disk.ReadAll(second, 8192));
+        _disk.Delete(second);
+        _disk.Delete(At("missing/file"));
+        _disk.DeleteDirectory(At("missing"));
+        Assert.Empty(_disk.List(_directory.Path));
+        Assert.Throws<FileNotFoundException>(() => _disk.Open(At("missing/file"), DiskOpenMode.ReadWrite));
+    }
+
+    [Fact]
+    public void A_directory_replaces_only_an_empty_directory()
+    {
+        _disk.CreateDirectoryWithParents(At("from/inner"));
+        _disk.CreateDirectory(At("to"));
+        _disk.Rename(At("from"), At("to"));
+        Assert.Equal(["inner"], _disk.List(At("to")));
+        _disk.CreateDirectory(At("from"));
+        Assert.Throws<DiskFailedException>(() => _disk.Rename(At("from"), At("to")));
+        Assert.Equal(["inner"], _disk.List(At("to")));
+    }
+
+    [Fact]
+    [UnsupportedOSPlatform("windows")]
+    public void New_entries_are_private_and_need_their_parent()
+    {
+        const UnixFileMode Private = UnixFileMode.UserRead | UnixFileMode.UserWrite;
+        _disk.CreateDirectory(At("directory"));
+        _disk.Replace(At("file"), "x"u8);
+        Assert.Equal(Private | UnixFileMode.UserExecute, File.GetUnixFileMode(At("directory")));
+        Assert.Equal(Private, File.GetUnixFileMode(At("file")));
+        Assert.Throws<DiskFailedException>(() => _disk.CreateDirectory(At("unmounted/directory")));
+        Assert.False(Directory.Exists(At("unmounted")));
+    }
+
+    [Fact]
+    public void A_locked_file_excludes_both_implementations_and_can_be_read_and_deleted_by_its_owner()
+    {
+        string path = At("staging/db");
+        _disk.CreateDirectory(At("staging"));
+        _disk.Replace(path, "data"u8);
+        using IDisposable? held = _disk.TryLock(path);
+        Assert.Null(DiskKind.Native.Create().TryLock(path));
+        Assert.Null(DiskKind.Portable.Create().TryLock(path));
+        Assert.Equal("data"u8.ToArray(), _disk.ReadAll(path, 4));
+        Assert.True(DiskKind.Portable.Create().IsPartLocked(path));
+        kind.Create().RemoveTree(At("staging"));
+        Assert.Empty(_disk.List(_directory.Path));
+    }
+
+    [Fact]
+    public void Files_that_desktops_create_are_hidden_and_removed_with_their_directory()
+    {
+        _disk.CreateDirectory(At("wal"));
+        foreach (string name in new[] { ".DS_Store", "._synced", "Thumbs.db", "Desktop.ini", "synced" })
+            File.WriteAllText(At($"wal/{name}"), "x");
+        Assert.Equal(["synced"], _disk.List(At("wal")));
+        _disk.RemoveTree(At("wal"));
+        Assert.False(Directory.Exists(At("wal")));
     }
 
     [Fact]
@@ -65,7 +124,7 @@ public sealed class FileDiskTests : IDisposable
         _disk.Seal();
         held.Dispose();
         held.Dispose();
-        var next = new FileDisk();
+        var next = kind.Create();
         Assert.Null(next.TryLock(path));
         // Those that come too late do not count.
         Assert.Throws<DiskFailedException>(() => file.Write(0, "late"u8));
@@ -100,4 +159,26 @@ public sealed class FileDiskTests : IDisposable
         }
         await starter;
     }
+
+    private string At(string name) => Path.Combine(_directory.Path, name);
 }
+
+public sealed class NativeFileDiskTests() : FileDiskTests(DiskKind.Native)
+{
+    [Fact]
+    [SupportedOSPlatform("linux")]
+    public void A_part_that_is_locked_by_fcntl_is_noticed()
+    {
+        using var directory = new TempDirectory();
+        var disk = FileDisk.Create();
+        string path = Path.Combine(directory.Path, "file");
+        using FileStream file = File.Create(path);
+        Assert.False(disk.IsPartLocked(path));
+        file.Lock(3, 4);
+        Assert.True(disk.IsPartLocked(path));
+        file.Unlock(3, 4);
+        Assert.False(disk.IsPartLocked(path));
+    }
+}
+
+public sealed class PortableFileDiskTests() : FileDiskTests(DiskKind.Portable);

@@ -9,8 +9,9 @@ namespace EtcdNet.Storage.Tests;
 /// <summary>kill -9 at any moment loses nothing that was acknowledged.</summary>
 public sealed class KillTests(ITestOutputHelper output)
 {
-    [Fact]
-    public void Acknowledged_entries_survive_kill_after_kill()
+    [Theory]
+    [MemberData(nameof(RealDisk.Kinds), MemberType = typeof(RealDisk))]
+    public void Acknowledged_entries_survive_kill_after_kill(DiskKind kind)
     {
         using var temp = new TempDirectory();
         string directory = Path.Combine(temp.Path, "data");
@@ -21,20 +22,21 @@ public sealed class KillTests(ITestOutputHelper output)
         for (int round = 0; round < 6; round++)
         {
             ulong before = acknowledged;
-            acknowledged = RunAndKill(directory, random.Next(1, 60));
+            acknowledged = RunAndKill(kind, directory, random.Next(1, 60));
             Assert.True(acknowledged >= before, $"round {round}: {acknowledged} after {before}");
         }
 
-        using var member = new ToyMember(new FileDisk(), directory, ToyMember.KillOptions);
+        using var member = new ToyMember(kind.Create(), directory, ToyMember.KillOptions);
         member.AssertComplete(acknowledged, 2000);
     }
 
     // The last index that the child reported before it was killed.
-    private static ulong RunAndKill(string directory, int reports)
+    private static ulong RunAndKill(DiskKind kind, string directory, int reports)
     {
         var start = new ProcessStartInfo("dotnet") { RedirectStandardOutput = true };
         start.ArgumentList.Add(typeof(KillTests).Assembly.Location);
         start.ArgumentList.Add(directory);
+        start.ArgumentList.Add(kind.ToString());
         using Process child = Process.Start(start)!;
         ulong last = 0;
         try

@@ -1,5 +1,3 @@
-using EtcdNet.Storage.Disk;
-
 namespace EtcdNet.Storage.Tests;
 
 /// <summary>The child process of <see cref="KillTests"/>: writes and reports each acknowledged entry until it is killed.</summary>
@@ -7,7 +5,7 @@ internal static class Program
 {
     private static async Task Main(string[] args)
     {
-        using var member = new ToyMember(new FileDisk(), args[0], ToyMember.KillOptions);
+        using var member = new ToyMember(Enum.Parse<DiskKind>(args[1]).Create(), args[0], ToyMember.KillOptions);
         var random = new Random();
         Console.WriteLine(member.LastIndex);
         while (true)

@@ -10,11 +10,12 @@ public sealed class StoreVerifierTests
     private static readonly FasterOptions s_small = new() { PageBits = 21, MemoryBits = 23, SegmentBits = 22 };
 
     /// <summary>A large array for each checkpoint makes the garbage collector go through the whole heap, which can stop all threads for 100 ms.</summary>
-    [Fact]
-    public void Reading_back_takes_no_large_memory()
+    [Theory]
+    [MemberData(nameof(RealDisk.Kinds), MemberType = typeof(RealDisk))]
+    public void Reading_back_takes_no_large_memory(DiskKind kind)
     {
         using var temp = new TempDirectory();
-        using FasterBackend backend = FasterBackend.Create(new FileDisk(), temp.Sub("store"), s_small);
+        using FasterBackend backend = FasterBackend.Create(kind.Create(), temp.Sub("store"), s_small);
         StoreVerifier verifier = backend.TakeVerifier();
         long allocated = 0;
         for (int checkpoint = 0; checkpoint < 3; checkpoint++)
@@ -38,11 +39,12 @@ public sealed class StoreVerifierTests
     }
 
     /// <summary>A start reads the same bytes in other pieces, and has to come to the same sums.</summary>
-    [Fact]
-    public async Task Records_of_all_sizes_are_summed_up_alike_in_any_pieces()
+    [Theory]
+    [MemberData(nameof(RealDisk.Kinds), MemberType = typeof(RealDisk))]
+    public async Task Records_of_all_sizes_are_summed_up_alike_in_any_pieces(DiskKind kind)
     {
         using var temp = new TempDirectory();
-        var disk = new FileDisk();
+        var disk = kind.Create();
         var checkpoints = new CheckpointStore(disk, temp.Sub("checkpoint"), temp.Sub("store"));
         (ulong generation, string directory) = checkpoints.NewGeneration();
         var random = new Random(3);

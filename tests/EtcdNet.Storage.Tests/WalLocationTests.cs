@@ -53,6 +53,20 @@ public sealed class WalLocationTests
     }
 
     [Fact]
+    public void A_log_from_another_operating_system_gets_a_new_path_if_it_belongs_to_the_member()
+    {
+        Run(_disk, Fast, 0);
+        const string Record = Data + "/member/log-directory";
+        (WalLocationRecord.Read(_disk, Record)! with { Path = @"D:\etcd\wal" }).Write(_disk, Record);
+        SimDisk foreign = _disk.Clone();
+        WalLocationRecord.New(Fast).Write(foreign, Fast + "/owner");
+        AssertRefused(foreign, Fast, "the log of another data directory");
+
+        Run(_disk, Fast, 20);
+        AssertRefused(_disk, Faster, $"the log of this member is in {Fast}");
+    }
+
+    [Fact]
     public void A_copy_from_before_the_last_start_is_refused()
     {
         Run(_disk, Fast, 0);

@@ -314,12 +314,13 @@ public sealed class WalTests(ITestOutputHelper output)
         Assert.Equal(saved, Wal.Read(disk, Directory).LastIndex);
     }
 
-    [Fact]
+    [Theory]
+    [MemberData(nameof(RealDisk.Kinds), MemberType = typeof(RealDisk))]
     [System.Runtime.Versioning.SupportedOSPlatform("linux")]
-    public void The_real_disk_gives_back_what_was_saved()
+    public void The_real_disk_gives_back_what_was_saved(DiskKind kind)
     {
         using var temp = new TempDirectory();
-        var disk = new FileDisk();
+        var disk = kind.Create();
         using (Wal wal = Wal.Create(disk, temp.Path, s_metadata, new WalOptions { SegmentBytes = 1 << 20 }))
         {
             for (ulong i = 1; i <= 1000; i++)

@@ -50,6 +50,9 @@ internal sealed class MemberPlan : IDisposable
 
     public ILoggerFactory Loggers { get; }
 
+    /// <summary>The ports that were chosen for the member.</summary>
+    public IReadOnlyList<HeldPort> Ports => _ports;
+
     /// <summary>Members of the cluster that it founds with others, as <c>--initial-cluster</c> has them; null: it is alone, or flags say it.</summary>
     public string? InitialCluster { get; set; }
 

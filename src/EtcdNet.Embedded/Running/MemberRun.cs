@@ -12,13 +12,14 @@ internal sealed class MemberRun : IMemberOwner, IAsyncDisposable
     private readonly CancellationTokenSource _stop = new();
     private readonly TaskCompletionSource<RunningMember> _serving = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly string _name;
+    private readonly IReadOnlyList<HeldPort> _ports;
     private readonly EtcdOptions _options;
     private readonly ServerLog _log;
     private readonly Daemon _daemon;
 
-    private MemberRun(string name, EtcdOptions options, ServerLog log)
+    private MemberRun(MemberPlan plan, EtcdOptions options, ServerLog log)
     {
-        (_name, _options, _log) = (name, options, log);
+        (_name, _ports, _options, _log) = (plan.Name, plan.Ports, options, log);
         _daemon = new Daemon(options, log);
         Completion = Start();
         // Nobody has to look at it: the log says the same.
@@ -48,12 +49,10 @@ internal sealed class MemberRun : IMemberOwner, IAsyncDisposable
     /// <exception cref="OperationCanceledException">The start was given up, and the member has ended.</exception>
     public static async Task<MemberRun> StartAsync(MemberPlan plan, CancellationToken cancellation)
     {
-        if (!OperatingSystem.IsLinux())
-            throw new EtcdMemberException("a member runs on Linux only");
         cancellation.ThrowIfCancellationRequested();
         var sink = new LoggerSink(plan.Loggers, plan.Name);
         EtcdOptions options = Load(plan, sink);
-        var run = new MemberRun(plan.Name, options, ServerLog.ToSink(sink, options));
+        var run = new MemberRun(plan, options, ServerLog.ToSink(sink, options));
         await using (cancellation.UnsafeRegister(static stop => ((CancellationTokenSource)stop!).Cancel(), run._stop))
             await Task.WhenAny(run._serving.Task, run.Completion).ConfigureAwait(false);
         if (run._serving.Task.IsCompletedSuccessfully && !cancellation.IsCancellationRequested)
@@ -124,8 +123,12 @@ internal sealed class MemberRun : IMemberOwner, IAsyncDisposable
 
     private async Task RunAsync()
     {
+        foreach (HeldPort port in _ports)
+            port.Lend();
         using (_log)
             await _daemon.RunAsync(this).ConfigureAwait(false);
+        foreach (HeldPort port in _ports)
+            port.Reclaim();
         if (_daemon.Failure is { } reason and not MemberKilledException)
             throw Failed(_name, _serving.Task.IsCompleted ? "could not continue" : "cannot start", reason);
     }

@@ -15,6 +15,8 @@ internal static class ReusedPort
     {
         if (endpoint is not IPEndPoint address)
             return SocketTransportOptions.CreateDefaultBoundListenSocket(endpoint);
+        if (!OperatingSystem.IsLinux())
+            throw new PlatformNotSupportedException("SO_REUSEPORT requires Linux");
         var socket = new Socket(address.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
         try
         {

@@ -14,7 +14,7 @@ internal static class BackupTargets
             return null;
         var targets = new List<IBackupTarget>();
         if (options.Directory.Length > 0)
-            targets.Add(new DirectoryTarget(Path.GetFullPath(options.Directory), static () => new FileDisk()));
+            targets.Add(new DirectoryTarget(Path.GetFullPath(options.Directory), FileDisk.Create));
         if (options.S3 is { } bucket)
             targets.Add(new S3Target(bucket));
         return new BackupPlan(member, options.Interval, options.Retention, targets, options.WithLog);

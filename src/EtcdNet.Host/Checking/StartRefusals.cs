@@ -33,7 +33,7 @@ internal static class StartRefusals
 
     private static void CheckDirectories(EtcdOptions options)
     {
-        var disk = new FileDisk();
+        var disk = FileDisk.Create();
         if (!DataDirectory.HasMember(disk, options.DataDir))
             DataDirectory.RefuseUnfit(disk, options.DataDir);
         if (WriteAccess.DirectoryObstacle(options.DataDir) is { } data)
@@ -45,7 +45,7 @@ internal static class StartRefusals
     /// <summary>A member that has data needs none of the flags that lead to a cluster.</summary>
     private static void CheckMembers(EtcdOptions options)
     {
-        if (options is { Discovery: null, DiscoverySrv: "" } && !DataDirectory.HasMember(new FileDisk(), options.DataDir))
+        if (options is { Discovery: null, DiscoverySrv: "" } && !DataDirectory.HasMember(FileDisk.Create(), options.DataDir))
             options.InitialCluster.VerifyBootstrap(options.Name, options.InitialAdvertisePeerUrls);
     }
 

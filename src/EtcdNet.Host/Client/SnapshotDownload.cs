@@ -30,7 +30,7 @@ internal sealed class SnapshotDownload(EtcdUrl endpoint, ClientOptions options, 
         string part = Path.GetFullPath(path) + UnfinishedSuffix;
         if (Directory.Exists(path))
             throw new IOException($"{path} is a directory; name a file in it");
-        var disk = new FileDisk();
+        var disk = FileDisk.Create();
         IDiskFile file = disk.Open(part, DiskOpenMode.Create);
         try
         {
@@ -49,7 +49,7 @@ internal sealed class SnapshotDownload(EtcdUrl endpoint, ClientOptions options, 
         catch
         {
             // A failure has ended the use of the other disk.
-            new FileDisk().Delete(part);
+            FileDisk.Create().Delete(part);
             throw;
         }
     }

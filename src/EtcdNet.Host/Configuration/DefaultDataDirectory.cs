@@ -46,7 +46,7 @@ internal static class DefaultDataDirectory
             return false;
         try
         {
-            var disk = new FileDisk();
+            var disk = FileDisk.Create();
             // Listing throws for an unreadable directory, in which every other check would find nothing.
             _ = disk.List(directory);
             if (Path.Combine(directory, "member") is var member && disk.DirectoryExists(member))

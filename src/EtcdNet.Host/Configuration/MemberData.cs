@@ -13,7 +13,7 @@ internal static class MemberData
     {
         try
         {
-            return DataDirectory.HasMember(new FileDisk(), directory);
+            return DataDirectory.HasMember(FileDisk.Create(), directory);
         }
         catch (Exception error) when (error is DataDirectoryException or IOException or UnauthorizedAccessException)
         {
@@ -27,7 +27,7 @@ internal static class MemberData
     {
         try
         {
-            if (!DataDirectory.HasLostMember(new FileDisk(), directory))
+            if (!DataDirectory.HasLostMember(FileDisk.Create(), directory))
                 return false;
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)

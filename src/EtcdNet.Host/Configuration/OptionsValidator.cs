@@ -1,3 +1,4 @@
+using System.Runtime.InteropServices;
 using EtcdNet.Host.Logging;
 using EtcdNet.Host.Platform;
 using EtcdNet.Host.Telemetry;
@@ -21,6 +22,7 @@ public static class OptionsValidator
     /// <exception cref="ConfigurationException">With etcd's text.</exception>
     public static void Validate(EtcdOptions options, ILogger log)
     {
+        PlatformValidator.Validate(options, RuntimeInformation.IsOSPlatform);
         CheckLogOutputs(options);
         CheckBind(options.ListenPeerUrls);
         CheckBind(options.ListenClientUrls);

@@ -34,7 +34,7 @@ internal sealed class LocalClusterFolder(string path)
         int[] ports = firstPort is { } first ? [.. Enumerable.Range(first, needed)] : LocalPorts.Free(needed);
         LocalMember[] members = [.. ports.Chunk(PortsPerMember).Select(static (pair, index) => new LocalMember($"m{index + 1}", pair[0], pair[1]))];
         DemandFree(members, "choose another --port, or leave it out for free ones");
-        new FileDisk().CreateDirectoryWithParents(Path);
+        FileDisk.Create().CreateDirectoryWithParents(Path);
         File.WriteAllLines(MembersFile, members.Select(static member => $"{member.Name} {member.ClientPort} {member.PeerPort}"));
         return members;
     }

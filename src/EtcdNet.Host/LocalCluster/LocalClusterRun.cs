@@ -73,6 +73,9 @@ internal sealed class LocalClusterRun(string folder, IReadOnlyList<LocalMember> 
         return false;
     }
 
+    private static string SetEndpoints(string urls) =>
+        OperatingSystem.IsWindows() ? $"$env:ETCDCTL_ENDPOINTS = \"{urls}\"" : $"export ETCDCTL_ENDPOINTS={urls}";
+
     private string Screen(IEnumerable<LocalMemberProcess> processes) =>
         $"""
         {string.Join('\n', processes.Where(static process => process.Runs).Select(static process =>
@@ -80,7 +83,7 @@ internal sealed class LocalClusterRun(string folder, IReadOnlyList<LocalMember> 
 
         The cluster is ready. In another terminal:
 
-            export ETCDCTL_ENDPOINTS={string.Join(',', members.Select(static member => member.ClientUrl))}
+            {SetEndpoints(string.Join(',', members.Select(static member => member.ClientUrl)))}
             etcdctl put greeting hello
             etcdctl endpoint status -w table
 

@@ -64,7 +64,9 @@ public sealed class ServerLog : IDisposable
     /// Opens the log files again by their names at each SIGHUP, which is how logrotate tells that it has renamed them. Null without files: then
     /// the signal ends the process, as it ends etcd.
     /// </summary>
-    public PosixSignalRegistration? ReopenOnHangup() => _files is null ? null : HangupSignal.Register(Reopen);
+    /// <remarks>On Windows, SIGHUP means that the console was closed.</remarks>
+    public PosixSignalRegistration? ReopenOnHangup() =>
+        _files is null || OperatingSystem.IsWindows() ? null : HangupSignal.Register(Reopen);
 
     /// <summary>Opens the log files again by their names. One that cannot be opened goes on as it is.</summary>
     public void Reopen()

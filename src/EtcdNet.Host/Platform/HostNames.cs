@@ -6,7 +6,9 @@ namespace EtcdNet.Host.Platform;
 /// <summary>Maps between host names and addresses as Go does: /etc/hosts first, then DNS.</summary>
 internal static class HostNames
 {
-    private const string HostsFile = "/etc/hosts";
+    private static readonly string s_hostsFile = OperatingSystem.IsWindows()
+        ? Path.Combine(Environment.SystemDirectory, "drivers", "etc", "hosts")
+        : "/etc/hosts";
 
     /// <summary>
     /// A TLS handshake waits for the lookup, and DnsClient notices a name server that is down only by a timeout.
@@ -77,7 +79,7 @@ internal static class HostNames
     {
         try
         {
-            return File.ReadAllLines(HostsFile);
+            return File.ReadAllLines(s_hostsFile);
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {

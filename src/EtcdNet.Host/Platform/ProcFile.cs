@@ -1,8 +1,11 @@
+using System.Diagnostics;
 using System.Globalization;
 
 namespace EtcdNet.Host.Platform;
 
-/// <summary>Reads figures of this process from /proc. Where there is none (not Linux), figures are 0.</summary>
+/// <summary>
+/// Reads figures of this process from /proc. On other systems, memory and time come from .NET, and the rest is 0.
+/// </summary>
 public static class ProcFile
 {
     private const int FieldStartTime = 22;
@@ -18,7 +21,7 @@ public static class ProcFile
     {
         try
         {
-            return Directory.EnumerateFileSystemEntries("/proc/self/fd").Count();
+            return OperatingSystem.IsLinux() ? Directory.EnumerateFileSystemEntries("/proc/self/fd").Count() : 0;
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
@@ -33,17 +36,23 @@ public static class ProcFile
     public static double AddressSpaceLimit() => Limit("Max address space");
 
     /// <summary>Virtual memory, in bytes.</summary>
-    public static double VirtualBytes() => Stat(FieldVirtualBytes);
+    public static double VirtualBytes() =>
+        OperatingSystem.IsLinux() ? Stat(FieldVirtualBytes) : OfProcess(static self => self.VirtualMemorySize64);
 
     /// <summary>Resident memory, in bytes.</summary>
-    public static double ResidentBytes() => Stat(FieldResidentPages) * Environment.SystemPageSize;
+    public static double ResidentBytes() =>
+        OperatingSystem.IsLinux() ? Stat(FieldResidentPages) * Environment.SystemPageSize : Environment.WorkingSet;
 
     /// <summary>Processor time of all threads, user and system, in seconds.</summary>
-    public static double CpuSeconds() => (Stat(FieldUserTicks) + Stat(FieldUserTicks + 1)) / TicksPerSecond;
+    public static double CpuSeconds() => OperatingSystem.IsLinux()
+        ? (Stat(FieldUserTicks) + Stat(FieldUserTicks + 1)) / TicksPerSecond
+        : Environment.CpuUsage.TotalTime.TotalSeconds;
 
     /// <summary>Start of the process, in seconds since 1970.</summary>
     public static double StartTimeSeconds()
     {
+        if (!OperatingSystem.IsLinux())
+            return OfProcess(static self => (self.StartTime.ToUniversalTime() - DateTime.UnixEpoch).TotalSeconds);
         var boot = Lines("/proc/stat").FirstOrDefault(line => line.StartsWith("btime ", StringComparison.Ordinal));
         return boot is null ? 0 : Number(boot[6..]) + Stat(FieldStartTime) / TicksPerSecond;
     }
@@ -60,6 +69,12 @@ public static class ProcFile
             sent += Number(columns[8]);
         }
         return (received, sent);
+    }
+
+    private static double OfProcess(Func<Process, double> read)
+    {
+        using var self = Process.GetCurrentProcess();
+        return read(self);
     }
 
     private static double Limit(string name)
@@ -82,7 +97,7 @@ public static class ProcFile
     {
         try
         {
-            return File.ReadAllLines(path);
+            return OperatingSystem.IsLinux() ? File.ReadAllLines(path) : [];
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {

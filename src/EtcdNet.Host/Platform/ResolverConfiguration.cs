@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Net;
+using System.Net.NetworkInformation;
 
 namespace EtcdNet.Host.Platform;
 
@@ -32,14 +33,14 @@ internal sealed record ResolverConfiguration
     /// <summary>Whether queries use TCP from the start, and not only after a truncated response.</summary>
     public bool UsesTcp { get; init; }
 
-    /// <summary>Reads the system's file. A missing or unreadable file gives the defaults.</summary>
+    /// <summary>Reads the system's settings. Missing or unreadable settings give the defaults.</summary>
     public static ResolverConfiguration Read()
     {
         try
         {
-            return Parse(File.ReadLines(FilePath), Dns.GetHostName());
+            return Parse(OperatingSystem.IsWindows() ? AdapterLines() : File.ReadLines(FilePath), Dns.GetHostName());
         }
-        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException or NetworkInformationException)
         {
             return Parse([], Dns.GetHostName());
         }
@@ -76,6 +77,22 @@ internal sealed record ResolverConfiguration
             Servers = servers.Count > 0 ? [.. servers.Take(ServersMax)] : result.Servers,
             Search = [.. search.Select(static name => name.TrimEnd('.')).Where(static name => name.Length > 0)],
         };
+    }
+
+    /// <summary>The settings of Windows' active network adapters, in the format of resolv.conf.</summary>
+    private static string[] AdapterLines()
+    {
+        IPInterfaceProperties[] adapters =
+        [
+            .. NetworkInterface.GetAllNetworkInterfaces()
+                .Where(static adapter => adapter.OperationalStatus == OperationalStatus.Up)
+                .Select(static adapter => adapter.GetIPProperties()),
+        ];
+        // Windows lists the site-local placeholders fec0:0:0:ffff::1 to ::3 for adapters without a name server.
+        IEnumerable<IPAddress> servers = adapters.SelectMany(static adapter => adapter.DnsAddresses)
+            .Where(static server => !server.IsIPv6SiteLocal).Distinct();
+        IEnumerable<string> domains = adapters.Select(static adapter => adapter.DnsSuffix).Distinct();
+        return [.. servers.Select(static server => $"nameserver {server}"), $"search {string.Join(' ', domains)}"];
     }
 
     /// <summary>The absolute names to query for <paramref name="name"/>, in order.</summary>

@@ -12,12 +12,13 @@ internal static partial class WriteAccess
     /// <summary>Why nothing can be written at a path; null when nothing speaks against it.</summary>
     public static string? Obstacle(string path)
     {
-        if (OperatingSystem.IsWindows())
-            return null;
         string place = NearestExisting(path);
         bool isDirectory = Directory.Exists(place);
         if (!isDirectory && place != Path.GetFullPath(path))
             return $"{place} is not a directory";
+        // Windows has no equivalent of access(2), so missing permissions show only when the file is opened.
+        if (OperatingSystem.IsWindows())
+            return null;
         // These pass the permission check for root, but nothing can be created in them.
         if (isDirectory && new DriveInfo(place).DriveFormat is "proc" or "sysfs")
             return $"{place} is on a virtual file system";

@@ -39,10 +39,10 @@ internal static class CipherSuites
         if (names.Count == 0)
             return null;
         TlsCipherSuite[] wanted = [.. names.Select(Parse).Except(s_ofTls13)];
-#pragma warning disable CA1416 // OpenSSL, the only platform that this server runs on, has it.
+        if (OperatingSystem.IsWindows())
+            throw new PlatformNotSupportedException("cipher suites cannot be chosen on Windows");
         var policy = new CipherSuitesPolicy([.. wanted, .. s_ofTls13]);
         string[] missing = [.. wanted.Except(policy.AllowedCipherSuites).Select(static suite => suite.ToString())];
-#pragma warning restore CA1416
         if (missing.Length > 0)
             log.With(("cipher-suites", missing)).Warning("OpenSSL on this machine does not have some of the cipher suites; connections cannot use them");
         return policy;

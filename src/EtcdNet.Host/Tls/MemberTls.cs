@@ -89,7 +89,7 @@ internal sealed class MemberTls
             if (files.Auto)
             {
                 (string cert, string key) = SelfSignedCertificate.Provide(
-                    new FileDisk(), Path.Combine(options.DataDir, "fixtures", kind),
+                    FileDisk.Create(), Path.Combine(options.DataDir, "fixtures", kind),
                     urls.Where(static url => !url.IsUnix).Select(static url => url.Host),
                     options.SelfSignedCertValidity, time, line);
                 files = files with { CertFile = cert, KeyFile = key };

@@ -53,7 +53,7 @@ internal sealed partial class Ed25519Key : SecurityKey, ICryptoProvider
             RequireKind(outer);
             return AsnDecoder.ReadOctetString(outer.ReadOctetString(), AsnEncodingRules.DER, out _);
         });
-        return new Ed25519Key(NewSecret(KindEd25519, 0, bytes, KeyBytes)).Usable();
+        return new Ed25519Key(Load(() => NewSecret(KindEd25519, 0, bytes, KeyBytes))).Usable();
     }
 
     /// <summary>Reads <c>PUBLIC KEY</c>.</summary>
@@ -65,7 +65,7 @@ internal sealed partial class Ed25519Key : SecurityKey, ICryptoProvider
             RequireKind(outer);
             return outer.ReadBitString(out _);
         });
-        return new Ed25519Key(NewPublic(KindEd25519, 0, bytes, KeyBytes)).Usable();
+        return new Ed25519Key(Load(() => NewPublic(KindEd25519, 0, bytes, KeyBytes))).Usable();
     }
 
     /// <inheritdoc/>
@@ -102,7 +102,7 @@ internal sealed partial class Ed25519Key : SecurityKey, ICryptoProvider
     /// <summary>Verifies one signature with a raw public key.</summary>
     public static bool Verify(byte[] publicKey, byte[] message, byte[] signature)
     {
-        using NativeKey key = NewPublic(KindEd25519, 0, publicKey, (nuint)publicKey.Length);
+        using NativeKey key = Load(() => NewPublic(KindEd25519, 0, publicKey, (nuint)publicKey.Length));
         Check(!key.IsInvalid);
         return Verify(key, message, signature);
     }
@@ -120,6 +120,20 @@ internal sealed partial class Ed25519Key : SecurityKey, ICryptoProvider
         finally
         {
             FreeContext(context);
+        }
+    }
+
+    /// <summary>Creates a key, which is always the first call into libcrypto.</summary>
+    private static NativeKey Load(Func<NativeKey> create)
+    {
+        const string Missing = "Ed25519 requires Linux with OpenSSL 3";
+        try
+        {
+            return OperatingSystem.IsLinux() ? create() : throw new CryptographicException(Missing);
+        }
+        catch (Exception error) when (error is DllNotFoundException or EntryPointNotFoundException)
+        {
+            throw new CryptographicException(Missing, error);
         }
     }
 

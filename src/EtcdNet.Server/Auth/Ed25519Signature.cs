@@ -7,15 +7,6 @@ public static class Ed25519Signature
 {
     /// <summary>Whether the owner of the 32-byte public key signed the message.</summary>
     /// <exception cref="CryptographicException">The key is malformed, or the platform lacks Ed25519.</exception>
-    public static bool Verify(byte[] publicKey, ReadOnlySpan<byte> message, ReadOnlySpan<byte> signature)
-    {
-        try
-        {
-            return Ed25519Key.Verify(publicKey, message.ToArray(), signature.ToArray());
-        }
-        catch (Exception error) when (error is DllNotFoundException or EntryPointNotFoundException)
-        {
-            throw new CryptographicException("Ed25519 requires OpenSSL 3", error);
-        }
-    }
+    public static bool Verify(byte[] publicKey, ReadOnlySpan<byte> message, ReadOnlySpan<byte> signature) =>
+        Ed25519Key.Verify(publicKey, message.ToArray(), signature.ToArray());
 }

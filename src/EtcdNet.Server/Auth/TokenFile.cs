@@ -70,7 +70,7 @@ internal sealed class TokenFile(string path, string member, DateTimeOffset lastS
     {
         string next = path + ".new";
         // One of its own: a disk on which something has failed takes nothing more, and the member's has to go on.
-        var disk = new FileDisk();
+        var disk = FileDisk.Create();
         try
         {
             using (IDiskFile file = disk.Open(next, DiskOpenMode.Create))

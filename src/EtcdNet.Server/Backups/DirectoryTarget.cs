@@ -1,5 +1,4 @@
 using System.Runtime.CompilerServices;
-using System.Runtime.InteropServices;
 using EtcdNet.Storage.Disk;
 
 namespace EtcdNet.Server.Backups;
@@ -16,10 +15,6 @@ public sealed class DirectoryTarget(string directory, Func<IDisk> newDisk) : IBa
 
     // Two directories are taken to share a file system if their free space differs by less than this.
     private const long SameVolumeToleranceBytes = 1 << 20;
-
-    // ENOSPC and EDQUOT.
-    private static readonly string[] s_fullReasons =
-        [Marshal.GetPInvokeErrorMessage(28), Marshal.GetPInvokeErrorMessage(122)];
 
     private IReadOnlyList<DiskReserve> _reserves = [];
 
@@ -88,7 +83,7 @@ public sealed class DirectoryTarget(string directory, Func<IDisk> newDisk) : IBa
         new(directory, newDisk) { _reserves = reserves };
 
     private static bool IsFull(DiskFailedException error) =>
-        s_fullReasons.Any(reason => error.Reason.StartsWith(reason, StringComparison.Ordinal));
+        FileErrors.FullReasons.Any(reason => error.Reason.StartsWith(reason, StringComparison.Ordinal));
 
     private PartFile Create(IDisk disk, string name, long bytes)
     {

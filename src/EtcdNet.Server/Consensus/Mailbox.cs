@@ -17,7 +17,7 @@ namespace EtcdNet.Server.Consensus;
 public sealed class Mailbox<T>
 {
     private readonly Lock _gate = new();
-    private readonly ThreadParking _parking = new();
+    private readonly ThreadParking _parking = ThreadParking.Create();
     private List<T> _incoming = [];
     private Urgency _urgency;
     private Urgency _wakesAt;

@@ -37,7 +37,7 @@ internal sealed class StandIn
     private readonly RaftLoop _loop;
     private readonly LogWriter _writer;
     private readonly Applier _applier;
-    private readonly ThreadParking _parking = new();
+    private readonly ThreadParking _parking = ThreadParking.Create();
     private volatile bool _isAsked;
     private volatile bool _isStopped;
     private ReadOnlyMemory<byte> _entry;

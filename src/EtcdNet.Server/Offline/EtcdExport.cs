@@ -24,12 +24,12 @@ public static class EtcdExport
     {
         if (Path.GetFullPath(target).StartsWith(Path.TrimEndingDirectorySeparator(Path.GetFullPath(dataDirectory)) + Path.DirectorySeparatorChar, StringComparison.Ordinal))
             throw new DataDirectoryException($"{target} is inside of the data directory {dataDirectory}; name a directory elsewhere");
-        using StoppedMember member = StoppedMember.Open(dataDirectory, logDirectory, new FileDisk());
-        using NewDataDirectory made = NewDataDirectory.Begin(static () => new FileDisk(), target, null, isForEtcd: true);
+        using StoppedMember member = StoppedMember.Open(dataDirectory, logDirectory, FileDisk.Create());
+        using NewDataDirectory made = NewDataDirectory.Begin(FileDisk.Create, target, null, isForEtcd: true);
         member.ApplyUpTo(member.Committed);
         RefuseJointChanges(member);
         using PinnedState state = member.Machine.Pin();
-        EtcdMemberMaker.Make(new FileDisk(), Path.Combine(made.Staging, "member"), state, LogOf(member, state));
+        EtcdMemberMaker.Make(FileDisk.Create(), Path.Combine(made.Staging, "member"), state, LogOf(member, state));
         made.Complete();
         return new ExportedMember(member.Id, member.Files.Wal.Metadata.ClusterId, member.Machine.Store.CurrentRevision, state.ClusterVersion, state.Members.Count);
     }

@@ -49,7 +49,7 @@ public sealed class LostMajority : IDisposable
     /// <exception cref="DataDirectoryException">There is no member, it runs, or its data is damaged.</exception>
     public static LostMajority Open(string dataDirectory, string? logDirectory)
     {
-        StoppedMember member = StoppedMember.Open(dataDirectory, logDirectory, new FileDisk());
+        StoppedMember member = StoppedMember.Open(dataDirectory, logDirectory, FileDisk.Create());
         try
         {
             return new LostMajority(member);

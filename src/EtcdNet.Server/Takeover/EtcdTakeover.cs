@@ -53,6 +53,9 @@ public sealed class EtcdTakeover
         var takeover = new EtcdTakeover(VolumeFit.Fit(options, disk), handover, disk, time, log, cancellation);
         // Locked until they have another name: an etcd that is started meanwhile waits for its database.
         using EtcdMemberFiles files = takeover.Make();
+        // Windows cannot rename a directory with open files, and so also rejects the rename if etcd has opened them.
+        if (OperatingSystem.IsWindows())
+            files.Dispose();
         takeover.Finish();
     }
 

@@ -27,7 +27,7 @@ public sealed class SnapshotFile : IDisposable
 
     /// <summary>Takes ownership of a seekable stream.</summary>
     internal static SnapshotFile Of(FileStream stream, string name) =>
-        new(new FileDiskFile(new FileDisk(), name, stream.SafeFileHandle), stream);
+        new(new PortableDiskFile(new PortableDisk(), name, stream, leaveOpen: true), stream);
 
     /// <summary>Its database.</summary>
     /// <param name="pageRead">Told of each page that is read (<see cref="BoltDatabase"/>).</param>
@@ -84,7 +84,7 @@ public sealed class SnapshotFile : IDisposable
         {
             return new FileStream(path, FileMode.Open, FileAccess.Read, FileShare.Read, bufferSize: 0);
         }
-        catch (IOException error) when (error.HResult == Native.ErrorWouldBlock)
+        catch (IOException error) when (FileErrors.IsInUse(error))
         {
             throw new IOException($"{path} is in use: stop the etcd that has it open, or save a snapshot of it while it runs (etcdnet snapshot save)", error);
         }

@@ -118,7 +118,11 @@ public sealed class Checkpointer : IDisposable
             Task.Factory.StartNew(
                 () =>
                 {
-                    Native.LowerPriority();
+                    // .NET ignores thread priorities on Linux.
+                    if (LinuxCalls.AreEnabled)
+                        Native.LowerPriority();
+                    else
+                        Thread.CurrentThread.Priority = ThreadPriority.BelowNormal;
                     _verifier.ReadUntil(tail, () => IsUrgent);
                 },
                 CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default)

@@ -25,7 +25,7 @@ public interface IDisk
     /// <summary>Makes a directory (mode 0700) below an existing one. No error when it is there.</summary>
     void CreateDirectory(string path);
 
-    /// <summary>Names (without the path) of everything in a directory, in ordinal order.</summary>
+    /// <summary>The names in a directory in ordinal order, except for <see cref="SystemFiles"/>.</summary>
     IReadOnlyList<string> List(string directory);
 
     /// <summary>Renames a file, replacing the target at once. Durable after <see cref="SyncDirectory"/>.</summary>

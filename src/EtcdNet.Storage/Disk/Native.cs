@@ -1,8 +1,10 @@
 using System.Runtime.InteropServices;
+using System.Runtime.Versioning;
 
 namespace EtcdNet.Storage.Disk;
 
 /// <summary>The calls of the C library that .NET does not offer. Linux, 64 bit.</summary>
+[SupportedOSPlatform("linux")]
 internal static partial class Native
 {
     internal const int OpenReadOnly = 0;

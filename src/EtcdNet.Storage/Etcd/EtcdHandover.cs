@@ -28,7 +28,9 @@ public sealed class EtcdHandover : IDisposable
         Member = Path.Combine(root, "member");
         Staging = Path.Combine(root, stagingName);
         string inside = Path.Combine(Member, "wal");
-        LogDirectory = logDirectory is null || Path.TrimEndingDirectorySeparator(Path.GetFullPath(logDirectory)) == inside ? null : Path.GetFullPath(logDirectory);
+        LogDirectory = logDirectory is null ? null : Path.GetFullPath(logDirectory);
+        if (LogDirectory is not null && Paths.AreEqual(Path.TrimEndingDirectorySeparator(LogDirectory), inside))
+            LogDirectory = null;
         // As etcd, which looks nowhere else with --wal-dir; but one that ran without it has its log here.
         EtcdLog = LogDirectory is { } separate && HasLog(disk, separate) ? separate : inside;
     }

@@ -48,6 +48,8 @@ internal sealed class LogPages
     /// <returns>The number of bytes; 0 where the system refuses, as it does for locked memory.</returns>
     internal long ReleaseEmpty()
     {
+        if (!LinuxCalls.AreEnabled)
+            return 0;
         long released = 0;
         foreach (long page in _pointers)
             released += page == 0 ? 0 : Native.GiveBack((nint)page, 1L << _pageBits);

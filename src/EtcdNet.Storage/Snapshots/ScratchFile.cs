@@ -4,8 +4,8 @@ using EtcdNet.Storage.Disk;
 namespace EtcdNet.Storage.Snapshots;
 
 /// <summary>
-/// Copies a stream to a temporary file of bounded size. The file is unlinked before any data is written, so no copy
-/// of the data outlives the process.
+/// Copies a stream to a temporary file of bounded size. The file is unlinked, or marked for deletion on Windows, before
+/// any data is written, so no copy of the data outlives the process.
 /// </summary>
 internal static class ScratchFile
 {
@@ -42,7 +42,7 @@ internal static class ScratchFile
         FileStream file = Create(directory);
         try
         {
-            long available = (long)(new FileDisk().FreeBytes(directory) * FreeSpaceShare);
+            long available = (long)(FileDisk.Create().FreeBytes(directory) * FreeSpaceShare);
             byte[] buffer = new byte[SnapshotFormats.HeadBytes];
             long total = 0;
             for (ReadOnlySpan<byte> chunk = head; !chunk.IsEmpty; chunk = buffer.AsSpan(0, rest.Read(buffer)))
@@ -71,12 +71,15 @@ internal static class ScratchFile
     {
         string path = Path.Combine(directory, $"etcdnet-snapshot-{Guid.NewGuid():N}");
         FileStreamOptions options = new() { Mode = FileMode.CreateNew, Access = FileAccess.ReadWrite, BufferSize = 0 };
-        if (!OperatingSystem.IsWindows())
+        if (OperatingSystem.IsWindows())
+            options.Options = FileOptions.DeleteOnClose;
+        else
             options.UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite;
         try
         {
             var file = new FileStream(path, options);
-            File.Delete(path);
+            if (!OperatingSystem.IsWindows())
+                File.Delete(path);
             return file;
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)

@@ -43,7 +43,7 @@ public sealed class EtcdOnOurDataTests
     {
         using var directory = new TempDirectory();
         string data = directory.At("data");
-        using var unfinished = NewDataDirectory.Begin(static () => new FileDisk(), data, null, isForEtcd: false);
+        using var unfinished = NewDataDirectory.Begin(FileDisk.Create, data, null, isForEtcd: false);
         await MistakenEtcd.AssertRefusedAsync(Path.Combine(data, "proxy"), [data], "--data-dir", data);
     }
 }

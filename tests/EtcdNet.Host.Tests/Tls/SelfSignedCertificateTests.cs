@@ -19,21 +19,21 @@ public sealed class SelfSignedCertificateTests : IDisposable
     [Fact]
     public void The_certificate_covers_the_hosts_and_is_kept()
     {
-        (string certificate, string key) = Provide(new FileDisk(), _directory.At("client"));
+        (string certificate, string key) = Provide(FileDisk.Create(), _directory.At("client"));
         X509Certificate2 created = Identity.Read(certificate, key).Context.TargetCertificate;
         Assert.Equal("O=etcd", created.Subject);
         Assert.Equal(730, (created.NotAfter - created.NotBefore).Days);
         Assert.True(created.MatchesHostname("127.0.0.1") && created.MatchesHostname("localhost"));
 
         string text = File.ReadAllText(certificate);
-        Provide(new FileDisk(), _directory.At("client"));
+        Provide(FileDisk.Create(), _directory.At("client"));
         Assert.Equal(text, File.ReadAllText(certificate));
     }
 
     [Fact]
     public void Files_and_missing_parents_are_private()
     {
-        Provide(new FileDisk(), _directory.At("lib/data/fixtures/client"));
+        Provide(FileDisk.Create(), _directory.At("lib/data/fixtures/client"));
         foreach (string path in new[] { "lib", "lib/data", "lib/data/fixtures", "lib/data/fixtures/client" })
             Assert.Equal((UnixFileMode)0x1C0, File.GetUnixFileMode(_directory.At(path)));
         Assert.Equal((UnixFileMode)0x180, File.GetUnixFileMode(_directory.At("lib/data/fixtures/client/key.pem")));
@@ -46,13 +46,13 @@ public sealed class SelfSignedCertificateTests : IDisposable
     [InlineData("key.pem", null)]
     public void A_missing_or_truncated_file_is_generated_again(string name, int? length)
     {
-        (string certificate, string key) = Provide(new FileDisk(), _directory.At("client"));
+        (string certificate, string key) = Provide(FileDisk.Create(), _directory.At("client"));
         string path = _directory.At($"client/{name}");
         if (length is { } bytes)
             File.WriteAllBytes(path, File.ReadAllBytes(path)[..bytes]);
         else
             File.Delete(path);
-        Provide(new FileDisk(), _directory.At("client"));
+        Provide(FileDisk.Create(), _directory.At("client"));
         Assert.True(Identity.Read(certificate, key).Context.TargetCertificate.HasPrivateKey);
     }
 

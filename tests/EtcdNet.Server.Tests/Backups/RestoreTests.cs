@@ -14,7 +14,7 @@ public sealed class RestoreTests
         await using BackupWorld world = await MakeAsync();
         using var restorer = new Restorer(world.Target.Files);
         Assert.Equal(world.Revision, restorer.Restore(world.Target.Backups[0], world.Revision).Revision);
-        using StoppedMember member = StoppedMember.Open(restorer.DataDirectory, null, new FileDisk());
+        using StoppedMember member = StoppedMember.Open(restorer.DataDirectory, null, FileDisk.Create());
         Assert.Equal(
             [(7L, 2L), (8, 2), (9, 30)],
             member.Machine.Leases.Snapshot().Select(static lease => (lease.Id, lease.Ttl)).Order());

@@ -60,7 +60,7 @@ internal sealed class Restorer : IDisposable
 
     private StateMachine.StateMachine Load(BackupName backup)
     {
-        using IDiskFile file = new FileDisk().Open(PathOf(backup), DiskOpenMode.Read);
+        using IDiskFile file = FileDisk.Create().Open(PathOf(backup), DiskOpenMode.Read);
         var reader = new EtcdDatabaseReader(new BoltDatabase(file));
         var backend = new MemoryBackend();
         EtcdState state = reader.ReadState();

@@ -7,10 +7,12 @@ public sealed class ThreadParkingTests
 {
     private static readonly TimeSpan _long = TimeSpan.FromMinutes(1);
 
-    [Fact]
-    public void A_wake_up_before_the_sleep_keeps_the_thread_awake()
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void A_wake_up_before_the_sleep_keeps_the_thread_awake(bool isPortable)
     {
-        var parking = new ThreadParking();
+        var parking = Create(isPortable);
         parking.Prepare();
         parking.Unpark();
         long begun = Stopwatch.GetTimestamp();
@@ -18,10 +20,12 @@ public sealed class ThreadParkingTests
         Assert.True(Stopwatch.GetElapsedTime(begun) < _long / 2, "slept although it was woken before");
     }
 
-    [Fact]
-    public void Sleeps_no_longer_than_it_was_told()
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void Sleeps_no_longer_than_it_was_told(bool isPortable)
     {
-        var parking = new ThreadParking();
+        var parking = Create(isPortable);
         parking.Prepare();
         var time = TimeSpan.FromMilliseconds(30);
         // A signal may end a sleep early, hence the deadline for all of them together.
@@ -32,11 +36,13 @@ public sealed class ThreadParkingTests
         parking.Park(TimeSpan.Zero);
     }
 
-    [Fact]
-    public async Task No_wake_up_is_lost()
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task No_wake_up_is_lost(bool isPortable)
     {
         const int Rounds = 50_000;
-        var (ping, pong) = (new ThreadParking(), new ThreadParking());
+        var (ping, pong) = (Create(isPortable), Create(isPortable));
         int asked = 0, answered = 0;
         Task answering = Task.Factory.StartNew(
             () =>
@@ -57,6 +63,8 @@ public sealed class ThreadParkingTests
         }
         await answering.WaitAsync(_long);
     }
+
+    private static ThreadParking Create(bool isPortable) => isPortable ? new MonitorParking() : ThreadParking.Create();
 
     private static void Await(ThreadParking parking, ref int number, int wanted)
     {

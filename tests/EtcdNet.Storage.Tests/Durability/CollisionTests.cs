@@ -15,7 +15,7 @@ public sealed class CollisionTests : IDisposable
 
     private static readonly FasterOptions s_options = new() { PageBits = 21, MemoryBits = 23, SegmentBits = 22 };
     private readonly TempDirectory _directory = new();
-    private readonly Disk.FileDisk _disk = new();
+    private readonly Disk.FileDisk _disk = Disk.FileDisk.Create();
 
     public void Dispose() => _directory.Dispose();
 

@@ -11,11 +11,12 @@ namespace EtcdNet.Storage.Tests.Faults;
 [SupportedOSPlatform("linux")]
 public sealed class RealDiskFaultTests
 {
-    [Fact]
-    public void After_no_space_left_nothing_is_written_or_synced_any_more()
+    [Theory]
+    [MemberData(nameof(RealDisk.Kinds), MemberType = typeof(RealDisk))]
+    public void After_no_space_left_nothing_is_written_or_synced_any_more(DiskKind kind)
     {
         using var temp = new TempDirectory();
-        var disk = new FileDisk();
+        var disk = kind.Create();
         using IDiskFile other = disk.Open(Path.Combine(temp.Path, "other"), DiskOpenMode.Create);
         using IDiskFile full = disk.Open("/dev/full", DiskOpenMode.ReadWrite);
         DiskFailedException first = Assert.Throws<DiskFailedException>(() => full.Write(0, "x"u8));
@@ -32,11 +33,12 @@ public sealed class RealDiskFaultTests
         Assert.Equal(0, other.Length);
     }
 
-    [Fact]
-    public void A_read_error_names_file_and_offset_and_stops_nobody()
+    [Theory]
+    [MemberData(nameof(RealDisk.Kinds), MemberType = typeof(RealDisk))]
+    public void A_read_error_names_file_and_offset_and_stops_nobody(DiskKind kind)
     {
         using var temp = new TempDirectory();
-        var disk = new FileDisk();
+        var disk = kind.Create();
         using (IDiskFile memory = disk.Open("/proc/self/mem", DiskOpenMode.Read))
         {
             IOException error = Assert.Throws<IOException>(() => memory.Read(64, new byte[8]));
@@ -53,16 +55,17 @@ public sealed class RealDiskFaultTests
     [InlineData(WalSegment.SmallBatchBytes, 60_000, 100)] // a batch in new blocks
     [InlineData(WalSegment.SmallBatchBytes, 20_000, 60_000)] // and the zeros behind it, where the next one goes
     [InlineData(0, WalSegment.ZeroedBytes + 20_000, 100)] // a batch that begins in zeroed blocks
-    public async Task What_only_the_kernel_has_after_a_failed_sync_is_written_by_the_next_start(int firstBytes, int failingBytes, int nextBytes)
+    public async Task What_only_the_kernel_has_after_a_failed_sync_is_written_by_the_next_start(
+        int firstBytes, int failingBytes, int nextBytes)
     {
         await using LoopDisk device = await LoopDisk.CreateAsync(mebibytes: 16);
         string directory = device.DataDirectory;
         Directory.CreateDirectory(directory);
         var options = new WalOptions { SegmentBytes = 1 << 20, PrepareAhead = false };
-        using (Wal wal = Wal.Create(new FileDisk(), directory, new WalMetadata(1, 2), options))
+        using (Wal wal = Wal.Create(FileDisk.Create(), directory, new WalMetadata(1, 2), options))
         {
             // Up to the end of a page: the next batch has none in common with what the device holds.
-            int toPageEnd = 4096 - (int)Wal.Read(new FileDisk(), directory).EndOffset;
+            int toPageEnd = 4096 - (int)Wal.Read(FileDisk.Create(), directory).EndOffset;
             wal.Save(null, [EntryOf(1, firstBytes + toPageEnd - WalFrame.HeaderBytes - WalRecord.EntryHeaderBytes)]);
             await device.WearOutAsync();
             DiskFailedException failed = Assert.Throws<DiskFailedException>(() => wal.Save(null, [EntryOf(2, failingBytes)]));
@@ -70,7 +73,7 @@ public sealed class RealDiskFaultTests
         }
 
         await device.RepairAsync();
-        (Wal again, WalContents contents) = Wal.Open(new FileDisk(), directory, 1, options);
+        (Wal again, WalContents contents) = Wal.Open(FileDisk.Create(), directory, 1, options);
         using (again)
         {
             Assert.Equal(2UL, contents.LastIndex);
@@ -78,7 +81,22 @@ public sealed class RealDiskFaultTests
         }
 
         await device.RemountAsync();
-        Assert.Equal(3UL, Wal.Read(new FileDisk(), directory).LastIndex);
+        Assert.Equal(3UL, Wal.Read(FileDisk.Create(), directory).LastIndex);
+    }
+
+    /// <summary>In .NET 10, <see cref="RandomAccess.FlushToDisk"/> would report success here.</summary>
+    [Fact]
+    public async Task The_portable_disk_reports_a_failed_sync()
+    {
+        await using LoopDisk device = await LoopDisk.CreateAsync(mebibytes: 16);
+        Directory.CreateDirectory(device.DataDirectory);
+        FileDisk disk = DiskKind.Portable.Create();
+        using IDiskFile file = disk.Open(Path.Combine(device.DataDirectory, "file"), DiskOpenMode.Create);
+        file.Sync();
+        await device.WearOutAsync();
+        file.Write(0, new byte[60_000]);
+        Assert.Equal("fsync", Assert.Throws<DiskFailedException>(file.Sync).Operation);
+        Assert.Throws<DiskFailedException>(file.Sync);
     }
 
     [Theory]
@@ -120,10 +138,11 @@ public sealed class RealDiskFaultTests
         return new Entry(EntryType.Normal, 1, index, data);
     }
 
-    [Fact]
-    public void Free_files_are_those_of_the_file_system()
+    [Theory]
+    [MemberData(nameof(RealDisk.Kinds), MemberType = typeof(RealDisk))]
+    public void Free_files_are_those_of_the_file_system(DiskKind kind)
     {
         using var temp = new TempDirectory();
-        Assert.InRange(new FileDisk().FreeFiles(temp.Path), 1, long.MaxValue);
+        Assert.InRange(kind.Create().FreeFiles(temp.Path), 1, long.MaxValue);
     }
 }

@@ -1,0 +1,97 @@
+using System.Runtime.InteropServices;
+using System.Runtime.Versioning;
+using Microsoft.Win32.SafeHandles;
+
+namespace EtcdNet.Storage.Disk;
+
+/// <summary>A file of <see cref="LinuxDisk"/>.</summary>
+[SupportedOSPlatform("linux")]
+internal sealed class LinuxDiskFile(FileDisk disk, string path, SafeFileHandle handle)
+    : FileDiskFile(disk, path, handle)
+{
+    private const int ZeroBlockBytes = 1 << 20;
+    private const long CacheBlockBytesMax = 16 << 20;
+
+    public override bool OverwritesInPlace =>
+        Native.FileSystemOf(Handle) is Native.FileSystemExt4 or Native.FileSystemXfs;
+
+    public override void Sync()
+    {
+        Disk.ThrowIfFailed();
+        if (Native.DataSync(Handle) != 0)
+            throw Disk.Fail("fdatasync", Path, Native.LastReason());
+    }
+
+    public override void WriteOut(long offset, long length)
+    {
+        Disk.ThrowIfFailed();
+        // A failure of the disk that is reported here is not reported again by the next sync. Any other only means that this system, or a sandbox
+        // around the member, has no such call: then the sync does it all.
+        if (Native.WriteOut(Handle, offset, length, Native.WriteOutAndWait) != 0
+            && Marshal.GetLastPInvokeError() is Native.ErrorInputOutput or Native.ErrorNoSpace or Native.ErrorQuotaExceeded)
+            throw Disk.Fail("sync_file_range", Path, Native.LastReason());
+    }
+
+    public override void DropCache(long offset)
+    {
+        // The kernel holds several pages as one, and keeps them all when some lie before the offset. A length of 0 is the rest of the file.
+        int error = Native.Advise(Handle, offset & -CacheBlockBytesMax, 0, Native.AdviceNotNeeded);
+        // A sandbox may not know the call: then this start trusts the cache, as every program does.
+        if (error is not 0 and not Native.ErrorNotImplemented)
+            throw Disk.Fail("fadvise", Path, Marshal.GetPInvokeErrorMessage(error));
+    }
+
+    public override bool TryAllocate(long length)
+    {
+        using FileDisk.Change change = Disk.BeginChange();
+        int error = Allocate(Native.AllocateReserve, 0, length);
+        return error switch
+        {
+            0 => true,
+            Native.ErrorNotSupported => TryFillWithZeros(length),
+            _ => IsFull(error) ? false
+                : throw Disk.Fail("fallocate", Path, Marshal.GetPInvokeErrorMessage(error)),
+        };
+    }
+
+    public override bool TryPunchHole(long offset, long length)
+    {
+        using FileDisk.Change change = Disk.BeginChange();
+        int error = Allocate(Native.AllocatePunchHoleKeepSize, offset, length);
+        // Whatever else the file system says, it has not touched the file.
+        return error == Native.ErrorInputOutput
+            ? throw Disk.Fail("fallocate", Path, Marshal.GetPInvokeErrorMessage(error))
+            : error == 0;
+    }
+
+    private int Allocate(int mode, long offset, long length)
+    {
+        while (Native.Allocate(Handle, mode, offset, length) != 0)
+        {
+            int error = Marshal.GetLastPInvokeError();
+            if (error != Native.ErrorInterrupted)
+                return error;
+        }
+
+        return 0;
+    }
+
+    // For file systems without fallocate.
+    private bool TryFillWithZeros(long length)
+    {
+        byte[] zeros = new byte[ZeroBlockBytes];
+        try
+        {
+            for (long offset = Length; offset < length; offset += zeros.Length)
+                WriteAll(offset, zeros.AsSpan(0, (int)Math.Min(zeros.Length, length - offset)));
+            return true;
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            // The runtime gives the system's number.
+            return IsFull(e.HResult) ? false : throw Disk.Fail("write", Path, e.Message, e);
+        }
+    }
+
+    private static bool IsFull(int error) => error is Native.ErrorNoSpace or Native.ErrorQuotaExceeded;
+}

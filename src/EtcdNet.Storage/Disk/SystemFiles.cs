@@ -1,0 +1,17 @@
+namespace EtcdNet.Storage.Disk;
+
+/// <summary>
+/// Entries that macOS and Windows add to directories by themselves. They travel with a copy of the directory, so they
+/// are ignored on every system.
+/// </summary>
+internal static class SystemFiles
+{
+    private static readonly HashSet<string> s_names = new(StringComparer.OrdinalIgnoreCase)
+    {
+        ".DS_Store", "desktop.ini", "Thumbs.db", "System Volume Information", "$RECYCLE.BIN",
+    };
+
+    /// <summary>Whether a name is one of them. macOS archives the attributes of NAME as <c>._NAME</c>.</summary>
+    public static bool Contains(string name) =>
+        s_names.Contains(name) || name.StartsWith("._", StringComparison.Ordinal);
+}
