@@ -1,10 +1,7 @@
 using System.Diagnostics;
-using System.IO.Pipelines;
 using System.Security.Cryptography.X509Certificates;
 using EtcdNet.Grpc.Hosting;
-using EtcdNet.Grpc.Http2;
 using EtcdNet.Grpc.Transport;
-using EtcdNet.Grpc.Transport.Sockets;
 using Google.Protobuf;
 using Grpc.AspNetCore.Server;
 using Grpc.Core;
@@ -24,23 +21,21 @@ public sealed class GrpcCall : IServiceProvidersFeature, IServiceProvider
     private readonly HostState _host;
     private readonly long _startedAt = Stopwatch.GetTimestamp();
     private readonly TimeSpan? _timeout;
-    private readonly LoopQueues? _queues = LoopThread.CurrentQueues;
+    private readonly WorkQueues _queues;
     private readonly IHeaderDictionary _headers;
-    private HttpContext? _http;
+    private volatile HttpContext? _http;
     private ServerCallContext? _context;
-    private Status? _status;
     private volatile bool _hasBegun;
     private CancellationTokenSource? _ended;
     private CancellationTokenRegistration _deadline;
     private GrpcOutput? _output;
     private volatile bool _hasLeft;
 
-    internal GrpcCall(HostState host, GrpcMethod method, HttpContext http, Http2Stream? stream, TimeSpan? timeout)
+    internal GrpcCall(HostState host, GrpcMethod method, HttpContext http, TimeSpan? timeout)
     {
-        (_host, Method, _http, Stream, _timeout) = (host, method, http, stream, timeout);
-        _headers = stream?.Request.Headers ?? http.Request.Headers;
-        if (method.Kind == MethodType.DuplexStreaming)
-            stream?.Request.Content.EndsWhenCut = true;
+        (_host, Method, _http, _timeout) = (host, method, http, timeout);
+        _headers = http.Request.Headers;
+        _queues = host.Options.Transport.CurrentQueues;
         if (IsStream)
             Ended();
     }
@@ -49,12 +44,12 @@ public sealed class GrpcCall : IServiceProvidersFeature, IServiceProvider
     /// Runs something short where this call was read and its neighbours are, as its answer: no thread has to be woken for it. What takes longer is executed
     /// once more, by another thread at the same time, and has to give that what is left. Null when any thread of the pool would do.
     /// </summary>
-    public Action<IThreadPoolWorkItem>? Post => _queues?.Post;
+    public Action<IThreadPoolWorkItem>? Post => _queues.Post;
 
     /// <summary>
     /// As <see cref="Post"/>, but when the requests that have come with this one are read, as far as that does not take long: for what can be done for all of them at once.
     /// </summary>
-    public Action<IThreadPoolWorkItem>? PostLast => _queues?.PostLast;
+    public Action<IThreadPoolWorkItem>? PostLast => _queues.PostLast;
 
     /// <summary>The method called.</summary>
     public GrpcMethod Method { get; }
@@ -93,20 +88,14 @@ public sealed class GrpcCall : IServiceProvidersFeature, IServiceProvider
     /// <summary>Size of the answer of a unary call, encoded; 0 when there was none.</summary>
     public long AnswerBytes => (Answer as IMessage)?.CalculateSize() ?? _output?.Size ?? 0;
 
-    /// <summary>For answers that are encoded already, or never in memory as a whole.</summary>
-    public GrpcOutput Output => _output ??= new GrpcOutput(this, _host.Observer);
+    /// <summary>Sends the responses of a stream, or the response of a <see cref="GrpcMethod.LargeUnary"/> method.</summary>
+    public GrpcOutput Output => _output ?? throw new InvalidOperationException($"{Method.Path} returns its response");
 
     IServiceProvider IServiceProvidersFeature.RequestServices
     {
         get => this;
         set => throw new NotSupportedException();
     }
-
-    /// <summary>Null for a call from inside the process, and when the call has ended.</summary>
-    internal Http2Stream? Stream { get; private set; }
-
-    /// <summary>See <see cref="Http2Request.IsPlainCall"/>.</summary>
-    internal bool IsPlain => Stream is { Request.IsPlainCall: true };
 
     internal HttpContext Http => _http ?? throw new ObjectDisposedException(nameof(GrpcCall), "the call has ended");
 
@@ -120,15 +109,21 @@ public sealed class GrpcCall : IServiceProvidersFeature, IServiceProvider
     /// <summary>Whether more can cancel it than its client's leaving.</summary>
     private bool EndsByItself => Method.IsLongLived || _timeout is not null;
 
-    internal bool HasOutput => _output is not null;
-
-    /// <summary>The value of a request header, one character a byte, or null. Several values are joined by commas. A look-up copies nothing.</summary>
+    /// <summary>
+    /// The value of a request header with one character for each byte, or null. Of several values it returns the
+    /// first, which is the one that etcd uses.
+    /// </summary>
     public string? Metadata(string name)
     {
-        // Later they are the headers of another call.
-        _ = Http;
-        return _headers.TryGetValue(name, out var value) && value.Count > 0 ? value.ToString() : null;
+        ThrowIfEnded();
+        return _headers.TryGetValue(name, out var value) && value.Count > 0 ? value[0] : null;
     }
+
+    /// <summary>After the call, its request and response objects may belong to another one.</summary>
+    internal void ThrowIfEnded() => _ = Http;
+
+    /// <summary>Finds out why the package rejected a message. Null if the client has gone.</summary>
+    internal Status? FindRequestFault() => RequestFault.Find(Http, _host.Options.MaxReceiveMessageSize);
 
     object? IServiceProvider.GetService(Type serviceType) => serviceType == typeof(GrpcCall) ? this : null;
 
@@ -142,39 +137,24 @@ public sealed class GrpcCall : IServiceProvidersFeature, IServiceProvider
         return null;
     }
 
-    /// <summary>There are no more requests. When that is because the client has left, the call is cancelled as by <see cref="ReadingBroke"/>.</summary>
-    internal void ReadingEnded()
-    {
-        if (Http.Request.BodyReader is not RequestBody { IsCut: true })
-            return;
-        // The end of the host is told otherwise.
-        _hasLeft = !_host.IsStopping;
-        _ended?.Cancel();
-    }
-
-    /// <summary>The package is about to wait for the request, which it may do until the deadline.</summary>
+    /// <summary>If the package is still waiting for the request, it may do so until the deadline.</summary>
     internal void AwaitRequest()
     {
-        if (_timeout is not null)
+        if (_timeout is not null && !_hasBegun)
             _deadline = Ended().Token.UnsafeRegister(static call => ((GrpcCall)call!).StopReading(), this);
     }
 
     /// <summary>The package has read what the handler needs to begin.</summary>
-    internal void Enter(ServerCallContext context)
+    internal void Enter(ServerCallContext context, IServerStreamWriter<OutgoingMessage>? responses)
     {
-        _context = context;
-        Enter();
-    }
-
-    /// <summary>The handler begins.</summary>
-    internal void Enter()
-    {
-        _hasBegun = true;
+        (_context, _hasBegun) = (context, true);
+        if (responses is not null)
+            _output = new GrpcOutput(this, responses, _host.Observer);
         // The timer may not have come to it yet.
         if (IsOverdue)
             throw new RpcException(new Status(StatusCode.DeadlineExceeded, GrpcTexts.DeadlineExceeded));
         // As grpc-go does: the answer has the subtype of the request (application/grpc+proto).
-        if (!IsPlain && Metadata(HeaderNames.ContentType) is { } type && type != GrpcApplication.ContentType)
+        if (Metadata(HeaderNames.ContentType) is { } type and not GrpcApplication.ContentType && ClientText.IsPlain(type))
             Http.Response.ContentType = type;
     }
 
@@ -191,49 +171,25 @@ public sealed class GrpcCall : IServiceProvidersFeature, IServiceProvider
     }
 
     /// <summary>What an exception of the handler means to the client.</summary>
-    internal RpcException Failed(Exception error)
+    internal Status Failed(Exception error)
     {
         // Before the abort, which would make every error look like a cancellation by the client.
         Status status = EndedFromOutside(error) ?? _host.StatusOf(Method, error);
         // The client must not take part of a message for the whole.
         if (IsTorn)
             Http.Abort();
-        return new RpcException(status);
-    }
-
-    /// <summary>Tells the client of a call that runs without the package how it ended.</summary>
-    internal void Complete(Status status)
-    {
-        _status = status;
-        StatusFields.Write(Http.Response, status);
-    }
-
-    /// <summary>As <see cref="Complete"/> with success, behind the message of a unary call.</summary>
-    /// <param name="output">Where that was written.</param>
-    /// <param name="size">Its bytes.</param>
-    internal void Succeed(PipeWriter output, int size)
-    {
-        _host.Observer?.MessageSent(Method, size);
-        if (output is Http2Response response && response.TrySucceed())
-        {
-            _status = Status.DefaultSuccess;
-            return;
-        }
-        // From here on the status is a trailer.
-        if (output is Http2Response { HasStarted: false } unstarted)
-            unstarted.Freeze();
-        Complete(Status.DefaultSuccess);
+        return status;
     }
 
     /// <summary>Tells how the call ended and lets go of the request.</summary>
     internal void End()
     {
-        Status status = _status ?? _context?.Status ?? NeverBegun();
+        Status status = _context?.Status ?? NeverBegun();
         _host.Observer?.CallHandled(this, (GrpcStatusCode)status.StatusCode, status.Detail ?? "", Stopwatch.GetElapsedTime(_startedAt));
         // Waits for one that is under way: the request's objects are those of the next one from here on.
         _deadline.Dispose();
         _ended?.Dispose();
-        (_http, Stream) = (null, null);
+        _http = null;
     }
 
     /// <summary>Made when somebody listens: most calls have a deadline, and are answered without anybody waiting for it. Any thread.</summary>
@@ -283,7 +239,7 @@ public sealed class GrpcCall : IServiceProvidersFeature, IServiceProvider
             return status;
         Status fault = IsOverdue
             ? new Status(StatusCode.DeadlineExceeded, GrpcTexts.DeadlineExceeded)
-            : RequestFault.Find(Http, _host.Options.MaxReceiveMessageSize) ?? new Status(StatusCode.Cancelled, GrpcTexts.Canceled);
+            : FindRequestFault() ?? new Status(StatusCode.Cancelled, GrpcTexts.Canceled);
         StatusFields.WriteHeaders(Http.Response, fault);
         return fault;
     }

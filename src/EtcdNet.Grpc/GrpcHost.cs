@@ -1,9 +1,9 @@
 using System.Net;
+using System.Net.Security;
 using System.Net.Sockets;
 using System.Text;
 using EtcdNet.Grpc.Hosting;
 using EtcdNet.Grpc.Transport;
-using EtcdNet.Grpc.Transport.Sockets;
 using Grpc.AspNetCore.Server;
 using Grpc.AspNetCore.Server.Model;
 using Microsoft.AspNetCore.Builder;
@@ -12,7 +12,9 @@ using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Hosting.Server;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
+using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
@@ -29,6 +31,7 @@ public sealed class GrpcHost : IAsyncDisposable
 
     private readonly GrpcServerOptions _options;
     private readonly HostState _state;
+    private readonly ITransportServer _transport;
     private readonly List<SharedListener> _listeners = [];
     private readonly GrpcMethod[] _methods;
     private readonly IHost _host;
@@ -54,6 +57,7 @@ public sealed class GrpcHost : IAsyncDisposable
         if (_listeners.Count == 0)
             throw new ArgumentException("no address to listen on", nameof(endpoints));
         _state = new HostState(options);
+        _transport = options.Transport.CreateServer(_state);
         _methods = [.. methods];
         if (_methods.GroupBy(static method => method.Path, StringComparer.Ordinal).FirstOrDefault(static rows => rows.Count() > 1) is { } twice)
             throw new ArgumentException($"{twice.Key} is in the table twice", nameof(methods));
@@ -116,7 +120,9 @@ public sealed class GrpcHost : IAsyncDisposable
         grace.CancelAfter(_options.ShutdownGrace);
         // The listeners close first, or clients would reconnect to this host when they receive GOAWAY.
         Task stopped = _server.StopAsync(grace.Token);
-        await _state.DrainAsync().ConfigureAwait(false);
+        // In this order, a client that reopens a stream at once already knows that it needs another connection.
+        await _transport.SendGoAwayAsync().WaitAsync(grace.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await _state.StopCallsAsync().ConfigureAwait(false);
         // A client of .NET that reads both at once takes the end of the connection for that of its call, and the status is lost.
         await Task.WhenAny(stopped, Task.Delay(TimeForLastAnswers, CancellationToken.None)).ConfigureAwait(false);
         await _state.CloseAsync().ConfigureAwait(false);
@@ -125,14 +131,15 @@ public sealed class GrpcHost : IAsyncDisposable
 
     private void ConfigureWeb(IWebHostBuilder web)
     {
-        web.UseKestrelCore().UseKestrelHttpsConfiguration();
+        web.UseSockets().UseKestrelCore().UseKestrelHttpsConfiguration();
         web.ConfigureKestrel(ConfigureKestrel);
         web.ConfigureServices(services =>
         {
             services.AddSingleton<ILoggerFactory>(new KestrelLog(_options.LoggerFactory ?? NullLoggerFactory.Instance));
             ConnectionMemory.PutBefore(services);
-            services.AddSingleton(provider => new SocketTransport(Bind, provider.GetRequiredService<IMemoryPoolFactory<byte>>()));
-            services.AddSingleton<IConnectionListenerFactory>(static provider => new SniffingListenerFactory(provider.GetRequiredService<SocketTransport>()));
+            Func<IServiceProvider, IConnectionListenerFactory> sockets = _transport.AddSockets(services, Bind);
+            services.RemoveAll<IConnectionListenerFactory>();
+            services.AddSingleton<IConnectionListenerFactory>(provider => new SniffingListenerFactory(sockets(provider)));
             if (_methods.Length > 0)
                 AddGrpc(services);
         });
@@ -163,7 +170,7 @@ public sealed class GrpcHost : IAsyncDisposable
         // Proxies and TLS terminators send a scheme and a host of their own; nothing here reads either.
         kestrel.AllowAlternateSchemes = true;
         kestrel.AllowHostHeaderOverride = true;
-        KestrelLimits.Apply(kestrel.Limits, _options.ReadTimeout);
+        KestrelLimits.Apply(kestrel.Limits, _options);
         foreach (var listener in _listeners)
             Listen(kestrel, listener);
     }
@@ -199,8 +206,6 @@ public sealed class GrpcHost : IAsyncDisposable
         KestrelServerOptions kestrel, SharedListener listener, ListenerShare share, HttpProtocols protocols)
     {
         var endpoint = listener.Endpoint;
-        var connections = new ConnectionMiddleware(endpoint, _state, () => _application);
-        bool? isHttp2 = protocols == HttpProtocols.Http1AndHttp2 ? null : protocols == HttpProtocols.Http2;
         kestrel.Listen(listener.Share(share), listen =>
         {
             listen.Protocols = protocols;
@@ -209,7 +214,20 @@ public sealed class GrpcHost : IAsyncDisposable
             if (endpoint.Tls is { } tls)
                 listen.UseHttps(tls);
             endpoint.Secure?.Invoke(listen);
-            listen.Use(next => connections.Wrap(next, isHttp2));
+            listen.Use(next => connection => ServeAsync(connection, endpoint, protocols, next));
         });
+    }
+
+    /// <summary>Runs above TLS. It passes HTTP/2 to the transport and HTTP/1.1 to Kestrel.</summary>
+    private Task ServeAsync(
+        ConnectionContext connection, GrpcEndpoint endpoint, HttpProtocols protocols, ConnectionDelegate kestrel)
+    {
+        var state = new ConnectionState(endpoint, connection.RemoteEndPoint);
+        connection.Features.Set(state);
+        ReadOnlyMemory<byte> chosen =
+            connection.Features.Get<ITlsApplicationProtocolFeature>()?.ApplicationProtocol ?? default;
+        return protocols == HttpProtocols.Http2 || chosen.Span.SequenceEqual(SslApplicationProtocol.Http2.Protocol.Span)
+            ? _transport.ServeHttp2Async(connection, state, _application, kestrel)
+            : kestrel(connection);
     }
 }

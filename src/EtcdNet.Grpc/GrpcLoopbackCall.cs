@@ -122,7 +122,7 @@ public sealed class GrpcLoopbackCall : IAsyncDisposable
 
     private async Task<(GrpcStatusCode Code, string Message)> RunAsync(Calls calls, HttpContext http, string path)
     {
-        await calls.RunAsync(http, path, stream: null).ConfigureAwait(false);
+        await calls.RunAsync(http, path).ConfigureAwait(false);
         _responses.Writer.Complete();
         _requests.Reader.Complete();
         return StatusFields.Read(http.Response.Headers);

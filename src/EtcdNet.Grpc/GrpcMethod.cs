@@ -15,12 +15,6 @@ namespace EtcdNet.Grpc;
 public delegate T? GrpcMessageReader<out T>(in ReadOnlySequence<byte> message)
     where T : class;
 
-/// <summary>Marshals the small answers of a method that it can marshal faster than generated code, which gets those for which it gives null.</summary>
-/// <param name="message">An answer.</param>
-/// <param name="room">Gets its bytes.</param>
-/// <returns>How many they are.</returns>
-public delegate int? GrpcMessageWriter<in T>(T message, Span<byte> room);
-
 /// <summary>
 /// One RPC: its path and what runs for it. Made by the factories below; immutable but for <see cref="Tag"/> and shared by all calls.
 /// </summary>
@@ -73,18 +67,18 @@ public abstract class GrpcMethod
     /// reader, if there is one and it can.
     /// </summary>
     public static GrpcMethod Unary<TRequest, TResponse>(
-        string path, MessageParser<TRequest> parser, Func<TRequest, GrpcCall, ValueTask<TResponse>> handler, GrpcMessageReader<TRequest>? reader = null,
-        GrpcMessageWriter<TResponse>? writer = null)
+        string path, MessageParser<TRequest> parser, Func<TRequest, GrpcCall, ValueTask<TResponse>> handler,
+        GrpcMessageReader<TRequest>? reader = null)
         where TRequest : class, IMessage<TRequest>, new()
         where TResponse : class, IMessage<TResponse>, new() =>
-        new UnaryMethod<TRequest, TResponse>(path, parser, handler!, reader, writer);
+        new UnaryMethod<TRequest, TResponse>(path, parser, handler, reader);
 
     /// <summary>The same, for a handler that may send its answer itself, through <see cref="GrpcCall.Output"/>, and then gives null.</summary>
     public static GrpcMethod LargeUnary<TRequest, TResponse>(
         string path, MessageParser<TRequest> parser, Func<TRequest, GrpcCall, ValueTask<TResponse?>> handler, GrpcMessageReader<TRequest>? reader = null)
         where TRequest : class, IMessage<TRequest>, new()
         where TResponse : class, IMessage<TResponse>, new() =>
-        new UnaryMethod<TRequest, TResponse>(path, parser, handler, reader, writer: null);
+        new LargeUnaryMethod<TRequest, TResponse>(path, parser, handler, reader);
 
     /// <summary>A method that answers one request with many messages, through <see cref="GrpcCall.Output"/>.</summary>
     public static GrpcMethod ServerStreaming<TRequest, TResponse>(
@@ -96,20 +90,11 @@ public abstract class GrpcMethod
 
     /// <summary>A method with many messages each way; the answers go through <see cref="GrpcCall.Output"/>. The response headers go out before the handler runs: clients wait for them before they write.</summary>
     public static GrpcMethod Duplex<TRequest, TResponse>(
-        string path, MessageParser<TRequest> parser, Func<GrpcRequests<TRequest>, GrpcCall, Task> handler,
+        string path, MessageParser<TRequest> parser, Func<GrpcStreamReader<TRequest>, GrpcCall, Task> handler,
         GrpcMessageReader<TRequest>? reader = null)
         where TRequest : class, IMessage<TRequest>, new()
         where TResponse : class, IMessage<TResponse>, new() =>
-        new DuplexMethod<TRequest, TResponse>(path, parser, handler, reader);
-
-    /// <summary>
-    /// Runs a call, to its end, without the package, which costs more than a small call does. Null when that takes it: the request of a unary call has not
-    /// arrived whole, or there is something about it.
-    /// </summary>
-    internal virtual Task? TryRun(GrpcCall call, HostState host) => null;
-
-    /// <summary>Writes an answer with its prefix; gives the size of the message.</summary>
-    internal virtual int WriteAnswer(IBufferWriter<byte> output, IMessage message) => MessagePrefix.WriteWith(output, message);
+        new BidirectionalMethod<TRequest, TResponse>(path, parser, handler, reader);
 
     /// <summary>Tells the package of it.</summary>
     internal abstract void AddTo(ServiceMethodProviderContext<GrpcCall> methods, HostState host);

@@ -3,73 +3,73 @@ using System.IO.Pipelines;
 using EtcdNet.Grpc.Hosting;
 using Google.Protobuf;
 using Grpc.Core;
-using Microsoft.AspNetCore.Http;
 
 namespace EtcdNet.Grpc;
 
 /// <summary>
-/// Sends messages that are encoded already or are made while they are sent. The package takes whole objects only: an event for a thousand
-/// watchers would be encoded a thousand times, and a range of a million keys be in memory. One writer at a time.
+/// Sends the responses of a call through the stream writer of Grpc.AspNetCore: message objects, messages that are
+/// already encoded, and messages that are produced while they are sent. One writer at a time. Every member throws
+/// once the call has ended, because the response body may then belong to another call.
 /// </summary>
 public sealed class GrpcOutput : IBufferWriter<byte>
 {
-    private readonly GrpcCall _call;
-    private readonly GrpcMethod _method;
-    private readonly HttpResponse _response;
-    private readonly PipeWriter _body;
-    private readonly IGrpcObserver? _observer;
+    /// <summary>The package flushes with a token that resets the stream, and the client would get no status.</summary>
+    private static readonly WriteOptions s_withoutFlush = new(WriteFlags.BufferHint);
 
-    internal GrpcOutput(GrpcCall call, IGrpcObserver? observer)
+    private readonly GrpcCall _call;
+    private readonly IServerStreamWriter<OutgoingMessage> _responses;
+    private readonly IGrpcObserver? _observer;
+    private readonly OutgoingMessage _message = new();
+
+    internal GrpcOutput(GrpcCall call, IServerStreamWriter<OutgoingMessage> responses, IGrpcObserver? observer)
     {
-        _call = call;
-        _method = call.Method;
-        _response = call.Http.Response;
-        _body = _response.BodyWriter;
-        _observer = observer;
+        (_call, _responses, _observer) = (call, responses, observer);
+        responses.WriteOptions = s_withoutFlush;
     }
 
-    /// <summary>Size of the message that was begun last.</summary>
-    internal long Size { get; private set; }
-
-    /// <summary>Bytes of the message that was begun; a call that ends before they are written cuts its stream.</summary>
+    /// <summary>The unwritten bytes of the current message. A call that ends without them resets its stream.</summary>
     public long Missing { get; private set; }
 
-    /// <summary>Begins a message, whose bytes are then written to this writer.</summary>
-    /// <exception cref="RpcException">No message can be that large.</exception>
-    public ValueTask BeginAsync(long size)
+    /// <summary>The size of the most recent message.</summary>
+    internal long Size => _message.Size;
+
+    internal bool HasMessage => _message.Destination is not null;
+
+    private IBufferWriter<byte> Destination
     {
-        ThrowIfBusy();
-        if (size > int.MaxValue)
-            throw new RpcException(new Status(StatusCode.ResourceExhausted, $"grpc: trying to send message larger than max ({size} vs. {int.MaxValue})"));
-        // Kestrel's headers come first, or a later status would be put into them.
-        if (!_response.HasStarted && _response.StartAsync() is { IsCompletedSuccessfully: false } starting)
-            return BeginAsync(size, starting);
-        Begin(size);
-        return ValueTask.CompletedTask;
+        get
+        {
+            _call.ThrowIfEnded();
+            return _message.Destination ?? throw new InvalidOperationException("no message has been started");
+        }
     }
 
+    /// <summary>Starts a message, whose bytes are then written to this writer.</summary>
+    /// <exception cref="RpcException">No message can be that large.</exception>
+    /// <exception cref="OperationCanceledException">The client has gone.</exception>
+    public ValueTask BeginAsync(long size) => size <= int.MaxValue
+        ? AddAsync(message: null, (int)size)
+        : throw new RpcException(new Status(
+            StatusCode.ResourceExhausted, $"grpc: trying to send message larger than max ({size} vs. {int.MaxValue})"));
+
     /// <summary>Sends a message.</summary>
-    /// <exception cref="OperationCanceledException">The token fired.</exception>
+    /// <exception cref="OperationCanceledException">The token was cancelled, or the client has gone.</exception>
     public async ValueTask WriteAsync(IMessage message, CancellationToken cancellation)
     {
         ArgumentNullException.ThrowIfNull(message);
         cancellation.ThrowIfCancellationRequested();
-        ThrowIfBusy();
-        await _response.StartAsync(CancellationToken.None).ConfigureAwait(false);
-        Add(message);
+        await AddAsync(message).ConfigureAwait(false);
         await FlushAsync(cancellation).ConfigureAwait(false);
     }
 
     /// <summary>Sends small messages together.</summary>
-    /// <exception cref="OperationCanceledException">The token fired.</exception>
+    /// <exception cref="OperationCanceledException">The token was cancelled, or the client has gone.</exception>
     public async ValueTask WriteAsync(IReadOnlyList<IMessage> messages, CancellationToken cancellation)
     {
         ArgumentNullException.ThrowIfNull(messages);
         cancellation.ThrowIfCancellationRequested();
-        ThrowIfBusy();
-        await _response.StartAsync(CancellationToken.None).ConfigureAwait(false);
         for (int i = 0; i < messages.Count; i++)
-            Add(messages[i]);
+            await AddAsync(messages[i]).ConfigureAwait(false);
         await FlushAsync(cancellation).ConfigureAwait(false);
     }
 
@@ -77,57 +77,54 @@ public sealed class GrpcOutput : IBufferWriter<byte>
     public void Advance(int count)
     {
         if (count > Missing)
-            throw new InvalidOperationException($"a message of {_method.Path} is longer than it was said to be");
-        _body.Advance(count);
+            throw new InvalidOperationException($"a message of {_call.Method.Path} is longer than announced");
+        Destination.Advance(count);
         Missing -= count;
     }
 
     /// <inheritdoc/>
-    public Memory<byte> GetMemory(int sizeHint = 0) => _body.GetMemory(sizeHint);
+    public Memory<byte> GetMemory(int sizeHint = 0) => Destination.GetMemory(sizeHint);
 
     /// <inheritdoc/>
-    public Span<byte> GetSpan(int sizeHint = 0) => _body.GetSpan(sizeHint);
+    public Span<byte> GetSpan(int sizeHint = 0) => Destination.GetSpan(sizeHint);
 
     /// <summary>Sends what was written and waits while the client's window is closed.</summary>
-    /// <exception cref="OperationCanceledException">The token fired.</exception>
+    /// <exception cref="OperationCanceledException">The token was cancelled.</exception>
     public ValueTask FlushAsync(CancellationToken cancellation)
     {
-        ValueTask<FlushResult> flushing = _body.FlushAsync(cancellation);
+        ValueTask<FlushResult> flushing = _call.Http.Response.BodyWriter.FlushAsync(cancellation);
         if (!flushing.IsCompletedSuccessfully)
             return AwaitAsync(flushing, cancellation);
         _ = flushing.Result;
-        // Kestrel takes the bytes for a client that is gone without a word.
+        // The transports silently discard the bytes for a client that has gone.
         cancellation.ThrowIfCancellationRequested();
         return ValueTask.CompletedTask;
     }
 
-    private async ValueTask BeginAsync(long size, Task starting)
-    {
-        await starting.ConfigureAwait(false);
-        Begin(size);
-    }
+    /// <summary>Writes a message without flushing it.</summary>
+    internal ValueTask AddAsync(IMessage message) => AddAsync(message, message.CalculateSize());
 
-    private void ThrowIfBusy()
+    private async ValueTask AddAsync(IMessage? message, int size)
     {
-        // Later the response is that of another call.
-        _ = _call.Http;
+        _call.ThrowIfEnded();
         if (Missing > 0)
-            throw new InvalidOperationException($"a message of {_method.Path} begins where {Missing} bytes of another one are missing");
-    }
-
-    private void Add(IMessage message)
-    {
-        // Torn, unless all of it is written.
-        Missing = 1;
-        (Size, Missing) = (MessagePrefix.WriteWith(_body, message), 0);
-        _observer?.MessageSent(_method, (int)Size);
-    }
-
-    private void Begin(long size)
-    {
-        MessagePrefix.Write(_body, (int)size);
-        Missing = Size = size;
-        _observer?.MessageSent(_method, (int)size);
+        {
+            throw new InvalidOperationException(
+                $"a message of {_call.Method.Path} starts while {Missing} bytes of another one are missing");
+        }
+        // If the marshaller fails, the message counts as incomplete.
+        (_message.Message, _message.Size, Missing) = (message, size, 1);
+        try
+        {
+            await _responses.WriteAsync(_message).ConfigureAwait(false);
+        }
+        catch (InvalidOperationException error) when (_call.Http.RequestAborted.IsCancellationRequested)
+        {
+            Missing = 0;
+            throw new OperationCanceledException("the client has gone", error, _call.Cancellation);
+        }
+        Missing = message is null ? size : 0;
+        _observer?.MessageSent(_call.Method, size);
     }
 
     private static async ValueTask AwaitAsync(ValueTask<FlushResult> flushing, CancellationToken cancellation)

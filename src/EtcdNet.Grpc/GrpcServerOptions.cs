@@ -4,8 +4,11 @@ using Microsoft.Extensions.Logging;
 namespace EtcdNet.Grpc;
 
 /// <summary>Limits and timers of a <see cref="GrpcHost"/>. Read once, when the host is made.</summary>
-public sealed class GrpcServerOptions
+public sealed record GrpcServerOptions
 {
+    /// <summary>The implementation of sockets and HTTP/2.</summary>
+    public GrpcTransport Transport { get; init; } = GrpcTransport.Kestrel;
+
     /// <summary>Largest request message in bytes, before and after decompression. Default 4 MiB, gRPC's own default.</summary>
     public int MaxReceiveMessageSize { get; init; } = 4 * 1024 * 1024;
 
@@ -65,6 +68,8 @@ public sealed class GrpcServerOptions
 
     internal void Validate()
     {
+        if (!Transport.IsSupported)
+            throw new PlatformNotSupportedException($"the {Transport} transport does not work on this system");
         ArgumentOutOfRangeException.ThrowIfNegative(MaxReceiveMessageSize);
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(MaxConcurrentStreams);
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(MaxConnections);

@@ -67,17 +67,13 @@ internal sealed class Listeners : IAsyncDisposable
 
         _clients.Add(new GrpcHost(client, addresses.Clients, methods, http.HandleClientAsync));
         _peerListener = peerListener;
-        AddHttp(addresses.Metrics, http.HandleMetricsAsync, connections / 8, frameworkLog);
+        if (addresses.Metrics.Count > 0)
+            _others.Add(new GrpcHost(HttpOptions(options, connections, log), addresses.Metrics, [], http.HandleMetricsAsync));
     }
 
     /// <summary>Creates the server for the peer URLs, which may be needed before the member is open.</summary>
     public static PeerListener ForPeers(EtcdOptions options, ListenAddresses addresses, int connections, ILogger log) =>
-        new(addresses.Peers, new GrpcServerOptions
-        {
-            MaxConnections = connections / 8,
-            LoggerFactory = new FrameworkLog(log),
-            ReadTimeout = options.RaftReadTimeout,
-        });
+        new(addresses.Peers, HttpOptions(options, connections, log) with { ReadTimeout = options.RaftReadTimeout });
 
     /// <summary>Other members and those who watch this one are answered before it is ready: they help it to become so.</summary>
     public async Task StartPeersAsync()
@@ -110,6 +106,7 @@ internal sealed class Listeners : IAsyncDisposable
 
     private static GrpcServerOptions ClientOptions(EtcdOptions options, int maxConnections, CallObserver observer, FrameworkLog frameworkLog) => new()
     {
+        Transport = options.Transport,
         MaxReceiveMessageSize = checked((int)options.MaxRequestBytes) + ReceiveOverheadBytes,
         MaxConnections = maxConnections,
         MaxConcurrentStreams = (int)Math.Min(options.MaxConcurrentStreams, 1_000_000),
@@ -136,9 +133,6 @@ internal sealed class Listeners : IAsyncDisposable
         return left;
     }
 
-    private void AddHttp(IReadOnlyList<GrpcEndpoint> endpoints, RequestDelegate handler, int maxConnections, FrameworkLog frameworkLog)
-    {
-        if (endpoints.Count > 0)
-            _others.Add(new GrpcHost(new GrpcServerOptions { MaxConnections = maxConnections, LoggerFactory = frameworkLog }, endpoints, [], handler));
-    }
+    private static GrpcServerOptions HttpOptions(EtcdOptions options, int connections, ILogger log) =>
+        new() { Transport = options.Transport, MaxConnections = connections / 8, LoggerFactory = new FrameworkLog(log) };
 }

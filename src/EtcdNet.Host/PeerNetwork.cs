@@ -14,13 +14,14 @@ namespace EtcdNet.Host;
 /// <summary>The member's part in its cluster: connections to the other members, and what it answers them on the peer port.</summary>
 internal sealed class PeerNetwork : IAsyncDisposable
 {
-    private readonly SocketStreams _streams = new("peers");
+    private readonly IOutgoingSockets? _streams;
     private readonly PeerTransport _transport;
     private readonly PeerEndpoints _endpoints;
 
     public PeerNetwork(EtcdOptions options, Func<SslClientAuthenticationOptions> tls, RunningMember member, Func<string> versionJson, CollectorRegistry registry, ILogger log)
     {
         ConsensusStatus self = member.Status.Current;
+        _streams = options.Transport.CreateOutgoingSockets("peers");
         var settings = new PeerTransportOptions
         {
             MemberId = self.MemberId,
@@ -30,8 +31,8 @@ internal sealed class PeerNetwork : IAsyncDisposable
             WriteTimeout = options.RaftWriteTimeout,
             LocalAddress = options.PeerLocalAddress,
             Tls = tls,
-            OpenStream = _streams.Open,
-            PostLast = _streams.PostLast,
+            OpenStream = _streams is null ? null : _streams.Open,
+            PostLast = _streams is null ? null : _streams.PostLast,
             AdvertisedUrls = [.. options.InitialAdvertisePeerUrls.Select(static url => url.Text)],
         };
         _transport = new PeerTransport(settings, member.Receiver, registry, log);
@@ -46,6 +47,6 @@ internal sealed class PeerNetwork : IAsyncDisposable
     public async ValueTask DisposeAsync()
     {
         await _transport.DisposeAsync().ConfigureAwait(false);
-        _streams.Dispose();
+        _streams?.Dispose();
     }
 }

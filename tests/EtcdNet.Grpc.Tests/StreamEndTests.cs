@@ -93,7 +93,7 @@ public sealed class StreamEndTests
     [Fact]
     public async Task Whoever_reads_on_after_the_end_gets_nothing_of_the_next_call()
     {
-        GrpcRequests<WatchRequest>? left = null;
+        GrpcStreamReader<WatchRequest>? left = null;
         var begun = new TaskCompletionSource();
         var readOn = new TaskCompletionSource();
         await using GrpcHost host = await StartAsync(async (requests, call) =>
@@ -218,7 +218,7 @@ public sealed class StreamEndTests
         using var aborted = new CancellationTokenSource();
         GrpcMethod method = GrpcMethod.Duplex<WatchRequest, WatchResponse>(Path, WatchRequest.Parser, EchoAsync);
         GrpcHost? host = null;
-        host = new GrpcHost(new GrpcServerOptions { Observer = ends }, [new GrpcEndpoint { Address = new IPEndPoint(IPAddress.Loopback, 0) }], [method], async http =>
+        host = new GrpcHost(TestTransport.Options with { Observer = ends }, [new GrpcEndpoint { Address = new IPEndPoint(IPAddress.Loopback, 0) }], [method], async http =>
         {
             var metadata = new HeaderDictionary();
             if (how == "deadline")
@@ -250,16 +250,16 @@ public sealed class StreamEndTests
         }
     }
 
-    private static async Task EchoAsync(GrpcRequests<WatchRequest> requests, GrpcCall call)
+    private static async Task EchoAsync(GrpcStreamReader<WatchRequest> requests, GrpcCall call)
     {
         while (await requests.ReadAsync(call.Cancellation) is { } request)
             await call.Output.WriteAsync(new WatchResponse { WatchId = request.CreateRequest.WatchId }, call.Cancellation);
     }
 
-    private static async Task<GrpcHost> StartAsync(Func<GrpcRequests<WatchRequest>, GrpcCall, Task> handler)
+    private static async Task<GrpcHost> StartAsync(Func<GrpcStreamReader<WatchRequest>, GrpcCall, Task> handler)
     {
         var host = new GrpcHost(
-            new GrpcServerOptions(), [new GrpcEndpoint { Address = new IPEndPoint(IPAddress.Loopback, 0) }],
+            TestTransport.Options, [new GrpcEndpoint { Address = new IPEndPoint(IPAddress.Loopback, 0) }],
             [GrpcMethod.Duplex<WatchRequest, WatchResponse>(Path, WatchRequest.Parser, handler)]);
         await host.StartAsync();
         return host;

@@ -237,7 +237,7 @@ public sealed class WebTests
             Address = new IPEndPoint(IPAddress.Loopback, 0),
             Tls = new HttpsConnectionAdapterOptions { ServerCertificate = TestCertificate.Server },
         };
-        var host = new GrpcHost(new GrpcServerOptions(), [endpoint], [], fallback);
+        var host = new GrpcHost(TestTransport.Options, [endpoint], [], fallback);
         await host.StartAsync();
         return host;
     }

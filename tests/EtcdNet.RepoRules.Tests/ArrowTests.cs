@@ -12,7 +12,8 @@ public sealed class ArrowTests
         { "EtcdNet.StateMachine", ["EtcdNet.Protocol"], ["Microsoft.CodeAnalysis.BannedApiAnalyzers"] },
         { "EtcdNet.Storage", ["EtcdNet.Raft", "EtcdNet.StateMachine"], ["Microsoft.FASTER.Core"] },
         { "EtcdNet.Server", ["EtcdNet.StateMachine", "EtcdNet.Storage"], ["BCrypt.Net-Next", "Microsoft.Extensions.Http", "Microsoft.IdentityModel.JsonWebTokens", "Serilog", "prometheus-net"] },
-        { "EtcdNet.Grpc", [], ["Google.Protobuf", "Grpc.AspNetCore"] },
+        { "EtcdNet.Http2", [], [] },
+        { "EtcdNet.Grpc", ["EtcdNet.Http2"], ["Google.Protobuf", "Grpc.AspNetCore"] },
         { "EtcdNet.Peer", ["EtcdNet.Server"], [] },
         {
             "EtcdNet.Host", ["EtcdNet.Grpc", "EtcdNet.Peer", "EtcdNet.Server"],

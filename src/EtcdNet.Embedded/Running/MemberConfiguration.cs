@@ -28,6 +28,8 @@ internal static class MemberConfiguration
     public static EtcdOptions Load(MemberPlan plan, ILogger log)
     {
         var values = new FlagValues();
+        // The default of the package. A flag of the application overrides it.
+        ArgumentParser.Parse(["--etcdnet-transport=kestrel"], values);
         foreach ((string name, string value) in plan.OwnFlags)
         {
             string bare = name.Trim().TrimStart('-');

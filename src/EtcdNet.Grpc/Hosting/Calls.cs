@@ -1,4 +1,3 @@
-using EtcdNet.Grpc.Http2;
 using Grpc.Core;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
@@ -12,29 +11,29 @@ internal sealed class Calls(HostState host, MethodTable methods)
     /// <summary>Runs one to its end. Never faults.</summary>
     /// <param name="http">The request.</param>
     /// <param name="path">Its path as sent.</param>
-    /// <param name="stream">That it came on; null inside the process.</param>
-    public Task RunAsync(HttpContext http, string path, Http2Stream? stream)
+    public Task RunAsync(HttpContext http, string path)
     {
-        TimeSpan? timeout = null;
-        if (stream is not { Request.IsPlainCall: true } && Refusal(http, out timeout) is { } refusal)
+        if (Refusal(http, out TimeSpan? timeout) is { } refusal)
             return Refuse(http, refusal);
         if (!methods.TryFind(path, out GrpcMethod? method, out RequestDelegate? endpoint))
             return Refuse(http, methods.WhyNot(path));
         // Other calls that crossed the GOAWAY are served: clients do not retry a write or a login that was rejected.
         if (method.IsLongLived && host.IsStopping)
             return Refuse(http, new Status(StatusCode.Unavailable, host.Options.ShutdownMessage));
-        var call = new GrpcCall(host, method, http, stream, timeout);
+        var call = new GrpcCall(host, method, http, timeout);
         host.Observer?.CallStarted(call);
-        return method.TryRun(call, host) ?? RunAsync(call, endpoint!, http);
+        return RunAsync(call, endpoint, http);
     }
 
     private static async Task RunAsync(GrpcCall call, RequestDelegate endpoint, HttpContext http)
     {
         http.Features.Set<IServiceProvidersFeature>(call);
-        call.AwaitRequest();
         try
         {
-            await endpoint(http).ConfigureAwait(false);
+            Task running = endpoint(http);
+            if (!running.IsCompleted)
+                call.AwaitRequest();
+            await running.ConfigureAwait(false);
         }
         catch (Exception error) when (error is InvalidOperationException or IOException or OperationCanceledException)
         {
@@ -61,7 +60,9 @@ internal sealed class Calls(HostState host, MethodTable methods)
         if (!HttpMethods.IsPost(http.Request.Method))
         {
             http.Response.StatusCode = StatusCodes.Status405MethodNotAllowed;
-            return new Status(StatusCode.Internal, $"Received a HEADERS frame with :method \"{http.Request.Method}\" which should be POST");
+            string method = ClientText.Shorten(http.Request.Method);
+            return new Status(
+                StatusCode.Internal, $"Received a HEADERS frame with :method \"{method}\" which should be POST");
         }
         if (headers.GrpcTimeout.Count > 0 && TakeTimeout(http, out timeout) is { } refusal)
             return refusal;
@@ -80,7 +81,7 @@ internal sealed class Calls(HostState host, MethodTable methods)
         if (!GrpcTimeout.TryParse(text, out TimeSpan given))
         {
             http.Response.StatusCode = StatusCodes.Status400BadRequest;
-            return new Status(StatusCode.Internal, $"malformed grpc-timeout: {text}");
+            return new Status(StatusCode.Internal, $"malformed grpc-timeout: {ClientText.Shorten(text)}");
         }
         if (given == TimeSpan.Zero)
             return new Status(StatusCode.DeadlineExceeded, GrpcTexts.DeadlineExceeded);
@@ -94,6 +95,8 @@ internal sealed class Calls(HostState host, MethodTable methods)
         if (encoding is "" or "identity" or "gzip")
             return null;
         http.Response.Headers.GrpcAcceptEncoding = "identity,gzip";
-        return new Status(StatusCode.Unimplemented, $"grpc: Decompressor is not installed for grpc-encoding \"{encoding}\"");
+        return new Status(
+            StatusCode.Unimplemented,
+            $"grpc: Decompressor is not installed for grpc-encoding \"{ClientText.Shorten(encoding)}\"");
     }
 }

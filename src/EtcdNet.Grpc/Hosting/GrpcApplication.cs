@@ -1,4 +1,4 @@
-using EtcdNet.Grpc.Http2;
+using System.Globalization;
 using EtcdNet.Grpc.Transport;
 using Grpc.Core;
 using Microsoft.AspNetCore.Hosting.Server;
@@ -10,13 +10,15 @@ using Microsoft.Extensions.DependencyInjection;
 namespace EtcdNet.Grpc.Hosting;
 
 /// <summary>
-/// What Kestrel calls for every request: gRPC goes to the package's endpoints, all else to the fallback. Stands directly on Kestrel, without
+/// What the transport calls for every request: gRPC goes to the package's endpoints, all else to the fallback. Stands directly on Kestrel, without
 /// the middleware pipeline, because that costs more than the rest of a small call.
 /// </summary>
 internal sealed class GrpcApplication(Calls calls, GrpcLoopback loopback, RequestDelegate? fallback, IServiceScopeFactory scopes)
     : IHttpApplication<GrpcApplication.Request>
 {
     public const string ContentType = "application/grpc";
+
+    private const int EnhanceYourCalm = 0xb;
 
     public Request CreateContext(IFeatureCollection contextFeatures)
     {
@@ -27,7 +29,9 @@ internal sealed class GrpcApplication(Calls calls, GrpcLoopback loopback, Reques
         }
         else
         {
-            request = NewContext(contextFeatures);
+            request = new Request(
+                new DefaultHttpContext(contextFeatures) { ServiceScopeFactory = scopes },
+                contextFeatures.Get<ConnectionState>());
             if (container is not null)
                 container.HostContext = request;
         }
@@ -36,32 +40,39 @@ internal sealed class GrpcApplication(Calls calls, GrpcLoopback loopback, Reques
         return request;
     }
 
-    /// <summary>For all requests of a stream of HTTP/2, one after the other.</summary>
-    public Request NewContext(IFeatureCollection features) => new(new DefaultHttpContext(features) { ServiceScopeFactory = scopes }, features.Get<ConnectionState>());
-
-    /// <summary>Kestrel's requests are of HTTP/1.</summary>
-    public Task ProcessRequestAsync(Request context) => FallBackAsync(context);
-
-    public Task ProcessRequestAsync(Request context, Http2Stream stream)
+    public Task ProcessRequestAsync(Request context)
     {
-        (HttpContext http, Http2Request request) = (context.Http, stream.Request);
-        if (context.Connection is not { ServesGrpc: false })
+        (HttpContext http, ConnectionState? connection) = (context.Http, context.Connection);
+        IHttpRequestFeature request = http.Features.GetRequiredFeature<IHttpRequestFeature>();
+        if (!HttpProtocol.IsHttp2(request.Protocol))
+            return FallBackAsync(context);
+        context.HeaderCharge = connection?.HeaderBudget?.Charge(request.Headers) ?? 0;
+        if (context.HeaderCharge > 0 && connection!.HeaderBudget!.IsExceeded)
         {
-            if (request.IsPlainCall || IsGrpc(request.Headers.ContentType.ToString()))
-                return calls.RunAsync(http, request.RawTarget, stream);
-            if (context.Connection is { IsCleartext: true } or { ServesHttp: false })
+            http.Features.GetRequiredFeature<IHttpResetFeature>().Reset(EnhanceYourCalm);
+            return Task.CompletedTask;
+        }
+        if (connection is not { ServesGrpc: false })
+        {
+            string contentType = request.Headers.ContentType.ToString();
+            if (IsGrpc(contentType))
+                return calls.RunAsync(http, request.RawTarget);
+            if (connection is { IsCleartext: true } or { ServesHttp: false })
             {
-                RefuseContentType(http.Response, request.Headers.ContentType.ToString());
+                RefuseContentType(http.Response, contentType);
                 return Task.CompletedTask;
             }
         }
-
-        request.ForgetBlock();
+        // Only Kestrel adds this header by itself. gRPC responses do not need it.
+        http.Response.Headers.Date = DateTimeOffset.UtcNow.ToString("r", CultureInfo.InvariantCulture);
         return FallBackAsync(context);
     }
 
     public void DisposeContext(Request context, Exception? exception)
     {
+        if (context.HeaderCharge > 0)
+            context.Connection!.HeaderBudget!.Release(context.Http.Request.Headers, context.HeaderCharge);
+        context.HeaderCharge = 0;
         context.Connection?.StreamEnded();
         context.Http.Uninitialize();
     }
@@ -75,7 +86,8 @@ internal sealed class GrpcApplication(Calls calls, GrpcLoopback loopback, Reques
     {
         response.StatusCode = StatusCodes.Status415UnsupportedMediaType;
         response.ContentType = ContentType;
-        StatusFields.WriteHeaders(response, new Status(StatusCode.InvalidArgument, $"invalid gRPC request content-type \"{contentType}\""));
+        string text = $"invalid gRPC request content-type \"{ClientText.Shorten(contentType)}\"";
+        StatusFields.WriteHeaders(response, new Status(StatusCode.InvalidArgument, text));
     }
 
     private Task FallBackAsync(Request context)
@@ -91,5 +103,9 @@ internal sealed class GrpcApplication(Calls calls, GrpcLoopback loopback, Reques
     }
 
     /// <summary>Used again for the later requests of a stream's place in its connection.</summary>
-    internal sealed record Request(DefaultHttpContext Http, ConnectionState? Connection);
+    internal sealed record Request(DefaultHttpContext Http, ConnectionState? Connection)
+    {
+        /// <summary>What the current request has been charged by the connection's <see cref="HeaderBudget"/>.</summary>
+        public int HeaderCharge { get; set; }
+    }
 }

@@ -7,7 +7,6 @@ namespace EtcdNet.Grpc.Hosting;
 /// <summary>What all calls of a host share.</summary>
 internal sealed partial class HostState : IDisposable
 {
-    private readonly CancellationTokenSource _draining = new();
     private readonly CancellationTokenSource _stopping = new();
     private readonly CancellationTokenSource _closing = new();
     private readonly ILogger _log;
@@ -16,7 +15,6 @@ internal sealed partial class HostState : IDisposable
     {
         Options = options;
         Observer = options.Observer;
-        Draining = _draining.Token;
         Stopping = _stopping.Token;
         Closing = _closing.Token;
         _log = (options.LoggerFactory ?? NullLoggerFactory.Instance).CreateLogger(typeof(GrpcHost).FullName!);
@@ -26,10 +24,7 @@ internal sealed partial class HostState : IDisposable
 
     public IGrpcObserver? Observer { get; }
 
-    /// <summary>The first step of a shutdown: HTTP/2 connections send GOAWAY.</summary>
-    public CancellationToken Draining { get; }
-
-    /// <summary>The second step of a shutdown: calls with <see cref="GrpcMethod.IsLongLived"/> are cancelled.</summary>
+    /// <summary>After GOAWAY has been sent: calls with <see cref="GrpcMethod.IsLongLived"/> are cancelled.</summary>
     public CancellationToken Stopping { get; }
 
     /// <summary>The last step of a shutdown: each HTTP/2 connection closes as soon as it has no calls.</summary>
@@ -37,15 +32,8 @@ internal sealed partial class HostState : IDisposable
 
     public bool IsStopping => _stopping.IsCancellationRequested;
 
-    /// <summary>
-    /// Sends GOAWAY and then cancels long-lived calls. In this order, a client that reopens a stream at once
-    /// already knows that it has to use another connection.
-    /// </summary>
-    public async Task DrainAsync()
-    {
-        await _draining.CancelAsync().ConfigureAwait(false);
-        await _stopping.CancelAsync().ConfigureAwait(false);
-    }
+    /// <summary>Cancels long-lived calls.</summary>
+    public Task StopCallsAsync() => _stopping.CancelAsync();
 
     /// <summary>Lets the connections close.</summary>
     public Task CloseAsync() => _closing.CancelAsync();
@@ -67,7 +55,6 @@ internal sealed partial class HostState : IDisposable
 
     public void Dispose()
     {
-        _draining.Dispose();
         _stopping.Dispose();
         _closing.Dispose();
     }

@@ -1,4 +1,3 @@
-using System.Buffers;
 using System.IO.Compression;
 using Grpc.Core;
 using Grpc.Net.Compression;
@@ -14,16 +13,6 @@ internal sealed class LimitedGzip(int maxSize) : ICompressionProvider
         throw new NotSupportedException("responses are not compressed");
 
     public Stream CreateDecompressionStream(Stream stream) => new Unpacked(stream, maxSize);
-
-    /// <summary>Unpacks one message.</summary>
-    public static ReadOnlySequence<byte> Unpack(in ReadOnlySequence<byte> message, int maxSize)
-    {
-        using var packed = new MemoryStream(message.ToArray());
-        using var unpacked = new Unpacked(packed, maxSize);
-        using var bytes = new MemoryStream();
-        unpacked.CopyTo(bytes);
-        return new ReadOnlySequence<byte>(bytes.GetBuffer(), 0, (int)bytes.Length);
-    }
 
     private sealed class Unpacked(Stream packed, int maxSize) : GZipStream(packed, CompressionMode.Decompress)
     {

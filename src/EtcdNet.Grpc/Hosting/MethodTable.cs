@@ -13,7 +13,7 @@ namespace EtcdNet.Grpc.Hosting;
 /// </summary>
 internal sealed class MethodTable
 {
-    private readonly FrozenDictionary<string, (GrpcMethod Method, RequestDelegate? Endpoint)> _methods;
+    private readonly FrozenDictionary<string, (GrpcMethod Method, RequestDelegate Endpoint)> _methods;
     private readonly FrozenSet<string> _services;
 
     /// <param name="methods">No path twice.</param>
@@ -21,18 +21,20 @@ internal sealed class MethodTable
     public MethodTable(IReadOnlyList<GrpcMethod> methods, IServiceProvider services)
     {
         var endpoints = new Endpoints(services);
-        if (methods.Any(static method => method.Kind != MethodType.DuplexStreaming))
+        if (methods.Count > 0)
             endpoints.MapGrpcService<GrpcCall>();
         Dictionary<string, RequestDelegate> delegates = endpoints.DataSources.SelectMany(static source => source.Endpoints).Cast<RouteEndpoint>()
             .ToDictionary(static endpoint => endpoint.RoutePattern.RawText!, static endpoint => endpoint.RequestDelegate!, StringComparer.Ordinal);
-        _methods = methods.ToFrozenDictionary(static method => method.Path, method => (method, method.Kind == MethodType.DuplexStreaming ? null : delegates[method.Path]), StringComparer.Ordinal);
+        _methods = methods.ToFrozenDictionary(
+            static method => method.Path, method => (method, delegates[method.Path]), StringComparer.Ordinal);
         _services = methods.Select(static method => method.Service).ToFrozenSet(StringComparer.Ordinal);
     }
 
-    /// <summary>Finds a method. There is no endpoint for those that run without the package.</summary>
-    public bool TryFind(string path, [NotNullWhen(true)] out GrpcMethod? method, out RequestDelegate? endpoint)
+    /// <summary>Finds a method and its endpoint.</summary>
+    public bool TryFind(
+        string path, [NotNullWhen(true)] out GrpcMethod? method, [NotNullWhen(true)] out RequestDelegate? endpoint)
     {
-        bool found = _methods.TryGetValue(path, out (GrpcMethod Method, RequestDelegate? Endpoint) row);
+        bool found = _methods.TryGetValue(path, out (GrpcMethod Method, RequestDelegate Endpoint) row);
         (method, endpoint) = row;
         return found;
     }
@@ -42,9 +44,11 @@ internal sealed class MethodTable
     {
         int slash = path.LastIndexOf('/');
         string service = slash > 0 ? path[1..slash] : "";
-        return new Status(StatusCode.Unimplemented, slash <= 0
-            ? $"malformed method name: \"{path}\""
-            : _services.Contains(service) ? $"unknown method {path[(slash + 1)..]} for service {service}" : $"unknown service {service}");
+        if (slash <= 0)
+            return new Status(StatusCode.Unimplemented, $"malformed method name: \"{ClientText.Shorten(path)}\"");
+        return new Status(StatusCode.Unimplemented, _services.Contains(service)
+            ? $"unknown method {ClientText.Shorten(path[(slash + 1)..])} for service {service}"
+            : $"unknown service {ClientText.Shorten(service)}");
     }
 
     private sealed class Endpoints(IServiceProvider services) : IEndpointRouteBuilder

@@ -11,12 +11,12 @@ namespace EtcdNet.Grpc.Hosting;
 /// </summary>
 internal static class RequestFault
 {
-    public static readonly Status Truncated = new(StatusCode.Unknown, "unexpected EOF");
+    private static readonly Status Truncated = new(StatusCode.Unknown, "unexpected EOF");
 
-    public static readonly Status NotCompressed = new(StatusCode.Internal, "grpc: compressed flag set with identity or empty encoding");
+    private static readonly Status NotCompressed = new(StatusCode.Internal, "grpc: compressed flag set with identity or empty encoding");
 
     /// <summary>What the beginning of a message says, or null.</summary>
-    public static Status? Of(MessagePrefix prefix, int maxSize)
+    private static Status? Of(MessagePrefix prefix, int maxSize)
     {
         if (prefix.Flag > 1)
             return new(StatusCode.Internal, $"grpc: received unexpected payload format {prefix.Flag}");

@@ -1,13 +1,12 @@
 using System.Buffers;
 using System.Globalization;
 using System.Text;
-using EtcdNet.Grpc.Http2;
 using Grpc.Core;
 using Microsoft.AspNetCore.Http;
 
 namespace EtcdNet.Grpc.Hosting;
 
-/// <summary>The status of a call: behind its answer, or in the headers when there is none.</summary>
+/// <summary>The status of a call in the headers of a response without messages.</summary>
 internal static class StatusFields
 {
     // The others are escaped.
@@ -21,11 +20,7 @@ internal static class StatusFields
             Write(response.Headers, status);
     }
 
-    /// <summary>For a call that has ended.</summary>
-    public static void Write(HttpResponse response, Status status) =>
-        Write(response.BodyWriter is Http2Response { HasStarted: true } started ? started.Trailers : response.Headers, status);
-
-    /// <summary>Takes back what <see cref="Write(HttpResponse, Status)"/> or the package wrote.</summary>
+    /// <summary>Takes back what <see cref="WriteHeaders"/> or the package wrote.</summary>
     public static (GrpcStatusCode Code, string Message) Read(IHeaderDictionary headers) =>
         int.TryParse(headers.GrpcStatus.ToString(), NumberStyles.None, CultureInfo.InvariantCulture, out int code)
             ? ((GrpcStatusCode)code, Uri.UnescapeDataString(headers.GrpcMessage.ToString()))

@@ -4,10 +4,10 @@ using Grpc.Core;
 
 namespace EtcdNet.Grpc.Hosting;
 
-/// <summary>What the kinds of methods share: how messages are read and written.</summary>
+/// <summary>What the kinds of methods share: how requests are read.</summary>
 internal abstract class TypedMethod<TRequest, TResponse>(
     string path, MethodType kind, MessageParser<TRequest> parser, GrpcMessageReader<TRequest>? reader)
-    : GrpcMethod(path, kind, new TRequest().Descriptor, new TResponse().Descriptor), IRequestParser<TRequest>
+    : GrpcMethod(path, kind, new TRequest().Descriptor, new TResponse().Descriptor)
     where TRequest : class, IMessage<TRequest>, new()
     where TResponse : class, IMessage<TResponse>, new()
 {
@@ -15,21 +15,16 @@ internal abstract class TypedMethod<TRequest, TResponse>(
         ? "grpc: failed to unmarshal the received message: "
         : "grpc: error unmarshalling request: ";
 
-    protected Method<TRequest, TResponse> Describe(HostState host) => new(
-        Kind, Service, Name,
-        new Marshaller<TRequest>(static (_, _) => throw new NotSupportedException(), context => Read(context.PayloadAsReadOnlySequence(), host)),
-        new Marshaller<TResponse>((message, context) => Write(message, context, host), static _ => throw new NotSupportedException()));
-
-    protected virtual void Write(TResponse message, SerializationContext context, HostState host)
+    /// <summary>Describes the method to Grpc.AspNetCore.</summary>
+    protected Method<TRequest, T> Describe<T>(MethodType type, Marshaller<T> responses, HostState host)
     {
-        int size = message.CalculateSize();
-        context.SetPayloadLength(size);
-        message.WriteTo(context.GetBufferWriter());
-        context.Complete();
-        host.Observer?.MessageSent(this, size);
+        var requests = new Marshaller<TRequest>(
+            static (_, _) => throw new NotSupportedException(),
+            context => Read(context.PayloadAsReadOnlySequence(), host));
+        return new Method<TRequest, T>(type, Service, Name, requests, responses);
     }
 
-    public TRequest Read(in ReadOnlySequence<byte> payload, HostState host)
+    private TRequest Read(in ReadOnlySequence<byte> payload, HostState host)
     {
         try
         {

@@ -21,6 +21,9 @@ internal sealed class ConnectionState(GrpcEndpoint endpoint, EndPoint? remote)
     /// <summary>The peer as a text, <c>@</c> when it has no name.</summary>
     public string Peer => _peer ??= remote?.ToString() is { Length: > 0 } name ? name : "@";
 
+    /// <summary>Null if the transport bounds the size of headers by itself.</summary>
+    public HeaderBudget? HeaderBudget { get; set; }
+
     public int OpenStreams => Volatile.Read(ref _openStreams);
 
     public void StreamStarted() => Interlocked.Increment(ref _openStreams);

@@ -7,6 +7,9 @@ namespace EtcdNet.Grpc.Transport;
 /// </summary>
 internal sealed class PingPolicy(GrpcServerOptions options, ConnectionState connection)
 {
+    /// <summary>The debug data of the GOAWAY frame. Clients slow their pings down when they read it.</summary>
+    public const string TooManyPings = "too_many_pings";
+
     private const int MaxStrikes = 2;
     private static readonly TimeSpan MinTimeWithoutStream = TimeSpan.FromHours(2);
     private long? _lastPingAt;

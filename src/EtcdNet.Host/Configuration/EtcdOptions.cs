@@ -1,5 +1,6 @@
 using System.Net;
 using System.Security.Authentication;
+using EtcdNet.Grpc;
 using EtcdNet.Host.Logging;
 using EtcdNet.Host.Telemetry;
 using Serilog.Events;
@@ -207,6 +208,9 @@ public sealed record EtcdOptions
 
     /// <summary>Serve the methods as JSON under <c>/v3/</c>.</summary>
     public bool EnableGrpcGateway { get; init; } = true;
+
+    /// <summary>The implementation of sockets and HTTP/2, for all listeners and for connections to peers.</summary>
+    public GrpcTransport Transport { get; init; } = GrpcTransport.Kestrel;
 
     /// <summary>Tell clients which gRPC services there are, and what their messages look like.</summary>
     public bool EnableGrpcReflection { get; init; }

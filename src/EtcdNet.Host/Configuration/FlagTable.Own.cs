@@ -1,3 +1,5 @@
+using EtcdNet.Grpc;
+
 namespace EtcdNet.Host.Configuration;
 
 public static partial class FlagTable
@@ -22,6 +24,13 @@ public static partial class FlagTable
             + "(0: derived from the memory limit of the process; negative: unlimited).") { Versions = "EtcdNet" },
         new("etcdnet-grpc-reflection", FlagKind.Bool, "false", FlagGroup.Member, FlagStatus.Built,
             "Enable gRPC reflection, for tools such as grpcurl.") { Versions = "EtcdNet" },
+        new("etcdnet-transport", FlagKind.Choice, GrpcTransport.Fastest.Name, FlagGroup.Member, FlagStatus.Built,
+            "Implementation of sockets and HTTP/2: 'epoll' is EtcdNet's own (faster, Linux only), 'kestrel' is that of "
+            + "ASP.NET Core.")
+        {
+            Choices = [.. GrpcTransport.All.Select(static transport => transport.Name)],
+            IgnoresCase = true, EmptyIsDefault = true, Versions = "EtcdNet",
+        },
         new("etcdnet-infer-peer-urls", FlagKind.Bool, "false", FlagGroup.Clustering, FlagStatus.Built,
             "Without --initial-advertise-peer-urls, advertise the URLs that --initial-cluster lists for this member.")
             { Versions = "EtcdNet" },

@@ -1,3 +1,4 @@
+using EtcdNet.Grpc;
 using EtcdNet.Host.Logging;
 using EtcdNet.Host.Telemetry;
 using EtcdNet.Server.Auth;
@@ -27,8 +28,13 @@ public static class OptionsReader
             TlsVersions = TlsReader.Versions(values),
             CipherSuites = values.List("cipher-suites"),
             SelfSignedCertValidity = values.Integer("self-signed-cert-validity"),
+            Transport = Transport(values.Text("etcdnet-transport")),
         };
     }
+
+    private static GrpcTransport Transport(string name) => GrpcTransport.Find(name) is { IsSupported: true } transport
+        ? transport
+        : throw new ConfigurationException($"--etcdnet-transport={name} needs Linux; use {GrpcTransport.Kestrel}");
 
     private static EtcdOptions ReadAllButTls(FlagValues values)
     {

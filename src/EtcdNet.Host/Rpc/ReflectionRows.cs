@@ -43,13 +43,13 @@ internal static class ReflectionRows
         return GrpcMethod.Duplex<TRequest, TResponse>(path, parser, (requests, call) =>
         {
             CancellationToken end = gate.EnterStream(call, path).Cancellation;
-            // There is no context: the package does not know the call, and its services ask for nothing of it.
+            // The reflection services do not use their context.
             return handler(new Requests<TRequest>(requests, end), new Responses<TResponse>(call.Output, end), null!);
         });
     }
 
     /// <summary>The package's services wait for the next request without a token: for as long as a client likes, and be it the end of the server.</summary>
-    private sealed class Requests<T>(GrpcRequests<T> requests, CancellationToken end) : IAsyncStreamReader<T>
+    private sealed class Requests<T>(GrpcStreamReader<T> requests, CancellationToken end) : IAsyncStreamReader<T>
         where T : class, IMessage<T>
     {
         public T Current { get; private set; } = null!;

@@ -25,7 +25,7 @@ internal sealed class RpcTable(CallGate gate)
         GrpcMethod.LargeUnary<RangeRequest, RangeResponse>("/etcdserverpb.KV/Range", RangeRequest.Parser, (request, call) => RangeAsync(services.Kv, request, call), ReaderOf<RangeRequest>()),
         ServerStreaming("/etcdserverpb.KV/RangeStream", RangeRequest.Parser, (RangeRequest request, IResponseStream<RangeStreamResponse> responses, CallContext call) =>
             services.Kv.RangeStreamAsync(request, responses, call)),
-        Unary("/etcdserverpb.KV/Put", PutRequest.Parser, services.Kv.PutAsync, static (in message) => SmallPut.TryRead(message) ?? LargePut.TryRead(message), PutAnswer.TryWrite),
+        Unary("/etcdserverpb.KV/Put", PutRequest.Parser, services.Kv.PutAsync, static (in message) => SmallPut.TryRead(message) ?? LargePut.TryRead(message)),
         Unary("/etcdserverpb.KV/DeleteRange", DeleteRangeRequest.Parser, services.Kv.DeleteRangeAsync),
         Unary("/etcdserverpb.KV/Txn", TxnRequest.Parser, services.Kv.TxnAsync),
         Unary("/etcdserverpb.KV/Compact", CompactionRequest.Parser, services.Kv.CompactAsync),
@@ -110,11 +110,12 @@ internal sealed class RpcTable(CallGate gate)
     }
 
     private GrpcMethod Unary<TRequest, TResponse>(
-        string path, MessageParser<TRequest> parser, Func<TRequest, CallContext, ValueTask<TResponse>> handler, GrpcMessageReader<TRequest>? reader = null,
-        GrpcMessageWriter<TResponse>? writer = null)
+        string path, MessageParser<TRequest> parser, Func<TRequest, CallContext, ValueTask<TResponse>> handler,
+        GrpcMessageReader<TRequest>? reader = null)
         where TRequest : class, IMessage<TRequest>, new()
         where TResponse : class, IMessage<TResponse>, new() =>
-        GrpcMethod.Unary<TRequest, TResponse>(path, parser, (request, call) => handler(request, gate.Enter(call, request)), ReaderOf(reader), writer);
+        GrpcMethod.Unary<TRequest, TResponse>(
+            path, parser, (request, call) => handler(request, gate.Enter(call, request)), ReaderOf(reader));
 
     private GrpcMethod ServerStreaming<TRequest, TResponse>(
         string path, MessageParser<TRequest> parser, Func<TRequest, IResponseStream<TResponse>, CallContext, Task> handler)

@@ -6,7 +6,7 @@ using Google.Protobuf;
 namespace EtcdNet.Host.Rpc;
 
 /// <summary>The client's messages of a gRPC stream, for a service.</summary>
-internal sealed class RequestStream<T>(GrpcRequests<T> requests) : IRequestStream<T>
+internal sealed class RequestStream<T>(GrpcStreamReader<T> requests) : IRequestStream<T>
     where T : class, IMessage<T>
 {
     public ValueTask<T?> ReadAsync(CancellationToken cancellation) => requests.ReadAsync(cancellation);

@@ -1,0 +1,95 @@
+using System.Runtime.CompilerServices;
+using EtcdNet.Grpc.Hosting;
+using Grpc.Core;
+using Microsoft.AspNetCore.Connections;
+
+namespace EtcdNet.Grpc;
+
+/// <summary>
+/// Reads the requests of a stream from Grpc.AspNetCore, and reports errors as grpc-go does. One reader at a time.
+/// </summary>
+/// <typeparam name="T">The type of the messages.</typeparam>
+public sealed class GrpcStreamReader<T>
+    where T : class
+{
+    /// <summary>Bounds what is parsed before the handler has seen any of it.</summary>
+    private const int FollowingMax = 256;
+
+    private readonly GrpcCall _call;
+    private readonly IAsyncStreamReader<T> _messages;
+    private Task<bool>? _pending;
+    private volatile bool _isClosed;
+
+    internal GrpcStreamReader(GrpcCall call, IAsyncStreamReader<T> messages) => (_call, _messages) = (call, messages);
+
+    /// <summary>
+    /// Returns the next message, or null if the client sends no more. If that is because the client has gone, the call
+    /// is cancelled.
+    /// </summary>
+    /// <exception cref="RpcException">The client sent an invalid message.</exception>
+    /// <exception cref="OperationCanceledException">The token was cancelled, or the host is stopping.</exception>
+    public ValueTask<T?> ReadAsync(CancellationToken cancellation) => ReadAsync(following: null, cancellation);
+
+    /// <summary>
+    /// Like <see cref="ReadAsync(CancellationToken)"/>, and adds further messages that have already arrived to
+    /// <paramref name="following"/>.
+    /// </summary>
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
+    public async ValueTask<T?> ReadAsync(Queue<T>? following, CancellationToken cancellation)
+    {
+        ObjectDisposedException.ThrowIf(_isClosed, this);
+        if (cancellation.IsCancellationRequested)
+            return Broken(new OperationCanceledException(cancellation));
+        Task<bool> reading = _pending ??= _messages.MoveNext(CancellationToken.None);
+        // Most streams end with a reset, so its exception is inspected instead of thrown once more.
+        await ((Task)reading.WaitAsync(cancellation)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (_isClosed)
+            throw new OperationCanceledException("the call has ended");
+        if (!reading.IsCompleted)
+            return Broken(new OperationCanceledException(cancellation));
+        _pending = null;
+        if (!reading.IsCompletedSuccessfully)
+            return Failed(reading.Exception?.InnerException);
+        T? message = reading.Result ? _messages.Current : null;
+        if (message is not null && following is not null)
+            ReadAhead(following);
+        return message;
+    }
+
+    /// <summary>Ends a pending read: after the call, the request body may belong to another one.</summary>
+    internal async ValueTask CloseAsync()
+    {
+        _isClosed = true;
+        if (_pending is not Task pending)
+            return;
+        if (!pending.IsCompleted)
+            _call.Http.Request.BodyReader.CancelPendingRead();
+        await pending.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    }
+
+    /// <summary>The first read that waits, fails or finds the end stays pending for the next call.</summary>
+    private void ReadAhead(Queue<T> following)
+    {
+        for (int count = 0; count < FollowingMax; count++)
+        {
+            _pending = _messages.MoveNext(CancellationToken.None);
+            if (_pending is not { IsCompletedSuccessfully: true, Result: true })
+                return;
+            _pending = null;
+            following.Enqueue(_messages.Current);
+        }
+    }
+
+    /// <param name="error">Null if the transport aborted the read.</param>
+    private T? Failed(Exception? error)
+    {
+        // Our marshallers attach the cause. The errors of the package have none.
+        if (error is RpcException { Status.DebugException: not null } ours)
+            throw new RpcException(ours.Status);
+        if (error is not (null or ConnectionResetException) && _call.FindRequestFault() is { } fault)
+            throw new RpcException(fault);
+        return Broken(error ?? new IOException("the request was aborted"));
+    }
+
+    private T? Broken(Exception error) => _call.ReadingBroke(error) is { } failure ? throw failure : null;
+}

@@ -1,0 +1,44 @@
+using EtcdNet.Grpc.Hosting;
+using EtcdNet.Grpc.Transport;
+using EtcdNet.Grpc.Transport.Epoll;
+using EtcdNet.Grpc.Transport.Kestrel;
+
+namespace EtcdNet.Grpc;
+
+/// <summary>An implementation of sockets and HTTP/2. TLS and HTTP/1.1 are Kestrel's in all of them.</summary>
+public abstract class GrpcTransport
+{
+    private protected GrpcTransport(string name) => Name = name;
+
+    /// <summary>Kestrel's own sockets and HTTP/2, which work on every system.</summary>
+    public static GrpcTransport Kestrel { get; } = new KestrelTransport();
+
+    /// <summary>All transports, the fastest first.</summary>
+    public static IReadOnlyList<GrpcTransport> All { get; } = [new EpollTransport(), Kestrel];
+
+    /// <summary>The fastest transport that works on this system.</summary>
+    public static GrpcTransport Fastest => All.First(static transport => transport.IsSupported);
+
+    /// <summary>The name by which users choose the transport.</summary>
+    public string Name { get; }
+
+    /// <summary>Whether the transport works on this system.</summary>
+    public virtual bool IsSupported => true;
+
+    /// <summary>The work queues of the calling thread, if that is one on which the transport reads sockets.</summary>
+    internal virtual WorkQueues CurrentQueues => default;
+
+    /// <summary>Finds a transport by its name, in any letter case.</summary>
+    public static GrpcTransport? Find(string name) =>
+        All.FirstOrDefault(transport => transport.Name.Equals(name, StringComparison.OrdinalIgnoreCase));
+
+    /// <summary>Creates a reader for outgoing connections. Null: use ordinary network streams.</summary>
+    /// <param name="threadName">The name of its threads.</param>
+    public virtual IOutgoingSockets? CreateOutgoingSockets(string threadName) => null;
+
+    /// <inheritdoc/>
+    public override string ToString() => Name;
+
+    /// <summary>Creates the part of the transport that belongs to one host.</summary>
+    internal abstract ITransportServer CreateServer(HostState host);
+}

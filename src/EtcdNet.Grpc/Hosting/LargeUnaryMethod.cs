@@ -1,0 +1,40 @@
+using Google.Protobuf;
+using Grpc.AspNetCore.Server.Model;
+using Grpc.Core;
+
+namespace EtcdNet.Grpc.Hosting;
+
+/// <summary>
+/// One request and one response that may be too large for memory. Grpc.AspNetCore serializes a unary response in one
+/// step, so the method is registered as a server stream with a single message, which is the same on the wire.
+/// </summary>
+internal sealed class LargeUnaryMethod<TRequest, TResponse>(
+    string path, MessageParser<TRequest> parser, Func<TRequest, GrpcCall, ValueTask<TResponse?>> handler,
+    GrpcMessageReader<TRequest>? reader)
+    : TypedMethod<TRequest, TResponse>(path, MethodType.Unary, parser, reader)
+    where TRequest : class, IMessage<TRequest>, new()
+    where TResponse : class, IMessage<TResponse>, new()
+{
+    internal override void AddTo(ServiceMethodProviderContext<GrpcCall> methods, HostState host) =>
+        methods.AddServerStreamingMethod(
+            Describe(MethodType.ServerStreaming, OutgoingMessage.Marshaller, host), [], RunAsync);
+
+    private async Task RunAsync(
+        GrpcCall call, TRequest request, IServerStreamWriter<OutgoingMessage> responses, ServerCallContext context)
+    {
+        try
+        {
+            call.Enter(context, responses);
+            TResponse? response = await handler(request, call).ConfigureAwait(false);
+            call.Answer = response;
+            if (response is not null)
+                await call.Output.AddAsync(response).ConfigureAwait(false);
+            else if (!call.Output.HasMessage || call.IsTorn)
+                throw new InvalidOperationException($"the handler of {Path} gave no response");
+        }
+        catch (Exception error)
+        {
+            context.Status = call.Failed(error);
+        }
+    }
+}

@@ -1,0 +1,13 @@
+using System.Net.Sockets;
+
+namespace EtcdNet.Grpc;
+
+/// <summary>Reads outgoing connections on the threads of a transport. Dispose it after the last connection.</summary>
+public interface IOutgoingSockets : IDisposable
+{
+    /// <summary>Returns an asynchronous stream that owns a connected socket.</summary>
+    Stream Open(Socket socket);
+
+    /// <summary>Runs a short work item after the data that has arrived so far has been read.</summary>
+    void PostLast(IThreadPoolWorkItem work);
+}

@@ -1,0 +1,86 @@
+using System.Diagnostics.CodeAnalysis;
+using System.Net;
+using System.Net.Sockets;
+using EtcdNet.Grpc.Hosting;
+using EtcdNet.Http2;
+using EtcdNet.Http2.Protocol;
+using EtcdNet.Http2.Sockets;
+using Microsoft.AspNetCore.Connections;
+using Microsoft.AspNetCore.Hosting.Server;
+using Microsoft.Extensions.DependencyInjection;
+
+namespace EtcdNet.Grpc.Transport.Epoll;
+
+/// <summary>The socket loop and HTTP/2 server of EtcdNet.Http2. No other file refers to that project.</summary>
+internal sealed class EpollTransport() : GrpcTransport("epoll")
+{
+    public override bool IsSupported => OperatingSystem.IsLinux();
+
+    internal override WorkQueues CurrentQueues =>
+        LoopQueues.Current is { } queues ? new WorkQueues(queues.Post, queues.PostLast) : default;
+
+    public override IOutgoingSockets CreateOutgoingSockets(string threadName) => new OutgoingSockets(threadName);
+
+    internal override ITransportServer CreateServer(HostState host) => new Server(host);
+
+    [SuppressMessage("Design", "CA1001", Justification = "A CancellationTokenSource without a timer holds nothing.")]
+    private sealed class Server : ITransportServer
+    {
+        private readonly CancellationTokenSource _draining = new();
+        private readonly GrpcServerOptions _grpc;
+        private readonly Http2ServerOptions _options;
+
+        public Server(HostState host)
+        {
+            _grpc = host.Options;
+            _options = new Http2ServerOptions
+            {
+                MaxConcurrentStreams = _grpc.MaxConcurrentStreams,
+                KeepaliveInterval = _grpc.KeepaliveInterval,
+                KeepaliveTimeout = _grpc.KeepaliveTimeout,
+                TimeProvider = _grpc.TimeProvider,
+                Draining = _draining.Token,
+                Closing = host.Closing,
+                OnError = host.RequestFailed,
+                FrequentHeader = new FrequentField("content-type", GrpcApplication.ContentType),
+                FrequentTrailer = new FrequentField("grpc-status", "0"),
+                // grpc-go sends this ping after nearly every response to size its windows.
+                BandwidthProbe = new byte[] { 2, 4, 16, 16, 9, 14, 7, 7 },
+            };
+        }
+
+        public Func<IServiceProvider, IConnectionListenerFactory> AddSockets(
+            IServiceCollection services, Func<EndPoint, Socket> bind)
+        {
+            services.AddSingleton(
+                provider => new SocketTransport(bind, provider.GetRequiredService<IMemoryPoolFactory<byte>>()));
+            return static provider => provider.GetRequiredService<SocketTransport>();
+        }
+
+        public Task ServeHttp2Async<TContext>(
+            ConnectionContext connection, ConnectionState state, IHttpApplication<TContext> application,
+            ConnectionDelegate kestrel)
+            where TContext : notnull =>
+            Http2Server.ServeAsync(connection, application, _options, new Pings(new PingPolicy(_grpc, state), state));
+
+        public Task SendGoAwayAsync() => _draining.CancelAsync();
+    }
+
+    private sealed class Pings(PingPolicy policy, ConnectionState state) : IPingPolicy
+    {
+        public void OnResponseSent() => state.ServerSent();
+
+        public string? OnPing() => policy.PingArrived() ? PingPolicy.TooManyPings : null;
+    }
+
+    private sealed class OutgoingSockets(string threadName) : IOutgoingSockets
+    {
+        private readonly SocketStreams _streams = new(threadName);
+
+        public Stream Open(Socket socket) => _streams.Open(socket);
+
+        public void PostLast(IThreadPoolWorkItem work) => _streams.PostLast(work);
+
+        public void Dispose() => _streams.Dispose();
+    }
+}

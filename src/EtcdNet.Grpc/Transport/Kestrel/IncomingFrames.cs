@@ -1,0 +1,137 @@
+using System.Buffers;
+using System.IO.Pipelines;
+using System.Runtime.CompilerServices;
+
+namespace EtcdNet.Grpc.Transport.Kestrel;
+
+/// <summary>
+/// Follows the frames on their way to Kestrel. It counts the client's pings, for which Kestrel has no hook, and holds
+/// back the start of each header block until <see cref="AuthorityRewriter"/> has seen it. Kestrel validates everything.
+/// </summary>
+internal sealed class IncomingFrames(PipeReader inner, PingPolicy pings, OutgoingFrames output, TimeProvider time)
+    : PipeReader
+{
+    /// <summary>The <c>:authority</c> field comes first, so only the first frames of a block are held back.</summary>
+    private const int HeldFramesMax = 4;
+
+    /// <summary>Kestrel's own timeout for headers does not start before it sees them.</summary>
+    private static readonly TimeSpan s_headersTimeout = TimeSpan.FromSeconds(30);
+
+    private ReadOnlySequence<byte> _buffer;
+    private long _released;
+    private long _payloadLeft = Http2Preface.Length;
+    private long? _heldSince;
+
+    public override bool TryRead(out ReadResult result)
+    {
+        result = default;
+        return false;
+    }
+
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
+    public override async ValueTask<ReadResult> ReadAsync(CancellationToken cancellationToken = default)
+    {
+        while (true)
+        {
+            ReadResult read = _heldSince is { } since
+                ? await ReadRestOfHeadersAsync(since, cancellationToken).ConfigureAwait(false)
+                : await inner.ReadAsync(cancellationToken).ConfigureAwait(false);
+            _buffer = read.Buffer;
+            bool hasEnded = read.IsCompleted || output.IsClosed;
+            if (!output.IsClosed)
+                Scan();
+            if (_released > 0 || hasEnded || read.IsCanceled)
+                return new ReadResult(_buffer.Slice(0, _released), read.IsCanceled && !hasEnded, hasEnded);
+            inner.AdvanceTo(_buffer.Start, _buffer.End);
+        }
+    }
+
+    public override void AdvanceTo(SequencePosition consumed) => AdvanceTo(consumed, consumed);
+
+    public override void AdvanceTo(SequencePosition consumed, SequencePosition examined)
+    {
+        // A reader that has examined all that was released waits for new bytes, not for those that are held back.
+        bool waits = _buffer.Slice(_buffer.Start, examined).Length == _released;
+        _released -= _buffer.Slice(_buffer.Start, consumed).Length;
+        SequencePosition end = waits ? _buffer.End : examined;
+        _buffer = default;
+        inner.AdvanceTo(consumed, end);
+    }
+
+    public override void CancelPendingRead() => inner.CancelPendingRead();
+
+    public override void Complete(Exception? exception = null) => inner.Complete(exception);
+
+    private async ValueTask<ReadResult> ReadRestOfHeadersAsync(long since, CancellationToken cancellationToken)
+    {
+        TimeSpan left = s_headersTimeout - time.GetElapsedTime(since);
+        using var timeout = new CancellationTokenSource(left > TimeSpan.Zero ? left : TimeSpan.Zero, time);
+        using var either = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, cancellationToken);
+        try
+        {
+            return await inner.ReadAsync(either.Token).ConfigureAwait(false);
+        }
+        catch (OperationCanceledException error) when (timeout.IsCancellationRequested)
+        {
+            throw new IOException("the client did not finish its request headers in time", error);
+        }
+    }
+
+    /// <summary>Releases everything up to an incomplete frame header or header block.</summary>
+    private void Scan()
+    {
+        var reader = new SequenceReader<byte>(_buffer);
+        reader.Advance(_released);
+        while (true)
+        {
+            long skipped = Math.Min(_payloadLeft, reader.Remaining);
+            reader.Advance(skipped);
+            _payloadLeft -= skipped;
+            if (!TryPeek(ref reader, out FramePrefix frame))
+                break;
+            if (frame is { Type: FramePrefix.Headers, Length: <= FramePrefix.LengthMax })
+            {
+                if (!TryRewrite(reader))
+                {
+                    _heldSince ??= time.GetTimestamp();
+                    break;
+                }
+                _heldSince = null;
+            }
+            else if (frame.Type == FramePrefix.Ping && !frame.Has(FramePrefix.Ack) && pings.PingArrived())
+            {
+                output.CloseAfterNextFlush();
+            }
+            _payloadLeft = FramePrefix.Size + frame.Length;
+        }
+        _released = reader.Consumed;
+    }
+
+    /// <summary>Rewrites the header block at the position of the reader. False if too little of it has arrived.</summary>
+    private static bool TryRewrite(SequenceReader<byte> reader)
+    {
+        SequencePosition start = reader.Position;
+        for (int count = 0; count < HeldFramesMax; count++)
+        {
+            if (!TryPeek(ref reader, out FramePrefix frame))
+                return false;
+            if (count > 0 && frame is not { Type: FramePrefix.Continuation, Length: <= FramePrefix.LengthMax })
+                break;
+            if (reader.Remaining < FramePrefix.Size + frame.Length)
+                return false;
+            reader.Advance(FramePrefix.Size + frame.Length);
+            if (frame.Has(FramePrefix.EndHeaders))
+                break;
+        }
+        HeaderFrames.RewriteAuthority(reader.Sequence.Slice(start, reader.Position));
+        return true;
+    }
+
+    private static bool TryPeek(ref SequenceReader<byte> reader, out FramePrefix frame)
+    {
+        Span<byte> bytes = stackalloc byte[FramePrefix.Size];
+        bool isComplete = reader.TryCopyTo(bytes);
+        frame = FramePrefix.Read(bytes);
+        return isComplete;
+    }
+}

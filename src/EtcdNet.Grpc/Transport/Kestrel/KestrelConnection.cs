@@ -1,0 +1,95 @@
+using System.Collections.Immutable;
+using System.IO.Pipelines;
+using EtcdNet.Grpc.Hosting;
+using Microsoft.AspNetCore.Connections;
+using Microsoft.AspNetCore.Connections.Features;
+
+namespace EtcdNet.Grpc.Transport.Kestrel;
+
+/// <summary>Runs Kestrel's HTTP/2 server on one connection, with the shims that gRPC clients need.</summary>
+internal sealed class KestrelConnection : IDuplexPipe, IConnectionHeartbeatFeature
+{
+    private static readonly TimeSpan s_shutdownHeartbeat = TimeSpan.FromMilliseconds(50);
+
+    private readonly ConnectionContext _connection;
+    private readonly HostState _host;
+    private readonly IDuplexPipe _transport;
+    private readonly IConnectionHeartbeatFeature? _heartbeat;
+    private readonly IConnectionLifetimeNotificationFeature? _lifetime;
+    private readonly OutgoingFrames _output;
+    private readonly TaskCompletionSource _ended = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private ImmutableArray<(Action<object> Callback, object State)> _heartbeatCallbacks = [];
+
+    public KestrelConnection(ConnectionContext connection, ConnectionState state, HostState host)
+    {
+        (_connection, _host, _transport) = (connection, host, connection.Transport);
+        _heartbeat = connection.Features.Get<IConnectionHeartbeatFeature>();
+        _lifetime = connection.Features.Get<IConnectionLifetimeNotificationFeature>();
+        _output = new OutgoingFrames(_transport, state);
+        Input = new IncomingFrames(
+            _transport.Input, new PingPolicy(host.Options, state), _output, host.Options.TimeProvider);
+        state.HeaderBudget = new HeaderBudget();
+    }
+
+    public PipeReader Input { get; }
+
+    public PipeWriter Output => _output;
+
+    /// <summary>Serves the connection until it closes.</summary>
+    public async Task RunAsync(ConnectionDelegate kestrel)
+    {
+        _connection.Transport = this;
+        _connection.Features.Set<IConnectionHeartbeatFeature>(this);
+        try
+        {
+            await kestrel(_connection).ConfigureAwait(false);
+        }
+        finally
+        {
+            _connection.Transport = _transport;
+            _ended.SetResult();
+        }
+        // A .NET client that reads its last status together with the end of the connection loses the status.
+        if (_lifetime is { ConnectionClosedRequested.IsCancellationRequested: true })
+        {
+            await Task.Delay(Timeout.Infinite, _host.Closing).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+    }
+
+    /// <summary>Starts a graceful close, and completes when Kestrel has written its GOAWAY frame.</summary>
+    public async Task SendGoAwayAsync()
+    {
+        try
+        {
+            _lifetime?.RequestClose();
+        }
+        catch (ObjectDisposedException)
+        {
+            return;
+        }
+        _ = BeatUntilEndAsync();
+        await Task.WhenAny(_output.GoAwaySent, _ended.Task).ConfigureAwait(false);
+    }
+
+    public void OnHeartbeat(Action<object> action, object state)
+    {
+        ImmutableInterlocked.Update(ref _heartbeatCallbacks, static (all, one) => all.Add(one), (action, state));
+        _heartbeat?.OnHeartbeat(action, state);
+    }
+
+    /// <summary>
+    /// Kestrel notices that the last stream has ended when the client sends something or at the next heartbeat, but it
+    /// stops its heartbeat when the shutdown begins. A silent client would delay the shutdown by the grace period.
+    /// </summary>
+    private async Task BeatUntilEndAsync()
+    {
+        while (true)
+        {
+            await _ended.Task.WaitAsync(s_shutdownHeartbeat).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            if (_ended.Task.IsCompleted)
+                return;
+            foreach ((Action<object> callback, object state) in _heartbeatCallbacks)
+                callback(state);
+        }
+    }
+}

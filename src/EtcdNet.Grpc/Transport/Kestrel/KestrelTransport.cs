@@ -1,0 +1,58 @@
+using System.Collections.Concurrent;
+using System.Net;
+using System.Net.Sockets;
+using EtcdNet.Grpc.Hosting;
+using Microsoft.AspNetCore.Connections;
+using Microsoft.AspNetCore.Hosting.Server;
+using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
+using Microsoft.Extensions.DependencyInjection;
+
+namespace EtcdNet.Grpc.Transport.Kestrel;
+
+/// <summary>Kestrel's sockets and HTTP/2, with the shims of <see cref="KestrelConnection"/>.</summary>
+internal sealed class KestrelTransport() : GrpcTransport("kestrel")
+{
+    internal override ITransportServer CreateServer(HostState host) => new Server(host);
+
+    private sealed class Server(HostState host) : ITransportServer
+    {
+        /// <summary>A client that does not read must not delay the shutdown for the others.</summary>
+        private static readonly TimeSpan s_goAwayTimeout = TimeSpan.FromSeconds(1);
+
+        private readonly ConcurrentDictionary<KestrelConnection, bool> _connections = new();
+
+        public Func<IServiceProvider, IConnectionListenerFactory> AddSockets(
+            IServiceCollection services, Func<EndPoint, Socket> bind)
+        {
+            services.Configure<SocketTransportOptions>(sockets =>
+            {
+                sockets.CreateBoundListenSocket = bind;
+                // As long as the system allows: a client that finds the queue full retries only a second later.
+                sockets.Backlog = int.MaxValue;
+            });
+            services.AddSingleton<SocketTransportFactory>();
+            return static provider => provider.GetRequiredService<SocketTransportFactory>();
+        }
+
+        public async Task ServeHttp2Async<TContext>(
+            ConnectionContext connection, ConnectionState state, IHttpApplication<TContext> application,
+            ConnectionDelegate kestrel)
+            where TContext : notnull
+        {
+            var served = new KestrelConnection(connection, state, host);
+            _connections[served] = true;
+            try
+            {
+                await served.RunAsync(kestrel).ConfigureAwait(false);
+            }
+            finally
+            {
+                _connections.TryRemove(served, out _);
+            }
+        }
+
+        public async Task SendGoAwayAsync() =>
+            await Task.WhenAll(_connections.Keys.Select(static connection => connection.SendGoAwayAsync()))
+                .WaitAsync(s_goAwayTimeout).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    }
+}

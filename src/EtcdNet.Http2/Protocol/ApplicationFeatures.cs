@@ -1,0 +1,29 @@
+using Microsoft.AspNetCore.Hosting.Server;
+using Microsoft.AspNetCore.Hosting.Server.Abstractions;
+
+namespace EtcdNet.Http2.Protocol;
+
+/// <summary>Passes the requests of a stream to the application, which may reuse its context for each of them.</summary>
+internal sealed class ApplicationFeatures<TContext>(
+    IHttpApplication<TContext> application, Http2Stream stream, Http2Connection connection)
+    : StreamFeatures(stream, connection), IHostContextContainer<TContext>
+    where TContext : notnull
+{
+    private TContext? _context;
+
+    public TContext? HostContext { get; set; }
+
+    public override Task ProcessRequestAsync()
+    {
+        _context = application.CreateContext(this);
+        return application.ProcessRequestAsync(_context);
+    }
+
+    public override void DisposeContext(Exception? error)
+    {
+        if (_context is not { } context)
+            return;
+        _context = default;
+        application.DisposeContext(context, error);
+    }
+}

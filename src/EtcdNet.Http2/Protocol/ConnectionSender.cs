@@ -1,0 +1,23 @@
+using System.IO.Pipelines;
+using EtcdNet.Http2.Sockets;
+using Microsoft.AspNetCore.Connections;
+
+namespace EtcdNet.Http2.Protocol;
+
+/// <summary>How bytes leave. Without TLS they go to the socket itself: the transport's pipe would cost a copy and a turn of the thread pool.</summary>
+internal static class ConnectionSender
+{
+    public static Func<ReadOnlyMemory<byte>, ValueTask> For(ConnectionContext connection)
+    {
+        if (connection.Transport is SocketConnection { Socket: var socket })
+            return bytes => socket.SendAllAsync(bytes);
+        PipeWriter output = connection.Transport.Output;
+        return bytes => WriteAsync(output, bytes);
+    }
+
+    private static async ValueTask WriteAsync(PipeWriter output, ReadOnlyMemory<byte> bytes)
+    {
+        if ((await output.WriteAsync(bytes).ConfigureAwait(false)).IsCompleted)
+            throw new ConnectionAbortedException("the connection has ended");
+    }
+}

@@ -1,0 +1,32 @@
+using System.Text;
+
+namespace EtcdNet.Http2.Protocol;
+
+/// <summary>A response field that is sent so often that its HPACK representations are encoded only once.</summary>
+public sealed class FrequentField
+{
+    /// <summary>The longest string whose length fits the first byte of its representation.</summary>
+    private const int LengthMax = 126;
+
+    /// <param name="name">A lowercase name of at most 126 characters.</param>
+    /// <param name="value">A value of at most 126 characters.</param>
+    public FrequentField(string name, string value)
+    {
+        ArgumentException.ThrowIfNullOrEmpty(name);
+        ArgumentNullException.ThrowIfNull(value);
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(Math.Max(name.Length, value.Length), LengthMax);
+        (Name, Value) = (name, value);
+        Literal =
+        [
+            (byte)name.Length, .. Encoding.Latin1.GetBytes(name),
+            (byte)value.Length, .. Encoding.Latin1.GetBytes(value),
+        ];
+    }
+
+    internal string Name { get; }
+
+    internal string Value { get; }
+
+    /// <summary>The name and the value as string literals (RFC 7541, section 5.2).</summary>
+    internal byte[] Literal { get; }
+}

@@ -1,0 +1,106 @@
+using System.Buffers;
+using System.Text;
+
+namespace EtcdNet.Http2.Protocol;
+
+/// <summary>Takes the headers of one block as they are read.</summary>
+internal interface IHeaderReceiver
+{
+    void OnHeader(string name, string value);
+}
+
+/// <summary>Reads the header blocks of a connection (RFC 7541), all of them and in order: later ones refer to earlier ones.</summary>
+internal sealed class HeaderDecoder
+{
+    private readonly HeaderTable _table = new();
+    private readonly RepeatedStrings _repeated = new();
+
+    /// <summary>While it stays, the same block means the same headers. A block that adds to the table or sets its size changes it.</summary>
+    public long TableVersion => _table.Version;
+
+    /// <summary>Reads a complete block.</summary>
+    /// <exception cref="Http2ConnectionException">It is malformed: what the client means from here on cannot be known.</exception>
+    public void Decode(ReadOnlySpan<byte> block, IHeaderReceiver receiver)
+    {
+        bool isFirst = true;
+        while (!block.IsEmpty)
+        {
+            byte kind = block[0];
+            if ((kind & 0x80) != 0)
+            {
+                HeaderField field = Find(ReadInteger(ref block, 7));
+                receiver.OnHeader(field.Name, field.Value);
+            }
+            else if ((kind & 0xe0) == 0x20)
+            {
+                if (!isFirst || !_table.TrySetLimit(ReadInteger(ref block, 5)))
+                    throw Malformed();
+                continue;
+            }
+            else
+            {
+                bool isKept = (kind & 0x40) != 0;
+                int number = ReadInteger(ref block, isKept ? 6 : 4);
+                string name = number == 0 ? ReadString(ref block) : Find(number).Name;
+                string value = ReadString(ref block);
+                if (isKept)
+                    _table.Add(new HeaderField(name, value));
+                receiver.OnHeader(name, value);
+            }
+            isFirst = false;
+        }
+    }
+
+    private HeaderField Find(int number) => _table.Find(number) ?? throw Malformed();
+
+    /// <summary>Headers are bytes, one a character.</summary>
+    private string ReadString(ref ReadOnlySpan<byte> block)
+    {
+        bool isHuffman = !block.IsEmpty && (block[0] & 0x80) != 0;
+        int length = ReadInteger(ref block, 7);
+        if (length > block.Length)
+            throw Malformed();
+        ReadOnlySpan<byte> bytes = block[..length];
+        block = block[length..];
+        if (_repeated.Find(bytes, isHuffman) is { } known)
+            return known;
+        string text = isHuffman ? Unpack(bytes) : Encoding.Latin1.GetString(bytes);
+        _repeated.Add(bytes, isHuffman, text);
+        return text;
+    }
+
+    private static string Unpack(ReadOnlySpan<byte> packed)
+    {
+        int most = HuffmanCode.MostDecoded(packed.Length);
+        byte[]? rented = null;
+        Span<byte> text = most <= 256 ? stackalloc byte[256] : rented = ArrayPool<byte>.Shared.Rent(most);
+        int length = HuffmanCode.Decode(packed, text);
+        string? value = length < 0 ? null : Encoding.Latin1.GetString(text[..length]);
+        if (rented is not null)
+            ArrayPool<byte>.Shared.Return(rented);
+        return value ?? throw Malformed();
+    }
+
+    /// <summary>RFC 7541 section 5.1, with values up to 2^28: no string is longer than a header block.</summary>
+    private static int ReadInteger(ref ReadOnlySpan<byte> block, int prefixBits)
+    {
+        if (block.IsEmpty)
+            throw Malformed();
+        int mask = (1 << prefixBits) - 1;
+        int value = block[0] & mask;
+        block = block[1..];
+        if (value < mask)
+            return value;
+        for (int shift = 0; shift <= 21 && !block.IsEmpty; shift += 7)
+        {
+            byte next = block[0];
+            block = block[1..];
+            value += (next & 0x7f) << shift;
+            if ((next & 0x80) == 0)
+                return value;
+        }
+        throw Malformed();
+    }
+
+    private static Http2ConnectionException Malformed() => new(Http2Error.Compression, "a header block is malformed");
+}

@@ -1,0 +1,160 @@
+using System.Collections;
+using System.Diagnostics.CodeAnalysis;
+using System.Globalization;
+using Microsoft.AspNetCore.Http;
+using Microsoft.Extensions.Primitives;
+using Microsoft.Net.Http.Headers;
+
+namespace EtcdNet.Http2.Protocol;
+
+/// <summary>
+/// Headers in the order of their arrival. A call has few, whose names are mostly the very strings that are asked for: looking through them costs
+/// less than a hash.
+/// </summary>
+internal sealed class HeaderFields : IHeaderDictionary
+{
+    private KeyValuePair<string, StringValues>[] _fields = []; // most answers have none
+    private ulong _lengths; // a bit for the length of each name: most that are asked for are not there
+
+    public int Count { get; private set; }
+
+    /// <summary>For headers that have been sent.</summary>
+    public bool IsReadOnly { get; set; }
+
+    /// <summary>Set by everything that may change them; cleared by whoever wants to know.</summary>
+    public bool HasChanged { get; set; }
+
+    /// <summary>All of them, for who only looks.</summary>
+    public ReadOnlySpan<KeyValuePair<string, StringValues>> Fields => _fields.AsSpan(0, Count);
+
+    public ICollection<string> Keys => [.. this.Select(static one => one.Key)];
+
+    public ICollection<StringValues> Values => [.. this.Select(static one => one.Value)];
+
+    public long? ContentLength
+    {
+        get => long.TryParse(this[HeaderNames.ContentLength].ToString(), NumberStyles.None, CultureInfo.InvariantCulture, out long length) ? length : null;
+        set => this[HeaderNames.ContentLength] = value?.ToString(CultureInfo.InvariantCulture);
+    }
+
+    public StringValues this[string key]
+    {
+        get => Find(key) is var at && at >= 0 ? _fields[at].Value : StringValues.Empty;
+        set => Set(key, value);
+    }
+
+    /// <summary>Another value for a name that may have one.</summary>
+    public void Append(string name, string value)
+    {
+        HasChanged = true;
+        int at = Find(name);
+        if (at < 0)
+            Insert(name, value);
+        // RFC 9113 section 8.2.3.
+        else if (name.Equals(HeaderNames.Cookie, StringComparison.OrdinalIgnoreCase))
+            _fields[at] = new(_fields[at].Key, $"{_fields[at].Value}; {value}");
+        else
+            _fields[at] = new(_fields[at].Key, StringValues.Concat(_fields[at].Value, value));
+    }
+
+    public void Add(string key, StringValues value)
+    {
+        BeginChange();
+        if (Find(key) >= 0)
+            throw new ArgumentException($"the header {key} is there already", nameof(key));
+        Set(key, value);
+    }
+
+    public void Add(KeyValuePair<string, StringValues> item) => Add(item.Key, item.Value);
+
+    public bool Remove(string key)
+    {
+        BeginChange();
+        int at = Find(key);
+        if (at < 0)
+            return false;
+        Count--;
+        Array.Copy(_fields, at + 1, _fields, at, Count - at);
+        _fields[Count] = default;
+        return true;
+    }
+
+    public bool Remove(KeyValuePair<string, StringValues> item) => Contains(item) && Remove(item.Key);
+
+    public void Clear()
+    {
+        BeginChange();
+        Array.Clear(_fields, 0, Count);
+        (Count, _lengths) = (0, 0);
+    }
+
+    /// <summary>Empties it for the next call, whatever became of this one.</summary>
+    public void Reset()
+    {
+        IsReadOnly = false;
+        if (_lengths != 0)
+            Clear();
+    }
+
+    public bool TryGetValue(string key, [MaybeNullWhen(false)] out StringValues value)
+    {
+        int at = Find(key);
+        value = at >= 0 ? _fields[at].Value : default;
+        return at >= 0;
+    }
+
+    public bool ContainsKey(string key) => Find(key) >= 0;
+
+    public bool Contains(KeyValuePair<string, StringValues> item) => TryGetValue(item.Key, out StringValues value) && value == item.Value;
+
+    public void CopyTo(KeyValuePair<string, StringValues>[] array, int arrayIndex) => Array.Copy(_fields, 0, array, arrayIndex, Count);
+
+    public IEnumerator<KeyValuePair<string, StringValues>> GetEnumerator() => _fields.Take(Count).GetEnumerator();
+
+    IEnumerator IEnumerable.GetEnumerator() => GetEnumerator();
+
+    private int Find(string name)
+    {
+        if ((_lengths & (1UL << name.Length)) == 0)
+            return -1;
+        for (int at = 0; at < Count; at++)
+        {
+            string key = _fields[at].Key;
+            if (key.Length == name.Length && (key == name || key.Equals(name, StringComparison.OrdinalIgnoreCase)))
+                return at;
+        }
+        return -1;
+    }
+
+    private void Set(string key, StringValues value)
+    {
+        BeginChange();
+        foreach (string? one in value)
+        {
+            if (one.AsSpan().IndexOfAny('\r', '\n', '\0') >= 0)
+                throw new InvalidOperationException($"the header {key} has a control character");
+        }
+        int at = Find(key);
+        if (value.Count == 0)
+            Remove(key);
+        else if (at >= 0)
+            _fields[at] = new(_fields[at].Key, value);
+        else
+            Insert(key, value);
+    }
+
+    private void Insert(string name, StringValues value)
+    {
+        if (Count == _fields.Length)
+            Array.Resize(ref _fields, Math.Max(8, Count * 2));
+        _lengths |= 1UL << name.Length;
+        _fields[Count++] = new(name, value);
+    }
+
+    private void BeginChange()
+    {
+        if (IsReadOnly)
+            throw new InvalidOperationException("the headers have been sent");
+        HasChanged = true;
+    }
+}

@@ -1,0 +1,273 @@
+using System.Buffers;
+using System.IO.Pipelines;
+using System.Net;
+using System.Text;
+using EtcdNet.Http2.Sockets;
+using Microsoft.AspNetCore.Connections;
+using Microsoft.AspNetCore.Connections.Features;
+using Microsoft.AspNetCore.Http.Features;
+
+namespace EtcdNet.Http2.Protocol;
+
+/// <summary>
+/// The server's side of an HTTP/2 connection (RFC 9113), above Kestrel's transport, which carries sockets and TLS. <see cref="FrameReader"/> understands
+/// what the client sends, <see cref="FrameWriter"/> writes the answers, and <see cref="RequestQueue"/> runs the requests.
+/// </summary>
+internal sealed class Http2Connection : IThreadPoolWorkItem
+{
+    /// <summary>What a client may send on one stream before its handler reads.</summary>
+    public const int StreamWindowBytes = 768 << 10;
+
+    /// <summary>The same for all streams together.</summary>
+    public const int WindowBytes = 1 << 20;
+
+    /// <summary>Time that a client has to take the last words.</summary>
+    private static readonly TimeSpan s_farewell = TimeSpan.FromSeconds(5);
+
+    private readonly ConnectionContext _connection;
+    private readonly Http2ServerOptions _options;
+    private readonly Func<Http2Stream, Http2Connection, StreamFeatures> _createFeatures;
+    private readonly StreamTable _streams = new();
+    private readonly FrameReader _reader;
+    private readonly Keepalive _keepalive;
+    private readonly ReceiveWindow _window = new(WindowBytes);
+    private readonly TaskCompletionSource _drained = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private IHttpConnectionFeature? _ends;
+    private Exception? _bypassError;
+    private int _isFlushAsked;
+    private volatile bool _isClosing;
+    private volatile bool _isClosed;
+
+    public Http2Connection(
+        ConnectionContext connection, Http2ServerOptions options, IPingPolicy? pings,
+        Func<Http2Stream, Http2Connection, StreamFeatures> createFeatures)
+    {
+        (_connection, _options, _createFeatures) = (connection, options, createFeatures);
+        Memory = connection.Features.Get<IMemoryPoolFeature>()?.MemoryPool ?? MemoryPool<byte>.Shared;
+        Output = new FrameWriter(options, pings, ConnectionSender.For(connection), connection.Abort);
+        Requests = new RequestQueue(Output.Flush);
+        _keepalive = new Keepalive(options, connection, Output, _streams);
+        _reader = new FrameReader(this, _streams, Requests, _window, pings);
+    }
+
+    public FrameWriter Output { get; }
+
+    public RequestQueue Requests { get; }
+
+    public IFeatureCollection Features => _connection.Features;
+
+    /// <summary>Where both ends are.</summary>
+    public IHttpConnectionFeature Ends => _ends ??= new HttpConnectionFeature
+    {
+        ConnectionId = _connection.ConnectionId,
+        LocalIpAddress = (_connection.LocalEndPoint as IPEndPoint)?.Address,
+        LocalPort = (_connection.LocalEndPoint as IPEndPoint)?.Port ?? 0,
+        RemoteIpAddress = (_connection.RemoteEndPoint as IPEndPoint)?.Address,
+        RemotePort = (_connection.RemoteEndPoint as IPEndPoint)?.Port ?? 0,
+    };
+
+    public MemoryPool<byte> Memory { get; }
+
+    public int MaxStreams => _options.MaxConcurrentStreams;
+
+    /// <summary>Creates the features through which the application sees the requests of a stream.</summary>
+    public StreamFeatures CreateFeatures(Http2Stream stream) => _createFeatures(stream, this);
+
+    /// <summary>Serves until the client leaves, breaks the protocol, or is asked to leave and its calls have ended.</summary>
+    public async Task RunAsync()
+    {
+        _connection.Features.Get<IConnectionHeartbeatFeature>()?.OnHeartbeat(static self => ((Keepalive)self).Beat(), _keepalive);
+        _reader.Greet();
+        Output.Flush();
+        // From here on: the client hears the greeting before the farewell.
+        await using (_options.Draining.UnsafeRegister(static self => ((Http2Connection)self!).AskToLeave(), this))
+        await using (_options.Closing.UnsafeRegister(static self => ((Http2Connection)self!).CloseWhenIdle(), this))
+        {
+            Exception? error = await ReadAsync().ConfigureAwait(false);
+            await EndAsync(error).ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>Sends what has been written: at once for a lone call, with what others are about to write for many.</summary>
+    public void FlushSoon()
+    {
+        if (Requests.IsRunning)
+            return;
+        if (_streams.Count <= 1)
+            Output.Flush();
+        else if (Interlocked.Exchange(ref _isFlushAsked, 1) == 0)
+            LoopThread.RunSoon(this);
+    }
+
+    void IThreadPoolWorkItem.Execute()
+    {
+        Volatile.Write(ref _isFlushAsked, 0);
+        Output.Flush();
+    }
+
+    /// <summary>So many bytes of requests have been read, or never will be.</summary>
+    public void Taken(int bytes)
+    {
+        int granted = _window.Return(bytes);
+        if (granted == 0)
+            return;
+        Output.WriteWindowUpdate(0, granted);
+        FlushSoon();
+    }
+
+    /// <summary>Tells the client that a stream is over.</summary>
+    public void ResetStream(int stream, Http2Error error)
+    {
+        Output.WriteReset(stream, error);
+        FlushSoon();
+    }
+
+    /// <summary>The handler has ended, and the last frame was written.</summary>
+    /// <param name="stream">Which one.</param>
+    /// <param name="isRequestComplete">Whether the client has sent all of its request.</param>
+    /// <param name="isFree">Whether nobody holds it any more.</param>
+    public void StreamEnded(Http2Stream stream, bool isRequestComplete, bool isFree)
+    {
+        // The client may stop sending: nobody reads it.
+        if (!isRequestComplete && !stream.IsAborted)
+            ResetStream(stream.Id, Http2Error.None);
+        if (_streams.Remove(stream, isFree) > 0)
+            return;
+        if (_isClosed)
+            _drained.TrySetResult();
+        else if (_isClosing)
+            _connection.Transport.Input.CancelPendingRead();
+    }
+
+    /// <summary>A handler threw what no handler should.</summary>
+    public void HandlerFailed(Exception error) => _options.OnError?.Invoke(error);
+
+    /// <summary>Tells those who listen that a request was cut. What they throw must not end the process.</summary>
+    public void Cancel(CancellationTokenSource request)
+    {
+        try
+        {
+            request.Cancel();
+        }
+        catch (AggregateException error)
+        {
+            HandlerFailed(error);
+        }
+    }
+
+    private void AskToLeave()
+    {
+        // Streams that are under way to here are served too.
+        Output.WriteGoAway(int.MaxValue, Http2Error.None, []);
+        Output.Flush();
+    }
+
+    private void CloseWhenIdle()
+    {
+        _isClosing = true;
+        _connection.Transport.Input.CancelPendingRead();
+    }
+
+    /// <summary>Reads until there is nothing more to read. Gives what broke the connection.</summary>
+    private async Task<Exception?> ReadAsync()
+    {
+        PipeReader input = _connection.Transport.Input;
+        PipeBypass? bypass = (_connection.Transport as SocketConnection)?.Bypass;
+        bypass?.Reader = ReadBypassed;
+        try
+        {
+            for (long consumed = 0; !_isClosing || _streams.Count > 0;)
+            {
+                bypass?.Open(consumed);
+                ReadResult read;
+                try
+                {
+                    read = await input.ReadAsync().ConfigureAwait(false);
+                }
+                finally
+                {
+                    await (bypass?.CloseAsync() ?? Task.CompletedTask).ConfigureAwait(false);
+                }
+                ReadOnlySequence<byte> left = read.Buffer;
+                try
+                {
+                    if (_bypassError is not null)
+                        return _bypassError;
+                    consumed += ReadFrames(ref left);
+                }
+                finally
+                {
+                    input.AdvanceTo(left.Start, read.Buffer.End);
+                }
+                await Output.RoomForRepliesAsync().ConfigureAwait(false);
+                if (read.IsCompleted)
+                    return new ConnectionResetException("the client has closed the connection");
+            }
+            return null;
+        }
+        catch (Exception error)
+        {
+            return error;
+        }
+    }
+
+    /// <summary>Whatever may have to wait, or ends the connection, is left to <see cref="ReadAsync"/>.</summary>
+    private int ReadBypassed(ReadOnlyMemory<byte> bytes)
+    {
+        if (_isClosing || _bypassError is not null || !Output.HasRoomForReplies)
+            return 0;
+        try
+        {
+            var left = new ReadOnlySequence<byte>(bytes);
+            return (int)ReadFrames(ref left);
+        }
+        catch (Exception error)
+        {
+            // The bytes go into the pipe, which ends the wait for it.
+            _bypassError = error;
+            return 0;
+        }
+    }
+
+    /// <summary>Gives how many bytes were used.</summary>
+    private long ReadFrames(ref ReadOnlySequence<byte> bytes)
+    {
+        long length = bytes.Length;
+        _keepalive.Heard();
+        _reader.Read(ref bytes);
+        if (_reader.TakeHasReplied())
+            Output.Flush();
+        return length - bytes.Length;
+    }
+
+    private async Task EndAsync(Exception? error)
+    {
+        _isClosed = true;
+        bool isHeard = error is null or Http2ConnectionException;
+        if (isHeard)
+            SayWhy(error as Http2ConnectionException);
+        var reason = error as ConnectionResetException ?? new ConnectionResetException("the connection has ended", error!);
+        foreach (Http2Stream stream in _streams.All)
+            stream.Cut(reason);
+        if (_streams.Count == 0)
+            _drained.TrySetResult();
+        await _drained.Task.ConfigureAwait(false);
+        if (!isHeard)
+            return;
+        try
+        {
+            await Output.FlushAllAsync().WaitAsync(s_farewell).ConfigureAwait(false);
+        }
+        catch (TimeoutException)
+        {
+            _connection.Abort();
+        }
+    }
+
+    /// <summary>Before the calls have ended: a handler may take its time.</summary>
+    private void SayWhy(Http2ConnectionException? broken)
+    {
+        Output.WriteGoAway(_reader.LastStream, broken?.Error ?? Http2Error.None, Encoding.Latin1.GetBytes(broken?.Message ?? ""));
+        Output.Flush();
+    }
+}

@@ -1,0 +1,40 @@
+namespace EtcdNet.Http2.Protocol;
+
+/// <summary>The limits and timers of HTTP/2 connections.</summary>
+public sealed class Http2ServerOptions
+{
+    /// <summary>The number of streams that a client may have open at a time.</summary>
+    public int MaxConcurrentStreams { get; init; } = 100;
+
+    /// <summary>The silence after which the server pings, at least one second. Zero: never.</summary>
+    public TimeSpan KeepaliveInterval { get; init; }
+
+    /// <summary>The time that a client has to acknowledge the server's ping, at least one second.</summary>
+    public TimeSpan KeepaliveTimeout { get; init; } = TimeSpan.FromSeconds(20);
+
+    /// <summary>The clock of all timeouts.</summary>
+    public TimeProvider TimeProvider { get; init; } = TimeProvider.System;
+
+    /// <summary>When this token is cancelled, connections send GOAWAY but continue to serve.</summary>
+    public CancellationToken Draining { get; init; }
+
+    /// <summary>When this token is cancelled, each connection closes as soon as it has no streams.</summary>
+    public CancellationToken Closing { get; init; }
+
+    /// <summary>Receives exceptions that the application did not handle.</summary>
+    public Action<Exception>? OnError { get; init; }
+
+    /// <summary>
+    /// The only header field of most successful responses. It is kept in the client's HPACK table.
+    /// </summary>
+    public FrequentField? FrequentHeader { get; init; }
+
+    /// <summary>The only trailer field of most responses. It is kept in the client's HPACK table.</summary>
+    public FrequentField? FrequentTrailer { get; init; }
+
+    /// <summary>
+    /// The payload of the PING frames with which clients estimate bandwidth, or empty. Their acknowledgement may be
+    /// delayed until the next response, by a second at most.
+    /// </summary>
+    public ReadOnlyMemory<byte> BandwidthProbe { get; init; }
+}

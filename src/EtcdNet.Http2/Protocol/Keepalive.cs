@@ -1,0 +1,59 @@
+using Microsoft.AspNetCore.Connections;
+
+namespace EtcdNet.Http2.Protocol;
+
+/// <summary>Finds out whether a silent client is still there, lets go of what an idle one does not need, and sends what has waited for an answer in vain. Beats once a second.</summary>
+internal sealed class Keepalive(Http2ServerOptions options, ConnectionContext connection, FrameWriter output, StreamTable streams)
+{
+    /// <summary>The time within which a new client must send its first bytes.</summary>
+    private static readonly TimeSpan s_greetingMax = TimeSpan.FromSeconds(120);
+
+    private static readonly TimeSpan s_idle = TimeSpan.FromSeconds(5);
+
+    private readonly TimeSpan _interval = options.KeepaliveInterval == TimeSpan.Zero ? TimeSpan.MaxValue : AtLeastOneSecond(options.KeepaliveInterval);
+    private readonly TimeSpan _timeout = AtLeastOneSecond(options.KeepaliveTimeout);
+    private long _heardAt = options.TimeProvider.GetTimestamp();
+    private long _pingedAt;
+    private bool _wasHeard;
+
+    /// <summary>The client has said something.</summary>
+    public void Heard()
+    {
+        Volatile.Write(ref _heardAt, options.TimeProvider.GetTimestamp());
+        _wasHeard = true;
+    }
+
+    public void Beat()
+    {
+        if (output.WriteOwed())
+            output.Flush();
+        long heardAt = Volatile.Read(ref _heardAt);
+        TimeSpan silence = options.TimeProvider.GetElapsedTime(heardAt);
+        if (silence > s_idle && streams.Count == 0)
+            streams.DropSpares();
+        if (_pingedAt > heardAt)
+        {
+            if (options.TimeProvider.GetElapsedTime(_pingedAt) >= _timeout)
+                connection.Abort(new ConnectionAbortedException("the client does not answer pings"));
+        }
+        else if (!_wasHeard && silence >= s_greetingMax)
+        {
+            connection.Abort(new ConnectionAbortedException("the client says nothing"));
+        }
+        else if (silence >= _interval)
+        {
+            Ping();
+        }
+    }
+
+    private void Ping()
+    {
+        Span<byte> payload = stackalloc byte[8];
+        Random.Shared.NextBytes(payload);
+        output.Write(FrameType.Ping, 0, 0, payload);
+        output.Flush();
+        _pingedAt = options.TimeProvider.GetTimestamp();
+    }
+
+    private static TimeSpan AtLeastOneSecond(TimeSpan time) => time < TimeSpan.FromSeconds(1) ? TimeSpan.FromSeconds(1) : time;
+}

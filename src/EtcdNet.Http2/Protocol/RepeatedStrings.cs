@@ -1,0 +1,68 @@
+using System.Buffers.Binary;
+
+namespace EtcdNet.Http2.Protocol;
+
+/// <summary>
+/// Strings that a client sends with each request though it could refer to the first one: the path, mostly. Those that came twice are not decoded
+/// again, nor made anew.
+/// </summary>
+internal sealed class RepeatedStrings
+{
+    private const int SlotCount = 8;
+    private const int LengthMax = 64;
+
+    private readonly Slot[] _slots = new Slot[SlotCount];
+    private uint _added;
+
+    /// <summary>The string of these bytes, if it is known.</summary>
+    public string? Find(ReadOnlySpan<byte> encoded, bool isHuffman)
+    {
+        (int first, int second) = PlacesOf(PrintOf(encoded));
+        return _slots[first].TextOf(encoded, isHuffman) ?? _slots[second].TextOf(encoded, isHuffman);
+    }
+
+    /// <summary>Notes a string that was not known.</summary>
+    public void Add(ReadOnlySpan<byte> encoded, bool isHuffman, string text)
+    {
+        if (encoded.Length is 0 or > LengthMax)
+            return;
+        ulong print = PrintOf(encoded);
+        (int first, int second) = PlacesOf(print);
+        // Two that come by turns must not push each other out for ever.
+        bool takesFirst = _slots[first].LastPrint == print || (_slots[second].LastPrint != print && _slots[first].Text is null && ++_added % 3 != 0);
+        ref Slot slot = ref _slots[takesFirst ? first : second];
+        // Many never come again: the time that a client gives its call, for example.
+        if (slot.LastPrint == print)
+            (slot.Encoded, slot.Text, slot.IsHuffman) = (encoded.ToArray(), text, isHuffman);
+        slot.LastPrint = print;
+    }
+
+    private static (int First, int Second) PlacesOf(ulong print)
+    {
+        ulong mixed = print * 0x9E3779B97F4A7C15;
+        int first = (int)(mixed >> 61);
+        return (first, (first + 1 + (int)((mixed >> 32) % (SlotCount - 1))) % SlotCount);
+    }
+
+    private static ulong PrintOf(ReadOnlySpan<byte> encoded)
+    {
+        ulong print = (ulong)encoded.Length;
+        if (encoded.Length >= sizeof(ulong))
+            print ^= BinaryPrimitives.ReadUInt64LittleEndian(encoded) ^ (BinaryPrimitives.ReadUInt64LittleEndian(encoded[^sizeof(ulong)..]) * 31);
+        else
+            foreach (byte one in encoded)
+                print = (print * 31) + one;
+        return print;
+    }
+
+    private struct Slot
+    {
+        public ulong LastPrint;
+        public byte[]? Encoded;
+        public string? Text;
+        public bool IsHuffman;
+
+        public readonly string? TextOf(ReadOnlySpan<byte> encoded, bool isHuffman) =>
+            Text is not null && IsHuffman == isHuffman && encoded.SequenceEqual(Encoded) ? Text : null;
+    }
+}

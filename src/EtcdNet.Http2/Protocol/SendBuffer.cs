@@ -1,0 +1,148 @@
+using System.Buffers;
+
+namespace EtcdNet.Http2.Protocol;
+
+/// <summary>Gathers bytes while those before them are on their way to the client. One batch is sent at a time, by whichever thread asks first.</summary>
+/// <param name="gate">The lock of who writes: held where a member says so, and taken here for moments.</param>
+/// <param name="send">Sends bytes; completes when it can take the next ones. Fails when the connection is gone.</param>
+/// <param name="sent">Is told after each batch that there is room.</param>
+/// <param name="broken">Is told once that the connection is gone.</param>
+internal sealed class SendBuffer(Lock gate, Func<ReadOnlyMemory<byte>, ValueTask> send, Action sent, Action broken)
+{
+    private const int BytesMin = 4 << 10;
+
+    private byte[] _gathered = [];
+    private int _gatheredCount;
+    private int _sendingCount;
+    private int _lastCount;
+    private bool _isSending;
+    private TaskCompletionSource? _allSent;
+
+    /// <summary>Bytes that have not left yet. Exact under the lock.</summary>
+    public int Count => _gatheredCount + _sendingCount;
+
+    /// <summary>Whether nobody is there to take them. Under the lock.</summary>
+    public bool IsBroken { get; private set; }
+
+    /// <summary>The place of the next bytes, all of which are written at once. Under the lock.</summary>
+    public Span<byte> Reserve(int count)
+    {
+        if (IsBroken)
+            _gatheredCount = 0;
+        if (_gathered.Length - _gatheredCount < count)
+        {
+            // What follows a large batch is mostly as large.
+            int least = _gathered.Length == 0 ? Math.Max(BytesMin, _lastCount) : _gathered.Length * 4;
+            byte[] larger = ArrayPool<byte>.Shared.Rent(Math.Max(least, _gatheredCount + count));
+            _gathered.AsSpan(0, _gatheredCount).CopyTo(larger);
+            if (_gathered.Length > 0)
+                ArrayPool<byte>.Shared.Return(_gathered);
+            _gathered = larger;
+        }
+        Span<byte> place = _gathered.AsSpan(_gatheredCount, count);
+        _gatheredCount += count;
+        return place;
+    }
+
+    /// <summary>Sends what has been gathered, unless somebody does: then it follows.</summary>
+    public void Flush()
+    {
+        lock (gate)
+        {
+            if (_isSending || _gatheredCount == 0)
+                return;
+            _isSending = true;
+        }
+        Send();
+    }
+
+    /// <summary>Completes when no more than so many bytes are left, and at the latest when none are.</summary>
+    public Task WhenLeftAsync(int bytesMax)
+    {
+        lock (gate)
+        {
+            return IsBroken || Count <= bytesMax
+                ? Task.CompletedTask
+                : (_allSent ??= new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously)).Task;
+        }
+    }
+
+    private void Send()
+    {
+        while (TakeGathered() is { Count: > 0 } batch)
+        {
+            ValueTask sending;
+            try
+            {
+                sending = send(batch);
+            }
+            catch (Exception)
+            {
+                Break(batch.Array!);
+                return;
+            }
+            if (!sending.IsCompletedSuccessfully)
+            {
+                _ = SendOnAsync(sending, batch.Array!);
+                return;
+            }
+            Sent(batch.Array!);
+        }
+    }
+
+    private async Task SendOnAsync(ValueTask sending, byte[] batch)
+    {
+        try
+        {
+            await sending.ConfigureAwait(false);
+        }
+        catch (Exception)
+        {
+            Break(batch);
+            return;
+        }
+        Sent(batch);
+        Send();
+    }
+
+    private ArraySegment<byte> TakeGathered()
+    {
+        TaskCompletionSource? allSent;
+        lock (gate)
+        {
+            if (_gatheredCount > 0)
+            {
+                var batch = new ArraySegment<byte>(_gathered, 0, _gatheredCount);
+                _lastCount = _sendingCount = _gatheredCount;
+                (_gathered, _gatheredCount) = ([], 0);
+                return batch;
+            }
+            _isSending = false;
+            (allSent, _allSent) = (_allSent, null);
+        }
+        allSent?.SetResult();
+        return default;
+    }
+
+    private void Sent(byte[] batch)
+    {
+        ArrayPool<byte>.Shared.Return(batch);
+        lock (gate)
+            _sendingCount = 0;
+        sent();
+    }
+
+    private void Break(byte[] batch)
+    {
+        ArrayPool<byte>.Shared.Return(batch);
+        TaskCompletionSource? allSent;
+        lock (gate)
+        {
+            IsBroken = true;
+            (_isSending, _sendingCount, _gatheredCount) = (false, 0, 0);
+            (allSent, _allSent) = (_allSent, null);
+        }
+        allSent?.SetResult();
+        broken();
+    }
+}

@@ -1,0 +1,233 @@
+using System.Buffers;
+using System.ComponentModel;
+using System.Globalization;
+using System.IO.Pipelines;
+using System.Net;
+using System.Net.Sockets;
+using System.Runtime.InteropServices;
+using Microsoft.AspNetCore.Connections;
+using Microsoft.AspNetCore.Connections.Features;
+using Microsoft.AspNetCore.Http.Features;
+
+namespace EtcdNet.Http2.Sockets;
+
+/// <summary>A connection that a <see cref="SocketLoop"/> reads. What it reads is used on the thread that reads, until that has to wait for something.</summary>
+internal sealed partial class SocketConnection : ConnectionContext, IConnectionSocketFeature, IMemoryPoolFeature, IDuplexPipe
+{
+    /// <summary>Bytes that wait for whoever uses them; then the client has to.</summary>
+    private const int UnreadMax = 1 << 20;
+
+    private const int DoNotWait = 0x40;
+    private const int Interrupted = 4;
+    private const int NothingThere = 11;
+
+    /// <summary>Time for the answers to a client that has ended its own side only. Kestrel cuts them when it is told of the end; one that has left looks the same.</summary>
+    private static readonly TimeSpan s_answers = TimeSpan.FromSeconds(1);
+
+    private static long s_lastNumber;
+
+    private readonly SocketLoop _loop;
+    private readonly Pipe _input;
+    private readonly Lazy<SocketOutput> _output;
+    private readonly CancellationTokenSource _closed = new();
+    private readonly TaskCompletionSource _isRead = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private ConnectionAbortedException? _abortReason;
+    private int _changes; // that have not been looked at; who makes the first one looks
+    private volatile bool _mayHaveEnded;
+    private volatile bool _isCut;
+    private bool _hasEnded;
+    private int _isTold;
+
+    /// <param name="socket">Open, and this connection's from now on.</param>
+    /// <param name="memory">For what waits.</param>
+    /// <param name="loop">Who reads.</param>
+    public SocketConnection(Socket socket, MemoryPool<byte> memory, SocketLoop loop)
+    {
+        (Socket, MemoryPool, _loop) = (socket, memory, loop);
+        _input = new Pipe(new PipeOptions(memory, PipeScheduler.Inline, PipeScheduler.ThreadPool, UnreadMax, UnreadMax / 2, useSynchronizationContext: false));
+        _output = new Lazy<SocketOutput>(() => new SocketOutput(socket, memory));
+        Number = Interlocked.Increment(ref s_lastNumber);
+        ConnectionId = Number.ToString("X", CultureInfo.InvariantCulture);
+        LocalEndPoint = socket.LocalEndPoint;
+        RemoteEndPoint = socket.RemoteEndPoint;
+        ConnectionClosed = _closed.Token;
+        Transport = this;
+        Features.Set<IConnectionSocketFeature>(this);
+        Features.Set<IMemoryPoolFeature>(this);
+    }
+
+    /// <summary>No other connection of the process has it.</summary>
+    public long Number { get; }
+
+    public Socket Socket { get; }
+
+    public MemoryPool<byte> MemoryPool { get; }
+
+    public override string ConnectionId { get; set; }
+
+    public override IFeatureCollection Features { get; } = new FeatureCollection();
+
+    public override IDictionary<object, object?> Items { get; set; } = new ConnectionItems();
+
+    public override IDuplexPipe Transport { get; set; }
+
+    public PipeReader Input => _input.Reader;
+
+    /// <summary>For the only consumer of <see cref="Input"/>.</summary>
+    public PipeBypass Bypass { get; } = new();
+
+    /// <summary>HTTP/2 without TLS does not need it.</summary>
+    public PipeWriter Output => _output.Value.Writer;
+
+    /// <summary>There is something to read, or to learn. Any thread.</summary>
+    /// <param name="mayHaveEnded">Whether there may be more to it than bytes that have come.</param>
+    /// <param name="buffer">Of the calling thread.</param>
+    public void Changed(bool mayHaveEnded, byte[] buffer)
+    {
+        if (mayHaveEnded)
+            _mayHaveEnded = true;
+        if (Interlocked.Increment(ref _changes) == 1)
+            Look(buffer);
+    }
+
+    /// <inheritdoc/>
+    public override void Abort(ConnectionAbortedException abortReason)
+    {
+        if (Interlocked.CompareExchange(ref _abortReason, abortReason, null) is null)
+            Cut();
+    }
+
+    /// <inheritdoc/>
+    public override async ValueTask DisposeAsync()
+    {
+        await _input.Reader.CompleteAsync().ConfigureAwait(false);
+        if (_output.IsValueCreated)
+            await _output.Value.CompleteAsync().ConfigureAwait(false);
+        Cut();
+        await _isRead.Task.ConfigureAwait(false);
+        _loop.Remove(this);
+        Socket.Dispose();
+        _closed.Dispose();
+        await base.DisposeAsync().ConfigureAwait(false);
+    }
+
+    /// <summary>Neither side says anything more. The reader learns of it on a thread of its own: the caller may hold locks.</summary>
+    private void Cut()
+    {
+        _isCut = true;
+        try
+        {
+            Socket.Shutdown(SocketShutdown.Both);
+        }
+        catch (Exception error) when (error is SocketException or ObjectDisposedException)
+        {
+            // The client has left.
+        }
+        _input.Writer.CancelPendingFlush();
+        ThreadPool.UnsafeQueueUserWorkItem(static self => self.LookAtCut(), this, preferLocal: false);
+    }
+
+    private void LookAtCut()
+    {
+        Changed(mayHaveEnded: true, []);
+        // Nobody needs time for answers any more.
+        if (_hasEnded)
+            TellEnd();
+    }
+
+    /// <summary>One thread at a time.</summary>
+    private void Look(byte[] buffer)
+    {
+        int seen;
+        do
+        {
+            seen = Volatile.Read(ref _changes);
+            if (!_hasEnded && !Receive(buffer))
+                return;
+        }
+        while (Interlocked.Add(ref _changes, -seen) != 0);
+    }
+
+    /// <summary>Reads what is there. False when who uses it has to catch up first; then this goes on by itself.</summary>
+    private bool Receive(byte[] buffer)
+    {
+        while (!_isCut)
+        {
+            nint count = Receive(Socket.SafeHandle, buffer, buffer.Length, DoNotWait);
+            int error = count < 0 ? Marshal.GetLastPInvokeError() : 0;
+            if (error == Interrupted)
+                continue;
+            if (error == NothingThere)
+                return true;
+            if (count <= 0)
+            {
+                End(error == 0 ? null : new ConnectionResetException(new Win32Exception(error).Message));
+                return true;
+            }
+            ReadOnlyMemory<byte> left = Bypass.Offer(buffer.AsMemory(0, (int)count));
+            ValueTask<FlushResult> flushing = left.IsEmpty ? default : WriteAsync(left.Span);
+            if (!flushing.IsCompleted)
+            {
+                _ = GoOnAsync(flushing);
+                return false;
+            }
+            // Nobody uses it any more: what else there is waits in the system, and holds the client back.
+            if (flushing.Result.IsCompleted)
+                break;
+            // Less than there was room for: what comes from now on is a change of its own.
+            if (count < buffer.Length && !_mayHaveEnded)
+                return true;
+        }
+        End(null);
+        return true;
+    }
+
+    private ValueTask<FlushResult> WriteAsync(ReadOnlySpan<byte> bytes)
+    {
+        _input.Writer.Write(bytes);
+        return _input.Writer.FlushAsync();
+    }
+
+    private async Task GoOnAsync(ValueTask<FlushResult> flushing)
+    {
+        await flushing.ConfigureAwait(false);
+        byte[] buffer = ArrayPool<byte>.Shared.Rent(LoopThread.BufferBytes);
+        Look(buffer);
+        ArrayPool<byte>.Shared.Return(buffer);
+    }
+
+    /// <summary>Nothing more will come.</summary>
+    private void End(Exception? error)
+    {
+        _hasEnded = true;
+        _input.Writer.Complete(_abortReason ?? error);
+        if (error is null && !_isCut)
+            _ = TellEndLaterAsync();
+        else
+            ThreadPool.UnsafeQueueUserWorkItem(static self => self.TellEnd(), this, preferLocal: false);
+    }
+
+    private async Task TellEndLaterAsync()
+    {
+        await Task.Delay(s_answers).ConfigureAwait(false);
+        TellEnd();
+    }
+
+    private void TellEnd()
+    {
+        if (Interlocked.Exchange(ref _isTold, 1) != 0)
+            return;
+        try
+        {
+            _closed.Cancel();
+        }
+        catch (AggregateException)
+        {
+            // What those who listen throw must not end the process. All of them were told.
+        }
+        _isRead.SetResult();
+    }
+
+    [LibraryImport("libc", EntryPoint = "recv", SetLastError = true)]
+    private static partial nint Receive(SafeHandle socket, [Out] byte[] buffer, nint length, int flags);
+}

@@ -1,0 +1,69 @@
+using System.Buffers;
+using System.ComponentModel;
+using System.Net;
+using System.Net.Sockets;
+using Microsoft.AspNetCore.Connections;
+
+namespace EtcdNet.Http2.Sockets;
+
+/// <summary>Accepts connections, and deals them out to the loops that read them.</summary>
+internal sealed class SocketListener(Socket socket, MemoryPool<byte> memory, Func<SocketLoop> nextLoop) : IConnectionListener
+{
+    /// <summary>The system has no descriptor or memory for one more connection: it may have some soon.</summary>
+    private static readonly TimeSpan s_shortage = TimeSpan.FromMilliseconds(100);
+
+    /// <inheritdoc/>
+    public EndPoint EndPoint { get; } = socket.LocalEndPoint!;
+
+    /// <inheritdoc/>
+    public async ValueTask<ConnectionContext?> AcceptAsync(CancellationToken cancellationToken = default)
+    {
+        while (true)
+        {
+            try
+            {
+                return Serve(await socket.AcceptAsync(cancellationToken).ConfigureAwait(false));
+            }
+            catch (Exception error) when (error is ObjectDisposedException or SocketException { SocketErrorCode: SocketError.OperationAborted })
+            {
+                return null;
+            }
+            catch (SocketException error) when (error.SocketErrorCode is SocketError.ConnectionAborted or SocketError.ConnectionReset)
+            {
+                // The client has left before its turn.
+            }
+            catch (Win32Exception)
+            {
+                await Task.Delay(s_shortage, cancellationToken).ConfigureAwait(false);
+            }
+        }
+    }
+
+    /// <inheritdoc/>
+    public ValueTask UnbindAsync(CancellationToken cancellationToken = default) => DisposeAsync();
+
+    /// <inheritdoc/>
+    public ValueTask DisposeAsync()
+    {
+        socket.Dispose();
+        return ValueTask.CompletedTask;
+    }
+
+    private SocketConnection Serve(Socket accepted)
+    {
+        try
+        {
+            if (accepted.AddressFamily != AddressFamily.Unix)
+                accepted.NoDelay = true;
+            SocketLoop loop = nextLoop();
+            var connection = new SocketConnection(accepted, memory, loop);
+            loop.Add(connection);
+            return connection;
+        }
+        catch
+        {
+            accepted.Dispose();
+            throw;
+        }
+    }
+}

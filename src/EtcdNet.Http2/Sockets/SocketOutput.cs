@@ -1,0 +1,51 @@
+using System.Buffers;
+using System.IO.Pipelines;
+using System.Net.Sockets;
+
+namespace EtcdNet.Http2.Sockets;
+
+/// <summary>Sends what is written to a pipe.</summary>
+internal sealed class SocketOutput
+{
+    private const int UnsentMax = 64 << 10;
+
+    private readonly Socket _socket;
+    private readonly Pipe _pipe;
+    private readonly Task _sending;
+
+    public SocketOutput(Socket socket, MemoryPool<byte> memory)
+    {
+        _socket = socket;
+        _pipe = new Pipe(new PipeOptions(memory, PipeScheduler.Inline, PipeScheduler.ThreadPool, UnsentMax, UnsentMax / 2, useSynchronizationContext: false));
+        _sending = SendAsync();
+    }
+
+    public PipeWriter Writer => _pipe.Writer;
+
+    /// <summary>Completes when everything is sent, or nobody is there to take it.</summary>
+    public async Task CompleteAsync()
+    {
+        await _pipe.Writer.CompleteAsync().ConfigureAwait(false);
+        await _sending.ConfigureAwait(false);
+    }
+
+    private async Task SendAsync()
+    {
+        try
+        {
+            for (bool isLast = false; !isLast;)
+            {
+                ReadResult written = await _pipe.Reader.ReadAsync().ConfigureAwait(false);
+                foreach (ReadOnlyMemory<byte> part in written.Buffer)
+                    await _socket.SendAllAsync(part).ConfigureAwait(false);
+                _pipe.Reader.AdvanceTo(written.Buffer.End);
+                isLast = written.IsCompleted;
+            }
+        }
+        catch (Exception)
+        {
+            // The client has left. Who writes more is told by the result: Kestrel logs an exception as an error of the server.
+        }
+        await _pipe.Reader.CompleteAsync().ConfigureAwait(false);
+    }
+}

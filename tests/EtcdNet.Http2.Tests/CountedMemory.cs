@@ -1,0 +1,34 @@
+using System.Buffers;
+
+namespace EtcdNet.Http2.Tests;
+
+/// <summary>Knows how many of its blocks are in use. What is read from one after its return is no text.</summary>
+internal sealed class CountedMemory : MemoryPool<byte>
+{
+    private int _rented;
+
+    public int Rented => Volatile.Read(ref _rented);
+
+    public override int MaxBufferSize => 4096;
+
+    public override IMemoryOwner<byte> Rent(int minBufferSize = -1)
+    {
+        Interlocked.Increment(ref _rented);
+        return new Block(this);
+    }
+
+    protected override void Dispose(bool disposing)
+    {
+    }
+
+    private sealed class Block(CountedMemory owner) : IMemoryOwner<byte>
+    {
+        public Memory<byte> Memory { get; } = new byte[4096];
+
+        public void Dispose()
+        {
+            Memory.Span.Fill(0xfe);
+            Interlocked.Decrement(ref owner._rented);
+        }
+    }
+}

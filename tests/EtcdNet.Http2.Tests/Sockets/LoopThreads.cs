@@ -1,0 +1,19 @@
+namespace EtcdNet.Http2.Tests.Sockets;
+
+/// <summary>The threads of a loop, by the name that it gives them.</summary>
+internal static class LoopThreads
+{
+    public static int Count(string name) => Directory.EnumerateDirectories("/proc/self/task").Count(task => NameOf(task) == name);
+
+    private static string NameOf(string task)
+    {
+        try
+        {
+            return File.ReadAllText(Path.Combine(task, "comm")).TrimEnd();
+        }
+        catch (IOException)
+        {
+            return ""; // it has ended
+        }
+    }
+}

@@ -1,0 +1,40 @@
+namespace EtcdNet.Http2.Tests.Sockets;
+
+/// <summary>More requests in one read than are taken before the client has to wait.</summary>
+public sealed class ManyRequestsTests
+{
+    private const int Count = 1200;
+
+    [Fact]
+    public async Task One_that_keeps_its_thread_keeps_none_of_them()
+    {
+        await using EchoHost host = await EchoHost.StartAsync();
+        using RawHttp2 client = await RawHttp2.ConnectAsync(host.Port);
+        // The headers are the client's and the server's common knowledge from here on.
+        byte[] first =
+        [
+            0x83, 0x86, .. Known(0x44, EchoHost.Range), .. Known(0x41, "localhost"), .. Known(0x5f, "application/grpc"), 0x40, .. RawHttp2.PlainString("te"),
+            .. RawHttp2.PlainString("trailers"),
+        ];
+        await client.SendAsync(Call(1, first));
+        await client.ReadRangeAsync(1);
+
+        byte[] range = [0x83, 0x86, 0xc1, 0xc0, 0xbf, 0xbe];
+        byte[] block = [0x83, 0x86, 0x04, .. RawHttp2.PlainString(EchoHost.Block), 0xc0, 0xbf, 0xbe];
+        await client.SendAsync([.. Call(3, block), .. Enumerable.Range(2, Count).SelectMany(i => Call((2 * i) + 1, range))]);
+        for (int answered = 0; answered < Count;)
+        {
+            Frame? frame = await client.ReadAsync(Frame.Headers);
+            Assert.NotNull(frame);
+            Assert.NotEqual(3, frame.Stream);
+            answered += (frame.Flags & Frame.EndStream) != 0 ? 1 : 0;
+        }
+        await Eventually.TrueAsync(() => host.OpenWaits == 1, "the request that keeps a thread");
+        host.Gate.SetResult();
+    }
+
+    private static byte[] Known(byte name, string value) => [name, .. RawHttp2.PlainString(value)];
+
+    private static Frame[] Call(int stream, byte[] headers) =>
+        [new Frame(Frame.Headers, Frame.EndHeaders, stream, headers), new Frame(Frame.Data, Frame.EndStream, stream, RawHttp2.RangeBody("a"))];
+}

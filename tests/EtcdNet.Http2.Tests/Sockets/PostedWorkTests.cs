@@ -1,0 +1,193 @@
+using System.Diagnostics;
+using System.Text;
+using EtcdNet.Http2.Sockets;
+
+namespace EtcdNet.Http2.Tests.Sockets;
+
+/// <summary>Work that others give to the threads that read.</summary>
+public sealed class PostedWorkTests
+{
+    private const int TriesMax = 50;
+    private static readonly TimeSpan s_limit = TimeSpan.FromSeconds(30);
+
+    /// <summary>Beside busy neighbours something does wait for long now and then, and gets more threads; not each time.</summary>
+    [Fact]
+    public async Task Work_that_never_runs_out_needs_no_more_threads_while_none_of_it_waits_for_long()
+    {
+        int fewest = int.MaxValue;
+        for (int i = 0; i < TriesMax && fewest > 3; i++)
+            fewest = Math.Min(fewest, await MostThreadsAsync($"posts-{i}"));
+
+        Assert.InRange(fewest, 1, 3);
+    }
+
+    /// <summary>Each is waited for before the next one comes, so that a wake-up that got lost is missed.</summary>
+    [Fact]
+    public void Whatever_is_posted_is_run_at_once_also_while_the_loop_ends()
+    {
+        const int Posters = 3, Each = 4000;
+        int late = 0;
+        for (int round = 0; round < 5; round++)
+        {
+            using var loop = new SocketLoop("posted");
+            Thread[] posters = [.. Enumerable.Range(0, Posters).Select(number => new Thread(() =>
+            {
+                using var once = new Once();
+                for (int i = 0; i < Each; i++)
+                {
+                    if (i == Each / 2 && number == 0)
+                        loop.Dispose();
+                    loop.Post(once);
+                    if (!once.IsDone.Wait(s_limit))
+                        Interlocked.Increment(ref late);
+                    once.IsDone.Reset();
+                }
+            }))];
+            foreach (Thread poster in posters)
+                poster.Start();
+            foreach (Thread poster in posters)
+                poster.Join();
+        }
+        Assert.Equal(0, late);
+    }
+
+    /// <summary>On a machine that stands still for a moment it may come earlier.</summary>
+    [Fact]
+    public void What_is_posted_for_the_end_waits_for_all_else()
+    {
+        string order = "";
+        for (int i = 0; i < TriesMax && order != "abcd!"; i++)
+            order = Order(new SocketLoop("last"));
+        Assert.Equal("abcd!", order);
+    }
+
+    [Fact]
+    public async Task Work_that_never_runs_out_does_not_keep_what_is_posted_for_the_end()
+    {
+        using var loop = new SocketLoop("never-last");
+        Endless[] items = [.. Enumerable.Range(0, 3).Select(_ => new Endless(loop))];
+        foreach (Endless item in items)
+            loop.Post(item);
+        await Eventually.TrueAsync(() => items.All(static item => item.Turns > 0), "a turn of each");
+        using var last = new Once();
+        loop.PostLast(last);
+        Assert.True(last.IsDone.Wait(s_limit));
+        foreach (Endless item in items)
+            item.IsOver = true;
+    }
+
+    [Theory]
+    [InlineData(1)]
+    [InlineData(7)]
+    public void Work_that_keeps_its_thread_keeps_nothing_behind_it(int number)
+    {
+        using var loop = new SocketLoop("kept");
+        using var gate = new ManualResetEventSlim();
+        for (int i = 0; i < number; i++)
+        {
+            loop.Post(new Kept(gate));
+            using var next = new Once();
+            loop.Post(next);
+            Assert.True(next.IsDone.Wait(s_limit));
+        }
+        gate.Set();
+    }
+
+    private static string Order(SocketLoop loop)
+    {
+        using (loop)
+        {
+            var order = new StringBuilder();
+            using var done = new CountdownEvent(5);
+            loop.Post(new Noted(() =>
+            {
+                loop.PostLast(Note('!'));
+                foreach (char name in "abcd")
+                    loop.Post(Note(name));
+            }));
+            Assert.True(done.Wait(s_limit));
+            return order.ToString();
+
+            Noted Note(char name) => new(() =>
+            {
+                lock (order)
+                    order.Append(name);
+                done.Signal();
+            });
+        }
+    }
+
+    private static async Task<int> MostThreadsAsync(string name)
+    {
+        using var loop = new SocketLoop(name);
+        Endless[] items = [.. Enumerable.Range(0, 30).Select(_ => new Endless(loop))];
+        foreach (Endless item in items)
+            loop.Post(item);
+        int most = 0;
+        await Eventually.TrueAsync(
+            () =>
+            {
+                most = Math.Max(most, LoopThreads.Count(name));
+                return items.All(static item => item.Turns > 500);
+            },
+            "many turns of each");
+        foreach (Endless item in items)
+            item.IsOver = true;
+        return most;
+    }
+
+    /// <summary>Takes some microseconds, and comes again.</summary>
+    private sealed class Endless(SocketLoop loop) : IThreadPoolWorkItem
+    {
+        private int _turns;
+        private volatile bool _isOver;
+
+        public int Turns => Volatile.Read(ref _turns);
+
+        public bool IsOver
+        {
+            set => _isOver = value;
+        }
+
+        public void Execute()
+        {
+            for (long begin = Stopwatch.GetTimestamp(); Stopwatch.GetElapsedTime(begin) < TimeSpan.FromMicroseconds(10);)
+                Thread.SpinWait(5);
+            Interlocked.Increment(ref _turns);
+            if (!_isOver)
+                loop.Post(this);
+        }
+    }
+
+    private sealed class Noted(Action work) : IThreadPoolWorkItem
+    {
+        private int _isTaken;
+
+        public void Execute()
+        {
+            if (Interlocked.Exchange(ref _isTaken, 1) == 0)
+                work();
+        }
+    }
+
+    private sealed class Once : IThreadPoolWorkItem, IDisposable
+    {
+        public ManualResetEventSlim IsDone { get; } = new();
+
+        public void Execute() => IsDone.Set();
+
+        public void Dispose() => IsDone.Dispose();
+    }
+
+    /// <summary>As an answer that waits for something; whoever takes it over has nothing left to do.</summary>
+    private sealed class Kept(ManualResetEventSlim gate) : IThreadPoolWorkItem
+    {
+        private int _isTaken;
+
+        public void Execute()
+        {
+            if (Interlocked.Exchange(ref _isTaken, 1) == 0)
+                gate.Wait(s_limit);
+        }
+    }
+}

@@ -1,0 +1,53 @@
+using System.Buffers;
+using System.Net;
+using System.Net.Sockets;
+using EtcdNet.Http2.Sockets;
+using Microsoft.AspNetCore.Connections;
+
+namespace EtcdNet.Http2.Tests.Sockets;
+
+/// <summary>A client's socket, and the connection that the server has made of it.</summary>
+internal sealed record SocketPair(Socket Client, ConnectionContext Server) : IAsyncDisposable
+{
+    public static SocketTransport Transport(Func<EndPoint, Socket>? bind = null) =>
+        new(bind ?? (static address => ListenSocket.Open(address, reusePort: false)), new PlainMemory());
+
+    /// <param name="transport">The server's.</param>
+    /// <param name="begin">What the client does before the server has accepted it.</param>
+    public static async Task<SocketPair> ConnectAsync(SocketTransport transport, Action<Socket>? begin = null)
+    {
+        await using IConnectionListener listener = await transport.BindAsync(new IPEndPoint(IPAddress.Loopback, 0));
+        var client = new Socket(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
+        await client.ConnectAsync(listener.EndPoint);
+        begin?.Invoke(client);
+        return new SocketPair(client, (await listener.AcceptAsync())!);
+    }
+
+    /// <summary>Sends until nobody takes more: both systems' buffers are full, and what the server may hold.</summary>
+    public async Task SendUntilHeldBackAsync()
+    {
+        Client.Blocking = false;
+        byte[] piece = new byte[64 << 10];
+        long sent = 0;
+        using var timer = new PeriodicTimer(TimeSpan.FromMilliseconds(5));
+        for (int refused = 0; refused < 20;)
+        {
+            int count = Client.Send(piece, SocketFlags.None, out SocketError error);
+            (sent, refused) = error == SocketError.WouldBlock ? (sent, refused + 1) : (sent + count, 0);
+            if (error == SocketError.WouldBlock)
+                await timer.WaitForNextTickAsync();
+            Assert.InRange(sent, 0, 64 << 20);
+        }
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        Client.Dispose();
+        await Server.DisposeAsync();
+    }
+
+    private sealed class PlainMemory : IMemoryPoolFactory<byte>
+    {
+        public MemoryPool<byte> Create(MemoryPoolOptions? options = null) => MemoryPool<byte>.Shared;
+    }
+}
