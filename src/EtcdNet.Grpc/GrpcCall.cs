@@ -123,7 +123,8 @@ public sealed class GrpcCall : IServiceProvidersFeature, IServiceProvider
     internal void ThrowIfEnded() => _ = Http;
 
     /// <summary>Finds out why the package rejected a message. Null if the client has gone.</summary>
-    internal Status? FindRequestFault() => RequestFault.Find(Http, _host.Options.MaxReceiveMessageSize);
+    internal Status? FindRequestFault() =>
+        Http.RequestAborted.IsCancellationRequested ? null : RequestFault.Find(Http, _host.Options.MaxReceiveMessageSize);
 
     object? IServiceProvider.GetService(Type serviceType) => serviceType == typeof(GrpcCall) ? this : null;
 

@@ -5,7 +5,6 @@ namespace EtcdNet.Grpc.Tests;
 /// <summary>A client that has filled its window before the call is looked at.</summary>
 public sealed class FlowControlTests
 {
-    private const int WindowBytes = 768 * 1024;
     private const int FrameBytes = 16 * 1024;
 
     /// <summary>What is refused while it is on its way must not cost the client its connection, and with it all its other calls.</summary>
@@ -15,13 +14,15 @@ public sealed class FlowControlTests
         using var gate = new Gate();
         await using EchoHost host = await EchoHost.StartAsync(new GrpcServerOptions { Observer = gate });
         using RawHttp2 client = await RawHttp2.ConnectAsync(host.Port);
+        byte[] settings = (await client.ReadAsync(Frame.Settings))!.Payload;
+        int window = BinaryPrimitives.ReadInt32BigEndian(settings.Chunk(6).Single(static one => one[1] == 4).AsSpan(2));
         // A lone call would be run before the next frame is read.
         await client.SendAsync(new Frame(Frame.Headers, Frame.EndHeaders, 1, RawHttp2.HeaderBlock(EchoHost.Watch, "localhost", huffman: false)));
         Assert.Equal(1, (await client.ReadAsync(Frame.Headers))?.Stream);
         byte[] first = new byte[FrameBytes];
         BinaryPrimitives.WriteInt32BigEndian(first.AsSpan(1), 1 << 30);
         await client.SendAsync(new Frame(Frame.Headers, Frame.EndHeaders, 3, RawHttp2.HeaderBlock(EchoHost.Range, "localhost", huffman: false)));
-        await client.SendAsync([new Frame(Frame.Data, 0, 3, first), .. Enumerable.Repeat(new Frame(Frame.Data, 0, 3, new byte[FrameBytes]), (WindowBytes / FrameBytes) - 1)]);
+        await client.SendAsync([new Frame(Frame.Data, 0, 3, first), .. Enumerable.Repeat(new Frame(Frame.Data, 0, 3, new byte[FrameBytes]), (window / FrameBytes) - 1)]);
         // Frames are taken in order.
         await PingAsync(client);
         gate.Open();

@@ -33,6 +33,8 @@ public sealed class ShutdownTests
     {
         await using EchoHost host = await EchoHost.StartAsync(s_options);
         using RawHttp2 client = await RawHttp2.ConnectAsync(host.Port);
+        // Without an HPACK table, every status is readable as text.
+        await client.SendAsync(new Frame(Frame.Settings, 0, 0, [0, 1, 0, 0, 0, 0]));
         // The first call keeps the connection open. The end of the second shows that the shutdown is under way.
         await client.SendAsync([.. Call(EchoHost.Wait, 1, ""), .. Call(EchoHost.Watch, 3, "", isComplete: false)]);
         await Eventually.TrueAsync(() => host.OpenWaits == 1 && host.OpenWatches == 1, "both calls wait");

@@ -227,7 +227,7 @@ public sealed class StatusTests : IAsyncLifetime, IDisposable
     }
 
     [Fact]
-    public async Task Calls_with_and_without_the_package_see_nothing_of_those_before_them()
+    public async Task Calls_see_nothing_of_those_before_them()
     {
         for (int i = 0; i < 30; i++)
         {

@@ -137,9 +137,16 @@ public sealed class StreamEndTests
         using GrpcStream second = await client.OpenAsync(Path).InTimeAsync();
         await begun.Task;
         Exception? late = await Record.ExceptionAsync(() => left!.WriteAsync(new WatchResponse { WatchId = 666 }, CancellationToken.None).AsTask());
+        Exception?[] others =
+        [
+            Record.Exception(() => left!.GetMemory()),
+            Record.Exception(() => left!.Advance(0)),
+            await Record.ExceptionAsync(() => left!.BeginAsync(1).AsTask()),
+            await Record.ExceptionAsync(() => left!.FlushAsync(CancellationToken.None).AsTask()),
+        ];
         goOn.SetResult();
         Assert.Null(await second.ReadAsync(WatchResponse.Parser).InTimeAsync());
-        Assert.IsAssignableFrom<InvalidOperationException>(late);
+        Assert.All([late, .. others], static error => Assert.IsType<ObjectDisposedException>(error));
     }
 
     /// <summary>Whether the requests came whole makes no difference.</summary>

@@ -82,8 +82,13 @@ public sealed class WebTests
         Assert.Equal((status, ""), ((int)answer.StatusCode, await answer.Content.ReadAsStringAsync()));
         using var client = await ConnectAsync(host);
         await client.SendAsync(Get(1, "/", method));
-        while (await client.ReadAsync(Frame.Data, Frame.Headers) is { } frame && (frame.Flags & Frame.EndStream) == 0)
+        // Kestrel fails the handler's write and resets the stream.
+        while (await client.ReadAsync(Frame.Data, Frame.Headers, Frame.Reset) is { Type: not Frame.Reset } frame)
+        {
             Assert.True(frame.Type == Frame.Headers || frame.Payload.Length == 0);
+            if ((frame.Flags & Frame.EndStream) != 0)
+                break;
+        }
     }
 
     [Fact]
@@ -97,7 +102,10 @@ public sealed class WebTests
         });
         using var http = Client();
         using HttpResponseMessage answer = await http.GetAsync(new Uri($"https://localhost:{Port(host)}/"));
-        Assert.Equal((HttpStatusCode.InternalServerError, "", false), (answer.StatusCode, await answer.Content.ReadAsStringAsync(), answer.Headers.Contains("secret")));
+        Assert.Equal((HttpStatusCode.InternalServerError, false), (answer.StatusCode, answer.Headers.Contains("secret")));
+        // Kestrel cannot take back bytes that were written to the body.
+        if (TestTransport.Current != GrpcTransport.Kestrel)
+            Assert.Equal("", await answer.Content.ReadAsStringAsync());
     }
 
     /// <summary>In reverse order, whatever the handler and the others do, as Kestrel has it.</summary>
@@ -170,7 +178,7 @@ public sealed class WebTests
                 return;
             context.RequestAborted.Register(left.SetResult);
             context.RequestAborted.Register(static () => throw new InvalidOperationException("of no matter"));
-            await context.Response.StartAsync();
+            await context.Response.BodyWriter.FlushAsync();
             await left.Task;
         });
         using var client = await ConnectAsync(host);

@@ -26,4 +26,7 @@ internal sealed record Figure(string Name, Func<Measurement, double> Read, bool 
 }
 
 /// <summary>What the ratio of EtcdNet's figure to etcd's has to be: at most this, or at least where more is better; null: nothing is asked of it.</summary>
-internal sealed record Bound(Figure Figure, double? Ratio);
+/// <param name="Figure">What is measured.</param>
+/// <param name="Ratio">The target for the epoll transport.</param>
+/// <param name="KestrelRatio">The target for the kestrel transport.</param>
+internal sealed record Bound(Figure Figure, double? Ratio, double? KestrelRatio = null);

@@ -13,11 +13,13 @@ internal sealed class Fleet : IAsyncDisposable
     private static readonly TimeSpan _startLimit = TimeSpan.FromSeconds(60);
     private static readonly TimeSpan _afterwards = TimeSpan.FromMilliseconds(200);
     private readonly TestCertificates? _authority;
+    private readonly string[] _transport;
     private ServerProcess[] _members = [];
 
-    private Fleet(ServerTarget target, bool isSecured)
+    private Fleet(ServerTarget target, bool isSecured, string? transport)
     {
         Target = target;
+        _transport = transport is null ? [] : ["--etcdnet-transport", transport];
         _authority = isSecured ? new TestCertificates() : null;
     }
 
@@ -37,9 +39,11 @@ internal sealed class Fleet : IAsyncDisposable
     /// <param name="target">Which program.</param>
     /// <param name="members">How many.</param>
     /// <param name="isSecured">Whether clients are asked to come over TLS; there is a plain listener besides.</param>
-    public static async Task<Fleet> StartAsync(ServerTarget target, int members, bool isSecured)
+    /// <param name="transport">The transport of EtcdNet. Null: the default.</param>
+    public static async Task<Fleet> StartAsync(
+        ServerTarget target, int members, bool isSecured, string? transport = null)
     {
-        var fleet = new Fleet(target, isSecured);
+        var fleet = new Fleet(target, isSecured, transport);
         try
         {
             await fleet.StartAsync(members);
@@ -135,7 +139,7 @@ internal sealed class Fleet : IAsyncDisposable
 
     private string[] Arguments(ServerPlace place, Uri? secured)
     {
-        string[] arguments = ["--quota-backend-bytes", "17179869184"];
+        string[] arguments = ["--quota-backend-bytes", "17179869184", .. _transport];
         if (secured is null)
             return arguments;
         (string certificate, string key) = _authority!.Issue("server");

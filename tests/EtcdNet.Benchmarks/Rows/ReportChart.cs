@@ -21,7 +21,11 @@ internal static class ReportChart
         int height = HeadHeight + (results.Length * LineHeight) + 10;
         var svg = new StringBuilder(Line($"<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"{Width}\" height=\"{height}\" font-family=\"sans-serif\" font-size=\"12\">"));
         svg.Append(Line($"<rect width=\"{Width}\" height=\"{height}\" fill=\"#fff\"/>"));
-        string[] head = [$"EtcdNet ÷ etcd: the shorter the better; black marks are targets. {report.Machine}", report.EtcdNet, report.Etcd];
+        string[] head =
+        [
+            $"EtcdNet (epoll) ÷ etcd: the shorter the better; black marks are targets. {report.Machine}",
+            report.EtcdNet, report.Etcd,
+        ];
         for (int i = 0; i < head.Length; i++)
             svg.Append(Text(10, LineHeight * (i + 1), "start", head[i]));
         foreach (double ratio in (double[])[0, 0.5, 1, 1.5])

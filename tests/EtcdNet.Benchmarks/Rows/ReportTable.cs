@@ -14,7 +14,7 @@ internal static class ReportTable
         Add(text, "memory under it", report.Results.Where(static result => result.IsMemory));
         Result[] steps = [.. report.Results.Where(static result => result.Scale is not null && result.Figure == Figure.Cpu.Name)];
         if (steps.Length > 0)
-            text.Append("\n| growth | figure | etcd | EtcdNet | ratio | EtcdNet grew | log n grew | reached |\n|---|---|---|---|---|---|---|---|\n");
+            text.Append("\n| growth | figure | etcd | epoll | ratio | epoll grew | log n grew | reached |\n|---|---|---|---|---|---|---|---|\n");
         foreach (IGrouping<string, Result> growth in steps.GroupBy(static result => result.Scale!.Of))
             AddGrowth(text, [.. growth.OrderBy(static step => step.Scale!.Size)]);
         return text.ToString();
@@ -25,13 +25,22 @@ internal static class ReportTable
         Result[] rows = [.. results];
         if (rows.Length == 0)
             return;
-        text.Append($"\n| {what} | figure | etcd | EtcdNet | ratio | target | reached |\n|---|---|---|---|---|---|---|\n");
+        text.Append($"\n| {what} | figure | etcd | epoll | ratio | target | kestrel | ratio | target |\n");
+        text.Append("|---|---|---|---|---|---|---|---|---|\n");
         foreach (Result row in rows)
         {
-            string bound = row.Bound is { } ratio ? $"{(row.MoreIsBetter ? '≥' : '≤')} {Format(ratio)}" : "";
-            string reached = row.IsReached switch { true => "yes", false => "**no**", null => "" };
-            text.Append($"| {row.Title} | {row.Figure} | {Format(row.Etcd)} | {Format(row.EtcdNet)} | {Format(row.Ratio)} | {bound} | {reached} |\n");
+            text.Append($"| {row.Title} | {row.Figure} | {Format(row.Etcd)} | {Cells(row, row.EtcdNet, row.Bound)} | ");
+            text.Append($"{Cells(row, row.Kestrel, row.KestrelBound)} |\n");
         }
+    }
+
+    /// <summary>The figure of one transport, its ratio, and its target.</summary>
+    private static string Cells(Result row, double figure, double? bound)
+    {
+        double ratio = figure / row.Etcd;
+        string missed = (row.MoreIsBetter ? ratio < bound : ratio > bound) ? " **missed**" : "";
+        string target = bound is { } limit ? $"{(row.MoreIsBetter ? '≥' : '≤')} {Format(limit)}{missed}" : "";
+        return $"{Format(figure)} | {Format(ratio)} | {target}";
     }
 
     /// <summary>Growth: each step beside the one before, of which it may be as many times dearer as its logarithm is larger.</summary>

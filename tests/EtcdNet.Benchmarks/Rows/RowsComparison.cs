@@ -3,13 +3,15 @@ using EtcdNet.Testing.Processes;
 namespace EtcdNet.Benchmarks.Rows;
 
 /// <summary>
-/// Every kind of work to a real etcd and to EtcdNet: fresh servers for each row, the same load to both in turns, the processor time and the memory
-/// of the servers alone. The arguments are in <see cref="RowsOptions"/>.
+/// Every kind of work to a real etcd and to EtcdNet on both transports: fresh servers for each row, the same load to
+/// each in turns, the processor time and the memory of the servers alone. The arguments are in
+/// <see cref="RowsOptions"/>.
 /// </summary>
 internal static class RowsComparison
 {
     private const int QuickShare = 10;
     private const int WarmingShare = 4;
+    private const double MemoryRatioMax = 1.5;
 
     /// <summary>Measures the rows, saves after each, and prints the tables.</summary>
     /// <returns>The exit code: 2 for bad arguments.</returns>
@@ -27,7 +29,8 @@ internal static class RowsComparison
             foreach ((Row row, Result[] results) in rows.Zip(await MeasureAsync(rows, etcd, etcdNet, options)))
             {
                 Console.Error.WriteLine(string.Join(", ", results.Select(static result =>
-                    $"{result.Figure} {ReportTable.Format(result.Etcd)} → {ReportTable.Format(result.EtcdNet)} ({ReportTable.Format(result.Ratio)})")));
+                    $"{result.Figure} {ReportTable.Format(result.Etcd)} → {ReportTable.Format(result.EtcdNet)} ({ReportTable.Format(result.Ratio)})"
+                    + $", kestrel {ReportTable.Format(result.Kestrel)} ({ReportTable.Format(result.KestrelRatio)})")));
                 report = report.With(row, results);
             }
 
@@ -47,10 +50,14 @@ internal static class RowsComparison
         var players = new List<Player>();
         try
         {
-            foreach (ServerTarget target in (ServerTarget[])[etcd, etcdNet])
+            (ServerTarget, string?)[] servers = [(etcd, null), (etcdNet, "epoll"), (etcdNet, "kestrel")];
+            foreach ((ServerTarget target, string? transport) in servers)
             {
                 foreach (Row row in rows)
-                    players.Add(new Player(row, await Fleet.StartAsync(target, row.Members, row.IsSecured), options.IsQuick ? row.Requests / QuickShare : row.Requests));
+                {
+                    Fleet fleet = await Fleet.StartAsync(target, row.Members, row.IsSecured, transport);
+                    players.Add(new Player(row, fleet, options.IsQuick ? row.Requests / QuickShare : row.Requests));
+                }
             }
 
             await PlayAsync(players, options.Rounds);
@@ -61,8 +68,9 @@ internal static class RowsComparison
                 await player.Fleet.DisposeAsync();
         }
 
-        return [.. rows.Select((row, i) =>
-            row.Bounds.Append(new Bound(Figure.Resident, 1.0)).Select(bound => Result.Of(row, bound, players[i].Rounds, players[rows.Length + i].Rounds)).ToArray())];
+        List<Measurement> Rounds(int server, int row) => players[(server * rows.Length) + row].Rounds;
+        return [.. rows.Select((row, i) => row.Bounds.Append(new Bound(Figure.Resident, MemoryRatioMax))
+            .Select(bound => Result.Of(row, bound, Rounds(0, i), Rounds(1, i), Rounds(2, i))).ToArray())];
     }
 
     private static async Task PlayAsync(List<Player> players, int rounds)

@@ -37,7 +37,11 @@ public sealed class BudgetServer : IAsyncLifetime
     {
         string allowed = File.ReadLines("/proc/self/status").First(static line => line.StartsWith("Cpus_allowed_list:", StringComparison.Ordinal));
         string processor = allowed.Split(':', ',', '-')[1].Trim();
-        ServerPlace place = ServerPlace.OnLoopback("default") with { Launcher = ["taskset", "-c", processor] };
+        ServerPlace place = ServerPlace.OnLoopback("default") with
+        {
+            Launcher = ["taskset", "-c", processor],
+            Environment = new Dictionary<string, string> { ["ETCD_ETCDNET_TRANSPORT"] = "epoll" },
+        };
         _server = ServerProcess.Create(ServerTarget.EtcdNet, place, null, "--unsafe-no-fsync");
         await _server.StartAsync();
         foreach (string method in (string[])["Put", "Txn", "Range"])
