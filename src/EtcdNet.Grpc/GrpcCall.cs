@@ -138,6 +138,19 @@ public sealed class GrpcCall : IServiceProvidersFeature, IServiceProvider
         return null;
     }
 
+    /// <summary>Ends the package's wait for more of the request.</summary>
+    internal void CancelPendingRead()
+    {
+        try
+        {
+            _http?.Request.BodyReader.CancelPendingRead();
+        }
+        catch (Exception error) when (error is IOException or InvalidOperationException or OperationCanceledException)
+        {
+            // Kestrel throws if the stream was reset, which ends the read too.
+        }
+    }
+
     /// <summary>If the package is still waiting for the request, it may do so until the deadline.</summary>
     internal void AwaitRequest()
     {
@@ -214,8 +227,8 @@ public sealed class GrpcCall : IServiceProvidersFeature, IServiceProvider
     /// <summary>The deadline has passed while the package waits for the request.</summary>
     private void StopReading()
     {
-        if (!_hasBegun && _http is { } http && IsOverdue)
-            http.Request.BodyReader.CancelPendingRead();
+        if (!_hasBegun && IsOverdue)
+            CancelPendingRead();
     }
 
     /// <summary>Whatever a handler throws once its call has been ended from outside is a consequence of that.</summary>

@@ -63,7 +63,7 @@ public sealed class GrpcStreamReader<T>
         if (_pending is not Task pending)
             return;
         if (!pending.IsCompleted)
-            _call.Http.Request.BodyReader.CancelPendingRead();
+            _call.CancelPendingRead();
         await pending.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 

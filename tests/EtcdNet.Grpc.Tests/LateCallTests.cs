@@ -36,6 +36,23 @@ public sealed class LateCallTests
         Assert.Equal([$"{EchoHost.Range} DeadlineExceeded"], observer.Ends);
     }
 
+    /// <summary>A client resets its stream at its deadline, when the server's timer ends the wait for the request.</summary>
+    [Fact]
+    public async Task Resets_that_race_with_the_deadline_end_each_call_once()
+    {
+        const int Calls = 200;
+        var observer = new Late(static _ => true);
+        await using EchoHost host = await EchoHost.StartAsync(new GrpcServerOptions { Observer = observer });
+        using RawHttp2 client = await RawHttp2.ConnectAsync(host.Port);
+        for (int stream = 1; stream < 2 * Calls; stream += 2)
+            await client.SendAsync(Begin(EchoHost.Range, stream, "grpc-timeout", $"{1 + (stream % 20)}m"));
+        await Eventually.TrueAsync(() => observer.Started == Calls, "all calls begin");
+        await client.SendAsync(
+            [.. Enumerable.Range(0, Calls).Select(static i => new Frame(Frame.Reset, 0, 1 + (2 * i), [0, 0, 0, 8]))]);
+        await Eventually.TrueAsync(() => observer.Ends.Count == Calls, "all calls end");
+        Assert.All(observer.Ends, static end => Assert.Matches(" (Canceled|DeadlineExceeded)$", end));
+    }
+
     /// <summary>The headers of a request whose message follows, or never comes.</summary>
     private static Frame Begin(string path, int stream, params string[] field) => new(
         Frame.Headers, Frame.EndHeaders, stream,
@@ -45,6 +62,9 @@ public sealed class LateCallTests
     private sealed class Late(Func<GrpcCall, bool> isOver) : IGrpcObserver
     {
         private volatile bool _isHoldingUp;
+        private int _started;
+
+        public int Started => Volatile.Read(ref _started);
 
         public bool IsHoldingUp => _isHoldingUp;
 
@@ -54,6 +74,7 @@ public sealed class LateCallTests
         {
             _ = call.Cancellation; // what is asked for later may say that the client has left before the request does
             _isHoldingUp = true;
+            Interlocked.Increment(ref _started);
             Assert.True(SpinWait.SpinUntil(() => isOver(call), TimeSpan.FromSeconds(30)));
         }
 

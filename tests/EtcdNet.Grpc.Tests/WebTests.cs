@@ -60,7 +60,13 @@ public sealed class WebTests
             Assert.Equal(0, (await left!.InTimeAsync()).Buffer.Length);
             await client.SendAsync(Get(stream + 2, "/") with { Flags = Frame.EndHeaders });
             await client.SendAsync(new Frame(Frame.Data, Frame.EndStream, stream + 2, "secret"u8.ToArray()));
-            Assert.Equal("secret", Encoding.ASCII.GetString((await client.ReadAsync(Frame.Data))!.Payload));
+            Frame? echo;
+            do
+            {
+                echo = await client.ReadAsync(Frame.Data);
+            }
+            while (echo is { Payload: [] });
+            Assert.Equal((stream + 2, "secret"), (echo!.Stream, Encoding.ASCII.GetString(echo.Payload)));
         }
     }
 
