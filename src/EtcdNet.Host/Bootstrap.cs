@@ -61,7 +61,7 @@ internal sealed class Bootstrap(EtcdOptions options, ILogger log, Func<SslClient
         {
             _log.ForContext("data-dir", options.DataDir).Warning("discovery token is ignored since cluster already initialized; valid logs are found");
         }
-        MemberOptions settings = MemberSettings.From(options, _cluster, joins);
+        MemberOptions settings = MemberSettings.From(options, _cluster, joins, _log);
         // The id of a founder is made of the URLs that the others know it by, which may name the hosts that it advertises by address.
         return isFirstStart ? settings with { IsFirstStart = true, PeerUrls = [.. OwnUrls.Select(static url => url.Text)] } : settings;
     }

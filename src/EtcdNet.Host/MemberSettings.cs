@@ -3,6 +3,7 @@ using EtcdNet.Host.Configuration;
 using EtcdNet.Server;
 using EtcdNet.Server.Consensus;
 using EtcdNet.Storage.WriteAhead;
+using Serilog;
 
 namespace EtcdNet.Host;
 
@@ -12,7 +13,9 @@ internal static class MemberSettings
     /// <param name="options">The options.</param>
     /// <param name="cluster">Members of a new cluster.</param>
     /// <param name="joins">Who the member is in the cluster that it joins; null for one that goes on, or founds its cluster.</param>
-    public static MemberOptions From(EtcdOptions options, InitialCluster cluster, WalMetadata? joins) => new()
+    /// <param name="log">The log of the process.</param>
+    public static MemberOptions From(
+        EtcdOptions options, InitialCluster cluster, WalMetadata? joins, ILogger log) => new()
     {
         Joins = joins,
         InitialCluster = [.. cluster.Members.Values.Select(static urls => (IReadOnlyList<string>)[.. urls.Select(static url => url.Text)])],
@@ -36,7 +39,7 @@ internal static class MemberSettings
         QuotaBytes = options.QuotaBackendBytes,
         MemoryQuotaBytes = options.MemoryQuotaBytes,
         LeaseCheckpoints = options.FeatureGates.Enabled["LeaseCheckpoint"],
-        Backups = BackupTargets.Plan(options.Name, options.Backups),
+        Backups = BackupTargets.Plan(options.Name, options.Backups, log),
         AutoCompactionPeriod = options.AutoCompaction.Period,
         AutoCompactionRevisions = options.AutoCompaction.Revisions,
         CompactionBatch = checked((int)options.CompactionBatchLimit),

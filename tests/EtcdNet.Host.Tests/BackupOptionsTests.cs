@@ -17,7 +17,7 @@ public sealed class BackupOptionsTests
     [InlineData("b/prod/etcd", "b", "prod/etcd/")]
     [InlineData("s3://b/prod/", "b", "prod/")]
     public void A_bucket_may_have_a_prefix(string text, string bucket, string prefix) =>
-        Assert.Equal(new S3Options(bucket, prefix, "", "us-east-1"), Run("--backup-s3-bucket", text).Options.Backups.S3);
+        Assert.Equal(new S3Options(bucket, prefix, "", ""), Run("--backup-s3-bucket", text).Options.Backups.S3);
 
     [Theory]
     [InlineData("--backup-interval needs a place for the backups: --backup-dir or --backup-s3-bucket", "--backup-interval", "1h")]

@@ -164,7 +164,8 @@ public sealed class UrlTests
         Assert.Equal(["http://db1:1"], settings.PeerUrls);
         Assert.Equal(settings.PeerUrls, Assert.Single(settings.InitialCluster));
         // With data it is known already; what it advertises is for the others.
-        Assert.Equal(["http://10.0.0.1:1"], MemberSettings.From(options, options.InitialCluster, null).PeerUrls);
+        var converted = MemberSettings.From(options, options.InitialCluster, null, Serilog.Core.Logger.None);
+        Assert.Equal(["http://10.0.0.1:1"], converted.PeerUrls);
     }
 
     /// <summary>Some releases made the ids of URLs with their scheme in capitals.</summary>

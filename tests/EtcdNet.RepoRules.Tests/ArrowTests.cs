@@ -18,6 +18,7 @@ public sealed class ArrowTests
         {
             "EtcdNet.Host", ["EtcdNet.Grpc", "EtcdNet.Peer", "EtcdNet.Server"],
             [
+                "AWSSDK.S3", "AWSSDK.SSO", "AWSSDK.SSOOIDC", "AWSSDK.SecurityToken",
                 "DnsClient", "Grpc.AspNetCore.Server.Reflection", "Grpc.Net.Client", "Serilog", "YamlDotNet",
                 "prometheus-net.AspNetCore",
             ]
@@ -26,6 +27,7 @@ public sealed class ArrowTests
         {
             "EtcdNet.Embedded", ["EtcdNet.Host"],
             [
+                "AWSSDK.S3", "AWSSDK.SSO", "AWSSDK.SSOOIDC", "AWSSDK.SecurityToken",
                 "BCrypt.Net-Next", "DnsClient", "Google.Protobuf", "Grpc.AspNetCore",
                 "Grpc.AspNetCore.Server.Reflection", "Grpc.Net.Client", "Microsoft.FASTER.Core",
                 "Microsoft.IdentityModel.JsonWebTokens", "Serilog", "YamlDotNet", "prometheus-net",

@@ -1,6 +1,7 @@
 using EtcdNet.Host.Configuration;
 using EtcdNet.Server.Backups;
 using EtcdNet.Storage.Disk;
+using Serilog;
 
 namespace EtcdNet.Host.Backups;
 
@@ -8,7 +9,7 @@ namespace EtcdNet.Host.Backups;
 internal static class BackupTargets
 {
     /// <summary>What the member is to do; null: nothing.</summary>
-    public static BackupPlan? Plan(string member, BackupOptions options)
+    public static BackupPlan? Plan(string member, BackupOptions options, ILogger log)
     {
         if (options.Interval == TimeSpan.Zero)
             return null;
@@ -16,7 +17,7 @@ internal static class BackupTargets
         if (options.Directory.Length > 0)
             targets.Add(new DirectoryTarget(Path.GetFullPath(options.Directory), FileDisk.Create));
         if (options.S3 is { } bucket)
-            targets.Add(new S3Target(bucket));
+            targets.Add(new S3Target(bucket, log));
         return new BackupPlan(member, options.Interval, options.Retention, targets, options.WithLog);
     }
 }

@@ -1,189 +1,138 @@
-using System.Buffers;
 using System.Net;
-using System.Net.Http.Headers;
 using System.Runtime.CompilerServices;
-using System.Text;
+using Amazon.Runtime;
+using Amazon.S3;
+using Amazon.S3.Model;
 using EtcdNet.Host.Backups.S3;
 using EtcdNet.Host.Configuration;
 using EtcdNet.Server.Backups;
+using Serilog;
+using MultipartUpload = EtcdNet.Host.Backups.S3.MultipartUpload;
 
 namespace EtcdNet.Host.Backups;
 
 /// <summary>
-/// Backups in a bucket of Amazon S3, or of a store that speaks its protocol. A file is sent in parts while it is made, so nothing of it is
-/// on a disk here; it exists when the last part is there. Who may write is told by the usual variables, files and roles of AWS.
+/// Backups in a bucket of Amazon S3 or of a compatible store. A file is uploaded in parts while it is written, so it
+/// needs no local disk space. The constructor reads no files and does not use the network.
 /// </summary>
 internal sealed class S3Target : IBackupTarget
 {
-    // S3 takes at most 10,000 parts, each but the last of at least 5 MiB.
-    private const long PartsMax = 9_000;
-    private const long PartBytesMin = 8 << 20;
-    private const int PieceBytes = 1 << 20;
+    private const int ChunkBytes = 1 << 20;
 
     private readonly TimeProvider _time;
-    private readonly AwsKeySource _keys;
-    private readonly S3Client _client;
-    private readonly string _prefix;
+    private readonly S3Connection _connection;
+    private readonly StaleUploads _stale;
 
-    /// <param name="options">Bucket, endpoint and region.</param>
-    /// <param name="environment">Reads a variable of the environment; null: that of this process.</param>
-    /// <param name="time">The clock; null: that of the system.</param>
-    public S3Target(S3Options options, Func<string, string?>? environment = null, TimeProvider? time = null)
+    /// <param name="options">The bucket, endpoint and region.</param>
+    /// <param name="log">The log of the process.</param>
+    /// <param name="credentials">Selects a credential provider; null for the SDK's default chain.</param>
+    /// <param name="time">The clock; null for the system clock.</param>
+    public S3Target(S3Options options, ILogger log, Func<AWSCredentials>? credentials = null, TimeProvider? time = null)
     {
         _time = time ?? TimeProvider.System;
-        _prefix = options.Prefix;
-        Location = $"s3://{options.Bucket}/{_prefix}";
-        environment ??= Environment.GetEnvironmentVariable;
-        _keys = new AwsKeySource(environment, _time);
-        _client = new S3Client(options, _keys.FindAsync, environment, _time);
+        var source = new AwsCredentialSource(credentials ?? AwsCredentialSource.ResolveDefault, _time);
+        _connection = new S3Connection(options, source, _time);
+        _stale = new StaleUploads(_connection, _time, log.ForContext<S3Target>());
     }
 
     /// <inheritdoc/>
-    public string Location { get; }
+    public string Location => _connection.Location;
 
     /// <inheritdoc/>
     public string Kind => "s3";
 
     /// <inheritdoc/>
-    public void Dispose()
-    {
-        _client.Dispose();
-        _keys.Dispose();
-    }
+    public void Dispose() => _connection.Dispose();
 
     /// <inheritdoc/>
     public async Task<IReadOnlyList<string>> ListAsync(CancellationToken cancellation)
     {
+        string prefix = _connection.Prefix;
         var names = new List<string>();
         var tokens = new HashSet<string>();
-        string? next = null;
-        do
+        var request = new ListObjectsV2Request { BucketName = _connection.Bucket, Prefix = prefix };
+        while (true)
         {
-            var request = new S3Request(HttpMethod.Get, "", [("list-type", "2"), ("prefix", _prefix), .. Continue(next)]);
-            string page = await RunAsync("list", () => _client.AskAsync(request, cancellation)).ConfigureAwait(false);
-            if (!page.Contains("ListBucket", StringComparison.Ordinal))
+            ListObjectsV2Response page = await _connection
+                .RunAsync("list", (client, token) => client.ListObjectsV2Async(request, token), cancellation)
+                .ConfigureAwait(false);
+            // The SDK reads any well-formed XML, such as a proxy's login page, as an empty listing.
+            if (page is { Name: null, IsTruncated: null, KeyCount: null, S3Objects: null or [] })
                 throw new IOException($"cannot list in {Location}: the response is not an S3 listing");
-            names.AddRange(XmlText.All(page, "Key").Where(key => key.StartsWith(_prefix, StringComparison.Ordinal))
-                .Select(key => key[_prefix.Length..]));
-            next = XmlText.First(page, "IsTruncated") == "true" ? XmlText.First(page, "NextContinuationToken") : null;
-            if (next is not null && !tokens.Add(next))
+            names.AddRange((page.S3Objects ?? [])
+                .Where(item => item.Key?.StartsWith(prefix, StringComparison.Ordinal) == true)
+                .Select(item => item.Key[prefix.Length..]));
+            if (page is not { IsTruncated: true, NextContinuationToken: { } next })
+                return names;
+            if (!tokens.Add(next))
                 throw new IOException($"cannot list in {Location}: the store repeats a page of the listing");
+            request.ContinuationToken = next;
         }
-        while (next is not null);
-        return names;
     }
 
     /// <inheritdoc/>
     public async Task<IBackupFile> CreateAsync(string name, long bytes, CancellationToken cancellation)
     {
-        string key = _prefix + name;
-        string begun = await RunAsync("write", () => _client.AskAsync(new S3Request(HttpMethod.Post, key, ("uploads", "")), cancellation)).ConfigureAwait(false);
-        string id = XmlText.First(begun, "UploadId") ?? throw new IOException($"cannot write in {Location}: the store has no uploads in parts");
-        return new Upload(this, key, id, (int)Math.Min(Math.Max(PartBytesMin, bytes / PartsMax), Array.MaxLength));
+        await _stale.CleanUpAsync(name, cancellation).ConfigureAwait(false);
+        return await MultipartUpload.StartAsync(_connection, _stale, _connection.Prefix + name, bytes, cancellation)
+            .ConfigureAwait(false);
     }
 
     /// <inheritdoc/>
-    public async IAsyncEnumerable<ReadOnlyMemory<byte>> ReadAsync(string name, [EnumeratorCancellation] CancellationToken cancellation)
+    public async IAsyncEnumerable<ReadOnlyMemory<byte>> ReadAsync(
+        string name, [EnumeratorCancellation] CancellationToken cancellation)
     {
-        var request = new S3Request(HttpMethod.Get, _prefix + name) { IsForObject = true };
-        using HttpResponseMessage found = await RunAsync("read", () => _client.SendAsync(request, cancellation)).ConfigureAwait(false);
-        using Stream content = await found.Content.ReadAsStreamAsync(cancellation).ConfigureAwait(false);
-        byte[] piece = new byte[PieceBytes];
-        while (await RunAsync("read", () => ReadPieceAsync(content, piece, cancellation)).ConfigureAwait(false) is > 0 and int read)
-            yield return piece.AsMemory(0, read);
+        using GetObjectResponse? found = await _connection
+            .RunAsync("read", (client, token) => OpenAsync(client, name, token), cancellation).ConfigureAwait(false);
+        if (found is null)
+            yield break;
+        byte[] chunk = new byte[ChunkBytes];
+        Stream content = found.ResponseStream;
+        while (await ReadChunkAsync(content, chunk, cancellation).ConfigureAwait(false) is > 0 and int read)
+            yield return chunk.AsMemory(0, read);
     }
 
     /// <inheritdoc/>
     public Task DeleteAsync(string name, CancellationToken cancellation) =>
-        RunAsync("delete", () => _client.AskAsync(new S3Request(HttpMethod.Delete, _prefix + name), cancellation));
+        _connection.RunAsync(
+            "delete",
+            (client, token) => client.DeleteObjectAsync(_connection.Bucket, _connection.Prefix + name, token),
+            cancellation);
 
-    private static (string Name, string Value)[] Continue(string? token) => token is null ? [] : [("continuation-token", token)];
-
-    /// <summary>The client's own limit ends with the headers of the answer.</summary>
-    private async Task<int> ReadPieceAsync(Stream content, Memory<byte> piece, CancellationToken cancellation)
+    /// <summary>Returns null for an empty object.</summary>
+    private async Task<GetObjectResponse?> OpenAsync(AmazonS3Client client, string name, CancellationToken cancellation)
     {
-        using var limit = new CancellationTokenSource(S3Client.Patience, _time);
-        using var either = CancellationTokenSource.CreateLinkedTokenSource(limit.Token, cancellation);
+        // Without a range the SDK requires the ETag to be an MD5 hash, which is not true for all stores.
+        // Backups have their own checksums.
+        var request = new GetObjectRequest
+        {
+            BucketName = _connection.Bucket,
+            Key = _connection.Prefix + name,
+            ByteRange = new ByteRange("bytes=0-"),
+        };
         try
         {
-            return await content.ReadAsync(piece, either.Token).ConfigureAwait(false);
+            return await client.GetObjectAsync(request, cancellation).ConfigureAwait(false);
         }
-        catch (OperationCanceledException error) when (!cancellation.IsCancellationRequested)
+        catch (AmazonS3Exception error) when (error.StatusCode == HttpStatusCode.RequestedRangeNotSatisfiable)
         {
-            throw new IOException($"nothing more came in {S3Client.Patience.TotalSeconds} seconds", error);
+            return null;
         }
     }
 
-    private async Task<T> RunAsync<T>(string action, Func<Task<T>> request)
+    private async Task<int> ReadChunkAsync(Stream content, Memory<byte> chunk, CancellationToken cancellation)
     {
+        using var timeout = new CancellationTokenSource(S3Connection.ResponseTimeout, _time);
+        using var either = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, cancellation);
         try
         {
-            return await request().ConfigureAwait(false);
+            return await content.ReadAsync(chunk, either.Token).ConfigureAwait(false);
         }
-        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+        catch (Exception error) when (!cancellation.IsCancellationRequested)
         {
-            string message = $"cannot {action} in {Location}: {error.Message}";
-            throw error is S3Fault { IsFull: true }
-                ? new DestinationFullException(message, error)
-                : new IOException(message, error);
-        }
-    }
-
-    private sealed class Upload(S3Target target, string key, string id, int partBytes) : IBackupFile
-    {
-        private readonly byte[] _part = ArrayPool<byte>.Shared.Rent(partBytes);
-        private readonly List<string> _parts = [];
-        private int _length;
-        private bool _isComplete;
-
-        public async Task WriteAsync(ReadOnlyMemory<byte> bytes, CancellationToken cancellation)
-        {
-            while (!bytes.IsEmpty)
-            {
-                int taken = Math.Min(bytes.Length, partBytes - _length);
-                bytes[..taken].CopyTo(_part.AsMemory(_length));
-                _length += taken;
-                bytes = bytes[taken..];
-                if (_length == partBytes)
-                    await SendAsync(cancellation).ConfigureAwait(false);
-            }
-        }
-
-        public async Task CompleteAsync(CancellationToken cancellation)
-        {
-            if (_length > 0)
-                await SendAsync(cancellation).ConfigureAwait(false);
-            string list = string.Concat(_parts.Select(static (tag, index) => $"<Part><PartNumber>{index + 1}</PartNumber><ETag>{WebUtility.HtmlEncode(tag)}</ETag></Part>"));
-            var request = new S3Request(HttpMethod.Post, key, ("uploadId", id))
-            {
-                Content = Encoding.UTF8.GetBytes($"<CompleteMultipartUpload xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\">{list}</CompleteMultipartUpload>"),
-            };
-            await target.RunAsync("write", () => target._client.AskAsync(request, cancellation)).ConfigureAwait(false);
-            _isComplete = true;
-        }
-
-        public async ValueTask DisposeAsync()
-        {
-            ArrayPool<byte>.Shared.Return(_part);
-            if (_isComplete)
-                return;
-            try
-            {
-                // Parts of an upload that nobody ends are kept, and paid for.
-                await target.RunAsync("write", () => target._client.AskAsync(new S3Request(HttpMethod.Delete, key, ("uploadId", id)), CancellationToken.None)).ConfigureAwait(false);
-            }
-            catch (IOException)
-            {
-                // A rule of the bucket has to remove it.
-            }
-        }
-
-        private async Task SendAsync(CancellationToken cancellation)
-        {
-            var part = new S3Request(HttpMethod.Put, key, ("partNumber", $"{_parts.Count + 1}"), ("uploadId", id)) { Content = _part.AsMemory(0, _length) };
-            using HttpResponseMessage sent = await target.RunAsync("write", () => target._client.SendAsync(part, cancellation)).ConfigureAwait(false);
-            _parts.Add(sent.Headers.NonValidated.TryGetValues("ETag", out HeaderStringValues tag) ? tag.ToString() : "");
-            _length = 0;
+            throw _connection.Failure("read", timeout.IsCancellationRequested
+                ? new IOException($"nothing more came in {S3Connection.ResponseTimeout.TotalSeconds} seconds")
+                : error);
         }
     }
 }

@@ -25,5 +25,5 @@ public sealed record BackupOptions
 /// <param name="Bucket">Its name.</param>
 /// <param name="Prefix">What the names of all files in it begin with; may be empty.</param>
 /// <param name="Endpoint">URL of the store; empty: Amazon's.</param>
-/// <param name="Region">Region of the bucket.</param>
+/// <param name="Region">Region of the bucket; empty: from the environment or the AWS profile.</param>
 public sealed record S3Options(string Bucket, string Prefix, string Endpoint, string Region);

@@ -14,10 +14,13 @@ public static partial class FlagTable
         new("backup-dir", FlagKind.Text, "", FlagGroup.Backup, FlagStatus.Built,
             "Backup directory; preferably not on the disk with the data.") { Versions = "EtcdNet" },
         new("backup-s3-bucket", FlagKind.Text, "", FlagGroup.Backup, FlagStatus.Built,
-            "S3 bucket for backups, with an optional prefix: BUCKET/PREFIX. Credentials are found as by the AWS CLI: AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, a profile or a role.") { Versions = "EtcdNet" },
+            "S3 bucket for backups, with an optional prefix: BUCKET/PREFIX. Credentials are found as by the AWS CLI: "
+            + "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, web identity, a profile, or a container or instance role.")
+            { Versions = "EtcdNet" },
         new("backup-s3-endpoint", FlagKind.Text, "", FlagGroup.Backup, FlagStatus.Built,
             "URL of an S3-compatible store such as MinIO or Ceph; Amazon S3 if empty.") { Versions = "EtcdNet" },
-        new("backup-s3-region", FlagKind.Text, "us-east-1", FlagGroup.Backup, FlagStatus.Built,
-            "Region of the bucket.") { Versions = "EtcdNet" },
+        new("backup-s3-region", FlagKind.Text, "", FlagGroup.Backup, FlagStatus.Built,
+            "Region of the bucket. If empty: AWS_REGION, AWS_DEFAULT_REGION, the AWS profile's region, or us-east-1.")
+            { Versions = "EtcdNet" },
     ];
 }

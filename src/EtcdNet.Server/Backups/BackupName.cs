@@ -24,7 +24,7 @@ public sealed partial record BackupName(string Member, DateTimeOffset Time, ulon
     }
 
     /// <summary>The backup that a file is, or that its chain began with; null for a file that is something else.</summary>
-    internal static BackupName? OfFile(string fileName) => Parse(fileName) ?? LogName.Parse(fileName)?.Chain;
+    public static BackupName? OfFile(string fileName) => Parse(fileName) ?? LogName.Parse(fileName)?.Chain;
 
     /// <summary>The file's name.</summary>
     public override string ToString() => string.Create(CultureInfo.InvariantCulture, $"{Member}_{Format(Time)}_{Cluster:x}-{Sequence}_{Revision}.db");

@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Diagnostics.CodeAnalysis;
 using System.Globalization;
 using System.Net;
 using System.Security.Cryptography;
@@ -20,7 +21,7 @@ internal sealed class S3Store : IAsyncDisposable
 {
     private static readonly XNamespace s_space = "http://s3.amazonaws.com/doc/2006-03-01/";
     private readonly WebApplication _application;
-    private readonly ConcurrentDictionary<string, SortedDictionary<int, byte[]>> _uploads = new();
+    private readonly ConcurrentDictionary<string, (string Key, SortedDictionary<int, byte[]> Parts)> _uploads = new();
     private int _uploadCount;
 
     private S3Store(X509Certificate2? certificate)
@@ -43,8 +44,11 @@ internal sealed class S3Store : IAsyncDisposable
     /// <summary>What is in the bucket, by key.</summary>
     public ConcurrentDictionary<string, byte[]> Objects { get; } = new();
 
-    /// <summary>Uploads that were neither completed nor given up.</summary>
-    public int OpenUploads => _uploads.Count;
+    /// <summary>The keys of the uploads that were neither completed nor aborted, in order.</summary>
+    public string[] OpenUploads => [.. _uploads.Values.Select(upload => upload.Key).Order(StringComparer.Ordinal)];
+
+    /// <summary>Rejects parts without a checksum, as Amazon S3 does for a bucket with Object Lock.</summary>
+    public bool HasObjectLock { get; set; }
 
     /// <summary>Answers with this code instead, when it is not 0.</summary>
     public int Refusal { get; set; }
@@ -64,6 +68,32 @@ internal sealed class S3Store : IAsyncDisposable
 
     public ValueTask DisposeAsync() => _application.DisposeAsync();
 
+    /// <summary>Starts a multipart upload and returns its ID.</summary>
+    public string StartUpload(string key)
+    {
+        string id = $"upload{Interlocked.Increment(ref _uploadCount):D4}";
+        _uploads[id] = (key, []);
+        return id;
+    }
+
+    /// <summary>Writes a response; always returns true, for use in <see cref="Before"/>.</summary>
+    public static async Task<bool> RespondAsync(HttpContext context, string body, int status = 200)
+    {
+        context.Response.StatusCode = status;
+        await context.Response.WriteAsync(body);
+        return true;
+    }
+
+    /// <summary>Writes an S3 error; always returns true, for use in <see cref="Before"/>.</summary>
+    public static async Task<bool> RejectAsync(
+        HttpContext context, int status, string code, string message, params XElement[] details)
+    {
+        context.Response.StatusCode = status;
+        await WriteAsync(
+            context, new XElement("Error", new XElement("Code", code), new XElement("Message", message), details));
+        return true;
+    }
+
     private async Task HandleAsync(HttpContext context)
     {
         HttpRequest request = context.Request;
@@ -74,16 +104,26 @@ internal sealed class S3Store : IAsyncDisposable
         bool isSigned = request.Headers.Authorization.ToString().Contains("Credential=key/", StringComparison.Ordinal);
         if (Refusal != 0 || !isSigned || path[0] != "backups")
         {
-            await RefuseAsync(context, Refusal != 0 ? Refusal : isSigned ? 404 : 403);
+            await (Refusal != 0 || !isSigned
+                ? RejectAsync(context, Refusal != 0 ? Refusal : 403, "AccessDenied", "Access Denied")
+                : RejectAsync(context, 404, "NoSuchBucket", "The specified bucket does not exist"));
             return;
         }
         string upload = request.Query["uploadId"].ToString();
         switch (request.Method)
         {
+            case "GET" when request.Query.ContainsKey("uploads"):
+                await ListUploadsAsync(context);
+                break;
             case "GET" when key.Length == 0:
                 await ListAsync(context);
                 break;
+            case "GET" when Objects[key].Length == 0 && request.Headers.Range.Count > 0:
+                await RejectAsync(context, 416, "InvalidRange", "The requested range is not satisfiable");
+                break;
             case "GET":
+                // Not an MD5 hash, as with some compatible stores.
+                context.Response.Headers.ETag = "\"opaque\"";
                 await context.Response.Body.WriteAsync(Objects[key]);
                 break;
             case "DELETE":
@@ -91,27 +131,34 @@ internal sealed class S3Store : IAsyncDisposable
                 context.Response.StatusCode = 204;
                 break;
             case "POST" when request.Query.ContainsKey("uploads"):
-                string id = $"upload{Interlocked.Increment(ref _uploadCount)}";
-                _uploads[id] = [];
+                string id = StartUpload(key);
                 await WriteAsync(context, new XElement(s_space + "InitiateMultipartUploadResult", new XElement(s_space + "UploadId", id)));
                 break;
             case "PUT":
                 await TakePartAsync(context, upload);
                 break;
             default:
-                Objects[key] = [.. _uploads[upload].Values.SelectMany(static part => part)];
+                Objects[key] = [.. _uploads[upload].Parts.Values.SelectMany(static part => part)];
                 _uploads.TryRemove(upload, out _);
                 await WriteAsync(context, new XElement(s_space + "CompleteMultipartUploadResult", new XElement(s_space + "Key", key)));
                 break;
         }
     }
 
+    [SuppressMessage("Security", "CA5351", Justification = "Content-MD5 is a checksum that the S3 protocol defines.")]
     private async Task TakePartAsync(HttpContext context, string upload)
     {
         var body = new MemoryStream();
         await context.Request.Body.CopyToAsync(body);
         byte[] part = body.ToArray();
-        _uploads[upload][int.Parse(context.Request.Query["partNumber"].ToString(), CultureInfo.InvariantCulture)] = part;
+        string checksum = context.Request.Headers.ContentMD5.ToString();
+        if (checksum.Length == 0 ? HasObjectLock : checksum != Convert.ToBase64String(MD5.HashData(part)))
+        {
+            await RejectAsync(context, 400, "InvalidRequest", "Content-MD5 is missing or wrong");
+            return;
+        }
+        int number = int.Parse(context.Request.Query["partNumber"].ToString(), CultureInfo.InvariantCulture);
+        _uploads[upload].Parts[number] = part;
         context.Response.Headers.ETag = $"\"{Convert.ToHexStringLower(SHA256.HashData(part))}\"";
     }
 
@@ -128,13 +175,33 @@ internal sealed class S3Store : IAsyncDisposable
         return WriteAsync(context, list);
     }
 
-    private static Task RefuseAsync(HttpContext context, int status)
+    /// <summary>Returns two uploads per page, to exercise paging.</summary>
+    private Task ListUploadsAsync(HttpContext context)
     {
-        context.Response.StatusCode = status;
-        return WriteAsync(context, new XElement("Error", new XElement("Code", status == 403 ? "AccessDenied" : "NoSuchBucket"), new XElement("Message", status == 403 ? "Access Denied" : "The specified bucket does not exist")));
+        string prefix = context.Request.Query["prefix"].ToString();
+        string after = context.Request.Query["upload-id-marker"].ToString();
+        (string Id, string Key)[] uploads =
+        [
+            .. _uploads.Select(static upload => (Id: upload.Key, upload.Value.Key))
+                .Where(upload => upload.Key.StartsWith(prefix, StringComparison.Ordinal))
+                .Where(upload => string.CompareOrdinal(upload.Id, after) > 0)
+                .OrderBy(static upload => upload.Id, StringComparer.Ordinal),
+        ];
+        var list = new XElement(s_space + "ListMultipartUploadsResult");
+        list.Add(new XElement(s_space + "IsTruncated", uploads.Length > 2));
+        if (uploads.Length > 2)
+        {
+            list.Add(new XElement(s_space + "NextKeyMarker", uploads[1].Key));
+            list.Add(new XElement(s_space + "NextUploadIdMarker", uploads[1].Id));
+        }
+        list.Add(uploads.Take(2).Select(static upload => new XElement(
+            s_space + "Upload",
+            new XElement(s_space + "Key", upload.Key),
+            new XElement(s_space + "UploadId", upload.Id))));
+        return WriteAsync(context, list);
     }
 
-    public static Task WriteAsync(HttpContext context, XElement answer)
+    private static Task WriteAsync(HttpContext context, XElement answer)
     {
         context.Response.ContentType = "application/xml";
         return context.Response.Body.WriteAsync(Encoding.UTF8.GetBytes(answer.ToString())).AsTask();

@@ -1,27 +1,18 @@
 using EtcdNet.Host.Backups;
-using EtcdNet.Host.Configuration;
 using EtcdNet.Server.Backups;
 using EtcdNet.Testing;
-using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.Http.Features;
 
 namespace EtcdNet.Host.Tests.Backups;
 
 /// <summary>Against a small store on the loopback interface.</summary>
 public sealed class S3TargetTests
 {
-    private static readonly Func<string, string?> s_credentials = static name => name switch
-    {
-        "AWS_ACCESS_KEY_ID" => "key",
-        "AWS_SECRET_ACCESS_KEY" => "secret",
-        "AWS_EC2_METADATA_DISABLED" => "true",
-        _ => null,
-    };
-
     [Fact]
     public async Task Files_go_in_and_out_in_parts()
     {
         await using S3Store store = await S3Store.StartAsync();
-        using var target = new S3Target(new S3Options("backups", "prod/", store.Url, "us-east-1"), s_credentials);
+        using S3Target target = TestBucket.Open(store.Url, "prod/");
         byte[] bytes = new byte[(17 << 20) + 5];
         new Random(1).NextBytes(bytes);
         foreach (string name in new[] { "a.db", "b.db", "c.db" })
@@ -39,20 +30,60 @@ public sealed class S3TargetTests
         Assert.True(bytes.AsSpan().SequenceEqual(read.ToArray()));
         await target.DeleteAsync("a.db", default);
         Assert.Equal(["prod/b.db", "prod/c.db"], store.Objects.Keys.Order(StringComparer.Ordinal));
-        Assert.Equal(0, store.OpenUploads);
+        Assert.Empty(store.OpenUploads);
+    }
+
+    [Fact]
+    public async Task A_bucket_with_Object_Lock_accepts_the_parts()
+    {
+        await using S3Store store = await S3Store.StartAsync();
+        store.HasObjectLock = true;
+        using S3Target target = TestBucket.Open(store.Url);
+        await target.SaveAsync("a.db", [1, 2, 3]);
+        Assert.Equal([1, 2, 3], store.Objects["a.db"]);
+    }
+
+    [Fact]
+    public async Task An_empty_object_is_read_as_empty()
+    {
+        await using S3Store store = await S3Store.StartAsync();
+        store.Objects["a.db"] = [];
+        using S3Target target = TestBucket.Open(store.Url);
+        await using var chunks = target.ReadAsync("a.db", default).GetAsyncEnumerator();
+        Assert.False(await chunks.MoveNextAsync());
+    }
+
+    [Theory]
+    [InlineData("", "prod/", "/backups/prod/a.db")]
+    [InlineData("/s3", "prod/", "/s3/backups/prod/a.db")]
+    [InlineData("/", "a b+c/ü/../%2F//", "/backups/a%20b%2Bc/%C3%BC/../%252F//a.db")]
+    [InlineData("", "/prod/", "/backups//prod/a.db")]
+    [InlineData("/s3", "//prod/", "/s3/backups///prod/a.db")]
+    public async Task A_key_is_sent_unchanged(string endpointPath, string prefix, string expected)
+    {
+        await using S3Store store = await S3Store.StartAsync();
+        string? path = null;
+        store.Before = context =>
+        {
+            path = context.Features.GetRequiredFeature<IHttpRequestFeature>().RawTarget;
+            return S3Store.RespondAsync(context, "");
+        };
+        using S3Target target = TestBucket.Open(store.Url + endpointPath, prefix);
+        await target.DeleteAsync("a.db", default);
+        Assert.Equal(expected, path);
     }
 
     [Fact]
     public async Task A_file_that_is_given_up_leaves_no_parts()
     {
         await using S3Store store = await S3Store.StartAsync();
-        using var target = new S3Target(new S3Options("backups", "", store.Url, "us-east-1"), s_credentials);
+        using S3Target target = TestBucket.Open(store.Url);
         await using (IBackupFile file = await target.CreateAsync("a.db", 9 << 20, default))
         {
             await file.WriteAsync(new byte[9 << 20], default);
-            Assert.Equal(1, store.OpenUploads);
+            Assert.Single(store.OpenUploads);
         }
-        Assert.Equal(0, store.OpenUploads);
+        Assert.Empty(store.OpenUploads);
         Assert.Empty(store.Objects);
     }
 
@@ -69,7 +100,7 @@ public sealed class S3TargetTests
             return true;
         };
         var time = new ManualTimeProvider();
-        using var target = new S3Target(new S3Options("backups", "", store.Url, "us-east-1"), s_credentials, time);
+        using S3Target target = TestBucket.Open(store.Url, time: time);
         await using IAsyncEnumerator<ReadOnlyMemory<byte>> pieces = target.ReadAsync("a.db", default).GetAsyncEnumerator();
         Assert.True(await pieces.MoveNextAsync());
         Task<bool> next = pieces.MoveNextAsync().AsTask();
@@ -83,7 +114,7 @@ public sealed class S3TargetTests
     {
         await using S3Store store = await S3Store.StartAsync();
         store.Refusal = 403;
-        using var target = new S3Target(new S3Options("backups", "", store.Url, "us-east-1"), s_credentials);
+        using S3Target target = TestBucket.Open(store.Url);
         IOException error = await Assert.ThrowsAsync<IOException>(() => target.ListAsync(default));
         Assert.Equal("cannot list in s3://backups/: Access Denied (AccessDenied, 403)", error.Message);
     }
@@ -94,12 +125,13 @@ public sealed class S3TargetTests
     public async Task A_full_store_is_recognized(int status, string code)
     {
         await using S3Store store = await RespondingAsync(status, $"<Error><Code>{code}</Code></Error>");
-        using var target = new S3Target(new S3Options("backups", "", store.Url, "us-east-1"), s_credentials);
+        using S3Target target = TestBucket.Open(store.Url);
         await Assert.ThrowsAsync<DestinationFullException>(() => target.CreateAsync("a.db", 1, default));
     }
 
     [Theory]
     [InlineData("<html>Please sign in</html>", "the response is not an S3 listing")]
+    [InlineData("<html><br>Please sign in</html>", "the response is not valid for this request")]
     [InlineData(
         "<ListBucketResult><Key>x</Key><IsTruncated>true</IsTruncated>"
             + "<NextContinuationToken>t</NextContinuationToken></ListBucketResult>",
@@ -107,7 +139,7 @@ public sealed class S3TargetTests
     public async Task An_invalid_listing_is_an_error(string page, string reason)
     {
         await using S3Store store = await RespondingAsync(200, page);
-        using var target = new S3Target(new S3Options("backups", "prod/", store.Url, "us-east-1"), s_credentials);
+        using S3Target target = TestBucket.Open(store.Url, "prod/");
         IOException error = await Assert.ThrowsAsync<IOException>(() => target.ListAsync(default));
         Assert.EndsWith(reason, error.Message, StringComparison.Ordinal);
     }
@@ -115,12 +147,7 @@ public sealed class S3TargetTests
     private static async Task<S3Store> RespondingAsync(int status, string body)
     {
         S3Store store = await S3Store.StartAsync();
-        store.Before = async context =>
-        {
-            context.Response.StatusCode = status;
-            await context.Response.WriteAsync(body);
-            return true;
-        };
+        store.Before = context => S3Store.RespondAsync(context, body, status);
         return store;
     }
 }

@@ -1,0 +1,146 @@
+using System.Net;
+using Amazon.S3;
+using Amazon.S3.Model;
+using EtcdNet.Server.Backups;
+using Serilog;
+
+namespace EtcdNet.Host.Backups.S3;
+
+/// <summary>
+/// Aborts the multipart uploads that a crash or an outage left behind, because their parts take space indefinitely.
+/// Only uploads with this member's name and cluster ID are aborted: other members may be uploading to the same prefix.
+/// </summary>
+/// <param name="connection">The bucket.</param>
+/// <param name="time">The clock.</param>
+/// <param name="log">The log of the process.</param>
+internal sealed class StaleUploads(S3Connection connection, TimeProvider time, ILogger log)
+{
+    private static readonly TimeSpan s_cleanupTimeout = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan s_retryInterval = TimeSpan.FromHours(1);
+
+    private readonly Lock _lock = new();
+
+    // A backup and a log file can be in flight at the same time.
+    private readonly HashSet<string> _activeKeys = [];
+
+    // True at first, because the previous process may have crashed.
+    private bool _mayExist = true;
+    private long? _failedAt;
+    private bool _hasWarned;
+
+    /// <summary>Protects a key from the cleanup. Must be called before its upload is initiated.</summary>
+    public void Begin(string key)
+    {
+        lock (_lock)
+            _activeKeys.Add(key);
+    }
+
+    /// <summary>Records that an upload has ended.</summary>
+    /// <param name="key">The key of the upload.</param>
+    /// <param name="mayRemain">The store may still have the upload.</param>
+    public void End(string key, bool mayRemain)
+    {
+        lock (_lock)
+        {
+            _activeKeys.Remove(key);
+            _mayExist |= mayRemain;
+        }
+    }
+
+    /// <summary>Aborts one upload. Succeeds if the upload no longer exists.</summary>
+    /// <exception cref="IOException">The request failed.</exception>
+    public Task AbortAsync(string key, string id, CancellationToken cancellation) =>
+        connection.RunAsync("abort an upload", async (client, token) =>
+        {
+            try
+            {
+                return await client.AbortMultipartUploadAsync(connection.Bucket, key, id, token).ConfigureAwait(false);
+            }
+            catch (AmazonS3Exception error) when (error.StatusCode == HttpStatusCode.NotFound)
+            {
+                return null;
+            }
+        }, cancellation);
+
+    /// <summary>Aborts stale uploads if there may be any. A failure is logged and retried later.</summary>
+    /// <param name="next">The name of the file that is written next, which identifies the member and cluster.</param>
+    /// <param name="cancellation">Cancels the cleanup.</param>
+    public async Task CleanUpAsync(string next, CancellationToken cancellation)
+    {
+        if (BackupName.OfFile(next) is not { } owner || !TryStartCleanup())
+            return;
+        using var timeout = new CancellationTokenSource(s_cleanupTimeout, time);
+        using var either = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, cancellation);
+        try
+        {
+            await AbortAllAsync(owner, either.Token).ConfigureAwait(false);
+        }
+        catch (Exception error) when (error is IOException or OperationCanceledException)
+        {
+            cancellation.ThrowIfCancellationRequested();
+            Postpone(error is IOException ? error.Message : $"not finished in {s_cleanupTimeout.TotalSeconds} seconds");
+        }
+    }
+
+    private bool TryStartCleanup()
+    {
+        lock (_lock)
+        {
+            if (!_mayExist || (_failedAt is { } failedAt && time.GetElapsedTime(failedAt) < s_retryInterval))
+                return false;
+            _mayExist = false;
+            return true;
+        }
+    }
+
+    private void Postpone(string reason)
+    {
+        lock (_lock)
+        {
+            (_mayExist, _failedAt) = (true, time.GetTimestamp());
+            if (_hasWarned)
+                return;
+            _hasWarned = true;
+        }
+        log.ForContext("target", connection.Location).ForContext("error", reason).Warning(
+            "failed to clean up stale multipart uploads; backups are not affected, but allow "
+            + "s3:ListBucketMultipartUploads and s3:AbortMultipartUpload, or add a lifecycle rule to the bucket");
+    }
+
+    private async Task AbortAllAsync(BackupName owner, CancellationToken cancellation)
+    {
+        var request = new ListMultipartUploadsRequest
+        {
+            BucketName = connection.Bucket,
+            Prefix = $"{connection.Prefix}{owner.Member}_",
+        };
+        var markers = new HashSet<(string?, string?)>();
+        ListMultipartUploadsResponse page;
+        do
+        {
+            page = await connection.RunAsync(
+                "list uploads", (client, token) => client.ListMultipartUploadsAsync(request, token), cancellation)
+                .ConfigureAwait(false);
+            foreach (var upload in (page.MultipartUploads ?? []).Where(upload => IsStale(upload.Key, owner)))
+            {
+                await AbortAsync(upload.Key, upload.UploadId, cancellation).ConfigureAwait(false);
+                log.ForContext("target", connection.Location).ForContext("file", upload.Key[connection.Prefix.Length..])
+                    .Information("aborted a stale multipart upload");
+            }
+            (request.KeyMarker, request.UploadIdMarker) = (page.NextKeyMarker, page.NextUploadIdMarker);
+        }
+        while (page.IsTruncated == true && markers.Add((page.NextKeyMarker, page.NextUploadIdMarker)));
+    }
+
+    private bool IsStale(string? key, BackupName owner)
+    {
+        if (key is null || !key.StartsWith(connection.Prefix, StringComparison.Ordinal)
+            || BackupName.OfFile(key[connection.Prefix.Length..]) is not { } name
+            || (name.Member, name.Cluster) != (owner.Member, owner.Cluster))
+        {
+            return false;
+        }
+        lock (_lock)
+            return !_activeKeys.Contains(key);
+    }
+}
