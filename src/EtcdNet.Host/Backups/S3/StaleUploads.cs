@@ -114,22 +114,53 @@ internal sealed class StaleUploads(S3Connection connection, TimeProvider time, I
             BucketName = connection.Bucket,
             Prefix = $"{connection.Prefix}{owner.Member}_",
         };
-        var markers = new HashSet<(string?, string?)>();
-        ListMultipartUploadsResponse page;
-        do
+        ListMultipartUploadsResponse page = await ListAsync(request, cancellation).ConfigureAwait(false);
+        if (page.MultipartUploads is null or [])
         {
-            page = await connection.RunAsync(
-                "list uploads", (client, token) => client.ListMultipartUploadsAsync(request, token), cancellation)
-                .ConfigureAwait(false);
-            foreach (var upload in (page.MultipartUploads ?? []).Where(upload => IsStale(upload.Key, owner)))
-            {
-                await AbortAsync(upload.Key, upload.UploadId, cancellation).ConfigureAwait(false);
-                log.ForContext("target", connection.Location).ForContext("file", upload.Key[connection.Prefix.Length..])
-                    .Information("aborted a stale multipart upload");
-            }
-            (request.KeyMarker, request.UploadIdMarker) = (page.NextKeyMarker, page.NextUploadIdMarker);
+            page = await ListWithoutPrefixAsync(cancellation).ConfigureAwait(false);
+            await AbortListedAsync(page, owner, cancellation).ConfigureAwait(false);
+            return;
         }
-        while (page.IsTruncated == true && markers.Add((page.NextKeyMarker, page.NextUploadIdMarker)));
+        var markers = new HashSet<(string?, string?)>();
+        while (true)
+        {
+            await AbortListedAsync(page, owner, cancellation).ConfigureAwait(false);
+            if (page.IsTruncated != true || !markers.Add((page.NextKeyMarker, page.NextUploadIdMarker)))
+                return;
+            (request.KeyMarker, request.UploadIdMarker) = (page.NextKeyMarker, page.NextUploadIdMarker);
+            page = await ListAsync(request, cancellation).ConfigureAwait(false);
+        }
+    }
+
+    private Task<ListMultipartUploadsResponse> ListAsync(
+        ListMultipartUploadsRequest request, CancellationToken cancellation) =>
+        connection.RunAsync(
+            "list uploads", (client, token) => client.ListMultipartUploadsAsync(request, token), cancellation);
+
+    /// <summary>MinIO treats a prefix as a complete key. Without a prefix it returns all uploads on one page.</summary>
+    private async Task<ListMultipartUploadsResponse> ListWithoutPrefixAsync(CancellationToken cancellation)
+    {
+        try
+        {
+            var request = new ListMultipartUploadsRequest { BucketName = connection.Bucket };
+            return await ListAsync(request, cancellation).ConfigureAwait(false);
+        }
+        catch (IOException)
+        {
+            // A policy may restrict listings to the prefix.
+            return new ListMultipartUploadsResponse();
+        }
+    }
+
+    private async Task AbortListedAsync(
+        ListMultipartUploadsResponse page, BackupName owner, CancellationToken cancellation)
+    {
+        foreach (var upload in (page.MultipartUploads ?? []).Where(upload => IsStale(upload.Key, owner)))
+        {
+            await AbortAsync(upload.Key, upload.UploadId, cancellation).ConfigureAwait(false);
+            log.ForContext("target", connection.Location).ForContext("file", upload.Key[connection.Prefix.Length..])
+                .Information("aborted a stale multipart upload");
+        }
     }
 
     private bool IsStale(string? key, BackupName owner)

@@ -45,6 +45,20 @@ public sealed class StaleUploadsTests
     }
 
     [Fact]
+    public async Task Uploads_are_found_in_a_store_that_cannot_list_them_by_prefix()
+    {
+        await using S3Store store = await S3Store.StartAsync();
+        store.StartUpload("prod/" + Backup(1));
+        store.StartUpload("test/" + Backup(1));
+        store.Before = async context =>
+            context.Request.Query.ContainsKey("prefix")
+            && await S3Store.RespondAsync(context, "<ListMultipartUploadsResult/>");
+        using S3Target target = TestBucket.Open(store.Url, "prod/", _time, _log.Logger);
+        await target.SaveAsync(Backup(2), [1]);
+        Assert.Equal(["test/" + Backup(1)], store.OpenUploads);
+    }
+
+    [Fact]
     public async Task Uploads_are_not_listed_for_every_file()
     {
         await using S3Store store = await S3Store.StartAsync();
