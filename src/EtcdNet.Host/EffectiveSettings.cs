@@ -42,6 +42,7 @@ internal static class EffectiveSettings
         ("auto-compaction-mode", options.AutoCompaction.Revisions > 0 ? "revision" : "periodic"),
         ("auto-compaction-retention", options.AutoCompaction.Revisions > 0 ? (object)options.AutoCompaction.Revisions : options.AutoCompaction.Period),
         ("downgrade-check-interval", options.DowngradeCheckTime),
+        ("etcdnet-transport", options.Transport.Name),
     ];
 
     private static string[] Texts(IEnumerable<EtcdUrl> urls) => [.. urls.Select(static url => url.Text)];

@@ -38,7 +38,7 @@ internal sealed class GatewayServer : IAsyncDisposable
         _certificate = X509Certificate2.CreateFromPemFile(certificateFile, keyFile);
         var tls = new HttpsConnectionAdapterOptions { ServerCertificate = _certificate };
         _host = new GrpcHost(
-            new GrpcServerOptions { ShutdownGrace = TimeSpan.Zero },
+            TestTransport.Options with { ShutdownGrace = TimeSpan.Zero },
             [
                 new GrpcEndpoint { Address = new IPEndPoint(IPAddress.Loopback, 0) },
                 new GrpcEndpoint { Address = new IPEndPoint(IPAddress.Loopback, 0), Tls = tls },
