@@ -1,4 +1,6 @@
 using System.Diagnostics;
+using System.IO.Pipelines;
+using System.Runtime.CompilerServices;
 using System.Security.Cryptography.X509Certificates;
 using EtcdNet.Grpc.Hosting;
 using EtcdNet.Grpc.Transport;
@@ -23,11 +25,11 @@ public sealed class GrpcCall : IServiceProvidersFeature, IServiceProvider
     private readonly TimeSpan? _timeout;
     private readonly WorkQueues _queues;
     private readonly IHeaderDictionary _headers;
+    private readonly IHttpRequestLifetimeFeature _lifetime;
     private volatile HttpContext? _http;
     private ServerCallContext? _context;
-    private volatile bool _hasBegun;
+    private Status? _rejection;
     private CancellationTokenSource? _ended;
-    private CancellationTokenRegistration _deadline;
     private GrpcOutput? _output;
     private volatile bool _hasLeft;
 
@@ -35,6 +37,8 @@ public sealed class GrpcCall : IServiceProvidersFeature, IServiceProvider
     {
         (_host, Method, _http, _timeout) = (host, method, http, timeout);
         _headers = http.Request.Headers;
+        // HttpContext caches its features without a lock, and any thread may ask for the token.
+        _lifetime = http.Features.GetRequiredFeature<IHttpRequestLifetimeFeature>();
         _queues = host.Options.Transport.CurrentQueues;
         if (IsStream)
             Ended();
@@ -65,8 +69,8 @@ public sealed class GrpcCall : IServiceProvidersFeature, IServiceProvider
         get
         {
             // Later it would be the token of another call.
-            HttpContext http = Http;
-            return EndsByItself ? Ended().Token : http.RequestAborted;
+            ThrowIfEnded();
+            return EndsByItself ? Ended().Token : _lifetime.RequestAborted;
         }
     }
 
@@ -102,6 +106,9 @@ public sealed class GrpcCall : IServiceProvidersFeature, IServiceProvider
     /// <summary>Whether part of a message has been sent, and the rest has not.</summary>
     internal bool IsTorn => _output is { Missing: > 0 };
 
+    /// <summary>Whether the stream was reset or the connection has closed.</summary>
+    internal bool IsAborted => _lifetime.RequestAborted.IsCancellationRequested;
+
     private bool IsOverdue => TimeLeft <= TimeSpan.Zero;
 
     private bool IsStream => Method.Kind != MethodType.Unary;
@@ -124,44 +131,54 @@ public sealed class GrpcCall : IServiceProvidersFeature, IServiceProvider
 
     /// <summary>Finds out why the package rejected a message. Null if the client has gone.</summary>
     internal Status? FindRequestFault() =>
-        Http.RequestAborted.IsCancellationRequested ? null : RequestFault.Find(Http, _host.Options.MaxReceiveMessageSize);
+        IsAborted ? null : RequestFault.Find(Http, _host.Options.MaxReceiveMessageSize);
 
     object? IServiceProvider.GetService(Type serviceType) => serviceType == typeof(GrpcCall) ? this : null;
 
     /// <summary>What it means that there is nothing more to read of a stream's requests. Null: the client has left, and the call is cancelled.</summary>
     internal Exception? ReadingBroke(Exception error)
     {
-        if (_host.IsStopping || (error is OperationCanceledException && !Http.RequestAborted.IsCancellationRequested))
+        if (_host.IsStopping || (error is OperationCanceledException && !IsAborted))
             return error as OperationCanceledException ?? new OperationCanceledException("the client's stream broke", error);
         _hasLeft = true;
         _ended?.Cancel();
         return null;
     }
 
-    /// <summary>Ends the package's wait for more of the request.</summary>
-    internal void CancelPendingRead()
+    /// <summary>
+    /// Waits until the client has sent all of a single request. The package would decompress and parse the message as
+    /// soon as it arrives and then hold the result, which can be far larger, for as long as the stream stays open.
+    /// </summary>
+    /// <returns>False if the call was rejected instead.</returns>
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
+    internal async ValueTask<bool> AwaitRequestAsync()
     {
         try
         {
-            _http?.Request.BodyReader.CancelPendingRead();
+            PipeReader body = Http.Request.BodyReader;
+            while (_rejection is null)
+            {
+                if (!body.TryRead(out ReadResult read))
+                    read = await body.ReadAsync(Cancellation).ConfigureAwait(false);
+                if (!read.IsCompleted)
+                    _rejection = RequestFault.OfIncomplete(read.Buffer, _host.Options.MaxReceiveMessageSize);
+                body.AdvanceTo(read.Buffer.Start, read.Buffer.End);
+                if (read.IsCompleted)
+                    return true;
+            }
         }
         catch (Exception error) when (error is IOException or InvalidOperationException or OperationCanceledException)
         {
-            // Kestrel throws if the stream was reset, which ends the read too.
+            _rejection = EndedFromOutside(error) ?? new Status(StatusCode.Cancelled, GrpcTexts.Canceled);
         }
-    }
-
-    /// <summary>If the package is still waiting for the request, it may do so until the deadline.</summary>
-    internal void AwaitRequest()
-    {
-        if (_timeout is not null && !_hasBegun)
-            _deadline = Ended().Token.UnsafeRegister(static call => ((GrpcCall)call!).StopReading(), this);
+        StatusFields.Reject(Http.Response, _rejection.Value);
+        return false;
     }
 
     /// <summary>The package has read what the handler needs to begin.</summary>
     internal void Enter(ServerCallContext context, IServerStreamWriter<OutgoingMessage>? responses)
     {
-        (_context, _hasBegun) = (context, true);
+        _context = context;
         if (responses is not null)
             _output = new GrpcOutput(this, responses, _host.Observer);
         // The timer may not have come to it yet.
@@ -191,17 +208,15 @@ public sealed class GrpcCall : IServiceProvidersFeature, IServiceProvider
         Status status = EndedFromOutside(error) ?? _host.StatusOf(Method, error);
         // The client must not take part of a message for the whole.
         if (IsTorn)
-            Http.Abort();
+            _lifetime.Abort();
         return status;
     }
 
     /// <summary>Tells how the call ended and lets go of the request.</summary>
     internal void End()
     {
-        Status status = _context?.Status ?? NeverBegun();
+        Status status = _rejection ?? _context?.Status ?? NeverBegun();
         _host.Observer?.CallHandled(this, (GrpcStatusCode)status.StatusCode, status.Detail ?? "", Stopwatch.GetElapsedTime(_startedAt));
-        // Waits for one that is under way: the request's objects are those of the next one from here on.
-        _deadline.Dispose();
         _ended?.Dispose();
         _http = null;
     }
@@ -212,7 +227,7 @@ public sealed class GrpcCall : IServiceProvidersFeature, IServiceProvider
         if (Volatile.Read(ref _ended) is { } known)
             return known;
         CancellationToken stopping = Method.IsLongLived ? _host.Stopping : default;
-        var made = CancellationTokenSource.CreateLinkedTokenSource(Http.RequestAborted, stopping);
+        var made = CancellationTokenSource.CreateLinkedTokenSource(_lifetime.RequestAborted, stopping);
         TimeSpan? left = TimeLeft;
         if (left <= TimeSpan.Zero)
             made.Cancel();
@@ -224,19 +239,12 @@ public sealed class GrpcCall : IServiceProvidersFeature, IServiceProvider
         return first;
     }
 
-    /// <summary>The deadline has passed while the package waits for the request.</summary>
-    private void StopReading()
-    {
-        if (!_hasBegun && IsOverdue)
-            CancelPendingRead();
-    }
-
     /// <summary>Whatever a handler throws once its call has been ended from outside is a consequence of that.</summary>
     private Status? EndedFromOutside(Exception error)
     {
         if (IsOverdue)
             return new Status(StatusCode.DeadlineExceeded, GrpcTexts.DeadlineExceeded, error);
-        if (_hasLeft || Http.RequestAborted.IsCancellationRequested)
+        if (_hasLeft || IsAborted)
             return new Status(StatusCode.Cancelled, GrpcTexts.Canceled, error);
         // Never Canceled: Go clients of etcd retry every call that ends with it, even a write that was applied.
         if (_host.IsStopping && (Method.IsLongLived || error is OperationCanceledException))
@@ -251,9 +259,7 @@ public sealed class GrpcCall : IServiceProvidersFeature, IServiceProvider
         // With an exception it is ours (see GrpcMethod), but for Unknown: that is the package's for what it did not expect.
         if (status.DebugException is not null && status.StatusCode != StatusCode.Unknown)
             return status;
-        Status fault = IsOverdue
-            ? new Status(StatusCode.DeadlineExceeded, GrpcTexts.DeadlineExceeded)
-            : FindRequestFault() ?? new Status(StatusCode.Cancelled, GrpcTexts.Canceled);
+        Status fault = FindRequestFault() ?? new Status(StatusCode.Cancelled, GrpcTexts.Canceled);
         StatusFields.WriteHeaders(Http.Response, fault);
         return fault;
     }

@@ -170,7 +170,8 @@ public sealed class GrpcHost : IAsyncDisposable
         // Proxies and TLS terminators send a scheme and a host of their own; nothing here reads either.
         kestrel.AllowAlternateSchemes = true;
         kestrel.AllowHostHeaderOverride = true;
-        KestrelLimits.Apply(kestrel.Limits, _options);
+        KestrelLimits.Apply(kestrel.Limits, _options.ReadTimeout);
+        _transport.Configure(kestrel.Limits);
         foreach (var listener in _listeners)
             Listen(kestrel, listener);
     }

@@ -13,7 +13,7 @@ namespace EtcdNet.Grpc;
 /// </summary>
 public sealed class GrpcOutput : IBufferWriter<byte>
 {
-    /// <summary>The package flushes with a token that resets the stream, and the client would get no status.</summary>
+    /// <summary>Only <see cref="FlushAsync"/> flushes, so that several messages can be sent together.</summary>
     private static readonly WriteOptions s_withoutFlush = new(WriteFlags.BufferHint);
 
     private readonly GrpcCall _call;
@@ -92,9 +92,11 @@ public sealed class GrpcOutput : IBufferWriter<byte>
     /// <exception cref="OperationCanceledException">The token was cancelled.</exception>
     public ValueTask FlushAsync(CancellationToken cancellation)
     {
-        ValueTask<FlushResult> flushing = _call.Http.Response.BodyWriter.FlushAsync(cancellation);
+        PipeWriter body = _call.Http.Response.BodyWriter;
+        // Kestrel resets the stream when the token of a flush is cancelled, and the client would get no status.
+        ValueTask<FlushResult> flushing = body.FlushAsync(CancellationToken.None);
         if (!flushing.IsCompletedSuccessfully)
-            return AwaitAsync(flushing, cancellation);
+            return AwaitAsync(body, flushing, cancellation);
         _ = flushing.Result;
         // The transports silently discard the bytes for a client that has gone.
         cancellation.ThrowIfCancellationRequested();
@@ -118,7 +120,7 @@ public sealed class GrpcOutput : IBufferWriter<byte>
         {
             await _responses.WriteAsync(_message).ConfigureAwait(false);
         }
-        catch (InvalidOperationException error) when (_call.Http.RequestAborted.IsCancellationRequested)
+        catch (InvalidOperationException error) when (_call.IsAborted)
         {
             Missing = 0;
             throw new OperationCanceledException("the client has gone", error, _call.Cancellation);
@@ -127,9 +129,23 @@ public sealed class GrpcOutput : IBufferWriter<byte>
         _observer?.MessageSent(_call.Method, size);
     }
 
-    private static async ValueTask AwaitAsync(ValueTask<FlushResult> flushing, CancellationToken cancellation)
+    private static async ValueTask AwaitAsync(
+        PipeWriter body, ValueTask<FlushResult> flushing, CancellationToken cancellation)
     {
-        await flushing.ConfigureAwait(false);
+        using (cancellation.UnsafeRegister(static body => CancelFlush((PipeWriter)body!), body))
+            await flushing.ConfigureAwait(false);
         cancellation.ThrowIfCancellationRequested();
+    }
+
+    private static void CancelFlush(PipeWriter body)
+    {
+        try
+        {
+            body.CancelPendingFlush();
+        }
+        catch (Exception error) when (error is IOException or InvalidOperationException or OperationCanceledException)
+        {
+            // The stream has ended, and so has the flush.
+        }
     }
 }

@@ -63,8 +63,20 @@ public sealed class GrpcStreamReader<T>
         if (_pending is not Task pending)
             return;
         if (!pending.IsCompleted)
-            _call.CancelPendingRead();
+            CancelPendingRead();
         await pending.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    }
+
+    private void CancelPendingRead()
+    {
+        try
+        {
+            _call.Http.Request.BodyReader.CancelPendingRead();
+        }
+        catch (Exception error) when (error is IOException or InvalidOperationException or OperationCanceledException)
+        {
+            // Kestrel throws if the stream was reset, which ends the read too.
+        }
     }
 
     /// <summary>The first read that waits, fails or finds the end stays pending for the next call.</summary>

@@ -42,6 +42,24 @@ public sealed class AuthorityTests
         Assert.Equal(1, (await client.ReadRangeAsync(3)).Header.Revision);
     }
 
+    /// <summary>This is how Python and C++ clients name a unix socket.</summary>
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task An_authority_with_a_literal_name_is_served(bool huffman)
+    {
+        await using var host = await EchoHost.StartAsync();
+        using var client = await RawHttp2.ConnectAsync(host.Port);
+        byte[] block =
+        [
+            0x83, 0x86, 0x04, .. RawHttp2.PlainString(EchoHost.Range),
+            0x40, .. huffman ? RawHttp2.HuffmanString(":authority") : RawHttp2.PlainString(":authority"),
+            .. RawHttp2.PlainString("run%2Fetcd.sock"), 0x0f, 0x10, .. RawHttp2.PlainString("application/grpc"),
+        ];
+        await client.SendAsync(Headers(block), Data(1));
+        Assert.Equal(1, (await client.ReadRangeAsync(1)).Header.Revision);
+    }
+
     [Fact]
     public async Task Padding_and_priority_are_stepped_over()
     {

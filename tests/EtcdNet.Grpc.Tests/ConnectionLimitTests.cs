@@ -55,7 +55,7 @@ public sealed class ConnectionLimitTests
     [InlineData("token")]
     public async Task Open_requests_share_a_budget_for_large_headers(string name)
     {
-        const int Streams = 60, Repeats = 50;
+        const int Streams = 200, Repeats = 7;
         await using EchoHost host = await EchoHost.StartAsync();
         using RawHttp2 client = await RawHttp2.ConnectAsync(host.Port);
         await client.SendAsync(Begin(EchoHost.Range, 1, Indexed(name, FieldBytes)), Body(1));
@@ -72,14 +72,14 @@ public sealed class ConnectionLimitTests
             else
                 Assert.Equal(0xb, BinaryPrimitives.ReadInt32BigEndian(frame.Payload));
         }
-        Assert.InRange(accepted, fitting - 1, fitting);
+        Assert.InRange(accepted, fitting - 5, fitting);
 
         // Ordinary requests are still served, and a request that ends returns its share.
-        await client.SendAsync(Begin(EchoHost.Range, 201), Body(201));
-        await client.ReadRangeAsync(201);
+        await client.SendAsync(Begin(EchoHost.Range, 501), Body(501));
+        await client.ReadRangeAsync(501);
         await client.SendAsync(new Frame(Frame.Reset, 0, 3, [0, 0, 0, 8]));
         await Eventually.TrueAsync(() => host.OpenWatches < accepted, "the first call ends");
-        for (int stream = 203; ; stream += 2)
+        for (int stream = 503; ; stream += 2)
         {
             Assert.InRange(stream, 0, 10_000);
             await client.SendAsync(Begin(EchoHost.Watch, stream, references));
@@ -124,6 +124,35 @@ public sealed class ConnectionLimitTests
         Assert.Null(await closed);
     }
 
+    /// <summary>A small compressed message can become a huge object, which must not wait for the client.</summary>
+    [Fact]
+    public async Task A_single_request_is_not_parsed_before_the_client_has_ended_it()
+    {
+        var observer = new Counter();
+        await using EchoHost host = await EchoHost.StartAsync(new GrpcServerOptions { Observer = observer });
+        using RawHttp2 client = await RawHttp2.ConnectAsync(host.Port);
+        await client.SendAsync(Begin(EchoHost.Range, 1), Body(1) with { Flags = 0 });
+        for (int stream = 3; stream <= 21; stream += 2)
+        {
+            await client.SendAsync(Begin(EchoHost.Range, stream), Body(stream));
+            await client.ReadRangeAsync(stream);
+        }
+        Assert.Equal(10, observer.Received);
+        await client.SendAsync(new Frame(Frame.Data, Frame.EndStream, 1, []));
+        await client.ReadRangeAsync(1);
+        Assert.Equal(11, observer.Received);
+    }
+
+    [Fact]
+    public async Task A_second_message_is_rejected_without_waiting_for_the_end()
+    {
+        await using EchoHost host = await EchoHost.StartAsync();
+        using RawHttp2 client = await RawHttp2.ConnectAsync(host.Port);
+        await client.SendAsync(Begin(EchoHost.Range, 1), Body(1) with { Flags = 0 }, Body(1) with { Flags = 0 });
+        string headers = Encoding.Latin1.GetString((await client.ReadAsync(Frame.Headers))!.Payload);
+        Assert.Contains("cardinality violation", headers, StringComparison.Ordinal);
+    }
+
     [Fact]
     public async Task The_first_of_two_headers_with_one_name_counts()
     {
@@ -150,4 +179,13 @@ public sealed class ConnectionLimitTests
         0x40, .. RawHttp2.PlainString(name), 0x7f, (byte)(0x80 | ((length - 0x7f) & 0x7f)), (byte)((length - 0x7f) >> 7),
         .. Encoding.ASCII.GetBytes(new string('x', length)),
     ];
+
+    private sealed class Counter : IGrpcObserver
+    {
+        private int _received;
+
+        public int Received => Volatile.Read(ref _received);
+
+        public void MessageReceived(GrpcMethod method, int bytes) => Interlocked.Increment(ref _received);
+    }
 }

@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using System.Net;
 using EtcdNet.Protocol.Etcdserverpb;
 using Google.Protobuf;
+using Grpc.Core;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 
@@ -147,6 +148,29 @@ public sealed class StreamEndTests
         goOn.SetResult();
         Assert.Null(await second.ReadAsync(WatchResponse.Parser).InTimeAsync());
         Assert.All([late, .. others], static error => Assert.IsType<ObjectDisposedException>(error));
+    }
+
+    [Fact]
+    public async Task A_stream_that_is_cancelled_while_it_waits_for_a_slow_client_still_gets_its_status()
+    {
+        var cancelled = new TaskCompletionSource();
+        await using GrpcHost host = await StartAsync(async (_, call) =>
+        {
+            using var lost = new CancellationTokenSource();
+            var message = new WatchResponse { CancelReason = new string('x', 1 << 20) };
+            Task writing = call.Output.WriteAsync(message, lost.Token).AsTask();
+            Assert.False(writing.IsCompleted);
+            await lost.CancelAsync();
+            await Assert.ThrowsAnyAsync<OperationCanceledException>(() => writing);
+            cancelled.SetResult();
+            throw new RpcException(new Status(StatusCode.Unavailable, "no leader"));
+        });
+        using var client = new GrpcClient(Url(host));
+        using GrpcStream stream = await client.OpenAsync(Path).InTimeAsync();
+        await cancelled.Task.WaitAsync(TimeSpan.FromSeconds(30));
+        Assert.NotNull(await stream.ReadAsync(WatchResponse.Parser).InTimeAsync());
+        Assert.Null(await stream.ReadAsync(WatchResponse.Parser).InTimeAsync());
+        Assert.Equal((14, "no leader"), (stream.Status().Code, stream.Status().Text));
     }
 
     /// <summary>Whether the requests came whole makes no difference.</summary>

@@ -30,10 +30,8 @@ internal sealed class Calls(HostState host, MethodTable methods)
         http.Features.Set<IServiceProvidersFeature>(call);
         try
         {
-            Task running = endpoint(http);
-            if (!running.IsCompleted)
-                call.AwaitRequest();
-            await running.ConfigureAwait(false);
+            if (call.Method.Kind == MethodType.DuplexStreaming || await call.AwaitRequestAsync().ConfigureAwait(false))
+                await endpoint(http).ConfigureAwait(false);
         }
         catch (Exception error) when (error is InvalidOperationException or IOException or OperationCanceledException)
         {
@@ -47,8 +45,7 @@ internal sealed class Calls(HostState host, MethodTable methods)
 
     private static Task Refuse(HttpContext http, Status refusal)
     {
-        http.Response.ContentType = GrpcApplication.ContentType;
-        StatusFields.WriteHeaders(http.Response, refusal);
+        StatusFields.Reject(http.Response, refusal);
         return Task.CompletedTask;
     }
 

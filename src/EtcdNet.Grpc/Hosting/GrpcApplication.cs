@@ -85,9 +85,8 @@ internal sealed class GrpcApplication(Calls calls, GrpcLoopback loopback, Reques
     private static void RefuseContentType(HttpResponse response, string contentType)
     {
         response.StatusCode = StatusCodes.Status415UnsupportedMediaType;
-        response.ContentType = ContentType;
         string text = $"invalid gRPC request content-type \"{ClientText.Shorten(contentType)}\"";
-        StatusFields.WriteHeaders(response, new Status(StatusCode.InvalidArgument, text));
+        StatusFields.Reject(response, new Status(StatusCode.InvalidArgument, text));
     }
 
     private Task FallBackAsync(Request context)

@@ -15,6 +15,17 @@ internal static class RequestFault
 
     private static readonly Status NotCompressed = new(StatusCode.Internal, "grpc: compressed flag set with identity or empty encoding");
 
+    private static readonly Status s_secondMessage =
+        new(StatusCode.Internal, "cardinality violation: received multiple request messages for a unary RPC");
+
+    /// <summary>The reason to reject a single request before all of it has arrived, or null.</summary>
+    public static Status? OfIncomplete(in ReadOnlySequence<byte> received, int maxSize)
+    {
+        if (MessagePrefix.Read(received) is not { } prefix)
+            return null;
+        return Of(prefix, maxSize) ?? (received.Length - MessagePrefix.Size > prefix.Length ? s_secondMessage : null);
+    }
+
     /// <summary>What the beginning of a message says, or null.</summary>
     private static Status? Of(MessagePrefix prefix, int maxSize)
     {
@@ -59,8 +70,6 @@ internal static class RequestFault
             return fault;
         if (left.Length - MessagePrefix.Size < prefix.Length)
             return Truncated;
-        return prefix.Flag == 1
-            ? NotCompressed
-            : new(StatusCode.Internal, "cardinality violation: received multiple request messages for a unary RPC");
+        return prefix.Flag == 1 ? NotCompressed : s_secondMessage;
     }
 }

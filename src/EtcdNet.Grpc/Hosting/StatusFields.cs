@@ -12,6 +12,13 @@ internal static class StatusFields
     // The others are escaped.
     private static readonly SearchValues<char> s_plain = SearchValues.Create([.. Enumerable.Range(' ', '~' - ' ' + 1).Select(static c => (char)c).Where(static c => c != '%')]);
 
+    /// <summary>Responds to a call that the package has not seen.</summary>
+    public static void Reject(HttpResponse response, Status status)
+    {
+        response.ContentType = GrpcApplication.ContentType;
+        Write(response.Headers, status);
+    }
+
     /// <summary>For a call that is refused before it has an answer.</summary>
     public static void WriteHeaders(HttpResponse response, Status status)
     {

@@ -5,7 +5,7 @@ namespace EtcdNet.Grpc.Transport;
 
 /// <summary>
 /// Bounds the memory for the headers of a connection's open requests. With HPACK, a few bytes on the wire can stand
-/// for 256 KiB of headers, and Kestrel limits only each single request.
+/// for large headers, and Kestrel limits only each single request.
 /// </summary>
 internal sealed class HeaderBudget
 {

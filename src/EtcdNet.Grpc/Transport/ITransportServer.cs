@@ -2,6 +2,7 @@ using System.Net;
 using System.Net.Sockets;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Hosting.Server;
+using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.Extensions.DependencyInjection;
 
 namespace EtcdNet.Grpc.Transport;
@@ -15,6 +16,11 @@ internal interface ITransportServer
     /// <returns>A function that resolves them.</returns>
     Func<IServiceProvider, IConnectionListenerFactory> AddSockets(
         IServiceCollection services, Func<EndPoint, Socket> bind);
+
+    /// <summary>Adjusts the limits of Kestrel, after those that all transports share have been set.</summary>
+    void Configure(KestrelServerLimits limits)
+    {
+    }
 
     /// <summary>Serves an HTTP/2 connection until it closes.</summary>
     /// <param name="connection">The connection, above TLS if there is any.</param>

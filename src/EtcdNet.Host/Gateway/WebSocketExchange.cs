@@ -39,22 +39,19 @@ internal sealed class WebSocketExchange : GatewayExchange
     public override CancellationToken Aborted => _aborted;
 
     public static bool IsUpgrade(HttpRequest request) =>
-        HttpMethods.IsGet(request.Method)
-        && request.HttpContext.Features.Get<IHttpUpgradeFeature>() is { IsUpgradableRequest: true }
-        && request.Headers.Upgrade.ToString().Equals("websocket", StringComparison.OrdinalIgnoreCase)
-        && request.Headers.SecWebSocketKey.Count == 1;
+        ExtendedConnect(request.HttpContext) is not null
+        || (HttpMethods.IsGet(request.Method)
+            && request.HttpContext.Features.Get<IHttpUpgradeFeature>() is { IsUpgradableRequest: true }
+            && request.Headers.Upgrade.ToString().Equals("websocket", StringComparison.OrdinalIgnoreCase)
+            && request.Headers.SecWebSocketKey.Count == 1);
 
     /// <summary>Upgrades the connection and runs the request on it to the end.</summary>
     public static async Task RunAsync(HttpContext context, Func<GatewayExchange, Task> run)
     {
-        IHeaderDictionary headers = context.Response.Headers;
-        headers.SecWebSocketAccept = Accept(context.Request.Headers.SecWebSocketKey.ToString());
-        headers.Upgrade = "websocket";
-        headers.Connection = "Upgrade";
         string? protocol = TakeToken(context.Request);
         if (protocol is not null)
-            headers.SecWebSocketProtocol = protocol;
-        Stream stream = await context.Features.Get<IHttpUpgradeFeature>()!.UpgradeAsync().ConfigureAwait(false);
+            context.Response.Headers.SecWebSocketProtocol = protocol;
+        Stream stream = await AcceptAsync(context).ConfigureAwait(false);
         using var socket = WebSocket.CreateFromStream(stream, new WebSocketCreationOptions { IsServer = true, SubProtocol = protocol });
         using var gone = CancellationTokenSource.CreateLinkedTokenSource(context.RequestAborted);
         var exchange = new WebSocketExchange(socket, gone.Token);
@@ -97,6 +94,22 @@ internal sealed class WebSocketExchange : GatewayExchange
         Span<byte> truncated = stackalloc byte[CloseReasonBytesMax];
         Utf8.FromUtf16(reason, truncated, out _, out int length);
         return CloseAsync(WebSocketCloseStatus.InternalServerError, Encoding.UTF8.GetString(truncated[..length]));
+    }
+
+    /// <summary>Kestrel offers WebSockets over HTTP/2 (RFC 8441), and browsers then use nothing else.</summary>
+    private static IHttpExtendedConnectFeature? ExtendedConnect(HttpContext context) =>
+        context.Features.Get<IHttpExtendedConnectFeature>() is { IsExtendedConnect: true } connect
+        && connect.Protocol.Equals("websocket", StringComparison.OrdinalIgnoreCase) ? connect : null;
+
+    private static async Task<Stream> AcceptAsync(HttpContext context)
+    {
+        if (ExtendedConnect(context) is { } connect)
+            return await connect.AcceptAsync().ConfigureAwait(false);
+        IHeaderDictionary headers = context.Response.Headers;
+        headers.SecWebSocketAccept = Accept(context.Request.Headers.SecWebSocketKey.ToString());
+        headers.Upgrade = "websocket";
+        headers.Connection = "Upgrade";
+        return await context.Features.Get<IHttpUpgradeFeature>()!.UpgradeAsync().ConfigureAwait(false);
     }
 
     /// <summary>The answer to the client's key (RFC 6455 section 4.2.2), which asks for SHA-1.</summary>

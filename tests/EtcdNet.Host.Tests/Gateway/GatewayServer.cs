@@ -20,7 +20,7 @@ internal sealed class GatewayServer : IAsyncDisposable
     private readonly GrpcHost _host;
     private readonly HttpClient _client;
 
-    private GatewayServer(Func<GrpcCall, Task> respond, ILogger log)
+    private GatewayServer(Func<GrpcCall, Task> respond, ILogger log, GrpcTransport transport)
     {
         GrpcMethod[] methods =
         [
@@ -38,7 +38,7 @@ internal sealed class GatewayServer : IAsyncDisposable
         _certificate = X509Certificate2.CreateFromPemFile(certificateFile, keyFile);
         var tls = new HttpsConnectionAdapterOptions { ServerCertificate = _certificate };
         _host = new GrpcHost(
-            TestTransport.Options with { ShutdownGrace = TimeSpan.Zero },
+            new GrpcServerOptions { Transport = transport, ShutdownGrace = TimeSpan.Zero },
             [
                 new GrpcEndpoint { Address = new IPEndPoint(IPAddress.Loopback, 0) },
                 new GrpcEndpoint { Address = new IPEndPoint(IPAddress.Loopback, 0), Tls = tls },
@@ -51,9 +51,10 @@ internal sealed class GatewayServer : IAsyncDisposable
 
     public IPEndPoint Cleartext => (IPEndPoint)_host.BoundEndPoints[0];
 
-    public static async Task<GatewayServer> StartAsync(Func<GrpcCall, Task> respond, ILogger? log = null)
+    public static async Task<GatewayServer> StartAsync(
+        Func<GrpcCall, Task> respond, ILogger? log = null, GrpcTransport? transport = null)
     {
-        var server = new GatewayServer(respond, log ?? Serilog.Core.Logger.None);
+        var server = new GatewayServer(respond, log ?? Serilog.Core.Logger.None, transport ?? TestTransport.Current);
         await server._host.StartAsync();
         return server;
     }
@@ -73,10 +74,13 @@ internal sealed class GatewayServer : IAsyncDisposable
     }
 
     /// <summary>Opens a WebSocket and sends an empty request.</summary>
-    public async Task<ClientWebSocket> ConnectAsync(string path)
+    public async Task<ClientWebSocket> ConnectAsync(string path, bool isHttp2 = false)
     {
         var socket = new ClientWebSocket();
-        await socket.ConnectAsync(new Uri($"ws://{Cleartext}{path}"), _client, CancellationToken.None);
+        socket.Options.HttpVersion = isHttp2 ? HttpVersion.Version20 : HttpVersion.Version11;
+        socket.Options.HttpVersionPolicy = HttpVersionPolicy.RequestVersionExact;
+        string origin = isHttp2 ? $"wss://{_host.BoundEndPoints[1]}" : $"ws://{Cleartext}";
+        await socket.ConnectAsync(new Uri(origin + path), _client, CancellationToken.None);
         await socket.SendAsync("{}"u8.ToArray(), WebSocketMessageType.Text, true, CancellationToken.None);
         return socket;
     }

@@ -19,6 +19,9 @@ internal static class AuthorityRewriter
 
     private static readonly SearchValues<byte> s_ipv6Bytes = SearchValues.Create("0123456789abcdefABCDEF:."u8);
 
+    /// <summary>The Huffman code of <c>:authority</c>. gRPC's C core sends the name instead of its index.</summary>
+    private static ReadOnlySpan<byte> HuffmanName => [0xb8, 0x3b, 0x53, 0x39, 0xec, 0x32, 0x7d, 0x7f];
+
     /// <summary>Rewrites the first literal <c>:authority</c> at the start of an HPACK block (RFC 7541).</summary>
     /// <returns>Whether the block was changed.</returns>
     public static bool Rewrite(Span<byte> block)
@@ -32,11 +35,16 @@ internal static class AuthorityRewriter
                 return false;
             if (!isLiteral)
                 continue;
-            if (index == 0 && !TryReadString(ref block, out _, out _))
-                return false;
+            bool isAuthority = index == AuthorityIndex;
+            if (index == 0)
+            {
+                if (!TryReadString(ref block, out bool isHuffmanName, out Span<byte> name))
+                    return false;
+                isAuthority = name.SequenceEqual(isHuffmanName ? HuffmanName : ":authority"u8);
+            }
             if (!TryReadString(ref block, out bool isHuffman, out Span<byte> value))
                 return false;
-            if (index == AuthorityIndex)
+            if (isAuthority)
                 return value.Length <= ValueBytesMax && (isHuffman ? RewriteHuffman(value) : RewritePlain(value));
         }
         return false;

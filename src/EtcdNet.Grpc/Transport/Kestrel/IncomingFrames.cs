@@ -21,6 +21,7 @@ internal sealed class IncomingFrames(PipeReader inner, PingPolicy pings, Outgoin
     private long _released;
     private long _payloadLeft = Http2Preface.Length;
     private long? _heldSince;
+    private bool _isReading;
 
     public override bool TryRead(out ReadResult result)
     {
@@ -31,25 +32,28 @@ internal sealed class IncomingFrames(PipeReader inner, PingPolicy pings, Outgoin
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     public override async ValueTask<ReadResult> ReadAsync(CancellationToken cancellationToken = default)
     {
-        while (true)
+        while (!output.IsClosed)
         {
             ReadResult read = _heldSince is { } since
                 ? await ReadRestOfHeadersAsync(since, cancellationToken).ConfigureAwait(false)
                 : await inner.ReadAsync(cancellationToken).ConfigureAwait(false);
             _buffer = read.Buffer;
-            bool hasEnded = read.IsCompleted || output.IsClosed;
-            if (!output.IsClosed)
-                Scan();
-            if (_released > 0 || hasEnded || read.IsCanceled)
-                return new ReadResult(_buffer.Slice(0, _released), read.IsCanceled && !hasEnded, hasEnded);
+            Scan();
+            _isReading = _released > 0 || read.IsCompleted || read.IsCanceled;
+            if (_isReading)
+                return new ReadResult(_buffer.Slice(0, _released), read.IsCanceled, read.IsCompleted);
             inner.AdvanceTo(_buffer.Start, _buffer.End);
         }
+        return new ReadResult(default, isCanceled: false, isCompleted: true);
     }
 
     public override void AdvanceTo(SequencePosition consumed) => AdvanceTo(consumed, consumed);
 
     public override void AdvanceTo(SequencePosition consumed, SequencePosition examined)
     {
+        if (!_isReading)
+            return;
+        _isReading = false;
         // A reader that has examined all that was released waits for new bytes, not for those that are held back.
         bool waits = _buffer.Slice(_buffer.Start, examined).Length == _released;
         _released -= _buffer.Slice(_buffer.Start, consumed).Length;
