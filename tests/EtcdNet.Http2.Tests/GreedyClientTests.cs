@@ -1,7 +1,4 @@
-using System.Buffers;
 using System.Buffers.Binary;
-using System.IO.Pipelines;
-using EtcdNet.Http2.Protocol;
 
 namespace EtcdNet.Http2.Tests;
 
@@ -82,16 +79,5 @@ public sealed class GreedyClientTests
         while (await client.ReadAsync() is not null)
         {
         }
-    }
-
-    /// <summary>Headers of one name are joined: a copy of all for each would be paid by the server.</summary>
-    [Fact]
-    public void AHeaderThatComesVeryOftenIsRefusedEarly()
-    {
-        var request = new Http2Request(new RequestBody(MemoryPool<byte>.Shared, PipeScheduler.ThreadPool, static _ => { }));
-        for (int i = 0; i < 8000; i++)
-            ((IHeaderReceiver)request).OnHeader("a", "");
-        Assert.True(request.IsTooLarge);
-        Assert.Equal(1000, request.Headers["a"].Count);
     }
 }

@@ -53,7 +53,9 @@ public sealed class RepeatedHeaderTests
         await ExpectAsync([.. call, Newest, .. timeout], "alice", "deadline");
         await ExpectAsync(call, "none", "none");
         await ExpectAsync([.. call, Newest], "alice", "none");
-        await client.SendAsync(new Frame(Frame.Headers, Frame.EndHeaders | Frame.EndStream, stream - 2, [.. begin, .. Kept("token", "bob")]));
+        byte[] bob = [.. begin, .. Kept("token", "bob")];
+        await client.SendAsync(new Frame(Frame.Headers, Frame.EndHeaders | Frame.EndStream, stream += 2, bob));
+        Assert.NotNull(await client.ReadAsync(Frame.Reset));
         await ExpectAsync([.. call, Newest], "bob", "none");
 
         async Task ExpectAsync(byte[] block, string token, string deadline)

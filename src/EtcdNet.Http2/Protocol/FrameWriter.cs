@@ -39,6 +39,7 @@ internal sealed class FrameWriter
     private long _queuedBytes;
     private bool _owesProbeAck;
     private long _dataSinceProbe;
+    private volatile int _closedStreams;
 
     /// <param name="options">The options of the server.</param>
     /// <param name="pings">Is told when headers or data leave.</param>
@@ -57,6 +58,12 @@ internal sealed class FrameWriter
 
     /// <summary>The window that each new stream begins with. Used by the connection's reading side.</summary>
     public int InitialWindow { get; private set; } = DefaultWindow;
+
+    /// <summary>
+    /// The number of streams on which the server has finished sending. A stream is counted before its last frame can
+    /// leave, so a client that respects the stream limit is never refused.
+    /// </summary>
+    public int ClosedStreams => _closedStreams;
 
     /// <summary>Whether <see cref="RoomForRepliesAsync"/> would not have waited a moment ago.</summary>
     public bool HasRoomForReplies => _buffer.Count <= RepliesBytesMax;
@@ -172,7 +179,8 @@ internal sealed class FrameWriter
             wasWaiting = send.IsFlushWaiting;
             if (send.IsQueued)
                 Dequeue(send);
-            (send.IsClosed, send.IsFlushWaiting, send.Unsent) = (true, false, 0);
+            (send.IsFlushWaiting, send.Unsent) = (false, 0);
+            MarkClosed(send);
         }
         if (wasWaiting)
             response.Resume();
@@ -329,7 +337,8 @@ internal sealed class FrameWriter
         if (!send.HasSentHeaders)
         {
             send.HasSentHeaders = true;
-            send.IsClosed = send.IsEnded && send.Unsent == 0 && !hasTrailers;
+            if (send.IsEnded && send.Unsent == 0 && !hasTrailers)
+                MarkClosed(send);
             WriteHeaders(response, isTrailers: false, endsStream: send.IsClosed);
         }
         while (send.Unsent > 0)
@@ -350,7 +359,15 @@ internal sealed class FrameWriter
             WriteHeaders(response, isTrailers: true, endsStream: true);
         else
             WriteData(response, 0, endsStream: true);
+        MarkClosed(send);
+    }
+
+    private void MarkClosed(SendState send)
+    {
+        if (send.IsClosed)
+            return;
         send.IsClosed = true;
+        _closedStreams++;
     }
 
     private bool WriteOwedAck()
@@ -389,7 +406,8 @@ internal sealed class FrameWriter
         send.Body.Take(frame[FrameHeader.Size..]);
         send.Window -= count;
         AddUnsent(send, -count);
-        send.IsClosed |= endsStream;
+        if (endsStream)
+            MarkClosed(send);
         _window -= count;
         _dataSinceProbe += count;
         _pings?.OnResponseSent();

@@ -19,16 +19,19 @@ internal sealed class HeaderDecoder
     public long TableVersion => _table.Version;
 
     /// <summary>Reads a complete block.</summary>
+    /// <returns>False if a field has an invalid name or value. The receiver gets all fields regardless.</returns>
     /// <exception cref="Http2ConnectionException">It is malformed: what the client means from here on cannot be known.</exception>
-    public void Decode(ReadOnlySpan<byte> block, IHeaderReceiver receiver)
+    public bool Decode(ReadOnlySpan<byte> block, IHeaderReceiver receiver)
     {
         bool isFirst = true;
+        bool isValid = true;
         while (!block.IsEmpty)
         {
             byte kind = block[0];
             if ((kind & 0x80) != 0)
             {
                 HeaderField field = Find(ReadInteger(ref block, 7));
+                isValid &= field.HasValidName & field.HasValidValue;
                 receiver.OnHeader(field.Name, field.Value);
             }
             else if ((kind & 0xe0) == 0x20)
@@ -41,14 +44,19 @@ internal sealed class HeaderDecoder
             {
                 bool isKept = (kind & 0x40) != 0;
                 int number = ReadInteger(ref block, isKept ? 6 : 4);
-                string name = number == 0 ? ReadString(ref block) : Find(number).Name;
+                HeaderField? named = number == 0 ? null : Find(number);
+                string name = named?.Name ?? ReadString(ref block);
                 string value = ReadString(ref block);
+                bool hasValidName = named?.HasValidName ?? FieldRules.IsValidName(name);
+                bool hasValidValue = FieldRules.IsValidValue(value);
                 if (isKept)
-                    _table.Add(new HeaderField(name, value));
+                    _table.Add(new HeaderField(name, value, hasValidName, hasValidValue));
+                isValid &= hasValidName & hasValidValue;
                 receiver.OnHeader(name, value);
             }
             isFirst = false;
         }
+        return isValid;
     }
 
     private HeaderField Find(int number) => _table.Find(number) ?? throw Malformed();

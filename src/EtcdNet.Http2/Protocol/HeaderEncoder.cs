@@ -68,7 +68,9 @@ internal sealed class HeaderEncoder(FrequentField? header, FrequentField? traile
 
     private ArrayBufferWriter<byte> BeginBlock()
     {
-        _room ??= new ArrayBufferWriter<byte>(64);
+        // The memory of an unusually large block is not kept.
+        if (_room is null || _room.Capacity > FrameHeader.PayloadBytesMax)
+            _room = new ArrayBufferWriter<byte>(64);
         _room.ResetWrittenCount();
         if (_owesTableSize)
             WriteByte(_room, NoTable);
@@ -94,6 +96,8 @@ internal sealed class HeaderEncoder(FrequentField? header, FrequentField? traile
     {
         foreach ((string name, StringValues values) in headers.Fields)
         {
+            if (FieldRules.IsConnectionSpecific(name))
+                continue;
             foreach (string? value in values)
             {
                 WriteByte(block, LiteralNotKept);

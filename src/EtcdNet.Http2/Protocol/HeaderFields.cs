@@ -13,6 +13,10 @@ namespace EtcdNet.Http2.Protocol;
 /// </summary>
 internal sealed class HeaderFields : IHeaderDictionary
 {
+    /// <summary>The number of fields up to which <see cref="Append"/> searches for duplicates one by one.</summary>
+    private const int SearchedMax = 16;
+
+    private List<KeyValuePair<string, string>>? _deferred;
     private KeyValuePair<string, StringValues>[] _fields = []; // most answers have none
     private ulong _lengths; // a bit for the length of each name: most that are asked for are not there
 
@@ -43,18 +47,36 @@ internal sealed class HeaderFields : IHeaderDictionary
         set => Set(key, value);
     }
 
-    /// <summary>Another value for a name that may have one.</summary>
+    /// <summary>
+    /// Adds a received field. A repeated name, or one among many, becomes visible only with <see cref="Combine"/>.
+    /// </summary>
     public void Append(string name, string value)
     {
         HasChanged = true;
-        int at = Find(name);
-        if (at < 0)
+        if (Count < SearchedMax && Find(name) < 0)
             Insert(name, value);
-        // RFC 9113 section 8.2.3.
-        else if (name.Equals(HeaderNames.Cookie, StringComparison.OrdinalIgnoreCase))
-            _fields[at] = new(_fields[at].Key, $"{_fields[at].Value}; {value}");
         else
-            _fields[at] = new(_fields[at].Key, StringValues.Concat(_fields[at].Value, value));
+            (_deferred ??= []).Add(new(name, value));
+    }
+
+    /// <summary>Adds the fields that <see cref="Append"/> has deferred, in linear time.</summary>
+    public void Combine()
+    {
+        if (_deferred is not { } deferred)
+            return;
+        _deferred = null;
+        IEnumerable<KeyValuePair<string, string>> first =
+            _fields.Take(Count).Select(static field => KeyValuePair.Create(field.Key, field.Value.ToString()));
+        ILookup<string, string> byName = first.Concat(deferred)
+            .ToLookup(static field => field.Key, static field => field.Value, StringComparer.OrdinalIgnoreCase);
+        Count = 0;
+        foreach (IGrouping<string, string> values in byName)
+        {
+            // RFC 9113, section 8.2.3.
+            bool isCookie = FieldRules.Is(values.Key, HeaderNames.Cookie);
+            string[] all = [.. values];
+            Insert(values.Key, isCookie ? new StringValues(string.Join("; ", all)) : new StringValues(all));
+        }
     }
 
     public void Add(string key, StringValues value)
@@ -92,6 +114,7 @@ internal sealed class HeaderFields : IHeaderDictionary
     public void Reset()
     {
         IsReadOnly = false;
+        _deferred = null;
         if (_lengths != 0)
             Clear();
     }
@@ -131,7 +154,7 @@ internal sealed class HeaderFields : IHeaderDictionary
         BeginChange();
         foreach (string? one in value)
         {
-            if (one.AsSpan().IndexOfAny('\r', '\n', '\0') >= 0)
+            if (!FieldRules.IsValidValue(one))
                 throw new InvalidOperationException($"the header {key} has a control character");
         }
         int at = Find(key);

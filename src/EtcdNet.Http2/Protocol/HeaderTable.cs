@@ -2,8 +2,8 @@ using Microsoft.Net.Http.Headers;
 
 namespace EtcdNet.Http2.Protocol;
 
-/// <summary>One header as HPACK knows it.</summary>
-internal sealed record HeaderField(string Name, string Value)
+/// <summary>An entry of the HPACK table. It is validated once, however often a client refers to it.</summary>
+internal sealed record HeaderField(string Name, string Value, bool HasValidName = true, bool HasValidValue = true)
 {
     public int Size => SizeOf(Name, Value);
 

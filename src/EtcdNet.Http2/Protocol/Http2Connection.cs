@@ -18,8 +18,11 @@ internal sealed class Http2Connection : IThreadPoolWorkItem
     /// <summary>What a client may send on one stream before its handler reads.</summary>
     public const int StreamWindowBytes = 768 << 10;
 
-    /// <summary>The same for all streams together.</summary>
-    public const int WindowBytes = 1 << 20;
+    /// <summary>
+    /// What a client may send on all streams together before their handlers read. It is large enough for 84 streams
+    /// with a full window, so that streams that are not read do not stall the others.
+    /// </summary>
+    public const int WindowBytes = 64 << 20;
 
     /// <summary>Time that a client has to take the last words.</summary>
     private static readonly TimeSpan s_farewell = TimeSpan.FromSeconds(5);
@@ -27,13 +30,14 @@ internal sealed class Http2Connection : IThreadPoolWorkItem
     private readonly ConnectionContext _connection;
     private readonly Http2ServerOptions _options;
     private readonly Func<Http2Stream, Http2Connection, StreamFeatures> _createFeatures;
-    private readonly StreamTable _streams = new();
+    private readonly StreamTable _streams;
+    private readonly RequestReader _requestReader;
     private readonly FrameReader _reader;
     private readonly Keepalive _keepalive;
     private readonly ReceiveWindow _window = new(WindowBytes);
     private readonly TaskCompletionSource _drained = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private IHttpConnectionFeature? _ends;
-    private Exception? _bypassError;
+    private volatile Http2ConnectionException? _error;
     private int _isFlushAsked;
     private volatile bool _isClosing;
     private volatile bool _isClosed;
@@ -45,14 +49,19 @@ internal sealed class Http2Connection : IThreadPoolWorkItem
         (_connection, _options, _createFeatures) = (connection, options, createFeatures);
         Memory = connection.Features.Get<IMemoryPoolFeature>()?.MemoryPool ?? MemoryPool<byte>.Shared;
         Output = new FrameWriter(options, pings, ConnectionSender.For(connection), connection.Abort);
-        Requests = new RequestQueue(Output.Flush);
+        Requests = new RequestQueue(Output.Flush, Fail);
+        Resets = new DeferredResets(Output);
+        _streams = new StreamTable(options.MaxConcurrentStreams);
         _keepalive = new Keepalive(options, connection, Output, _streams);
-        _reader = new FrameReader(this, _streams, Requests, _window, pings);
+        _requestReader = new RequestReader(this, _streams, _window, options.TimeProvider);
+        _reader = new FrameReader(this, _requestReader, pings);
     }
 
     public FrameWriter Output { get; }
 
     public RequestQueue Requests { get; }
+
+    public DeferredResets Resets { get; }
 
     public IFeatureCollection Features => _connection.Features;
 
@@ -76,8 +85,9 @@ internal sealed class Http2Connection : IThreadPoolWorkItem
     /// <summary>Serves until the client leaves, breaks the protocol, or is asked to leave and its calls have ended.</summary>
     public async Task RunAsync()
     {
-        _connection.Features.Get<IConnectionHeartbeatFeature>()?.OnHeartbeat(static self => ((Keepalive)self).Beat(), _keepalive);
-        _reader.Greet();
+        _connection.Features.Get<IConnectionHeartbeatFeature>()
+            ?.OnHeartbeat(static self => ((Http2Connection)self).OnHeartbeat(), this);
+        _reader.WritePreface();
         Output.Flush();
         // From here on: the client hears the greeting before the farewell.
         await using (_options.Draining.UnsafeRegister(static self => ((Http2Connection)self!).AskToLeave(), this))
@@ -102,7 +112,14 @@ internal sealed class Http2Connection : IThreadPoolWorkItem
     void IThreadPoolWorkItem.Execute()
     {
         Volatile.Write(ref _isFlushAsked, 0);
-        Output.Flush();
+        try
+        {
+            Output.Flush();
+        }
+        catch (Exception error)
+        {
+            Fail(error);
+        }
     }
 
     /// <summary>So many bytes of requests have been read, or never will be.</summary>
@@ -124,13 +141,15 @@ internal sealed class Http2Connection : IThreadPoolWorkItem
 
     /// <summary>The handler has ended, and the last frame was written.</summary>
     /// <param name="stream">Which one.</param>
-    /// <param name="isRequestComplete">Whether the client has sent all of its request.</param>
     /// <param name="isFree">Whether nobody holds it any more.</param>
-    public void StreamEnded(Http2Stream stream, bool isRequestComplete, bool isFree)
+    public void StreamEnded(Http2Stream stream, bool isFree)
     {
         // The client may stop sending: nobody reads it.
-        if (!isRequestComplete && !stream.IsAborted)
+        if (!stream.Receiving.IsClosedByClient && !stream.IsAborted
+            && !(stream.Request.Content.IsUntouched && Resets.TryAdd(stream.Receiving)))
+        {
             ResetStream(stream.Id, Http2Error.None);
+        }
         if (_streams.Remove(stream, isFree) > 0)
             return;
         if (_isClosed)
@@ -141,6 +160,15 @@ internal sealed class Http2Connection : IThreadPoolWorkItem
 
     /// <summary>A handler threw what no handler should.</summary>
     public void HandlerFailed(Exception error) => _options.OnError?.Invoke(error);
+
+    /// <summary>Reports an unexpected exception and closes the connection, whose state is no longer reliable.</summary>
+    public void Fail(Exception error)
+    {
+        HandlerFailed(error);
+        // The stream that failed may never be removed, so nothing must wait for that.
+        _drained.TrySetResult();
+        _connection.Abort(new ConnectionAbortedException("internal error", error));
+    }
 
     /// <summary>Tells those who listen that a request was cut. What they throw must not end the process.</summary>
     public void Cancel(CancellationTokenSource request)
@@ -155,8 +183,22 @@ internal sealed class Http2Connection : IThreadPoolWorkItem
         }
     }
 
+    private void OnHeartbeat()
+    {
+        if (_isClosed)
+            return;
+        _keepalive.Beat();
+        if (Resets.WriteAll())
+            Output.Flush();
+        if (_error is not null || !_requestReader.Block.IsOverdue)
+            return;
+        _error = new Http2ConnectionException(Http2Error.EnhanceYourCalm, "a header block was not finished in time");
+        _connection.Transport.Input.CancelPendingRead();
+    }
+
     private void AskToLeave()
     {
+        Resets.Stop();
         // Streams that are under way to here are served too.
         Output.WriteGoAway(int.MaxValue, Http2Error.None, []);
         Output.Flush();
@@ -191,15 +233,19 @@ internal sealed class Http2Connection : IThreadPoolWorkItem
                 ReadOnlySequence<byte> left = read.Buffer;
                 try
                 {
-                    if (_bypassError is not null)
-                        return _bypassError;
                     consumed += ReadFrames(ref left);
+                    while (_error is null && _reader.IsPaused)
+                    {
+                        await WaitForCapacityAsync().ConfigureAwait(false);
+                        consumed += ReadFrames(ref left);
+                    }
                 }
                 finally
                 {
                     input.AdvanceTo(left.Start, read.Buffer.End);
                 }
-                await Output.RoomForRepliesAsync().ConfigureAwait(false);
+                if (_error is not null)
+                    return _error;
                 if (read.IsCompleted)
                     return new ConnectionResetException("the client has closed the connection");
             }
@@ -211,33 +257,45 @@ internal sealed class Http2Connection : IThreadPoolWorkItem
         }
     }
 
-    /// <summary>Whatever may have to wait, or ends the connection, is left to <see cref="ReadAsync"/>.</summary>
+    /// <summary>Waits until the client has read its responses, and handlers of closed streams have ended.</summary>
+    private async Task WaitForCapacityAsync()
+    {
+        await Output.RoomForRepliesAsync().ConfigureAwait(false);
+        await _streams.WhenNotFullAsync().WaitAsync(_connection.ConnectionClosed).ConfigureAwait(false);
+    }
+
+    /// <summary>Bytes that are not consumed go into the pipe, and so wake <see cref="ReadAsync"/>.</summary>
     private int ReadBypassed(ReadOnlyMemory<byte> bytes)
     {
-        if (_isClosing || _bypassError is not null || !Output.HasRoomForReplies)
+        var left = new ReadOnlySequence<byte>(bytes);
+        return _isClosing ? 0 : (int)ReadFrames(ref left);
+    }
+
+    /// <summary>Returns the number of bytes consumed. On failure it sets <see cref="_error"/> and returns 0.</summary>
+    private long ReadFrames(ref ReadOnlySequence<byte> bytes)
+    {
+        if (_error is not null)
             return 0;
+        long length = bytes.Length;
         try
         {
-            var left = new ReadOnlySequence<byte>(bytes);
-            return (int)ReadFrames(ref left);
+            _keepalive.Heard();
+            _reader.Read(ref bytes);
+            if (_reader.TakeHasReplied())
+                Output.Flush();
+            return length - bytes.Length;
+        }
+        catch (Http2ConnectionException error)
+        {
+            _error = error;
         }
         catch (Exception error)
         {
-            // The bytes go into the pipe, which ends the wait for it.
-            _bypassError = error;
-            return 0;
+            HandlerFailed(error);
+            _drained.TrySetResult();
+            _error = new Http2ConnectionException(Http2Error.Internal, "internal error");
         }
-    }
-
-    /// <summary>Gives how many bytes were used.</summary>
-    private long ReadFrames(ref ReadOnlySequence<byte> bytes)
-    {
-        long length = bytes.Length;
-        _keepalive.Heard();
-        _reader.Read(ref bytes);
-        if (_reader.TakeHasReplied())
-            Output.Flush();
-        return length - bytes.Length;
+        return 0;
     }
 
     private async Task EndAsync(Exception? error)
@@ -267,7 +325,8 @@ internal sealed class Http2Connection : IThreadPoolWorkItem
     /// <summary>Before the calls have ended: a handler may take its time.</summary>
     private void SayWhy(Http2ConnectionException? broken)
     {
-        Output.WriteGoAway(_reader.LastStream, broken?.Error ?? Http2Error.None, Encoding.Latin1.GetBytes(broken?.Message ?? ""));
+        byte[] text = Encoding.Latin1.GetBytes(broken?.Message ?? "");
+        Output.WriteGoAway(_requestReader.LastStream, broken?.Error ?? Http2Error.None, text);
         Output.Flush();
     }
 }

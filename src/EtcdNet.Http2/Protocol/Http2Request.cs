@@ -1,3 +1,4 @@
+using System.Globalization;
 using System.IO.Pipelines;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
@@ -18,17 +19,34 @@ internal sealed class Http2Request(RequestBody body) : IHeaderReceiver, IHttpReq
     private string? _path;
     private string? _query;
     private Stream? _stream;
-    private int _headerBytes;
     private int _headerCount;
-    private bool _hasFields;
-    private bool _isMalformed;
+    private SeenFields _seen;
+
+    [Flags]
+    private enum SeenFields
+    {
+        None = 0,
+        Method = 1,
+        Scheme = 2,
+        Path = 4,
+        Authority = 8,
+        Host = 16,
+        Regular = 32,
+        Malformed = 64,
+    }
 
     public RequestBody Content => body;
 
-    public bool IsTooLarge => _headerBytes > HeaderBytesMax || _headerCount > HeadersMax;
+    /// <summary>The size of the headers as HPACK counts it. Counting stops when they are too large.</summary>
+    public int HeaderBytes { get; private set; }
 
-    /// <summary>Whether the headers are those of a request.</summary>
-    public bool IsValid => !_isMalformed && Method.Length > 0 && RawTarget.Length > 0 && Scheme.Length > 0;
+    /// <summary>The value of the content-length header as it was received.</summary>
+    public long? DeclaredLength { get; private set; }
+
+    public bool IsTooLarge => HeaderBytes > HeaderBytesMax || _headerCount > HeadersMax;
+
+    /// <summary>Whether the headers form a well-formed request (RFC 9113, sections 8.2, 8.3 and 8.5).</summary>
+    public bool IsValid { get; private set; }
 
     public string Protocol { get; set => Change(ref field, value); } = HttpProtocol.Http2;
 
@@ -81,54 +99,88 @@ internal sealed class Http2Request(RequestBody body) : IHeaderReceiver, IHttpReq
         long tableVersion = decoder.TableVersion;
         if (!_headers.HasChanged && _block.Is(block, tableVersion))
             return;
+        _block = default;
         _headers.Reset();
         (Protocol, Scheme, Method, RawTarget, PathBase, _path, _query) = (HttpProtocol.Http2, "", "", "", "", null, null);
-        (_headerBytes, _headerCount, _hasFields, _isMalformed, _block) = (0, 0, false, false, default);
-        decoder.Decode(block, this);
+        (HeaderBytes, _headerCount, _seen, DeclaredLength) = (0, 0, SeenFields.None, null);
+        IsValid = decoder.Decode(block, this) && !Has(SeenFields.Malformed) && HasValidTarget();
         _block.Set(block, tableVersion);
         _headers.HasChanged = false;
     }
 
+    /// <summary>Completes the headers. This copies repeated fields, so it runs only for admitted requests.</summary>
+    public void CombineRepeatedFields() => _headers.Combine();
+
     void IHeaderReceiver.OnHeader(string name, string value)
     {
-        _headerBytes += HeaderField.SizeOf(name, value);
-        // Each, since those of one name are joined, which copies them.
-        _headerCount++;
-        // The rest is read all the same, for the sake of the headers that later requests refer to.
+        // The decoder still reads the rest, because later requests may refer to its table entries.
         if (IsTooLarge)
             return;
-        if (name.StartsWith(':'))
-        {
-            _isMalformed |= _hasFields || !TrySetPseudo(name, value);
-            return;
-        }
-        _hasFields = true;
-        _isMalformed |= name.Length == 0 || value.AsSpan().IndexOfAny('\r', '\n', '\0') >= 0;
-        // The authority has said it.
-        if (!name.Equals(HeaderNames.Host, StringComparison.OrdinalIgnoreCase) || !_headers.ContainsKey(HeaderNames.Host))
-            _headers.Append(name, value);
+        HeaderBytes += HeaderField.SizeOf(name, value);
+        _headerCount++;
+        bool isValid = name.StartsWith(':')
+            ? !Has(SeenFields.Regular) && TryAddPseudo(name, value)
+            : TryAddRegular(name, value);
+        if (!isValid)
+            _seen |= SeenFields.Malformed;
     }
 
-    private bool TrySetPseudo(string name, string value)
+    private bool TryAddRegular(string name, string value)
+    {
+        _seen |= SeenFields.Regular;
+        if (FieldRules.Is(name, "content-length"))
+        {
+            if (DeclaredLength is not null
+                || !long.TryParse(value, NumberStyles.None, CultureInfo.InvariantCulture, out long length))
+            {
+                return false;
+            }
+            DeclaredLength = length;
+        }
+        // :authority takes precedence over host.
+        if (!FieldRules.Is(name, "host") || IsFirst(SeenFields.Host))
+            _headers.Append(name, value);
+        return FieldRules.IsAllowedInRequest(name, value);
+    }
+
+    private bool TryAddPseudo(string name, string value)
     {
         switch (name)
         {
-            case ":method" when Method.Length == 0:
+            case ":method" when IsFirst(SeenFields.Method):
                 Method = value;
-                return true;
-            case ":path" when RawTarget.Length == 0:
+                return FieldRules.IsToken(value);
+            case ":path" when IsFirst(SeenFields.Path):
                 RawTarget = value;
                 return true;
-            case ":scheme" when Scheme.Length == 0:
+            case ":scheme" when IsFirst(SeenFields.Scheme):
                 Scheme = value;
-                return true;
-            case ":authority" when !_headers.ContainsKey(HeaderNames.Host):
+                return value.Length > 0;
+            case ":authority" when IsFirst(SeenFields.Authority):
                 // Not validated: some clients send a URL or the path of a socket.
+                _seen |= SeenFields.Host;
                 _headers.Append(HeaderNames.Host, value);
                 return true;
             default:
                 return false;
         }
+    }
+
+    private bool HasValidTarget()
+    {
+        if (Method == "CONNECT")
+            return Has(SeenFields.Authority) && !Has(SeenFields.Scheme) && !Has(SeenFields.Path);
+        return Has(SeenFields.Method) && Has(SeenFields.Scheme)
+            && (RawTarget.StartsWith('/') || (RawTarget == "*" && Method == "OPTIONS"));
+    }
+
+    private bool Has(SeenFields field) => (_seen & field) != 0;
+
+    private bool IsFirst(SeenFields field)
+    {
+        bool isFirst = !Has(field);
+        _seen |= field;
+        return isFirst;
     }
 
     /// <summary>After any change, the headers of the next request are decoded again, even from the same block.</summary>

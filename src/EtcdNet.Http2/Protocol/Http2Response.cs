@@ -65,11 +65,18 @@ internal sealed class Http2Response(Http2Stream stream, FrameWriter output)
     /// <summary>For the next request.</summary>
     public void Reset(int window)
     {
-        _headers.Reset();
-        _trailers.Reset();
-        (_onStarting, _onCompleted, _unflushed) = (null, null, 0);
+        Clear();
+        _unflushed = 0;
         (StatusCode, ReasonPhrase, HasStarted) = (StatusCodes.Status200OK, null, false);
         Send.Reset(window);
+    }
+
+    /// <summary>Drops the fields and callbacks of a response that has ended.</summary>
+    public void Clear()
+    {
+        _headers.Reset();
+        _trailers.Reset();
+        (_onStarting, _onCompleted) = (null, null);
     }
 
     public void OnStarting(Func<object, Task> callback, object state) => (_onStarting ??= []).Add((callback, state));

@@ -21,7 +21,7 @@ public sealed class Http2ServerOptions
     /// <summary>When this token is cancelled, each connection closes as soon as it has no streams.</summary>
     public CancellationToken Closing { get; init; }
 
-    /// <summary>Receives exceptions that the application did not handle.</summary>
+    /// <summary>Receives the exceptions of the application and of the server itself. It must not throw.</summary>
     public Action<Exception>? OnError { get; init; }
 
     /// <summary>

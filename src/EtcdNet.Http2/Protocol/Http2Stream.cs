@@ -30,7 +30,9 @@ internal sealed class Http2Stream : IHttpRequestLifetimeFeature, IHttpResetFeatu
         _processed = Processed;
     }
 
-    public int Id { get; private set; }
+    public int Id => Receiving.Id;
+
+    public ReceiveState Receiving { get; } = new();
 
     public Http2Request Request { get; }
 
@@ -58,10 +60,10 @@ internal sealed class Http2Stream : IHttpRequestLifetimeFeature, IHttpResetFeatu
         }
     }
 
-    /// <summary>Begins a call. <see cref="Http2Request.Begin"/> has to follow.</summary>
+    /// <summary>Begins a request whose headers <see cref="Http2Request.Begin"/> has decoded.</summary>
     public void Begin(int id, int window)
     {
-        Id = id;
+        Receiving.Begin(id, Request.DeclaredLength, Request.CanHaveBody);
         Response.Reset(window);
         Window.Reset();
         (_aborting, _aborted, IsAborted) = (null, null, false);
@@ -89,12 +91,9 @@ internal sealed class Http2Stream : IHttpRequestLifetimeFeature, IHttpResetFeatu
     private void Processed(Exception? error)
     {
         if (Response.NeedsTime)
-        {
             _ = FinishSlowlyAsync(error);
-            return;
-        }
-        Finish(error);
-        Leave(error);
+        else if (TryFinish(error))
+            Leave(error);
     }
 
     /// <summary>The handler has no more to say. It may go on.</summary>
@@ -116,8 +115,12 @@ internal sealed class Http2Stream : IHttpRequestLifetimeFeature, IHttpResetFeatu
 
     public void Reset(int errorCode)
     {
-        if (Cut(new ConnectionAbortedException("the server has reset the stream")))
-            _connection.ResetStream(Id, (Http2Error)errorCode);
+        // After a complete response, the client still has to learn that it can stop sending.
+        bool isClientSending = !IsAborted && !Receiving.IsClosedByClient;
+        int id = Id;
+        Receiving.IsResetByServer = true;
+        if (Cut(new ConnectionAbortedException("the server has reset the stream")) || isClientSending)
+            _connection.ResetStream(id, (Http2Error)errorCode);
     }
 
     /// <summary>Ends it without an answer. False when the last frame was written before.</summary>
@@ -191,9 +194,25 @@ internal sealed class Http2Stream : IHttpRequestLifetimeFeature, IHttpResetFeatu
         {
             error = thrown;
         }
-        Finish(error);
+        if (!TryFinish(error))
+            return;
         await Response.RunCompletedAsync(_connection.HandlerFailed).ConfigureAwait(false);
         Leave(error);
+    }
+
+    /// <summary>Returns false if the connection has failed. This runs on the handler's thread.</summary>
+    private bool TryFinish(Exception? error)
+    {
+        try
+        {
+            Finish(error);
+            return true;
+        }
+        catch (Exception unexpected)
+        {
+            _connection.Fail(unexpected);
+            return false;
+        }
     }
 
     /// <summary>Sends what is left of the answer, or that there is none.</summary>
@@ -213,22 +232,31 @@ internal sealed class Http2Stream : IHttpRequestLifetimeFeature, IHttpResetFeatu
 
     private void Leave(Exception? error)
     {
-        _features.DisposeContext(error);
-        EndPart();
+        try
+        {
+            _features.DisposeContext(error);
+            EndPart();
+        }
+        catch (Exception unexpected)
+        {
+            _connection.Fail(unexpected);
+        }
     }
 
     private void EndPart()
     {
         if (Interlocked.Decrement(ref _parts) > 0)
             return;
-        bool isComplete = Request.Content.IsComplete;
         // Who still reads, or has yet to hear that the stream was cut, must not come upon the next request.
         bool isFree = !IsAborted && !Request.Content.IsAwaited;
         Request.Content.Close();
         Response.Send.Body.Release();
         // One that waits for its next request keeps no messages of its last one.
         if (isFree)
+        {
             _features.Reset();
-        _connection.StreamEnded(this, isComplete, isFree);
+            Response.Clear();
+        }
+        _connection.StreamEnded(this, isFree);
     }
 }

@@ -3,6 +3,9 @@ namespace EtcdNet.Http2.Protocol;
 /// <summary>How much a client may send before somebody has read it (RFC 9113 section 5.2). Taken from by the reading side, given back by any thread.</summary>
 internal sealed class ReceiveWindow
 {
+    /// <summary>The most credit that is withheld to save WINDOW_UPDATE frames.</summary>
+    public const int WithheldBytesMax = 512 << 10;
+
     private readonly int _size;
     private int _left;
     private int _read;
@@ -12,10 +15,10 @@ internal sealed class ReceiveWindow
     /// <summary>False when the client sends more than it may.</summary>
     public bool TryTake(int bytes) => Interlocked.Add(ref _left, -bytes) >= 0;
 
-    /// <summary>Notes what was read; gives what the client is to be told of, which is worth a frame from half a window on.</summary>
+    /// <summary>Records bytes that were read. Returns the credit to send, or 0 if too little has accrued.</summary>
     public int Return(int bytes)
     {
-        if (Interlocked.Add(ref _read, bytes) < _size / 2)
+        if (Interlocked.Add(ref _read, bytes) < Math.Min(_size / 2, WithheldBytesMax))
             return 0;
         int granted = Interlocked.Exchange(ref _read, 0);
         Interlocked.Add(ref _left, granted);

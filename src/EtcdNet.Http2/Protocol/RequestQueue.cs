@@ -8,7 +8,9 @@ namespace EtcdNet.Http2.Protocol;
 /// other by one thread, and the answers leave together. That is the thread that has read the frames (<see cref="LoopThread"/>), where somebody notices when a
 /// request takes long, and takes over what is left. A thread of the pool asks for another one beforehand.
 /// </summary>
-internal sealed class RequestQueue(Action flush) : PipeScheduler, IThreadPoolWorkItem
+/// <param name="flush">Sends the responses of a batch.</param>
+/// <param name="failed">Receives exceptions, which must not end the thread that other connections share.</param>
+internal sealed class RequestQueue(Action flush, Action<Exception> failed) : PipeScheduler, IThreadPoolWorkItem
 {
     [ThreadStatic]
     private static RequestQueue? s_running;
@@ -92,12 +94,24 @@ internal sealed class RequestQueue(Action flush) : PipeScheduler, IThreadPoolWor
         {
             if (!isLast && !LoopThread.IsCurrent)
                 Start();
-            work.Action(work.State);
+            Invoke(work.Action, work.State);
             // What one leaves behind (the current activity) is not the next one's.
             if (context is not null)
                 ExecutionContext.Restore(context);
         }
         s_running = null;
-        flush();
+        Invoke(static state => ((Action)state!)(), flush);
+    }
+
+    private void Invoke(Action<object?> action, object? state)
+    {
+        try
+        {
+            action(state);
+        }
+        catch (Exception error)
+        {
+            failed(error);
+        }
     }
 }

@@ -2,67 +2,149 @@ using System.Diagnostics.CodeAnalysis;
 
 namespace EtcdNet.Http2.Protocol;
 
-/// <summary>The open streams of a connection, and some that have ended, for the next ones. Any thread.</summary>
-internal sealed class StreamTable
+/// <summary>
+/// The streams of a connection that are open or whose handlers still run, and ended streams for reuse. It bounds
+/// their number and the size of their headers. Thread-safe.
+/// </summary>
+/// <param name="maxStreams">The number of streams that the client may have open.</param>
+internal sealed class StreamTable(int maxStreams)
 {
+    /// <summary>The header size that every request may have, as HPACK counts it.</summary>
+    public const int HeaderBytesPerRequest = 4 << 10;
+
+    /// <summary>The header size that all requests in the table may have beyond that, in total.</summary>
+    public const int SharedHeaderBytes = 4 << 20;
+
+    /// <summary>The number of handlers that may run in addition to those of the most open streams.</summary>
+    public const int ExtraHandlers = 64;
+
+    /// <summary>The number of streams whose state is kept after the server has ended them.</summary>
+    public const int RememberedMax = 128;
+
     private const int SparesMax = 64;
 
     private readonly Lock _gate = new();
-    private readonly Dictionary<int, Http2Stream> _open = [];
+    private readonly Dictionary<int, Http2Stream> _streams = [];
     private readonly Stack<Http2Stream> _spares = new();
+    private Queue<ReceiveState>? _remembered;
+    private TaskCompletionSource? _notFull;
+    private int _lastForgotten;
+    private int _sharedHeaderBytes;
     private int _count;
 
     public int Count => Volatile.Read(ref _count);
+
+    /// <summary>Whether so many handlers have outlived their streams that new streams have to wait.</summary>
+    public bool IsFull => Count - ExtraHandlers >= maxStreams;
 
     public Http2Stream[] All
     {
         get
         {
             lock (_gate)
-                return [.. _open.Values];
+                return [.. _streams.Values];
         }
     }
 
-    public bool TryFind(int id, [NotNullWhen(true)] out Http2Stream? stream)
-    {
-        lock (_gate)
-            return _open.TryGetValue(id, out stream);
-    }
-
-    public void Add(int id, Http2Stream stream)
+    /// <summary>Returns the state of a stream, or null. A remembered stream has a state but no object.</summary>
+    public ReceiveState? Find(int id, out Http2Stream? stream)
     {
         lock (_gate)
         {
-            _open.Add(id, stream);
-            _count = _open.Count;
+            if (_streams.TryGetValue(id, out stream) || _remembered is null)
+                return stream?.Receiving;
+            foreach (ReceiveState state in _remembered)
+            {
+                if (state.Id == id)
+                    return state;
+            }
+            return null;
         }
     }
 
-    /// <summary>A stream that has ended, to begin another one with.</summary>
+    /// <summary>Whether the server may have ended an unknown stream while the client was still sending.</summary>
+    public bool MayBeForgotten(int id) => id <= Volatile.Read(ref _lastForgotten);
+
+    /// <summary>Adds a stream. Returns false if its headers exceed the connection's budget.</summary>
+    public bool TryAdd(Http2Stream stream)
+    {
+        int charge = HeaderCharge(stream);
+        lock (_gate)
+        {
+            if (charge > SharedHeaderBytes - _sharedHeaderBytes)
+                return false;
+            _sharedHeaderBytes += charge;
+            _streams.Add(stream.Id, stream);
+            _count = _streams.Count;
+            return true;
+        }
+    }
+
+    /// <summary>Keeps the state of a stream for the frames that the client has in flight.</summary>
+    public void Remember(ReceiveState state)
+    {
+        lock (_gate)
+        {
+            _remembered ??= new Queue<ReceiveState>();
+            if (_remembered.Count == RememberedMax && _remembered.Dequeue() is { IsClosedByClient: false } oldest)
+                _lastForgotten = Math.Max(_lastForgotten, oldest.Id);
+            _remembered.Enqueue(state);
+        }
+    }
+
+    /// <summary>Takes a stream that has ended, for the next request.</summary>
     public bool TryTakeSpare([NotNullWhen(true)] out Http2Stream? stream)
     {
         lock (_gate)
             return _spares.TryPop(out stream);
     }
 
-    /// <summary>Removes one that has ended, and keeps it for others if it is free; gives how many are left.</summary>
+    /// <summary>Removes a stream that has ended, and returns how many are left.</summary>
+    /// <param name="stream">The stream.</param>
+    /// <param name="isFree">Whether the application has no more use for it, so that it can be reused.</param>
     public int Remove(Http2Stream stream, bool isFree)
     {
+        int charge = HeaderCharge(stream);
         lock (_gate)
         {
-            _open.Remove(stream.Id);
-            if (isFree && _spares.Count < SparesMax)
+            _streams.Remove(stream.Id);
+            _sharedHeaderBytes -= charge;
+            if (!stream.Receiving.IsClosedByClient)
+            {
+                stream.Receiving.SendWindow = stream.Response.Send.Window;
+                Remember(stream.Receiving);
+            }
+            // A spare keeps its request headers, which are not charged to any budget.
+            else if (isFree && charge == 0 && _spares.Count < SparesMax)
+            {
                 _spares.Push(stream);
-            // A full fence: either the caller sees next that the connection is closing, or whoever closes it sees this.
-            Interlocked.Exchange(ref _count, _open.Count);
-            return _open.Count;
+            }
+            // A full fence: either the caller sees next that the connection is closing, or the closer sees this.
+            Interlocked.Exchange(ref _count, _streams.Count);
+            _notFull?.SetResult();
+            _notFull = null;
+            return _streams.Count;
         }
     }
 
-    /// <summary>Lets the spare ones go: an idle connection holds nothing.</summary>
+    /// <summary>Completes when <see cref="IsFull"/> is false.</summary>
+    public Task WhenNotFullAsync()
+    {
+        lock (_gate)
+        {
+            return IsFull
+                ? (_notFull ??= new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously)).Task
+                : Task.CompletedTask;
+        }
+    }
+
+    /// <summary>Releases the spare streams of an idle connection.</summary>
     public void DropSpares()
     {
         lock (_gate)
             _spares.Clear();
     }
+
+    private static int HeaderCharge(Http2Stream stream) =>
+        Math.Max(0, stream.Request.HeaderBytes - HeaderBytesPerRequest);
 }

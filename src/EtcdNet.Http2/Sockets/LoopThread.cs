@@ -30,6 +30,11 @@ internal sealed class LoopThread(LoopQueues queues)
     /// <summary>Whether it is with a connection now. Under the lock of the loop.</summary>
     public bool IsBusy { get; private set; }
 
+    /// <summary>
+    /// Whether no thread could take over if this one stalled. It then only reads, and the thread pool runs the work.
+    /// </summary>
+    public bool IsIrreplaceable { get; set; }
+
     /// <summary>For what this thread receives.</summary>
     public byte[] Buffer => _buffer ??= GC.AllocateUninitializedArray<byte>(BufferBytes, pinned: true);
 
@@ -73,6 +78,11 @@ internal sealed class LoopThread(LoopQueues queues)
     /// <summary>Runs work of which another thread can take a part (<see cref="Relieve"/>).</summary>
     public void RunHere(IThreadPoolWorkItem work)
     {
+        if (IsIrreplaceable)
+        {
+            ThreadPool.UnsafeQueueUserWorkItem(work, preferLocal: false);
+            return;
+        }
         Volatile.Write(ref _running, work);
         work.Execute();
         Volatile.Write(ref _running, null);

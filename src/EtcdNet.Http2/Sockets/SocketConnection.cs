@@ -142,10 +142,27 @@ internal sealed partial class SocketConnection : ConnectionContext, IConnectionS
         do
         {
             seen = Volatile.Read(ref _changes);
-            if (!_hasEnded && !Receive(buffer))
+            if (!_hasEnded && !ReceiveOrFail(buffer))
                 return;
         }
         while (Interlocked.Add(ref _changes, -seen) != 0);
+    }
+
+    /// <summary>Consumers of the input run inline. Their exceptions close this connection and no other.</summary>
+    private bool ReceiveOrFail(byte[] buffer)
+    {
+        try
+        {
+            return Receive(buffer);
+        }
+        catch (Exception error)
+        {
+            _loop.Report(error);
+            Abort(new ConnectionAbortedException("internal error", error));
+            if (!_hasEnded)
+                End(error);
+            return true;
+        }
     }
 
     /// <summary>Reads what is there. False when who uses it has to catch up first; then this goes on by itself.</summary>
@@ -200,7 +217,15 @@ internal sealed partial class SocketConnection : ConnectionContext, IConnectionS
     private void End(Exception? error)
     {
         _hasEnded = true;
-        _input.Writer.Complete(_abortReason ?? error);
+        try
+        {
+            _input.Writer.Complete(_abortReason ?? error);
+        }
+        catch (Exception thrown)
+        {
+            // The consumer ran inline and failed. The connection is ending anyway.
+            _loop.Report(thrown);
+        }
         if (error is null && !_isCut)
             _ = TellEndLaterAsync();
         else

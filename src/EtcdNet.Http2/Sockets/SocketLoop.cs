@@ -12,6 +12,9 @@ namespace EtcdNet.Http2.Sockets;
 /// </summary>
 internal sealed class SocketLoop : IDisposable
 {
+    /// <summary>The most threads that a loop starts, however many of them are stalled.</summary>
+    public const int ThreadsMax = 32;
+
     private const int StandingByMax = 2;
 
     /// <summary>Where so many get on and things wait all the same, the processors have too much to do: more threads would not help.</summary>
@@ -30,6 +33,7 @@ internal sealed class SocketLoop : IDisposable
     private static readonly TimeSpan s_lastMaxWhenBehind = TimeSpan.FromMicroseconds(1500);
 
     private readonly string _name;
+    private readonly Action<Exception>? _onError;
     private readonly Epoll _epoll = new();
     private readonly ConcurrentDictionary<long, SocketConnection> _connections = new();
     private readonly object _gate = new();
@@ -52,9 +56,10 @@ internal sealed class SocketLoop : IDisposable
     private bool _isClosed;
 
     /// <param name="name">Of its threads.</param>
-    public SocketLoop(string name)
+    /// <param name="onError">Receives the exceptions that close a connection. It must not throw.</param>
+    public SocketLoop(string name, Action<Exception>? onError = null)
     {
-        _name = name;
+        (_name, _onError) = (name, onError);
         _queues = new LoopQueues(Post, PostLast);
         lock (_gate)
         {
@@ -78,6 +83,9 @@ internal sealed class SocketLoop : IDisposable
             throw;
         }
     }
+
+    /// <summary>Reports an unexpected exception on one of the connections.</summary>
+    public void Report(Exception error) => _onError?.Invoke(error);
 
     /// <summary>Forgets a connection, before its socket is closed.</summary>
     public void Remove(SocketConnection connection) => _connections.TryRemove(connection.Number, out _);
@@ -196,6 +204,7 @@ internal sealed class SocketLoop : IDisposable
         }
         finally
         {
+            thread.IsIrreplaceable = _standingBy == 0 && _threads.Count >= ThreadsMax;
             Monitor.Exit(_gate);
         }
     }
@@ -241,7 +250,7 @@ internal sealed class SocketLoop : IDisposable
         // Somebody has to look after this one, too.
         if (--_standingBy > 0)
             Monitor.Pulse(_gate);
-        else if (!_isClosed)
+        else if (!_isClosed && _threads.Count < ThreadsMax)
             StartThread(standsBy: true);
         return true;
     }

@@ -8,7 +8,10 @@ namespace EtcdNet.Http2.Sockets;
 /// <summary>Kestrel's transport: one set of loops for all listeners of a host.</summary>
 /// <param name="bind">Opens the socket of an address.</param>
 /// <param name="memory">For what clients have sent and nobody has used yet.</param>
-public sealed class SocketTransport(Func<EndPoint, Socket> bind, IMemoryPoolFactory<byte> memory) : IConnectionListenerFactory, IDisposable
+/// <param name="onError">Receives the unexpected exceptions that close a connection. It must not throw.</param>
+public sealed class SocketTransport(
+    Func<EndPoint, Socket> bind, IMemoryPoolFactory<byte> memory, Action<Exception>? onError = null)
+    : IConnectionListenerFactory, IDisposable
 {
     // The other processors are for what the requests set going.
     private readonly SocketLoop?[] _loops = new SocketLoop?[Math.Max(1, Environment.ProcessorCount / 2)];
@@ -56,6 +59,6 @@ public sealed class SocketTransport(Func<EndPoint, Socket> bind, IMemoryPoolFact
     private SocketLoop NextLoop()
     {
         lock (_gate)
-            return _loops[_dealt++ % _loops.Length] ??= new SocketLoop("sockets");
+            return _loops[_dealt++ % _loops.Length] ??= new SocketLoop("sockets", onError);
     }
 }

@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using EtcdNet.Http2.Protocol;
 
 namespace EtcdNet.Http2.Tests.Frames;
 
@@ -8,8 +9,8 @@ namespace EtcdNet.Http2.Tests.Frames;
 /// </summary>
 internal sealed class ModelClient(RawHttp2 connection, Random random)
 {
-    private const int ServerWindow = 1 << 20;
-    private const int ServerStreamWindow = 768 << 10;
+    private const int ServerWindow = Http2Connection.WindowBytes;
+    private const int ServerStreamWindow = Http2Connection.StreamWindowBytes;
     private const int OpenMax = 12;
 
     private readonly Dictionary<int, ModelStream> _open = [];
@@ -40,7 +41,7 @@ internal sealed class ModelClient(RawHttp2 connection, Random random)
             }
         }
         // What the server has read, and what nobody will read, may be sent again: all but what is not worth a frame.
-        while (_serverWindow <= ServerWindow / 2)
+        while (_serverWindow <= ServerWindow - ReceiveWindow.WithheldBytesMax)
             await ReceiveAsync();
     }
 

@@ -5,6 +5,7 @@ using EtcdNet.Http2.Sockets;
 namespace EtcdNet.Http2.Tests.Sockets;
 
 /// <summary>Work that others give to the threads that read.</summary>
+[Collection(nameof(RunsAlone))]
 public sealed class PostedWorkTests
 {
     private const int TriesMax = 50;

@@ -52,8 +52,8 @@ internal sealed class EpollTransport() : GrpcTransport("epoll")
         public Func<IServiceProvider, IConnectionListenerFactory> AddSockets(
             IServiceCollection services, Func<EndPoint, Socket> bind)
         {
-            services.AddSingleton(
-                provider => new SocketTransport(bind, provider.GetRequiredService<IMemoryPoolFactory<byte>>()));
+            services.AddSingleton(provider =>
+                new SocketTransport(bind, provider.GetRequiredService<IMemoryPoolFactory<byte>>(), _options.OnError));
             return static provider => provider.GetRequiredService<SocketTransport>();
         }
 

@@ -1,0 +1,62 @@
+namespace EtcdNet.Http2.Protocol;
+
+/// <summary>
+/// Defers the RST_STREAM with NO_ERROR that follows an early response (RFC 9113, section 8.1), if the request body has
+/// not started yet. Such a request usually ends with its next frame, and then needs no reset. Thread-safe.
+/// </summary>
+internal sealed class DeferredResets(FrameWriter output)
+{
+    private const int CountMax = 16;
+
+    private readonly Lock _gate = new();
+    private readonly List<int> _streams = [];
+    private bool _isStopped;
+
+    /// <summary>Defers the reset of a stream. Returns false if it has to be sent now.</summary>
+    public bool TryAdd(ReceiveState state)
+    {
+        lock (_gate)
+        {
+            if (_isStopped || _streams.Count == CountMax)
+                return false;
+            _streams.Add(state.Id);
+            state.MayOweReset = true;
+            return true;
+        }
+    }
+
+    /// <summary>Removes a stream after a frame of its client. Returns whether its reset was written.</summary>
+    public bool Settle(ReceiveState state)
+    {
+        if (!state.MayOweReset)
+            return false;
+        lock (_gate)
+        {
+            if (!_streams.Remove(state.Id) || state.IsClosedByClient || state.IsResetByServer)
+                return false;
+        }
+        output.WriteReset(state.Id, Http2Error.None);
+        return true;
+    }
+
+    /// <summary>Writes all deferred resets and defers no more: Kestrel has no heartbeat during a shutdown.</summary>
+    public void Stop()
+    {
+        lock (_gate)
+            _isStopped = true;
+        WriteAll();
+    }
+
+    /// <summary>Writes all deferred resets. Returns whether there were any.</summary>
+    public bool WriteAll()
+    {
+        lock (_gate)
+        {
+            foreach (int stream in _streams)
+                output.WriteReset(stream, Http2Error.None);
+            bool hasWritten = _streams.Count > 0;
+            _streams.Clear();
+            return hasWritten;
+        }
+    }
+}

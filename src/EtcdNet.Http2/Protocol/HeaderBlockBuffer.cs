@@ -1,0 +1,59 @@
+using System.Buffers;
+
+namespace EtcdNet.Http2.Protocol;
+
+/// <summary>Collects a header block that arrives in several frames, and limits its size and its duration.</summary>
+internal sealed class HeaderBlockBuffer(TimeProvider clock)
+{
+    /// <summary>The time within which a client must finish a header block that it has started.</summary>
+    public static readonly TimeSpan Timeout = TimeSpan.FromSeconds(30);
+
+    /// <summary>The size limit for all frames of a block. It exceeds the limit for the decoded fields.</summary>
+    private const int BytesMax = 320 << 10;
+
+    private const long NotStarted = long.MinValue;
+
+    private ArrayBufferWriter<byte>? _fragments;
+    private int _frameBytes;
+    private long _startedAt = NotStarted;
+
+    /// <summary>Whether the next frame must be a CONTINUATION.</summary>
+    public bool IsOpen => _fragments is not null;
+
+    /// <summary>The HEADERS frame that started the block.</summary>
+    public FrameHeader First { get; private set; }
+
+    /// <summary>Whether the current block has timed out. Thread-safe.</summary>
+    public bool IsOverdue =>
+        Volatile.Read(ref _startedAt) is var start and not NotStarted && clock.GetElapsedTime(start) >= Timeout;
+
+    /// <summary>Starts the timeout, unless it is running.</summary>
+    public void StartTimeout()
+    {
+        if (_startedAt == NotStarted)
+            Volatile.Write(ref _startedAt, clock.GetTimestamp());
+    }
+
+    public void StopTimeout() => Volatile.Write(ref _startedAt, NotStarted);
+
+    /// <summary>Adds the fragment of a HEADERS or CONTINUATION frame.</summary>
+    /// <exception cref="Http2ConnectionException">The block is too large.</exception>
+    public void Add(in FrameHeader header, ReadOnlySpan<byte> fragment)
+    {
+        if (_fragments is null)
+            (_fragments, First, _frameBytes) = (new ArrayBufferWriter<byte>(), header, 0);
+        // Empty frames count too.
+        _frameBytes += FrameHeader.Size + header.Length;
+        if (_frameBytes > BytesMax)
+            throw new Http2ConnectionException(Http2Error.EnhanceYourCalm, "a header block is too large");
+        _fragments.Write(fragment);
+    }
+
+    /// <summary>Closes the block and returns its bytes.</summary>
+    public ReadOnlySpan<byte> Take()
+    {
+        ReadOnlySpan<byte> block = _fragments!.WrittenSpan;
+        _fragments = null;
+        return block;
+    }
+}

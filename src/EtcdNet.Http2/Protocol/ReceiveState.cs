@@ -1,0 +1,43 @@
+namespace EtcdNet.Http2.Protocol;
+
+/// <summary>
+/// What a client may still send on a stream. It outlives a stream that the server ends first, because the client's
+/// frames may be in flight.
+/// </summary>
+internal sealed class ReceiveState
+{
+    private volatile bool _isClosedByClient;
+    private volatile bool _isResetByServer;
+    private volatile bool _mayOweReset;
+    private long? _contentLeft;
+
+    public int Id { get; private set; }
+
+    /// <summary>Whether the client has sent END_STREAM or RST_STREAM.</summary>
+    public bool IsClosedByClient { get => _isClosedByClient; set => _isClosedByClient = value; }
+
+    /// <summary>Whether the server has reset the stream with an error. Later frames are ignored.</summary>
+    public bool IsResetByServer { get => _isResetByServer; set => _isResetByServer = value; }
+
+    /// <summary>Whether the stream was added to <see cref="DeferredResets"/>.</summary>
+    public bool MayOweReset { get => _mayOweReset; set => _mayOweReset = value; }
+
+    /// <summary>The send window after the response has ended. It only serves to detect an overflow.</summary>
+    public long SendWindow { get; set; }
+
+    /// <summary>Starts a request.</summary>
+    public void Begin(int id, long? contentLength, bool hasBody)
+    {
+        (Id, _contentLeft) = (id, contentLength);
+        (IsClosedByClient, IsResetByServer, MayOweReset) = (!hasBody, false, false);
+    }
+
+    /// <summary>Counts body bytes. Returns false if they contradict content-length (RFC 9113, 8.1.1).</summary>
+    public bool TryCount(int bytes, bool isLast)
+    {
+        if (_contentLeft is not { } left)
+            return true;
+        _contentLeft = left - bytes;
+        return isLast ? bytes == left : bytes <= left;
+    }
+}

@@ -1,0 +1,263 @@
+using Microsoft.AspNetCore.Connections;
+
+namespace EtcdNet.Http2.Protocol;
+
+/// <summary>
+/// Applies a client's frames to its streams (RFC 9113, sections 5.1 and 8.1): opens requests, delivers their bodies
+/// and resets those that are malformed. Used by one thread at a time.
+/// </summary>
+internal sealed class RequestReader(
+    Http2Connection connection, StreamTable streams, ReceiveWindow window, TimeProvider clock)
+{
+    /// <summary>The number of requests that are opened before the first of them has to run.</summary>
+    private const int BatchMax = 2048;
+
+    private readonly HeaderDecoder _headers = new();
+    private readonly List<Http2Stream> _arrived = [];
+    private int _openedStreams;
+    private bool _hasReplied;
+
+    public HeaderBlockBuffer Block { get; } = new(clock);
+
+    /// <summary>The highest stream identifier that the client has used.</summary>
+    public int LastStream { get; private set; }
+
+    /// <summary>Whether the current batch has opened a request.</summary>
+    public bool HasNewRequests => _arrived.Count > 0;
+
+    /// <summary>Whether a new stream can be accepted or refused now. If not, it has to wait.</summary>
+    public bool CanOpenStream => _arrived.Count < BatchMax && !streams.IsFull;
+
+    /// <summary>Returns whether frames were written in reply since the last call.</summary>
+    public bool TakeHasReplied()
+    {
+        bool hasReplied = _hasReplied;
+        _hasReplied = false;
+        return hasReplied;
+    }
+
+    /// <summary>Holds handlers back until <see cref="EndBatch"/>, so that most of them find a complete body.</summary>
+    public void BeginBatch() => connection.Requests.Hold();
+
+    /// <summary>Runs the new requests, and the handlers that have received more of their bodies.</summary>
+    public void EndBatch()
+    {
+        foreach (Http2Stream stream in _arrived)
+        {
+            stream.IsWaiting = false;
+            connection.Requests.Add(stream);
+        }
+        _arrived.Clear();
+        connection.Requests.Release();
+    }
+
+    public void OnHeaders(in FrameHeader header, ReadOnlySpan<byte> fragment)
+    {
+        if (header.Has(FrameFlags.EndHeaders))
+            OnBlock(header, fragment);
+        else
+            Block.Add(header, fragment);
+    }
+
+    public void OnContinuation(in FrameHeader header, ReadOnlySpan<byte> fragment)
+    {
+        Block.Add(header, fragment);
+        if (header.Has(FrameFlags.EndHeaders))
+            OnBlock(Block.First, Block.Take());
+    }
+
+    /// <summary>Handles a DATA frame, whose padding has been removed from <paramref name="data"/>.</summary>
+    public void OnData(in FrameHeader header, ReadOnlySpan<byte> data)
+    {
+        ReceiveState? state = Find(header, out Http2Stream? stream);
+        if (!window.TryTake(header.Length))
+            throw new Http2ConnectionException(Http2Error.FlowControl, "DATA exceeds the connection window");
+        bool isLast = header.Has(FrameFlags.EndStream);
+        if (state is null)
+            RejectOnClosedStream(header.Stream, Http2Error.StreamClosed);
+        if (state is null || !Accept(state, stream, data.Length, isLast) || stream is null)
+        {
+            connection.Taken(header.Length);
+            return;
+        }
+        if (!stream.Window.TryTake(header.Length))
+            throw new Http2ConnectionException(Http2Error.FlowControl, $"DATA exceeds the window of stream {state.Id}");
+        if (header.Length > data.Length)
+            stream.Taken(header.Length - data.Length);
+        Deliver(stream, data, isLast);
+    }
+
+    public void OnReset(in FrameHeader header)
+    {
+        if (Find(header, out Http2Stream? stream) is not { } state)
+            return;
+        state.IsClosedByClient = true;
+        connection.Resets.Settle(state);
+        stream?.Cut(new ConnectionResetException("the client has reset the stream"));
+    }
+
+    public void OnWindowUpdate(in FrameHeader header, int bytes)
+    {
+        ReceiveState? state = Find(header, out Http2Stream? stream);
+        if (state is null && bytes == 0)
+            RejectOnClosedStream(header.Stream, Http2Error.Protocol);
+        if (state is null || state.IsResetByServer)
+            return;
+        if (bytes == 0)
+        {
+            Reset(state, stream, Http2Error.Protocol);
+            return;
+        }
+        bool isValid = stream is null
+            ? (state.SendWindow += bytes) <= int.MaxValue
+            : connection.Output.Grant(stream.Response, bytes);
+        if (!isValid)
+            Reset(state, stream, Http2Error.FlowControl);
+    }
+
+    /// <summary>Applies a new SETTINGS_INITIAL_WINDOW_SIZE to the open streams.</summary>
+    public void OnInitialWindow(int bytes)
+    {
+        if (!connection.Output.SetInitialWindow(bytes, streams.All))
+            throw new Http2ConnectionException(Http2Error.FlowControl, "the window of an open stream is too large");
+    }
+
+    private void OnBlock(FrameHeader header, ReadOnlySpan<byte> block)
+    {
+        Block.StopTimeout();
+        if (header.Stream > LastStream)
+            Open(header.Stream, block, hasBody: !header.Has(FrameFlags.EndStream));
+        else
+            OnTrailers(header, block);
+    }
+
+    private void Open(int id, ReadOnlySpan<byte> block, bool hasBody)
+    {
+        LastStream = id;
+        if (!streams.TryTakeSpare(out Http2Stream? stream))
+            stream = new Http2Stream(connection, connection.Output);
+        Http2Request request = stream.Request;
+        request.Begin(block, _headers, hasBody);
+        stream.Begin(id, connection.Output.InitialWindow);
+        Http2Error error = Admit(stream);
+        if (error != Http2Error.None)
+        {
+            Reset(stream.Receiving, null, error);
+            if (hasBody)
+                streams.Remember(stream.Receiving);
+            return;
+        }
+        _openedStreams++;
+        request.CombineRepeatedFields();
+        if (!hasBody)
+            request.Content.ReceiveWhole(default);
+        stream.IsWaiting = true;
+        _arrived.Add(stream);
+    }
+
+    /// <summary>Adds a stream to the table, or returns the reason to reject it.</summary>
+    private Http2Error Admit(Http2Stream stream)
+    {
+        Http2Request request = stream.Request;
+        if (request.IsTooLarge)
+            return Http2Error.EnhanceYourCalm;
+        if (!request.IsValid || !stream.Receiving.TryCount(0, isLast: !request.CanHaveBody))
+            return Http2Error.Protocol;
+        if (_openedStreams - connection.Output.ClosedStreams >= connection.MaxStreams)
+            return Http2Error.RefusedStream;
+        return streams.TryAdd(stream) ? Http2Error.None : Http2Error.EnhanceYourCalm;
+    }
+
+    /// <summary>Trailers are validated and dropped. They end the body, and they may change the HPACK table.</summary>
+    private void OnTrailers(in FrameHeader header, ReadOnlySpan<byte> block)
+    {
+        var validator = new TrailerValidator();
+        bool isLast = header.Has(FrameFlags.EndStream);
+        bool isValid = _headers.Decode(block, validator) && validator.IsValid && isLast;
+        ReceiveState? state = Find(header, out Http2Stream? stream);
+        if (state is null)
+        {
+            if (isValid && streams.MayBeForgotten(header.Stream))
+                return;
+            // Only trailers suggest that the stream was once open. Anything else tries to open an old identifier.
+            throw ClosedStream(header, isValid ? Http2Error.StreamClosed : Http2Error.Protocol);
+        }
+        if (state.IsClosedByClient)
+            throw ClosedStream(header, Http2Error.StreamClosed);
+        if (!isValid && !state.IsResetByServer)
+            Reset(state, stream, Http2Error.Protocol);
+        if (Accept(state, stream, 0, isLast) && stream is not null)
+            Deliver(stream, default, isLast);
+    }
+
+    /// <summary>Advances a stream's state by a part of its body. Returns false if that part must be dropped.</summary>
+    private bool Accept(ReceiveState state, Http2Stream? stream, int bytes, bool isLast)
+    {
+        bool wasClosed = state.IsClosedByClient;
+        if (isLast)
+            state.IsClosedByClient = true;
+        if (state.IsResetByServer)
+            return false;
+        if (!wasClosed && state.TryCount(bytes, isLast))
+        {
+            _hasReplied |= connection.Resets.Settle(state);
+            return true;
+        }
+        Reset(state, stream, wasClosed ? Http2Error.StreamClosed : Http2Error.Protocol);
+        return false;
+    }
+
+    private void Deliver(Http2Stream stream, ReadOnlySpan<byte> data, bool isLast)
+    {
+        RequestBody body = stream.Request.Content;
+        if (isLast && stream.IsWaiting && body.IsUntouched)
+            body.ReceiveWhole(data);
+        else if (!body.Receive(data, isLast))
+            connection.Taken(data.Length);
+    }
+
+    /// <summary>Returns the state of a frame's stream, or null if that is closed and no longer known.</summary>
+    /// <exception cref="Http2ConnectionException">The stream is idle.</exception>
+    private ReceiveState? Find(in FrameHeader header, out Http2Stream? stream)
+    {
+        if (header.Stream > LastStream || (header.Stream & 1) == 0)
+            throw IdleStream(header);
+        // Usually the headers have come just before.
+        stream = _arrived is [.., var last] && last.Id == header.Stream ? last : null;
+        return stream?.Receiving ?? streams.Find(header.Stream, out stream);
+    }
+
+    /// <summary>Resets an unknown stream once, unless the frame may have crossed an earlier reset.</summary>
+    private void RejectOnClosedStream(int id, Http2Error error)
+    {
+        if (streams.MayBeForgotten(id))
+            return;
+        var state = new ReceiveState();
+        state.Begin(id, contentLength: null, hasBody: false);
+        Reset(state, null, error);
+        streams.Remember(state);
+    }
+
+    private void Reset(ReceiveState state, Http2Stream? stream, Http2Error error)
+    {
+        state.IsResetByServer = true;
+        connection.Resets.Settle(state);
+        stream?.Cut(new ConnectionAbortedException($"the client has violated the protocol ({error} error)"));
+        connection.Output.WriteReset(state.Id, error);
+        _hasReplied = true;
+    }
+
+    private static Http2ConnectionException IdleStream(in FrameHeader header) =>
+        new(Http2Error.Protocol, $"a {header.Type} frame on idle stream {header.Stream}");
+
+    private static Http2ConnectionException ClosedStream(in FrameHeader header, Http2Error error) =>
+        new(error, $"a {header.Type} frame on closed stream {header.Stream}");
+
+    private sealed class TrailerValidator : IHeaderReceiver
+    {
+        public bool IsValid { get; private set; } = true;
+
+        public void OnHeader(string name, string value) =>
+            IsValid &= !name.StartsWith(':') && FieldRules.IsAllowedInRequest(name, value);
+    }
+}
