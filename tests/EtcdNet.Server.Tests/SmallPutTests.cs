@@ -69,18 +69,6 @@ public sealed class SmallPutTests
         Assert.Equal((2, 4), (PutResponse.Descriptor.Fields.InDeclarationOrder().Count, ResponseHeader.Descriptor.Fields.InDeclarationOrder().Count));
     }
 
-    [Fact]
-    public void The_look_ahead_finds_the_key_of_a_put_and_takes_any_bytes()
-    {
-        for (int round = 0; round < Rounds; round++)
-        {
-            PutRequest put = Some();
-            byte[] entry = new InternalRaftRequest { Put = put, Header = new RequestHeader { ID = Number() } }.ToByteArray();
-            Assert.True(EntryLookahead.KeyOf(entry).Span.SequenceEqual(put.Key.Span), $"seed {_seed}, round {round}");
-            Assert.InRange(EntryLookahead.KeyOf(Damaged(entry)).Length, 0, entry.Length + 3);
-        }
-    }
-
     private PutRequest Some() => _random.Next(2) == 0
         ? new() { Key = Bytes(), Value = Bytes() }
         : new() { Key = Bytes(), Value = Bytes(), Lease = (long)Number(), PrevKv = Flag(), IgnoreValue = Flag(), IgnoreLease = Flag() };

@@ -71,24 +71,6 @@ public sealed class HistoryTests
     }
 
     [Fact]
-    public void A_hint_of_the_next_keys_changes_nothing_whatever_became_of_them()
-    {
-        var random = new Random(1);
-        for (int i = 0; i < 6000; i++)
-        {
-            _machine.Put($"k{random.Next(5000)}", "v");
-            if (i % 7 == 0)
-                _machine.Delete($"k{random.Next(5000)}");
-            if (i % 1000 == 999)
-                _machine.Compact(_machine.Store.CurrentRevision);
-            _machine.Store.Prefetch([.. Enumerable.Range(0, random.Next(MvccStore.PrefetchedKeysMax + 1)).Select(_ => Machine.Bytes($"k{random.Next(6000)}"[random.Next(2)..]).Memory)]);
-        }
-        string before = _machine.Show("\0", "\0");
-        _machine.Store.Prefetch([Machine.Bytes("k1").Memory, ReadOnlyMemory<byte>.Empty]);
-        Assert.Equal(before, _machine.Show("\0", "\0"));
-    }
-
-    [Fact]
     public void A_batch_is_seen_whole()
     {
         var sink = new CollectingSink { OnRevision = _ => Assert.Equal(4, _machine.Store.CurrentRevision) };

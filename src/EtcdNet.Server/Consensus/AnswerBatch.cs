@@ -5,9 +5,6 @@ internal interface IAnswer
 {
     /// <summary>Tells the client, whose code goes on within this call: for threads that hold nothing.</summary>
     void TellHere();
-
-    /// <summary>Its turn is next: has the processor fetch what <see cref="TellHere"/> needs. Another thread may be telling it already.</summary>
-    void Prefetch();
 }
 
 /// <summary>Clients that are told one after the other, by each thread that executes this.</summary>
@@ -20,10 +17,6 @@ internal sealed class AnswerBatch<T>(T[] answers) : IThreadPoolWorkItem
     public void Execute()
     {
         for (int next = Interlocked.Increment(ref _told); next <= answers.Length; next = Interlocked.Increment(ref _told))
-        {
-            if (next < answers.Length)
-                answers[next].Prefetch();
             answers[next - 1].TellHere();
-        }
     }
 }

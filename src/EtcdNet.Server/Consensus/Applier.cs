@@ -220,8 +220,6 @@ internal sealed class Applier
             count += entries.Count;
             for (int i = 0; i < entries.Count; i++)
             {
-                if (i % EntryLookahead.Entries == 0)
-                    EntryLookahead.Look(_machine.Store, _pending, entries, i);
                 Entry entry = entries[i];
                 bytes += entry.Data.Length;
                 ApplyEntry(entry);

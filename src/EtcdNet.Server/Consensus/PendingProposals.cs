@@ -82,16 +82,6 @@ internal sealed class PendingProposals
         }
     }
 
-    /// <summary>Looks up several waits, or null for each that there is not, and leaves them in their places.</summary>
-    public void Find(ReadOnlySpan<ulong> ids, Span<PendingProposal?> found)
-    {
-        lock (_gate)
-        {
-            for (int i = 0; i < ids.Length; i++)
-                _byId.TryGetValue(ids[i], out found[i]);
-        }
-    }
-
     /// <summary>True while a client waits for this proposal.</summary>
     public bool Contains(ulong id)
     {

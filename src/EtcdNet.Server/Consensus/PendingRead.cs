@@ -1,5 +1,4 @@
 using System.Threading.Tasks.Sources;
-using EtcdNet.StateMachine;
 
 namespace EtcdNet.Server.Consensus;
 
@@ -28,9 +27,6 @@ internal sealed class PendingRead(IWaitingClient client) : IValueTaskSource, IAn
         else
             _core.SetResult(true);
     }
-
-    /// <inheritdoc/>
-    public void Prefetch() => CacheHint.Fetch(this);
 
     public void GetResult(short token) => _core.GetResult(token);
 

@@ -20,11 +20,4 @@ internal readonly record struct Settled(PendingProposal Pending, ApplyResult Res
         Pending.ContinuesHere = true;
         Tell();
     }
-
-    /// <inheritdoc/>
-    public void Prefetch()
-    {
-        CacheHint.Fetch(Pending);
-        CacheHint.Fetch(Result.Response);
-    }
 }

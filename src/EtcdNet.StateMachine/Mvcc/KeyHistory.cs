@@ -22,8 +22,6 @@ internal sealed class KeyHistory
 
     private const long Removed = -1;
 
-    private const int ArrayHeaderBytes = 16;
-
     private readonly VersionTable _table;
     private readonly uint _firstSub;
 
@@ -118,18 +116,6 @@ internal sealed class KeyHistory
     {
         if (count > Count)
             Resize(count);
-    }
-
-    /// <summary>Has the processor fetch the key, the newest change and the place behind it. Writer only.</summary>
-    public void Prefetch()
-    {
-        CacheHint.Fetch(Key, ArrayHeaderBytes);
-        if (ReadItems(out _) is not { } items)
-            return;
-        nint end = ArrayHeaderBytes + ((nint)Places * Unsafe.SizeOf<PackedVersion>());
-        CacheHint.Fetch(items, 0);
-        CacheHint.Fetch(items, end - Unsafe.SizeOf<PackedVersion>());
-        CacheHint.Fetch(items, end + Unsafe.SizeOf<PackedVersion>() - 1);
     }
 
     /// <summary>The pair before the newest change, see <see cref="VersionList.PairBefore"/>. Writer only.</summary>

@@ -6,9 +6,6 @@ namespace EtcdNet.StateMachine.Mvcc;
 /// <summary>The applier's side: transactions, batches, publishing. One thread.</summary>
 public sealed partial class MvccStore
 {
-    /// <summary>Most keys of one <see cref="Prefetch"/>.</summary>
-    public const int PrefetchedKeysMax = IndexPrefetcher.KeysMax;
-
     // Who takes them does so between any two batches; if nobody does, nothing must grow.
     private const int ScheduledMax = 10;
 
@@ -45,9 +42,6 @@ public sealed partial class MvccStore
 
     /// <summary>Sum of their checksums.</summary>
     internal ulong RecordCrcSum { get; set; }
-
-    /// <summary>A hint that these keys are put next.</summary>
-    public void Prefetch(ReadOnlySpan<ReadOnlyMemory<byte>> keys) => IndexPrefetcher.Prefetch(Index.Root, keys);
 
     /// <summary>Starts a write transaction; end it before the next one starts.</summary>
     internal WriteTxn BeginTxn()

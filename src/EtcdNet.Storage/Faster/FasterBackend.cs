@@ -20,9 +20,6 @@ public sealed partial class FasterBackend : IBackend, IRecordSource, IDisposable
 {
     private const int WriteBytes = 128 << 10;
 
-    // Of the next record, which is mostly as large as the last one. The processor finds longer runs by itself.
-    private const int PrefetchedBytesMax = 512;
-
     private readonly Task<FasterKV<RevisionKey, SpanByte>> _opening;
     private readonly StoreDevice _device;
     private readonly RecordIndex _index;
@@ -110,8 +107,6 @@ public sealed partial class FasterBackend : IBackend, IRecordSource, IDisposable
         }
 
         Interlocked.Add(ref _sizeInUse, RecordSize.Of(keyValue.Length));
-        _index.Prefetch(new RevisionKey(revision.Sub == 0 ? new Revision(revision.Main + 1, 0) : revision with { Sub = revision.Sub + 1 }, 0).Hash);
-        Writer.Pages.Prefetch(TailAddress, Math.Min((int)RecordSize.Of(keyValue.Length), PrefetchedBytesMax));
         return crc;
     }
 

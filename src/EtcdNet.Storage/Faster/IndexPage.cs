@@ -1,6 +1,5 @@
 using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
-using System.Runtime.Intrinsics.X86;
 
 namespace EtcdNet.Storage.Faster;
 
@@ -41,16 +40,6 @@ internal sealed class IndexPage
                 newest = place;
         }
         return newest;
-    }
-
-    /// <summary>Has the processor fetch the first slots of a search. Should the page move meanwhile, it fetches in vain.</summary>
-    internal unsafe void Prefetch(ulong hash)
-    {
-        if (!Sse.IsSupported)
-            return;
-        byte* home = (byte*)Unsafe.AsPointer(ref _slots[HomeOf(hash)]);
-        Sse.Prefetch0(home);
-        Sse.Prefetch0(home + 64);
     }
 
     /// <summary>Adds a record to a page that is not full.</summary>

@@ -29,9 +29,6 @@ internal sealed class RecordIndex
         }
     }
 
-    /// <summary>Has the processor fetch what a search for a hash will need.</summary>
-    internal void Prefetch(ulong hash) => PageOf(hash).Prefetch(hash);
-
     /// <summary>The address that a new record <see cref="RecordLinks">links to</see>. Writer only.</summary>
     internal long LinkOf(ulong hash, ulong mask)
     {

@@ -28,8 +28,6 @@ internal sealed class StoreReader : IDisposable
 
     internal ReadSink Sink => _sink;
 
-    internal LogPages Pages => _pages;
-
     /// <summary>What FASTER calls for this session.</summary>
     internal StoreFunctions Functions { get; } = new();
 
@@ -53,8 +51,6 @@ internal sealed class StoreReader : IDisposable
         _sink.Taker = taker;
         try
         {
-            foreach (Revision revision in revisions)
-                _index.Prefetch(new RevisionKey(revision, 0).Hash);
             // One entry into FASTER's epoch for all of them: it costs as much as a read.
             for (int taken = 0; taken < revisions.Length; taken++)
             {

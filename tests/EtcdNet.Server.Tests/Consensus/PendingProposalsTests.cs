@@ -23,15 +23,12 @@ public sealed class PendingProposalsTests
     }
 
     [Fact]
-    public async Task Neither_a_look_nor_asking_too_early_ends_a_wait()
+    public async Task Reading_the_result_too_early_does_not_end_the_wait()
     {
         var pending = new PendingProposals();
         PendingProposal waiting = pending.Add(7, null, Request(7, "a"), deadline: 100);
         ValueTask<IMessage> outcome = waiting.Task;
         Assert.Throws<InvalidOperationException>(() => waiting.GetResult(0));
-        var found = new PendingProposal?[2];
-        pending.Find([8, 7], found);
-        Assert.Equal([null, waiting], found);
         pending.Remove(7)!.Complete(new PutResponse());
         Assert.IsType<PutResponse>(await outcome);
     }

@@ -10,9 +10,6 @@ internal abstract class IndexNode
     /// <summary>Most slots of a node.</summary>
     public const int Capacity = 64;
 
-    // An inner node takes a little less, a leaf three quarters.
-    private const int PrefetchedBytes = 15 * CacheHint.LineBytes;
-
     /// <summary>Batch that made the node.</summary>
     public long Batch;
 
@@ -24,16 +21,6 @@ internal abstract class IndexNode
 
     /// <summary>Keys below that exist now.</summary>
     public int Live;
-
-    /// <summary>
-    /// Asks for all of a node's memory at once: a search would wait for its header, its keys and its slots one after the other.
-    /// </summary>
-    public static IndexNode Prefetched(IndexNode node)
-    {
-        for (int at = 0; at < PrefetchedBytes; at += CacheHint.LineBytes)
-            CacheHint.Fetch(node, at);
-        return node;
-    }
 
     /// <summary>A changeable copy for a batch.</summary>
     public IndexNode Copy(long batch)

@@ -14,7 +14,7 @@ internal static class IndexReader
     {
         byte fingerprint = LeafNode.FingerprintOf(key);
         while (node is InnerNode inner)
-            node = IndexNode.Prefetched(inner.Children[inner.ChildOf(key)]);
+            node = inner.Children[inner.ChildOf(key)];
         return ((LeafNode)node).Find(key, fingerprint);
     }
 

@@ -23,9 +23,6 @@ internal sealed class LeafNode : IndexNode
         return null;
     }
 
-    /// <summary>What <see cref="Find"/> would look at first, and mostly find.</summary>
-    public KeyHistory? Guess(byte fingerprint) => _fingerprints[..Count].IndexOf(fingerprint) is >= 0 and int slot ? _items[slot] : null;
-
     /// <summary>First slot whose key is not below.</summary>
     public int LowerBound(ReadOnlySpan<byte> key, out bool equal)
     {
