@@ -82,7 +82,7 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
     private static bool IsExpected(Exception error) =>
         error is DataDirectoryException or WalDamagedException or GrpcBindException or IOException or UnauthorizedAccessException
             or SocketException or StateMachine.StateDamagedException or StateMachine.BackendDamagedException
-            or IncompatibleMemberException;
+            or IncompatibleMemberException or Storage.Faster.IncompatibleFasterException;
 
     private async Task<int> ServeAsync(IMemberOwner owner)
     {

@@ -123,6 +123,9 @@ public sealed partial class PackageTests : IDisposable
         Assert.Equal("Apache-2.0", nuspec.Descendants().First(static element => element.Name.LocalName == "license").Value);
         string[] dependencies = [.. nuspec.Descendants().Where(static element => element.Name.LocalName == "dependency").Select(static element => element.Attribute("id")!.Value)];
         Assert.Equal(PackagesOfTheSource().Except(dependencies), []);
+        XElement faster =
+            nuspec.Descendants().Single(static element => element.Attribute("id")?.Value == "Microsoft.FASTER.Core");
+        Assert.Matches(@"^\[[\d.]+\]$", faster.Attribute("version")!.Value);
 
         string[] Names(string folder) => [.. files.Entries.Select(static file => file.FullName).Where(name => name.StartsWith(folder, StringComparison.Ordinal)).Order(StringComparer.Ordinal)];
     }

@@ -1,6 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Reflection;
-using System.Runtime.Intrinsics.X86;
 using EtcdNet.Storage.Disk;
 using FASTER.core;
 
@@ -10,19 +9,17 @@ namespace EtcdNet.Storage.Faster;
 internal sealed class LogPages
 {
     private const BindingFlags Hidden = BindingFlags.Instance | BindingFlags.NonPublic;
-    private const int LineBytes = 64;
 
     // A ring whose length is a power of two. The pages are pinned; 0 for one that is not allocated.
     private readonly long[] _pointers;
     private readonly int _pageBits;
 
+    /// <exception cref="IncompatibleFasterException">FASTER lacks one of the private fields.</exception>
     [DynamicDependency("hlog", typeof(FasterKV<,>))]
     [DynamicDependency("pointers", "FASTER.core.VariableLengthBlittableAllocator`2", "FASTER.core")]
-    [UnconditionalSuppressMessage("Trimming", "IL2075", Justification = "The attributes above keep the fields.")]
     internal LogPages(FasterKV<RevisionKey, SpanByte> store, int pageBits)
     {
-        object log = typeof(FasterKV<RevisionKey, SpanByte>).GetField("hlog", Hidden)!.GetValue(store)!;
-        _pointers = (long[])log.GetType().GetField("pointers", Hidden)!.GetValue(log)!;
+        _pointers = ReadField<long[]>(ReadField<object>(store, "hlog"), "pointers");
         _pageBits = pageBits;
     }
 
@@ -31,14 +28,6 @@ internal sealed class LogPages
     {
         long page = _pointers[(int)(address >> _pageBits) & (_pointers.Length - 1)];
         return page == 0 ? [] : new ReadOnlySpan<byte>((void*)page, 1 << _pageBits)[((int)address & ((1 << _pageBits) - 1))..];
-    }
-
-    /// <summary>Has the processor fetch the bytes from an address on. Only a hint: nothing is read, and a page that is not there is harmless.</summary>
-    internal unsafe void Prefetch(long address, int bytes)
-    {
-        byte* start = (byte*)_pointers[(int)(address >> _pageBits) & (_pointers.Length - 1)] + ((int)address & ((1 << _pageBits) - 1));
-        for (int at = 0; Sse.IsSupported && at < bytes + LineBytes; at += LineBytes)
-            Sse.Prefetch0(start + at);
     }
 
     /// <summary>
@@ -55,4 +44,10 @@ internal sealed class LogPages
             released += page == 0 ? 0 : Native.GiveBack((nint)page, 1L << _pageBits);
         return released;
     }
+
+    [UnconditionalSuppressMessage("Trimming", "IL2075", Justification = "The constructor's attributes keep them.")]
+    private static T ReadField<T>(object owner, string name)
+        where T : class =>
+        owner.GetType().GetField(name, Hidden)?.GetValue(owner) as T
+        ?? throw new IncompatibleFasterException(owner.GetType(), name);
 }
