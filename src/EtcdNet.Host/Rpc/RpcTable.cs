@@ -25,7 +25,7 @@ internal sealed class RpcTable(CallGate gate)
         GrpcMethod.LargeUnary<RangeRequest, RangeResponse>("/etcdserverpb.KV/Range", RangeRequest.Parser, (request, call) => RangeAsync(services.Kv, request, call), ReaderOf<RangeRequest>()),
         ServerStreaming("/etcdserverpb.KV/RangeStream", RangeRequest.Parser, (RangeRequest request, IResponseStream<RangeStreamResponse> responses, CallContext call) =>
             services.Kv.RangeStreamAsync(request, responses, call)),
-        Unary("/etcdserverpb.KV/Put", PutRequest.Parser, services.Kv.PutAsync, static (in message) => SmallPut.TryRead(message) ?? LargePut.TryRead(message)),
+        Unary("/etcdserverpb.KV/Put", PutRequest.Parser, services.Kv.PutAsync, LargePut.TryRead),
         Unary("/etcdserverpb.KV/DeleteRange", DeleteRangeRequest.Parser, services.Kv.DeleteRangeAsync),
         Unary("/etcdserverpb.KV/Txn", TxnRequest.Parser, services.Kv.TxnAsync),
         Unary("/etcdserverpb.KV/Compact", CompactionRequest.Parser, services.Kv.CompactAsync),

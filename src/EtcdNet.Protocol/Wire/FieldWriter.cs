@@ -1,4 +1,3 @@
-using System.Numerics;
 using System.Runtime.CompilerServices;
 using Google.Protobuf;
 
@@ -16,15 +15,6 @@ public ref struct FieldWriter(Span<byte> room)
     /// <summary>Bytes that were written.</summary>
     public int Position { readonly get; private set; }
 
-    /// <summary>What <see cref="WriteNumber"/> writes.</summary>
-    public static int SizeOfNumber(int field, ulong value) => value == 0 ? 0 : SizeOfVarint((uint)field << 3) + SizeOfVarint(value);
-
-    /// <summary>What <see cref="WriteBytes"/> writes.</summary>
-    public static int SizeOfBytes(int field, int length) => length == 0 ? 0 : SizeOfMessage(field, length);
-
-    /// <summary>What <see cref="BeginMessage"/> writes, and the message behind it.</summary>
-    public static int SizeOfMessage(int field, int length) => SizeOfVarint((uint)field << 3) + SizeOfVarint((uint)length) + length;
-
     /// <summary>Writes a field that is a varint.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public void WriteNumber(int field, ulong value)
@@ -41,20 +31,11 @@ public ref struct FieldWriter(Span<byte> room)
     {
         if (value.IsEmpty)
             return;
-        BeginMessage(field, value.Length);
+        WriteVarint((uint)field << 3 | (uint)WireFormat.WireType.LengthDelimited);
+        WriteVarint((uint)value.Length);
         value.CopyTo(_room[Position..]);
         Position += value.Length;
     }
-
-    /// <summary>Writes tag and length of a nested message, even an empty one. Its fields come next.</summary>
-    [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    public void BeginMessage(int field, int length)
-    {
-        WriteVarint((uint)field << 3 | (uint)WireFormat.WireType.LengthDelimited);
-        WriteVarint((uint)length);
-    }
-
-    private static int SizeOfVarint(ulong value) => (BitOperations.Log2(value | 1) / 7) + 1;
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private void WriteVarint(ulong value)

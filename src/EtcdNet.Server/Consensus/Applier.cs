@@ -34,7 +34,6 @@ internal sealed class Applier
     private readonly List<Message> _messages = [];
     private readonly List<Settled> _settled = [];
     private readonly AnswerBatches _answers = new();
-    private readonly InternalRaftRequest _plainPut = new() { Header = new RequestHeader() };
     private List<ApplierWork> _batch = [];
     private ConfState _configuration;
     private readonly ulong _catchUpTo;
@@ -227,7 +226,6 @@ internal sealed class Applier
             (index, term) = (entries[^1].Index, entries[^1].Term);
         }
         _machine.EndBatch();
-        _plainPut.Put = null;
         _calmBatches = count == 1 ? _calmBatches + 1 : 0;
         Observer?.Committed(_time.GetElapsedTime(started));
         _state.PublishApplied(index, term);
@@ -293,7 +291,7 @@ internal sealed class Applier
         // The proposer of this very entry still has it in parsed form, and has made sure that all others read the same in it.
         ulong id = EntryHeader.RequestId(entry.Data.Span);
         PendingProposal? pending = _applying = id == 0 ? null : _pending.Remove(id, entry.Data.Span);
-        InternalRaftRequest request = pending?.PlainPut is { } put ? Enclose(put, id) : pending?.Request ?? EntryReader.Read(entry.Data.Span);
+        InternalRaftRequest request = pending?.Request ?? EntryReader.Read(entry.Data.Span);
         long started = _time.GetTimestamp();
         ApplyResult result = _machine.Apply(entry.Index, entry.Term, request, isAwaited: pending is not null);
         TimeSpan took = _time.GetElapsedTime(started);
@@ -304,13 +302,6 @@ internal sealed class Applier
         pending.Client?.Applied(started, took);
         _settled.Add(new Settled(pending, result));
         _applying = null;
-    }
-
-    /// <summary>The request of a plain put, until the next one: neither the state machine nor the observer keeps a request.</summary>
-    private InternalRaftRequest Enclose(PutRequest put, ulong id)
-    {
-        (_plainPut.Put, _plainPut.Header.ID) = (put, id);
-        return _plainPut;
     }
 
     private void ApplyConfChange(in Entry entry)

@@ -1,6 +1,5 @@
 using System.Threading.Tasks.Sources;
 using EtcdNet.Protocol.Etcdserverpb;
-using EtcdNet.Server.Services;
 using Google.Protobuf;
 
 namespace EtcdNet.Server.Consensus;
@@ -9,19 +8,20 @@ namespace EtcdNet.Server.Consensus;
 /// A proposal whose client waits. Exactly one party settles it: the one that removes it from <see cref="PendingProposals"/>. Not pooled: a new one lies beside
 /// its request in memory, and an old one that points to new objects costs the garbage collector more.
 /// </summary>
-internal sealed class PendingProposal : IValueTaskSource<IMessage>, IValueTaskSource<PutResponse>
+internal sealed class PendingProposal : IValueTaskSource<IMessage>
 {
     // The applier must not run the code of clients.
     private ManualResetValueTaskSourceCore<IMessage> _core = new() { RunContinuationsAsynchronously = true };
-    private IHeaderSource? _headers;
     private bool _isCompleted;
 
     /// <summary>See <see cref="PendingProposals.Add"/>.</summary>
-    public PendingProposal(ulong id, IMessage? request, ReadOnlyMemory<byte> data, long deadline, bool isClientDeadline, IProposalClient? client)
+    public PendingProposal(
+        ulong id, InternalRaftRequest? request, ReadOnlyMemory<byte> data, long deadline, bool isClientDeadline,
+        IProposalClient? client)
     {
         (Id, Data, Deadline, IsClientDeadline, Client) = (id, data, deadline, isClientDeadline, client);
-        (Request, PlainPut) = (request as InternalRaftRequest, request as PutRequest);
-        if (PlainPut is not null || Request is { Put: not null } or { Txn: not null } or { DeleteRange: not null })
+        Request = request;
+        if (Request is { Put: not null } or { Txn: not null } or { DeleteRange: not null })
             PostAnswer = client?.PostAnswer;
     }
 
@@ -29,13 +29,10 @@ internal sealed class PendingProposal : IValueTaskSource<IMessage>, IValueTaskSo
     public ulong Id { get; }
 
     /// <summary>
-    /// The request as every member reads it in the entry; spares the applier of this member from parsing the entry again. Null for a configuration change, and
-    /// beside <see cref="PlainPut"/>.
+    /// The request as every member reads it from the entry, so that this member's applier need not parse it again.
+    /// Null for a configuration change.
     /// </summary>
     public InternalRaftRequest? Request { get; }
-
-    /// <summary>The same for a <see cref="PutEntry"/>, which has nothing but this and the id.</summary>
-    public PutRequest? PlainPut { get; }
 
     /// <summary>The bytes that were proposed; with the id they prove that an entry is this proposal.</summary>
     public ReadOnlyMemory<byte> Data { get; }
@@ -60,13 +57,6 @@ internal sealed class PendingProposal : IValueTaskSource<IMessage>, IValueTaskSo
 
     public ValueTask<IMessage> Task => new(this, _core.Version);
 
-    /// <summary>Instead of <see cref="Task"/>, for a put: its answer, with the header completed.</summary>
-    public ValueTask<PutResponse> PutTask(IHeaderSource headers)
-    {
-        _headers = headers;
-        return new(this, _core.Version);
-    }
-
     /// <summary>Sets the response. Only the first outcome counts, so it is safe to repeat after a failure.</summary>
     public void Complete(IMessage response)
     {
@@ -83,13 +73,6 @@ internal sealed class PendingProposal : IValueTaskSource<IMessage>, IValueTaskSo
 
     /// <exception cref="InvalidOperationException">There is no outcome yet.</exception>
     public IMessage GetResult(short token) => _core.GetResult(token);
-
-    PutResponse IValueTaskSource<PutResponse>.GetResult(short token)
-    {
-        var response = (PutResponse)GetResult(token);
-        _headers!.Complete(response.Header);
-        return response;
-    }
 
     public ValueTaskSourceStatus GetStatus(short token) => _core.GetStatus(token);
 

@@ -1,5 +1,5 @@
+using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.StateMachine.Errors;
-using Google.Protobuf;
 
 namespace EtcdNet.Server.Consensus;
 
@@ -29,14 +29,15 @@ internal sealed class PendingProposals
 
     /// <summary>Registers a wait.</summary>
     /// <param name="id">Id of the request.</param>
-    /// <param name="request">As proposed: an InternalRaftRequest, the PutRequest of a <see cref="PutEntry"/>, or null for a configuration change.</param>
+    /// <param name="request">The request as it was proposed, or null for a configuration change.</param>
     /// <param name="data">Its bytes.</param>
     /// <param name="deadline">When the wait ends, in ticks of the clock.</param>
     /// <param name="isClientDeadline">The client has set it.</param>
     /// <param name="client">Who waits, or null.</param>
     /// <exception cref="EtcdException">The member is stopping.</exception>
     public PendingProposal Add(
-        ulong id, IMessage? request, ReadOnlyMemory<byte> data, long deadline, bool isClientDeadline = false, IProposalClient? client = null)
+        ulong id, InternalRaftRequest? request, ReadOnlyMemory<byte> data, long deadline,
+        bool isClientDeadline = false, IProposalClient? client = null)
     {
         var pending = new PendingProposal(id, request, data, deadline, isClientDeadline, client);
         lock (_gate)

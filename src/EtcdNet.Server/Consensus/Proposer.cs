@@ -1,7 +1,6 @@
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Raft;
 using EtcdNet.Raft.Membership;
-using EtcdNet.Server.Services;
 using EtcdNet.StateMachine.Errors;
 using Google.Protobuf;
 
@@ -74,13 +73,6 @@ internal sealed class Proposer : IProposer, IDisposable
     public ValueTask<IMessage> ProposeAsLeaderAsync(InternalRaftRequest request, ulong term, CancellationToken cancellation) =>
         ProposeCoreAsync(request, null, term, cancellation);
 
-    /// <summary>
-    /// A shorter way for the most common request, a put in no user's name. The answer comes with its type and a complete header, so that the
-    /// caller need not await it itself.
-    /// </summary>
-    public ValueTask<PutResponse> PutAsync(PutRequest put, IProposalClient client, IHeaderSource headers) =>
-        (PutEntry.Fits(put) ? ProposePlain(put, client) : Propose(new InternalRaftRequest { Put = put }, client, 0)).PutTask(headers);
-
     private ValueTask<IMessage> ProposeCoreAsync(InternalRaftRequest request, IProposalClient? client, ulong term, CancellationToken cancellation)
     {
         PendingProposal pending = Propose(request, client, term);
@@ -97,15 +89,6 @@ internal sealed class Proposer : IProposer, IDisposable
         return Submit(id, EntryReader.AsRead(request, data.Span), data, client, term);
     }
 
-    private PendingProposal ProposePlain(PutRequest put, IProposalClient client)
-    {
-        CheckLag(_limits.CommittedNotAppliedMax);
-        ulong id = _ids.Next();
-        Memory<byte> data = EntryEncoder.Allocate(Checked(PutEntry.SizeOf(put, id)));
-        PutEntry.Write(put, id, data.Span);
-        return Submit(id, put, data, client, term: 0);
-    }
-
     private void CheckLag(ulong entriesMax)
     {
         if (_state.CommitIndex > _state.AppliedIndex + entriesMax)
@@ -114,7 +97,8 @@ internal sealed class Proposer : IProposer, IDisposable
 
     private int Checked(int size) => size <= _limits.RequestBytesMax ? size : throw EtcdError.RequestTooLarge.ToException();
 
-    private PendingProposal Submit(ulong id, IMessage request, ReadOnlyMemory<byte> data, IProposalClient? client, ulong term)
+    private PendingProposal Submit(
+        ulong id, InternalRaftRequest request, ReadOnlyMemory<byte> data, IProposalClient? client, ulong term)
     {
         (long deadline, bool isClientDeadline) = DeadlineOf(client);
         PendingProposal pending = _pending.Add(id, request, data, deadline, isClientDeadline, client);

@@ -167,7 +167,7 @@ internal sealed class StandIn
 
     /// <summary>Applying it takes little time and stack.</summary>
     private static bool IsSmall(PendingProposal proposal) => proposal.Data.Length <= EntryBytesMax
-        && ((proposal.PlainPut ?? proposal.Request?.Put) is not null || (proposal.Request?.Txn is { } txn
+        && (proposal.Request?.Put is not null || (proposal.Request?.Txn is { } txn
             && txn.Compare.Count + txn.Success.Count + txn.Failure.Count <= OperationsMax
             && AreOfOneKey(txn)));
 

@@ -145,20 +145,16 @@ public sealed class KvService
 
     /// <summary>Writes one key.</summary>
     /// <exception cref="EtcdException">EmptyKey, ValueProvided, LeaseProvided, KeyNotFound, LeaseNotFound, NoSpace and those of every write.</exception>
-    public ValueTask<PutResponse> PutAsync(PutRequest request, CallContext call)
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
+    public async ValueTask<PutResponse> PutAsync(PutRequest request, CallContext call)
     {
         RequestChecks.Check(request);
-        ValueTask room = _quota.CheckPutAsync(request, call);
-        return room.IsCompletedSuccessfully && !_guard.IsOn ? _proposer.PutAsync(request, call, _headers) : AfterRoom(room, request, call);
-
-        [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
-        async ValueTask<PutResponse> AfterRoom(ValueTask wait, PutRequest put, CallContext context)
-        {
-            await wait.ConfigureAwait(false);
-            var response = (PutResponse)await _guard.ProposeAsync(_proposer, new InternalRaftRequest { Put = put }, context, NotCancelled).ConfigureAwait(false);
-            _headers.Complete(response.Header);
-            return response;
-        }
+        await _quota.CheckPutAsync(request, call).ConfigureAwait(false);
+        var response = (PutResponse)await _guard
+            .ProposeAsync(_proposer, new InternalRaftRequest { Put = request }, call, NotCancelled)
+            .ConfigureAwait(false);
+        _headers.Complete(response.Header);
+        return response;
     }
 
     /// <summary>Deletes one key or a range.</summary>
