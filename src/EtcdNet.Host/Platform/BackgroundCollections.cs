@@ -1,16 +1,13 @@
 using System.Runtime;
-using System.Runtime.CompilerServices;
-using System.Runtime.InteropServices;
 
 namespace EtcdNet.Host.Platform;
 
 /// <summary>
-/// Keeps the thread alive that goes through the whole heap while all others work. The runtime ends it when it had nothing to do for 20 seconds, and .NET 10
-/// then often makes the next full collection without it: everybody stands still, for 70 ms with a million keys (dotnet/runtime#119383, fixed in .NET 11).
-/// A collection in time stops nobody, but its cost grows with the keys. So the native executable keeps the thread from ending (<c>keep-gc-thread.c</c>),
-/// and asks for collections only until it has one.
+/// Keeps the background GC thread alive by requesting a background collection every 10 to 15 seconds while a large
+/// heap is in use. The runtime ends that thread after 20 idle seconds, and .NET 10 may then run the next full
+/// collection with all threads suspended (dotnet/runtime#119383, fixed in .NET 11).
 /// </summary>
-internal sealed partial class BackgroundCollections
+internal sealed class BackgroundCollections
 {
     /// <summary>Steps after which a collection is due when there was none; then it comes 10 to 15 seconds after the last one.</summary>
     internal const int StepsMax = 2;
@@ -56,14 +53,8 @@ internal sealed partial class BackgroundCollections
         return _steps >= StepsMax && heapBytes is >= HeapBytesMin and <= HeapBytesMax && allocatedBytes - _allocatedBefore >= AllocatedBytesMin;
     }
 
-    [LibraryImport("keep-gc-thread", EntryPoint = "etcdnet_is_gc_thread_kept")]
-    [return: MarshalAs(UnmanagedType.Bool)]
-    private static partial bool IsThreadKept();
-
     private void Run()
     {
-        if (!RuntimeFeature.IsDynamicCodeSupported && IsThreadKept())
-            return;
         if (IsDue(GC.GetGCMemoryInfo(GCKind.Background).Index, GC.GetTotalMemory(forceFullCollection: false), GC.GetTotalAllocatedBytes()))
             GC.Collect(GC.MaxGeneration, GCCollectionMode.Forced, blocking: false, compacting: false);
     }
