@@ -40,7 +40,8 @@ internal sealed record ResolverConfiguration
         {
             return Parse(OperatingSystem.IsWindows() ? AdapterLines() : File.ReadLines(FilePath), Dns.GetHostName());
         }
-        catch (Exception error) when (error is IOException or UnauthorizedAccessException or NetworkInformationException)
+        catch (Exception error)
+            when (error is IOException or UnauthorizedAccessException or NetworkInformationException)
         {
             return Parse([], Dns.GetHostName());
         }

@@ -110,6 +110,6 @@ internal sealed class HandshakeCheck(
         using ECDsa key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
         X509Certificate2 certificate = new CertificateRequest("CN=handshake check", key, HashAlgorithmName.SHA256)
             .CreateSelfSigned(DateTimeOffset.UnixEpoch, DateTimeOffset.MaxValue);
-        return SslStreamCertificateContext.Create(certificate, null, offline: true);
+        return SslStreamCertificateContext.Create(TlsKey.Prepare(certificate), null, offline: true);
     }
 }

@@ -41,7 +41,7 @@ internal sealed class Identity
                 continue;
             try
             {
-                return new Identity(joined, certificates, i);
+                return new Identity(TlsKey.Prepare(joined), certificates, i);
             }
             catch (Exception error) when (error is CryptographicException or NotSupportedException)
             {

@@ -147,8 +147,8 @@ internal sealed class LinuxDisk : FileDisk
             ? status
             : throw new IOException($"statvfs of {directory} failed: {Native.LastReason()}");
 
-    // An open that found no free descriptor has changed nothing, so it may be repeated: somebody else's descriptors must not
-    // end the member.
+    // An open that found no free descriptor has changed nothing, so it is retried: a temporary shortage must not stop
+    // the member.
     private static int OpenDescriptor(string path, int flags)
     {
         long started = Environment.TickCount64;

@@ -25,16 +25,18 @@ internal sealed class LinuxDiskFile(FileDisk disk, string path, SafeFileHandle h
     public override void WriteOut(long offset, long length)
     {
         Disk.ThrowIfFailed();
-        // A failure of the disk that is reported here is not reported again by the next sync. Any other only means that this system, or a sandbox
-        // around the member, has no such call: then the sync does it all.
+        // The next sync does not repeat a disk error that is reported here. Any other error means that the kernel or a
+        // sandbox does not offer this call, and the sync does all the work.
         if (Native.WriteOut(Handle, offset, length, Native.WriteOutAndWait) != 0
-            && Marshal.GetLastPInvokeError() is Native.ErrorInputOutput or Native.ErrorNoSpace or Native.ErrorQuotaExceeded)
+            && Marshal.GetLastPInvokeError()
+                is Native.ErrorInputOutput or Native.ErrorNoSpace or Native.ErrorQuotaExceeded)
             throw Disk.Fail("sync_file_range", Path, Native.LastReason());
     }
 
     public override void DropCache(long offset)
     {
-        // The kernel holds several pages as one, and keeps them all when some lie before the offset. A length of 0 is the rest of the file.
+        // The kernel caches groups of pages, and keeps a group that starts before the offset.
+        // A length of 0 means the rest of the file.
         int error = Native.Advise(Handle, offset & -CacheBlockBytesMax, 0, Native.AdviceNotNeeded);
         // A sandbox may not know the call: then this start trusts the cache, as every program does.
         if (error is not 0 and not Native.ErrorNotImplemented)

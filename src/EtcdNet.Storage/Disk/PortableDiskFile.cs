@@ -33,8 +33,8 @@ internal sealed class PortableDiskFile(FileDisk disk, string path, FileStream st
     }
 
     /// <summary>
-    /// Extends the file. NTFS reserves the space. Other file systems make the file sparse, so this checks that the space
-    /// is free. Writing zeros would reserve nothing on APFS, which copies on write.
+    /// Extends the file. NTFS reserves the space. Other file systems make the file sparse, so this checks that it
+    /// would fit. Writing zeros would reserve nothing on APFS, which copies on write.
     /// </summary>
     public override bool TryAllocate(long length)
     {
