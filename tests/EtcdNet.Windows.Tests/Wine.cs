@@ -78,6 +78,8 @@ public sealed class Wine : IAsyncLifetime, IDisposable
         start.Environment["WINEPREFIX"] = _prefix.Path;
         start.Environment["WINESERVER"] = Server;
         start.Environment["WINEDEBUG"] = "-all";
+        // With W^X, the runtime crashes under Wine 8 when it frees a dynamic method.
+        start.Environment["DOTNET_EnableWriteXorExecute"] = "0";
         // Creating a prefix must not download Mono or Gecko. Later, Wine needs its mscoree to load IL-only assemblies.
         start.Environment["WINEDLLOVERRIDES"] =
             "mshtml,winemenubuilder.exe,winedbg.exe=" + (arguments.First() == "wineboot" ? ";mscoree=" : "");
