@@ -66,9 +66,9 @@ public sealed class EtcdLogScript
     }
 
     /// <summary>Goes on in another file.</summary>
-    public EtcdLogScript Cut()
+    public EtcdLogScript Cut(ulong? firstIndex = null)
     {
-        ulong first = _files.Count == 0 ? 0 : _last + 1;
+        ulong first = firstIndex ?? (_files.Count == 0 ? 0 : _last + 1);
         _files.Add(($"{_files.Count:x16}-{first:x16}.wal", new MemoryStream()));
         Append(ChecksumType, null);
         Append(MetadataType, _metadata);
@@ -84,7 +84,11 @@ public sealed class EtcdLogScript
             disk.Put($"{directory}/{name}", bytes);
     }
 
-    private void Append(int type, ByteString? data)
+    /// <summary>Appends bytes without a frame.</summary>
+    public void Raw(ReadOnlySpan<byte> bytes) => _files[^1].Bytes.Write(bytes);
+
+    /// <summary>Appends a record of any type with a valid frame and checksum.</summary>
+    public void Append(int type, ByteString? data)
     {
         var record = new Record { Type = type };
         if (data is not null)
