@@ -17,7 +17,7 @@ public sealed partial class SimDisk
         // Their sync failed: readers see them, the kernel takes them for written, and nobody knows what the medium has.
         private readonly SortedSet<int> _unknown = [];
         private bool _isLengthUnknown;
-        private bool _shared; // with a clone: the arrays are copied before the first change
+        private bool _shared; // with a clone or with each other: the arrays are copied before the first change
 
         internal int Length => _length;
 
@@ -133,7 +133,8 @@ public sealed partial class SimDisk
 
         internal void Replace(byte[] bytes)
         {
-            (_now, _durable, _shared) = ((byte[])bytes.Clone(), (byte[])bytes.Clone(), false);
+            _now = _durable = (byte[])bytes.Clone();
+            _shared = true;
             _length = _durableLength = bytes.Length;
             _dirty.Clear();
             _unknown.Clear();

@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Text;
 using System.Text.RegularExpressions;
 using EtcdNet.Storage;
+using EtcdNet.Storage.Disk;
 using EtcdNet.Storage.WriteAhead;
 using EtcdNet.Testing;
 using Xunit.Abstractions;
@@ -61,27 +62,36 @@ public sealed partial class DamageMatrixTests(ITestOutputHelper output)
         {
             string last = MemberYard.Segments(left.Disk)[^1];
             byte[] whole = left.Disk.Bytes(last);
-            SimDisk lastAlone = OnlyLastSegment(left.Disk);
+            // Both files grow by one byte per round, because copying a segment for every cut would dominate the test.
+            SimDisk zeroed = OnlyLastSegment(left.Disk);
+            SimDisk truncated = OnlyLastSegment(left.Disk);
+            zeroed.Put(last, new byte[whole.Length]);
+            truncated.Put(last, []);
+            using IDiskFile zeroedFile = zeroed.Open(last, DiskOpenMode.ReadWrite);
+            using IDiskFile truncatedFile = truncated.Open(last, DiskOpenMode.ReadWrite);
             int used = Blow.UsedBytes(whole);
             var edges = new LogEnd(whole).Edges.ToHashSet();
             string before = "";
             for (int cut = 0; cut <= used; cut++)
             {
-                byte[] zeroed = (byte[])whole.Clone();
-                zeroed.AsSpan(cut).Clear();
-                lastAlone.Put(last, zeroed);
+                if (cut > 0)
+                {
+                    zeroedFile.Write(cut - 1, whole.AsSpan(cut - 1, 1));
+                    truncatedFile.Write(cut - 1, whole.AsSpan(cut - 1, 1));
+                }
+
                 // The log's verdict decides; the whole member is started where it changes.
-                string verdict = VerdictOf(lastAlone);
+                string verdict = VerdictOf(zeroed);
                 if (verdict != before || edges.Contains(cut))
                 {
                     SimDisk copy = left.Disk.Clone();
-                    copy.Put(last, zeroed);
+                    copy.Put(last, zeroed.Bytes(last));
                     Judge(left, copy, [last], $"{left.Ending} zeroed from {cut}", Row(left, last, "zeroed from every byte"));
                 }
 
                 before = verdict;
-                lastAlone.Put(last, whole[..cut]);
-                Assert.True(VerdictOf(lastAlone) == "refused", $"seed {_seed}: a log file cut to {cut} bytes was not noticed");
+                Assert.True(
+                    VerdictOf(truncated) == "refused", $"seed {_seed}: a log file cut to {cut} bytes was not noticed");
             }
         }
 

@@ -1,0 +1,33 @@
+using Xunit.Abstractions;
+
+[assembly: TestCollectionOrderer("EtcdNet.Conformance.LongestFirstOrderer", "EtcdNet.Conformance")]
+
+namespace EtcdNet.Conformance;
+
+/// <summary>
+/// Starts the longest test classes first. In xunit's random order, one of them can run alone at the end for a minute.
+/// </summary>
+public sealed class LongestFirstOrderer : ITestCollectionOrderer
+{
+    // Two classes run at a time. Patroni has short timeouts, so it starts together with a class that is nearly idle.
+    private static readonly Type[] s_longest =
+    [
+        typeof(Patroni.PatroniTests),
+        typeof(EtcdCtl.CheckPerfTests),
+        typeof(EtcdCtl.SessionTests),
+        typeof(Crash.KillRoundsTests),
+        typeof(Differential.DifferentialTests),
+        typeof(Documentation.PageTests),
+    ];
+
+    /// <inheritdoc/>
+    public IEnumerable<ITestCollection> OrderTestCollections(IEnumerable<ITestCollection> testCollections) =>
+        testCollections.OrderBy(Rank);
+
+    private static int Rank(ITestCollection collection)
+    {
+        int index = Array.FindIndex(
+            s_longest, type => collection.DisplayName.EndsWith($" {type.FullName}", StringComparison.Ordinal));
+        return index < 0 ? s_longest.Length : index;
+    }
+}
