@@ -40,6 +40,11 @@ internal struct PackedVersion
     private uint _subAndFlags;
     private uint _versionLow;
 
+    /// <summary>Whether a version that was read from a file is within the limits of this type.</summary>
+    public static bool CanHold(in KeyVersion version) =>
+        version is { Main: > 0 and <= MaxRevision, Sub: >= 0 and <= MaxSub, Version: <= MaxVersion }
+        && version.Create <= version.Main;
+
     /// <summary>Fills all but <see cref="MainAndSize"/>.</summary>
     public void SetRest(in KeyVersion version)
     {

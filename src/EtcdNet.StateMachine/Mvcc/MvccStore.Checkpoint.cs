@@ -67,6 +67,8 @@ public sealed partial class MvccStore
     /// </summary>
     internal void Import(StateImage image, long compactRevision, IRecordSource source)
     {
+        if (image.Revision > PackedVersion.MaxRevision)
+            throw new StateDamagedException($"revision {image.Revision} exceeds {PackedVersion.MaxRevision}");
         var dead = new List<Revision>();
         IndexBuilder builder = BuildIndex(
             image, source, new IndexBuilder(image.Revision, image.FinishedCompactRevision) { Dead = dead });

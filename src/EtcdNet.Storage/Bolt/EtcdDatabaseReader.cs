@@ -56,13 +56,16 @@ public sealed class EtcdDatabaseReader(BoltDatabase database)
 
     private (long Newest, long Bytes) Visit(RowVisitor visit, Action<long>? passed)
     {
-        long newest = 0;
+        Revision newest = default;
         (long bytes, long reported) = (0, 0);
         foreach (BoltPair row in database.Pairs("key"))
         {
             Revision revision = KeyRows.Parse(row.Key.Span, out bool isTombstone);
+            // A put and a tombstone of one revision have different keys, so the order of keys does not exclude this.
+            if (revision == newest)
+                throw new InvalidDataException($"the database is damaged: revision {revision} occurs twice");
             visit(revision, isTombstone, row.Value.Span);
-            newest = revision.Main;
+            newest = revision;
             bytes += row.Key.Length + row.Value.Length;
             if (bytes - reported >= BytesPerReport)
             {
@@ -70,7 +73,7 @@ public sealed class EtcdDatabaseReader(BoltDatabase database)
                 reported = bytes;
             }
         }
-        return (newest, bytes);
+        return (newest.Main, bytes);
     }
 
     private delegate void RowVisitor(Revision revision, bool isTombstone, ReadOnlySpan<byte> value);
@@ -91,7 +94,7 @@ public sealed class EtcdDatabaseReader(BoltDatabase database)
         if (cluster.TryGetValue("downgrade", out byte[]? downgrade) && EtcdJson.ReadDowngrade(downgrade) is { } target)
             small.Downgrade = new DowngradeInfo { Enabled = true, TargetVersion = target };
         small.Leases.AddRange(database.Pairs("lease").Select(ReadLease));
-        small.Alarms.AddRange(database.Pairs("alarm").Select(static row => AlarmMember.Parser.ParseFrom(row.Key.Span)));
+        small.Alarms.AddRange(database.Pairs("alarm").Select(ReadAlarm));
         small.Members.AddRange(database.Pairs("members").Select(static row => MemberCodec.Write(MemberJson.Read(Encoding.UTF8.GetString(row.Value.Span)))));
         small.RemovedMembers.AddRange(database.Pairs("members_removed").Select(
             static row => ulong.Parse(Encoding.UTF8.GetString(row.Key.Span), NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture)));
@@ -106,13 +109,34 @@ public sealed class EtcdDatabaseReader(BoltDatabase database)
             : throw new InvalidDataException($"the database is damaged: lease {lease.ID:x16} stands at {Convert.ToHexStringLower(row.Key.Span)}");
     }
 
+    private static AlarmMember ReadAlarm(BoltPair row) =>
+        AlarmMember.Parser.ParseFrom(row.Key.Span) is var alarm and not { MemberID: 0, Alarm: AlarmType.None }
+            ? alarm
+            : throw new InvalidDataException("the database is damaged: an alarm has neither a member nor a type");
+
+    /// <summary>Reads users or roles. etcd finds them by key and EtcdNet by name, so the two must be equal.</summary>
+    private IEnumerable<T> ReadNamed<T>(string bucket, MessageParser<T> parser, Func<T, ByteString> nameOf)
+        where T : IMessage<T>
+    {
+        foreach (BoltPair row in database.Pairs(bucket))
+        {
+            T item = parser.ParseFrom(row.Value.Span);
+            if (row.Key.IsEmpty || !row.Key.Span.SequenceEqual(nameOf(item).Span))
+            {
+                throw new InvalidDataException("the database is damaged: the name in row "
+                    + $"{Convert.ToHexStringLower(row.Key.Span)} of bucket {bucket} does not match its key");
+            }
+            yield return item;
+        }
+    }
+
     private AuthState ReadAuth()
     {
         Dictionary<string, byte[]> rows = Rows("auth");
         // etcd's first start makes the revision 1; a database without one has not seen it yet.
         var auth = new AuthState { Enabled = rows.GetValueOrDefault("authEnabled") is [1], Revision = Math.Max(1, Number(rows, "authRevision")) };
-        auth.Users.AddRange(database.Pairs("authUsers").Select(static row => User.Parser.ParseFrom(row.Value.Span)));
-        auth.Roles.AddRange(database.Pairs("authRoles").Select(static row => Role.Parser.ParseFrom(row.Value.Span)));
+        auth.Users.AddRange(ReadNamed("authUsers", User.Parser, static user => user.Name));
+        auth.Roles.AddRange(ReadNamed("authRoles", Role.Parser, static role => role.Name));
         return auth;
     }
 

@@ -38,6 +38,8 @@ public sealed record EtcdSnapFile(WalSnapshotMark Mark, ConfState ConfState, Rea
             if (envelope.Data.IsEmpty || Crc32C.Compute(envelope.Data.Span) != envelope.Crc)
                 return null;
             Snapshot snapshot = Snapshot.Parser.ParseFrom(envelope.Data);
+            if (snapshot.Metadata is null)
+                return null;
             return new EtcdSnapFile(new WalSnapshotMark(snapshot.Metadata.Index, snapshot.Metadata.Term), snapshot.Metadata.ConfState ?? new ConfState(), snapshot.Data.Memory);
         }
         catch (Exception e) when (e is InvalidProtocolBufferException or InvalidDataException)

@@ -89,13 +89,18 @@ public sealed class EtcdWalReader
             throw new DataDirectoryException($"the log of etcd in {_directory} begins at entry {_files[0].FirstIndex}, but what is behind entry {after.Index} is needed. {DamageAdvice.Text}");
         EtcdWalRecords records = RecordsFrom(first);
         var entries = new List<Entry>();
-        ulong termThere = 0;
+        var snapshotIndexes = new HashSet<ulong>();
+        ulong termThere = 0, commit = 0;
         records.Visit((type, data) =>
         {
+            if (type == EtcdWalRecordType.State)
+                commit = Parse(Protocol.Raftpb.HardState.Parser, data, records).Commit;
             if (type == EtcdWalRecordType.Snapshot)
             {
+                WalSnapshotMark mark = ReadMark(data, records);
+                snapshotIndexes.Add(mark.Index);
                 // A leader's snapshot took the place of the log, and of what stands there behind it.
-                if (ReadMark(data, records) == after && termThere != after.Term)
+                if (mark == after && termThere != after.Term)
                     entries.Clear();
                 return;
             }
@@ -115,6 +120,9 @@ public sealed class EtcdWalReader
             byte[] kept = isNeeded(entry.Type, entry.Index, entry.Data) ? entry.Data.ToArray() : [];
             entries.Add(new Entry(entry.Type, entry.Term, entry.Index, kept));
         });
+        ulong last = after.Index + (ulong)entries.Count;
+        if (commit > last && !snapshotIndexes.Contains(commit))
+            throw records.Damaged($"entry {commit} was committed, but the entries after the snapshot end at {last}");
         return entries;
     }
 

@@ -86,7 +86,9 @@ internal sealed class EtcdWalRecords(IDisk disk, IReadOnlyList<string> paths)
             EndTorn(isLast && IsInterrupted(window, length, bytes), $"a record of {bytes} bytes does not fit into the file");
             return false;
         }
-        ReadOnlySpan<byte> padded = window.Load(_offset + FrameBytes, checked((int)bytes + padding));
+        if (bytes + padding > Array.MaxLength)
+            throw Damaged($"a record of {bytes} bytes is too large");
+        ReadOnlySpan<byte> padded = window.Load(_offset + FrameBytes, (int)bytes + padding);
         if (TryParse(padded[..(int)bytes], out record) && IsProven(record, isFirst))
         {
             record.FrameBytes = FrameBytes + padded.Length;

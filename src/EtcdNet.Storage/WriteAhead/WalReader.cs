@@ -122,6 +122,8 @@ internal sealed class WalReader(IDisk disk, string directory, ulong fromIndex)
                 continue;
             if (!WalSegmentHeader.TryParseName(name, out ulong sequence, out ulong firstIndex))
                 throw Damaged(name, 0, "this is no file of the log");
+            if (sequence > WalRecord.PositionMax || firstIndex is 0 or > WalRecord.PositionMax)
+                throw Damaged(name, 0, "the segment number or the first index is out of range");
             if (Segments.Count > 0 && sequence != Segments[^1].Sequence + 1)
                 throw Damaged(name, 0, $"segment {Segments[^1].Sequence + 1:x16}, which comes before it, is missing");
             Segments.Add(new WalSegmentFile(sequence, firstIndex, name));
@@ -212,6 +214,8 @@ internal sealed class WalReader(IDisk disk, string directory, ulong fromIndex)
 
     private void Accept(string name, long offset, WalRecordType type, ReadOnlySpan<byte> payload)
     {
+        if (WalRecord.FindProblem(type, payload) is { } problem)
+            throw Damaged(name, offset, problem);
         switch (type)
         {
             case WalRecordType.Metadata:

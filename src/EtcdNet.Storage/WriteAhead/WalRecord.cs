@@ -11,6 +11,29 @@ internal static class WalRecord
     internal const int SnapshotBytes = 16;
     internal const int EntryHeaderBytes = 17;
 
+    /// <summary>No log reaches a higher index or segment number. The limit keeps sums from overflowing.</summary>
+    internal const ulong PositionMax = long.MaxValue;
+
+    /// <summary>Says why a payload cannot be read as a record of its type. Returns null if it can.</summary>
+    internal static string? FindProblem(WalRecordType type, ReadOnlySpan<byte> payload)
+    {
+        int bytesMin = type switch
+        {
+            WalRecordType.Metadata => MetadataBytes,
+            WalRecordType.Entry => EntryHeaderBytes,
+            WalRecordType.HardState => HardStateBytes,
+            WalRecordType.Snapshot => SnapshotBytes,
+            _ => 0,
+        };
+        if (payload.Length < bytesMin)
+            return $"a record of type {type} has {payload.Length} bytes, but needs {bytesMin}";
+        if (type == WalRecordType.Entry && payload[16] > (byte)EntryType.ConfChangeV2)
+            return $"entry {ReadEntryIndex(payload)} has the unknown type {payload[16]}";
+        if (type == WalRecordType.Snapshot && ReadSnapshot(payload).Index > PositionMax)
+            return $"the snapshot index {ReadSnapshot(payload).Index} is out of range";
+        return null;
+    }
+
     internal static void Write(Span<byte> payload, in WalMetadata metadata)
     {
         BinaryPrimitives.WriteUInt64LittleEndian(payload, metadata.MemberId);

@@ -62,11 +62,14 @@ internal sealed class BoltTarget : IFuzzTarget
             using PinnedState pinned = machine.Pin();
             return isValid ? Write(EtcdDatabase.Of(pinned)) : null;
         }
-        catch (Exception error) when (!isValid && error is InvalidDataException or StateDamagedException)
+        catch (Exception error) when (!isValid && IsDocumented(error))
         {
             return null;
         }
     }
+
+    private static bool IsDocumented(Exception error) =>
+        error is InvalidDataException or StateDamagedException or BackendDamagedException;
 
     private static byte[] FromPages(IEnumerable<byte[]> pages)
     {

@@ -49,7 +49,9 @@ internal sealed class WalTarget : IFuzzTarget
         Check.That(read.HardState.Commit <= read.LastIndex, "committed entries exist");
         Entry[] tail = [.. Wal.Read(disk, WalBuilder.Directory, fromIndex: read.FirstIndex + 1).Entries];
         Check.That(AreEqual(tail, read.Entries.Skip(1)), "skipping an entry does not change the others");
-        AppendAndReopen(disk, read);
+        // One more entry would exceed the range of indexes.
+        if (read.LastIndex < WalRecord.PositionMax - 1)
+            AppendAndReopen(disk, read);
         return true;
     }
 

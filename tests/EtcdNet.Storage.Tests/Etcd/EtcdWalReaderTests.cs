@@ -6,6 +6,7 @@ using EtcdNet.Storage.Etcd;
 using EtcdNet.Storage.WriteAhead;
 using EtcdNet.Testing;
 using EtcdNet.Testing.Etcd;
+using Google.Protobuf;
 using Xunit.Abstractions;
 
 namespace EtcdNet.Storage.Tests.Etcd;
@@ -35,6 +36,38 @@ public sealed class EtcdWalReaderTests(ITestOutputHelper output)
     [Fact]
     public void A_state_that_was_not_taken_over_yet_does_not_count() =>
         Assert.Equal("7/9 1/7/1 (0,0) 1 | 1@1:", Read(new EtcdLogScript(7, 9).Entry(1, 1).State(1, 7, 1).Snapshot(9, 2).Files));
+
+    [Fact]
+    public void A_snapshot_record_that_would_discard_committed_entries_is_damage()
+    {
+        EtcdLogScript log = new EtcdLogScript(7, 9).Entry(1, 1).Entry(2, 2).Entry(3, 2).State(2, 7, 3).Snapshot(2, 1);
+        var error = Assert.Throws<WalDamagedException>(() => Read(log.Files));
+        Assert.Contains("entry 3 was committed", error.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void A_record_length_above_2_GiB_is_damage()
+    {
+        using var directory = new TempDirectory();
+        using (FileStream sparse = File.Create(Path.Combine(directory.Path, EtcdWalWriter.FileName)))
+        {
+            sparse.Write(BitConverter.GetBytes(1L << 31));
+            sparse.SetLength(3L << 30);
+        }
+        var reader = new EtcdWalReader(new Disk.FileDisk(), directory.Path);
+        var error = Assert.Throws<WalDamagedException>(reader.Summarize);
+        Assert.Contains("is too large", error.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void A_snapshot_file_without_metadata_is_skipped()
+    {
+        ByteString data = new Protocol.Raftpb.Snapshot { Data = ByteString.CopyFromUtf8("{}") }.ToByteString();
+        var file = new Protocol.Snappb.Snapshot { Data = data, Crc = StateMachine.Crc32C.Compute(data.Span) };
+        var disk = new SimDisk();
+        disk.Put("/snap/1.snap", file.ToByteArray());
+        Assert.Null(EtcdSnapFile.FindNewest(disk, "/snap", [default]));
+    }
 
     [Theory]
     [InlineData(false)]

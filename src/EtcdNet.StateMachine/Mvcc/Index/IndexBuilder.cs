@@ -38,6 +38,8 @@ internal sealed class IndexBuilder(long currentRevision, long finishedCompactRev
         KeyVersion version = info.Tombstone
             ? new KeyVersion(revision.Main, revision.Sub, 0, 0, false)
             : new KeyVersion(revision.Main, revision.Sub, fields.CreateRevision, fields.Version, fields.Lease != 0, keyValue.Length);
+        if (!PackedVersion.CanHold(version))
+            throw new BackendDamagedException(revision, "its revision, create revision or version is out of range");
         packed.SetRest(version);
         packed.MainAndSize = PackedVersion.PackMain(version);
         if (fields.Lease != 0)
