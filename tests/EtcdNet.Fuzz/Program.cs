@@ -12,6 +12,8 @@ internal static class Program
 
     private static readonly Dictionary<string, Func<IFuzzTarget>> s_targets = new()
     {
+        ["frames"] = static () => new FramesTarget(),
+        ["hpack"] = static () => new HpackTarget(),
         ["json"] = static () => new JsonTarget(),
         ["bolt"] = static () => new BoltTarget(),
         ["wal"] = static () => new WalTarget(),

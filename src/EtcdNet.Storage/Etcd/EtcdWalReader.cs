@@ -20,6 +20,9 @@ public sealed class EtcdWalReader
     private readonly string _directory;
     private readonly (string Name, ulong Sequence, ulong FirstIndex)[] _files;
 
+    // The commit index that Summarize found, or 0 if the newest snapshot covers it.
+    private ulong _commitAfterSnapshot;
+
     /// <param name="disk">Where it is.</param>
     /// <param name="directory">Directory of its files.</param>
     /// <exception cref="DataDirectoryException">There is none, or a file is missing.</exception>
@@ -74,6 +77,7 @@ public sealed class EtcdWalReader
         var summary = new EtcdWalSummary(identity, state, [.. snapshots.Where(mark => mark.Index <= state.Commit)], last, records.IsTorn);
         if (summary.Snapshots.Any(mark => mark.Term > state.Term))
             throw records.Damaged($"it counts on a state of a later term than {state.Term}, which is its last one");
+        _commitAfterSnapshot = state.Commit > summary.NewestSnapshot.Index ? state.Commit : 0;
         return state.Commit <= summary.LastIndex ? summary : throw records.Damaged($"it ends at entry {summary.LastIndex}, but entry {state.Commit} was committed");
     }
 
@@ -89,18 +93,13 @@ public sealed class EtcdWalReader
             throw new DataDirectoryException($"the log of etcd in {_directory} begins at entry {_files[0].FirstIndex}, but what is behind entry {after.Index} is needed. {DamageAdvice.Text}");
         EtcdWalRecords records = RecordsFrom(first);
         var entries = new List<Entry>();
-        var snapshotIndexes = new HashSet<ulong>();
-        ulong termThere = 0, commit = 0;
+        ulong termThere = 0;
         records.Visit((type, data) =>
         {
-            if (type == EtcdWalRecordType.State)
-                commit = Parse(Protocol.Raftpb.HardState.Parser, data, records).Commit;
             if (type == EtcdWalRecordType.Snapshot)
             {
-                WalSnapshotMark mark = ReadMark(data, records);
-                snapshotIndexes.Add(mark.Index);
                 // A leader's snapshot took the place of the log, and of what stands there behind it.
-                if (mark == after && termThere != after.Term)
+                if (ReadMark(data, records) == after && termThere != after.Term)
                     entries.Clear();
                 return;
             }
@@ -121,8 +120,8 @@ public sealed class EtcdWalReader
             entries.Add(new Entry(entry.Type, entry.Term, entry.Index, kept));
         });
         ulong last = after.Index + (ulong)entries.Count;
-        if (commit > last && !snapshotIndexes.Contains(commit))
-            throw records.Damaged($"entry {commit} was committed, but the entries after the snapshot end at {last}");
+        if (last < _commitAfterSnapshot)
+            throw records.Damaged($"entry {_commitAfterSnapshot} was committed, but the entries end at {last}");
         return entries;
     }
 

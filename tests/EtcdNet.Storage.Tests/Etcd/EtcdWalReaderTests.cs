@@ -54,7 +54,7 @@ public sealed class EtcdWalReaderTests(ITestOutputHelper output)
             sparse.Write(BitConverter.GetBytes(1L << 31));
             sparse.SetLength(3L << 30);
         }
-        var reader = new EtcdWalReader(new Disk.FileDisk(), directory.Path);
+        var reader = new EtcdWalReader(Disk.FileDisk.Create(), directory.Path);
         var error = Assert.Throws<WalDamagedException>(reader.Summarize);
         Assert.Contains("is too large", error.Message, StringComparison.Ordinal);
     }
