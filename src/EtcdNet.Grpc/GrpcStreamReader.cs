@@ -16,11 +16,12 @@ public sealed class GrpcStreamReader<T>
     private const int FollowingMax = 256;
 
     private readonly GrpcCall _call;
-    private readonly IAsyncStreamReader<T> _messages;
+    private readonly IAsyncStreamReader<object> _messages;
     private Task<bool>? _pending;
     private volatile bool _isClosed;
 
-    internal GrpcStreamReader(GrpcCall call, IAsyncStreamReader<T> messages) => (_call, _messages) = (call, messages);
+    internal GrpcStreamReader(GrpcCall call, IAsyncStreamReader<object> messages) =>
+        (_call, _messages) = (call, messages);
 
     /// <summary>
     /// Returns the next message, or null if the client sends no more. If that is because the client has gone, the call
@@ -50,7 +51,7 @@ public sealed class GrpcStreamReader<T>
         _pending = null;
         if (!reading.IsCompletedSuccessfully)
             return Failed(reading.Exception?.InnerException);
-        T? message = reading.Result ? _messages.Current : null;
+        T? message = reading.Result ? (T)_messages.Current : null;
         if (message is not null && following is not null)
             ReadAhead(following);
         return message;
@@ -88,7 +89,7 @@ public sealed class GrpcStreamReader<T>
             if (_pending is not { IsCompletedSuccessfully: true, Result: true })
                 return;
             _pending = null;
-            following.Enqueue(_messages.Current);
+            following.Enqueue((T)_messages.Current);
         }
     }
 

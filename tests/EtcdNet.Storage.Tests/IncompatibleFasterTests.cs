@@ -40,7 +40,7 @@ public sealed class IncompatibleFasterTests
         Assert.Contains($".{field} is missing", error.Message);
     }
 
-    private static void CreateStore(string directory) => FasterBackend.Create(new FileDisk(), directory).Dispose();
+    private static void CreateStore(string directory) => FasterBackend.Create(FileDisk.Create(), directory).Dispose();
 
     /// <summary>Changes the name in the metadata's string heap. FASTER's own code still works.</summary>
     private static MemoryStream FasterWithRenamedField(string field)

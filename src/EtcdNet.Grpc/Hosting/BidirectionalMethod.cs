@@ -16,7 +16,7 @@ internal sealed class BidirectionalMethod<TRequest, TResponse>(
         methods.AddDuplexStreamingMethod(Describe(Kind, OutgoingMessage.Marshaller, host), [], RunAsync);
 
     private async Task RunAsync(
-        GrpcCall call, IAsyncStreamReader<TRequest> messages, IServerStreamWriter<OutgoingMessage> responses,
+        GrpcCall call, IAsyncStreamReader<object> messages, IServerStreamWriter<OutgoingMessage> responses,
         ServerCallContext context)
     {
         var requests = new GrpcStreamReader<TRequest>(call, messages);

@@ -20,12 +20,12 @@ internal sealed class LargeUnaryMethod<TRequest, TResponse>(
             Describe(MethodType.ServerStreaming, OutgoingMessage.Marshaller, host), [], RunAsync);
 
     private async Task RunAsync(
-        GrpcCall call, TRequest request, IServerStreamWriter<OutgoingMessage> responses, ServerCallContext context)
+        GrpcCall call, object request, IServerStreamWriter<OutgoingMessage> responses, ServerCallContext context)
     {
         try
         {
             call.Enter(context, responses);
-            TResponse? response = await handler(request, call).ConfigureAwait(false);
+            TResponse? response = await handler((TRequest)request, call).ConfigureAwait(false);
             call.Answer = response;
             if (response is not null)
                 await call.Output.AddAsync(response).ConfigureAwait(false);

@@ -18,12 +18,12 @@ internal sealed class ServerStreamingMethod<TRequest, TResponse>(
         methods.AddServerStreamingMethod(Describe(Kind, OutgoingMessage.Marshaller, host), [], RunAsync);
 
     private async Task RunAsync(
-        GrpcCall call, TRequest request, IServerStreamWriter<OutgoingMessage> responses, ServerCallContext context)
+        GrpcCall call, object request, IServerStreamWriter<OutgoingMessage> responses, ServerCallContext context)
     {
         try
         {
             call.Enter(context, responses);
-            await handler(request, call).ConfigureAwait(false);
+            await handler((TRequest)request, call).ConfigureAwait(false);
             context.Status = call.Finished();
         }
         catch (Exception error)

@@ -15,13 +15,16 @@ internal abstract class TypedMethod<TRequest, TResponse>(
         ? "grpc: failed to unmarshal the received message: "
         : "grpc: error unmarshalling request: ";
 
-    /// <summary>Describes the method to Grpc.AspNetCore.</summary>
-    protected Method<TRequest, T> Describe<T>(MethodType type, Marshaller<T> responses, HostState host)
+    /// <summary>
+    /// Describes the method to Grpc.AspNetCore. Messages are passed as objects, because the native compiler would
+    /// otherwise create the data of the package's generic classes for every message type, all of it resident.
+    /// </summary>
+    protected Method<object, T> Describe<T>(MethodType type, Marshaller<T> responses, HostState host)
     {
-        var requests = new Marshaller<TRequest>(
+        var requests = new Marshaller<object>(
             static (_, _) => throw new NotSupportedException(),
             context => Read(context.PayloadAsReadOnlySequence(), host));
-        return new Method<TRequest, T>(type, Service, Name, requests, responses);
+        return new Method<object, T>(type, Service, Name, requests, responses);
     }
 
     private TRequest Read(in ReadOnlySequence<byte> payload, HostState host)

@@ -14,17 +14,18 @@ internal sealed class UnaryMethod<TRequest, TResponse>(
 {
     internal override void AddTo(ServiceMethodProviderContext<GrpcCall> methods, HostState host)
     {
-        var marshaller = new Marshaller<TResponse>(
-            (message, context) => Write(message, context, host), static _ => throw new NotSupportedException());
+        var marshaller = new Marshaller<object>(
+            (message, context) => Write((TResponse)message, context, host),
+            static _ => throw new NotSupportedException());
         methods.AddUnaryMethod(Describe(Kind, marshaller, host), [], RunAsync);
     }
 
-    private async Task<TResponse> RunAsync(GrpcCall call, TRequest request, ServerCallContext context)
+    private async Task<object> RunAsync(GrpcCall call, object request, ServerCallContext context)
     {
         try
         {
             call.Enter(context, responses: null);
-            TResponse? response = await handler(request, call).ConfigureAwait(false);
+            TResponse? response = await handler((TRequest)request, call).ConfigureAwait(false);
             call.Answer = response;
             return response ?? throw new InvalidOperationException($"the handler of {Path} gave no response");
         }
