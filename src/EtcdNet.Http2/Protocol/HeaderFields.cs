@@ -16,6 +16,9 @@ internal sealed class HeaderFields : IHeaderDictionary
     /// <summary>The number of fields up to which <see cref="Append"/> searches for duplicates one by one.</summary>
     private const int SearchedMax = 16;
 
+    /// <summary>Larger cookies stay separate values: a few bytes of HPACK must not cause a large copy.</summary>
+    private const int JoinedCookiesMax = 8 << 10;
+
     private List<KeyValuePair<string, string>>? _deferred;
     private KeyValuePair<string, StringValues>[] _fields = []; // most answers have none
     private ulong _lengths; // a bit for the length of each name: most that are asked for are not there
@@ -73,9 +76,10 @@ internal sealed class HeaderFields : IHeaderDictionary
         foreach (IGrouping<string, string> values in byName)
         {
             // RFC 9113, section 8.2.3.
-            bool isCookie = FieldRules.Is(values.Key, HeaderNames.Cookie);
             string[] all = [.. values];
-            Insert(values.Key, isCookie ? new StringValues(string.Join("; ", all)) : new StringValues(all));
+            bool joins = FieldRules.Is(values.Key, HeaderNames.Cookie)
+                && all.Sum(static value => value.Length) <= JoinedCookiesMax;
+            Insert(values.Key, joins ? new StringValues(string.Join("; ", all)) : new StringValues(all));
         }
     }
 

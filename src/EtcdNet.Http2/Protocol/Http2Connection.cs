@@ -188,6 +188,7 @@ internal sealed class Http2Connection : IThreadPoolWorkItem
         if (_isClosed)
             return;
         _keepalive.Beat();
+        _requestReader.OnHeartbeat();
         if (Resets.WriteAll())
             Output.Flush();
         if (_error is not null || !_requestReader.Block.IsOverdue)

@@ -12,9 +12,13 @@ internal sealed class RequestReader(
     /// <summary>The number of requests that are opened before the first of them has to run.</summary>
     private const int BatchMax = 2048;
 
+    /// <summary>The number of stream windows that SETTINGS frames may change between two heartbeats.</summary>
+    private const int WindowChangesMax = 1_000_000;
+
     private readonly HeaderDecoder _headers = new();
     private readonly List<Http2Stream> _arrived = [];
     private int _openedStreams;
+    private int _windowChanges;
     private bool _hasReplied;
 
     public HeaderBlockBuffer Block { get; } = new(clock);
@@ -118,9 +122,16 @@ internal sealed class RequestReader(
     /// <summary>Applies a new SETTINGS_INITIAL_WINDOW_SIZE to the open streams.</summary>
     public void OnInitialWindow(int bytes)
     {
-        if (!connection.Output.SetInitialWindow(bytes, streams.All))
+        if (Volatile.Read(ref _windowChanges) > WindowChangesMax)
+            throw new Http2ConnectionException(Http2Error.EnhanceYourCalm, "the initial window changes too often");
+        Http2Stream[] open = streams.All;
+        Interlocked.Add(ref _windowChanges, open.Length);
+        if (!connection.Output.SetInitialWindow(bytes, open))
             throw new Http2ConnectionException(Http2Error.FlowControl, "the window of an open stream is too large");
     }
+
+    /// <summary>Renews the allowance for window changes. Any thread may call this.</summary>
+    public void OnHeartbeat() => Volatile.Write(ref _windowChanges, 0);
 
     private void OnBlock(FrameHeader header, ReadOnlySpan<byte> block)
     {

@@ -17,6 +17,7 @@ internal sealed class SendBuffer(Lock gate, Func<ReadOnlyMemory<byte>, ValueTask
     private int _lastCount;
     private bool _isSending;
     private TaskCompletionSource? _allSent;
+    private int _awaitedCount;
 
     /// <summary>Bytes that have not left yet. Exact under the lock.</summary>
     public int Count => _gatheredCount + _sendingCount;
@@ -56,14 +57,15 @@ internal sealed class SendBuffer(Lock gate, Func<ReadOnlyMemory<byte>, ValueTask
         Send();
     }
 
-    /// <summary>Completes when no more than so many bytes are left, and at the latest when none are.</summary>
+    /// <summary>Completes when at most the given number of bytes is unsent.</summary>
     public Task WhenLeftAsync(int bytesMax)
     {
         lock (gate)
         {
-            return IsBroken || Count <= bytesMax
-                ? Task.CompletedTask
-                : (_allSent ??= new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously)).Task;
+            if (IsBroken || Count <= bytesMax)
+                return Task.CompletedTask;
+            _awaitedCount = _allSent is null ? bytesMax : Math.Min(_awaitedCount, bytesMax);
+            return (_allSent ??= new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously)).Task;
         }
     }
 
@@ -127,8 +129,15 @@ internal sealed class SendBuffer(Lock gate, Func<ReadOnlyMemory<byte>, ValueTask
     private void Sent(byte[] batch)
     {
         ArrayPool<byte>.Shared.Return(batch);
+        TaskCompletionSource? waiter = null;
         lock (gate)
+        {
             _sendingCount = 0;
+            // The callback can add more bytes, so a waiter for an empty buffer is completed only after it.
+            if (_awaitedCount > 0 && Count <= _awaitedCount)
+                (waiter, _allSent) = (_allSent, null);
+        }
+        waiter?.SetResult();
         sent();
     }
 

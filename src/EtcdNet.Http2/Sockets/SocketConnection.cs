@@ -17,6 +17,9 @@ internal sealed partial class SocketConnection : ConnectionContext, IConnectionS
     /// <summary>Bytes that wait for whoever uses them; then the client has to.</summary>
     private const int UnreadMax = 1 << 20;
 
+    /// <summary>After this many reads, a client that keeps its socket full must let other connections run.</summary>
+    private const int ReadsPerTurnMax = 32;
+
     private const int DoNotWait = 0x40;
     private const int Interrupted = 4;
     private const int NothingThere = 11;
@@ -165,11 +168,16 @@ internal sealed partial class SocketConnection : ConnectionContext, IConnectionS
         }
     }
 
-    /// <summary>Reads what is there. False when who uses it has to catch up first; then this goes on by itself.</summary>
+    /// <summary>Reads the available bytes. Returns false if reading will resume later, on the thread pool.</summary>
     private bool Receive(byte[] buffer)
     {
-        while (!_isCut)
+        for (int reads = 0; !_isCut; reads++)
         {
+            if (reads == ReadsPerTurnMax)
+            {
+                ThreadPool.UnsafeQueueUserWorkItem(static self => self.ResumeReading(), this, preferLocal: false);
+                return false;
+            }
             nint count = Receive(Socket.SafeHandle, buffer, buffer.Length, DoNotWait);
             int error = count < 0 ? Marshal.GetLastPInvokeError() : 0;
             if (error == Interrupted)
@@ -208,6 +216,11 @@ internal sealed partial class SocketConnection : ConnectionContext, IConnectionS
     private async Task GoOnAsync(ValueTask<FlushResult> flushing)
     {
         await flushing.ConfigureAwait(false);
+        ResumeReading();
+    }
+
+    private void ResumeReading()
+    {
         byte[] buffer = ArrayPool<byte>.Shared.Rent(LoopThread.BufferBytes);
         Look(buffer);
         ArrayPool<byte>.Shared.Return(buffer);

@@ -93,7 +93,10 @@ public static class MessageCodec
             }
         }
 
-        return new Entry((EntryType)Checked(type), term, index, payload);
+        // The WAL reader rejects such an entry, so it must not be stored.
+        if (type > (ulong)EntryType.ConfChangeV2)
+            throw new InvalidDataException($"entry {index} has the unknown type {type}");
+        return new Entry((EntryType)type, term, index, payload);
     }
 
     internal static void Write(ref WireWriter writer, Message message, WireForm form)

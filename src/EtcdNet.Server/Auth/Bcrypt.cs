@@ -32,6 +32,12 @@ internal static class Bcrypt
             ? ((hash[4] - '0') * 10) + (hash[5] - '0')
             : null;
 
+    /// <summary>Returns a short password for which <see cref="Verify"/> has the same result.</summary>
+    public static string Shorten(string password) =>
+        password.Length <= PasswordBytesMax + 1 ? password
+        : password.Contains('\0') ? "\0"
+        : password[..(char.IsHighSurrogate(password[PasswordBytesMax]) ? PasswordBytesMax + 2 : PasswordBytesMax + 1)];
+
     /// <summary>
     /// True when the hash is that of the password; false also for what is no bcrypt hash, and for a password with a zero byte: bcrypt
     /// repeats a password with a zero between, so that such a one may have the hash of a shorter one.

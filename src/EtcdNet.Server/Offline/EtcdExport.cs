@@ -22,7 +22,8 @@ public static class EtcdExport
     /// <exception cref="DataDirectoryException">It cannot be done; no directory was made.</exception>
     public static ExportedMember Run(string dataDirectory, string? logDirectory, string target)
     {
-        if (Path.GetFullPath(target).StartsWith(Path.TrimEndingDirectorySeparator(Path.GetFullPath(dataDirectory)) + Path.DirectorySeparatorChar, StringComparison.Ordinal))
+        string source = Path.TrimEndingDirectorySeparator(Path.GetFullPath(dataDirectory));
+        if (Paths.IsWithin(Path.GetFullPath(target), source))
             throw new DataDirectoryException($"{target} is inside of the data directory {dataDirectory}; name a directory elsewhere");
         using StoppedMember member = StoppedMember.Open(dataDirectory, logDirectory, FileDisk.Create());
         using NewDataDirectory made = NewDataDirectory.Begin(FileDisk.Create, target, null, isForEtcd: true);

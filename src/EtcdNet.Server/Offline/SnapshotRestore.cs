@@ -91,8 +91,12 @@ public static class SnapshotRestore
         if (plan.BumpRevision > 0)
         {
             // A pair without a key, which nobody can ask for, moves the revision on; everything before it counts as compacted.
-            if (plan.BumpRevision > long.MaxValue - newest)
-                throw new InvalidDataException($"--bump-revision is too large for revision {newest}");
+            const long BumpedRevisionMax = (1L << 50) - (1L << 40); // The store's limit, less room for new writes.
+            if (plan.BumpRevision > BumpedRevisionMax - newest)
+            {
+                throw new InvalidDataException(
+                    $"--bump-revision is too large for revision {newest}: the sum may be at most {BumpedRevisionMax}");
+            }
             newest += plan.BumpRevision;
             backend.Put(new Revision(newest, 0), tombstone: false, []);
             state.Small.CompactRevision = Math.Max(state.Small.CompactRevision, newest);

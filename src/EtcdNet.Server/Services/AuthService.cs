@@ -58,8 +58,12 @@ public sealed class AuthService
     /// <exception cref="EtcdException">
     /// AuthNotEnabled, AuthFailed; Unknown for a user that has no password; Unavailable for every temporary failure.
     /// </exception>
-    public ValueTask<AuthenticateResponse> AuthenticateAsync(AuthenticateRequest request, CallContext call) =>
-        LoginRetry.RunAsync(() => LogInAsync(request, call));
+    public ValueTask<AuthenticateResponse> AuthenticateAsync(AuthenticateRequest request, CallContext call)
+    {
+        // Up to 200 logins wait for bcrypt, and a small compressed request can contain a very long password.
+        request.Password = Bcrypt.Shorten(request.Password);
+        return LoginRetry.RunAsync(() => LogInAsync(request, call));
+    }
 
     /// <summary>Adds a user.</summary>
     /// <exception cref="EtcdException">UserEmpty, UserAlreadyExist; InvalidArgument for a name that is too long.</exception>

@@ -1,7 +1,7 @@
 namespace EtcdNet.Storage.Disk;
 
 /// <summary>Compares full paths. Windows and macOS ignore case by default.</summary>
-internal static class Paths
+public static class Paths
 {
     private static readonly StringComparison s_comparison = OperatingSystem.IsWindows() || OperatingSystem.IsMacOS()
         ? StringComparison.OrdinalIgnoreCase

@@ -46,16 +46,16 @@ public sealed class HeaderLimitTests
     [Theory]
     [InlineData("cookie")]
     [InlineData("x")]
-    public void Repeated_fields_are_copied_once(string name)
+    public void Repeated_fields_are_not_copied(string name)
     {
-        const int Count = 900, Size = 200;
+        const int Count = 60, Size = 4000;
         var request = new Http2Request(new RequestBody(MemoryPool<byte>.Shared, PipeScheduler.Inline, static _ => { }));
         byte[] field = Field(name, new string('v', Size), index: true);
         byte[] block = [.. Post(Echo), .. field, .. Enumerable.Repeat(NewestEntry, Count)];
         long before = GC.GetAllocatedBytesForCurrentThread();
         request.Begin(block, new HeaderDecoder(), hasBody: false);
         request.CombineRepeatedFields();
-        Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, 0, 4 * Count * Size);
+        Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, 0, Count * Size / 4);
         Assert.InRange(request.Headers[name].ToString().Length, Count * Size, 2 * Count * Size);
     }
 

@@ -8,6 +8,39 @@ namespace EtcdNet.Http2.Tests.Limits;
 public sealed class IsolationTests
 {
     [Fact]
+    public async Task A_flood_of_window_changes_closes_the_connection()
+    {
+        await using var server = new TestServer();
+        using TestClient client = await server.ConnectAsync();
+        await client.ExchangeAsync(Enumerable.Range(0, 100).Select(static i => Open((2 * i) + 1)));
+        Frame[] changes = [.. Enumerable.Range(0, 1000).Select(static i => Setting(4, 65_536 + (i % 2)))];
+        Assert.Null(await client.ExchangeAsync(changes));
+        for (int round = 0; round < 1000 && !client.IsClosed; round++)
+            await client.ExchangeAsync(changes);
+        Assert.Equal([new Rejection(0, Http2Error.EnhanceYourCalm)], client.Rejections);
+    }
+
+    [Fact]
+    public async Task A_wait_for_room_ends_although_the_send_buffer_is_refilled()
+    {
+        var sending = new TaskCompletionSource();
+        SendBuffer? buffer = null;
+        buffer = new SendBuffer(new Lock(), _ => new ValueTask(sending.Task), Refill, static () => { });
+        buffer.Reserve(100);
+        buffer.Flush();
+        Task room = buffer.WhenLeftAsync(50);
+        Assert.False(room.IsCompleted);
+        sending.SetResult();
+        await room.WaitAsync(TimeSpan.FromSeconds(30));
+
+        void Refill()
+        {
+            sending = new TaskCompletionSource();
+            buffer!.Reserve(10);
+        }
+    }
+
+    [Fact]
     public async Task Streams_that_are_not_read_leave_credit_for_the_others()
     {
         const int Stalled = 48, Bytes = Http2Connection.StreamWindowBytes;

@@ -54,6 +54,32 @@ public sealed class LoopFailureTests
         await Eventually.TrueAsync(static () => LoopThreads.Count(Name) <= 3, "the extra threads exit");
     }
 
+    [Fact]
+    public async Task A_connection_whose_socket_stays_full_does_not_keep_a_thread_of_the_loop()
+    {
+        using var loop = new SocketLoop("flooded");
+        await using SocketPair pair = await ConnectAsync(loop);
+        var server = (SocketConnection)pair.Server;
+        server.Socket.ReceiveBufferSize = 4 * LoopThread.BufferBytes;
+        var leftLoop = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        server.Bypass.Reader = bytes =>
+        {
+            if (!LoopThread.IsCurrent)
+                leftLoop.TrySetResult();
+            SpinWait.SpinUntil(
+                () => leftLoop.Task.IsCompleted || server.Socket.Available >= LoopThread.BufferBytes,
+                TimeSpan.FromSeconds(1));
+            return bytes.Length;
+        };
+        server.Bypass.Open(0);
+        byte[] chunk = new byte[1 << 20];
+        for (int sent = 0; !leftLoop.Task.IsCompleted; sent++)
+        {
+            Assert.InRange(sent, 0, 100);
+            await pair.Client.SendAsync(chunk).InTimeAsync();
+        }
+    }
+
     private static async Task<byte[]> ReadAsync(SocketPair pair) =>
         (await pair.Server.Transport.Input.ReadAsync().AsTask().InTimeAsync()).Buffer.ToArray();
 

@@ -31,6 +31,14 @@ public sealed class MessageCodecTests
     }
 
     [Fact]
+    public void An_entry_of_an_unknown_type_is_rejected()
+    {
+        var message = new Message { Type = MessageType.App, Entries = [new Entry((EntryType)3, 1, 7, default)] };
+        var error = Assert.Throws<InvalidDataException>(() => MessageCodec.Read(MessageCodec.Encode(message)));
+        Assert.Equal("entry 7 has the unknown type 3", error.Message);
+    }
+
+    [Fact]
     public void A_pre_vote_means_what_it_says()
     {
         var message = MessageCodec.Read(Convert.FromHexString("081110eadbcbe1d599d38d3218ceab8b9fbdb095a0712002280130024000500058006800"));

@@ -17,6 +17,20 @@ public sealed class BcryptTests
         Assert.False(Bcrypt.Verify(password + "x", Encoding.ASCII.GetBytes(hash)));
     }
 
+    [Theory]
+    [InlineData("", true)]
+    [InlineData("\U0001f511", true)]
+    [InlineData("xyz\0", false)]
+    public void A_shortened_password_has_the_same_result(string suffix, bool matches)
+    {
+        string start = new('x', Bcrypt.PasswordBytesMax);
+        byte[] hash = Encoding.ASCII.GetBytes(Bcrypt.Hash(start, Bcrypt.CostMin));
+        string password = start + suffix + new string('y', 1000);
+        string shortened = Bcrypt.Shorten(password);
+        Assert.InRange(shortened.Length, 1, Bcrypt.PasswordBytesMax + 2);
+        Assert.Equal((matches, matches), (Bcrypt.Verify(password, hash), Bcrypt.Verify(shortened, hash)));
+    }
+
     // Of users that etcd 3.5.30 made, and of libcrypt, which made the hashes in the data directories of earlier releases.
     [Theory]
     [InlineData("secret", "$2a$04$jDN/s/p7fJUF8dy/o8v2iuZamOhG2102IJA11Gj4KvoVutR4K/Y6O", "$2a$04$EQn2nwZJx9OUmNvX0JIxh.Lxml0zilzzU/jS3tDnXAnPMfQIubPr2")]
