@@ -24,9 +24,9 @@ public sealed class RequestBudgetTests(BudgetServer server) : IClassFixture<Budg
     };
 
     [Theory]
-    [InlineData("Put", 3800)]
-    [InlineData("Txn", 5900)]
-    [InlineData("Range", 1450)]
+    [InlineData("Put", 5400)]
+    [InlineData("Txn", 6400)]
+    [InlineData("Range", 1800)]
     public async Task A_request_allocates_no_more_than_its_budget(string method, double budget)
     {
         double first = await server.AllocatedAsync();

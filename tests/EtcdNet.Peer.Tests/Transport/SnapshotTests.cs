@@ -132,15 +132,19 @@ public sealed class SnapshotTests
         using var fake = new FakeMember();
         peer.Knows((FakeMember.Id, fake.Url));
         var goOn = new TaskCompletionSource();
+        var flushed = new TaskCompletionSource();
         var state = new FakeState(stream =>
         {
             stream.Write("x"u8);
             stream.Flush();
+            flushed.SetResult();
             goOn.Task.Wait(2 * Wait.Limit);
         });
         peer.Transport.SendSnapshot(Snap, state);
         using var request = await fake.AcceptAsync("POST /raft/snapshot ");
         await request.ReadBodyAsync(1);
+        // A cancellation during the flush would end the read.
+        await Wait.UntilAsync(() => flushed.Task.IsCompleted);
 
         Task ending = peer.Transport.DisposeAsync().AsTask();
         await Wait.UntilAsync(() =>
