@@ -3,7 +3,7 @@ using Microsoft.AspNetCore.Http;
 
 namespace EtcdNet.Conformance.Maintenance;
 
-/// <summary>Mocks of the services that issue credentials: STS, SSO, and the container and instance endpoints.</summary>
+/// <summary>Mocks of the services that issue credentials: STS, SSO, and the container endpoint.</summary>
 internal static class AwsServices
 {
     public const string Secret = "issued-secret";
@@ -14,8 +14,6 @@ internal static class AwsServices
         { "Version": 1, "Code": "Success", "AccessKeyId": "key", "SecretAccessKey": "{{Secret}}",
           "Token": "{{SessionToken}}", "SessionToken": "{{SessionToken}}", "Expiration": "2099-01-01T00:00:00Z" }
         """;
-
-    private const string InstanceRoles = "/latest/meta-data/iam/security-credentials";
 
     private const string SsoJson = $$"""
         { "roleCredentials": { "accessKeyId": "key", "secretAccessKey": "{{Secret}}",
@@ -45,14 +43,10 @@ internal static class AwsServices
                 : form["WebIdentityToken"] == IdentityToken;
             return isTrusted ? StsResponse(form["Action"].ToString()) : null;
         }
-        bool hasSession = request.Headers["X-aws-ec2-metadata-token"] == "session";
         return request.Path.Value!.TrimEnd('/') switch
         {
             "/container" when request.Headers.Authorization == IdentityToken => CredentialsJson,
             "/federation/credentials" when request.Headers["x-amz-sso_bearer_token"] == IdentityToken => SsoJson,
-            "/latest/api/token" => "session",
-            InstanceRoles when hasSession => "backup-role",
-            InstanceRoles + "/backup-role" when hasSession => CredentialsJson,
             _ => null,
         };
     }

@@ -61,7 +61,11 @@ public sealed class S3BackupTests : IAsyncLifetime, IDisposable
     [InlineData("process")]
     [InlineData("sso")]
     [InlineData("container")]
-    [InlineData("instance")]
+    [InlineData("container token with newline")]
+    [InlineData("credentials file elsewhere")]
+    [InlineData("keys and process")]
+    [InlineData("process and role")]
+    [InlineData("variables and malformed profiles")]
     public async Task Credentials_are_found(string source)
     {
         if (IsEtcd)
@@ -73,7 +77,7 @@ public sealed class S3BackupTests : IAsyncLifetime, IDisposable
 
     [Theory]
     [InlineData("container")]
-    [InlineData("instance")]
+    [InlineData("container token with newline")]
     public async Task Only_the_store_is_reached_through_the_proxy(string source)
     {
         if (IsEtcd)
@@ -129,6 +133,30 @@ public sealed class S3BackupTests : IAsyncLifetime, IDisposable
             return;
         Break(fault);
         Assert.Contains(cause, await FirstErrorAsync(), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task A_config_file_that_appears_later_is_used_instead_of_the_default_one()
+    {
+        if (IsEtcd)
+            return;
+        Write(".aws/config", "[profile backups]\naws_access_key_id = other\naws_secret_access_key = other\n");
+        _environment["AWS_CONFIG_FILE"] = _home.At("late");
+        _environment["AWS_PROFILE"] = "backups";
+        await using ServerProcess server = CreateServer();
+        var failed = new TaskCompletionSource<string>(TaskCreationOptions.RunContinuationsAsynchronously);
+        var saved = new TaskCompletionSource<string>(TaskCreationOptions.RunContinuationsAsynchronously);
+        server.LineWritten = line =>
+        {
+            if (line.Contains(Failed, StringComparison.Ordinal))
+                failed.TrySetResult(line);
+            if (line.Contains(Saved, StringComparison.Ordinal))
+                saved.TrySetResult(line);
+        };
+        await server.StartAsync();
+        Assert.Contains("Unable to find", await failed.Task.WaitAsync(s_limit), StringComparison.Ordinal);
+        Write("late", $"[profile backups]\n{Keys}");
+        await saved.Task.WaitAsync(s_limit);
     }
 
     [Fact]
@@ -227,10 +255,41 @@ public sealed class S3BackupTests : IAsyncLifetime, IDisposable
                 _environment["AWS_CONTAINER_CREDENTIALS_FULL_URI"] = _services.Url + "/container";
                 _environment["AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE"] = Write("token", AwsServices.IdentityToken);
                 break;
-            case "instance":
-                // AWS_EC2_METADATA_SERVICE_ENDPOINT directs all metadata requests to the mock.
-                _environment["AWS_EC2_METADATA_DISABLED"] = "false";
+            default:
+                ConfigureUnusual(source);
                 break;
+        }
+    }
+
+    /// <summary>Settings that the SDK's default chain would reject or skip.</summary>
+    private void ConfigureUnusual(string source)
+    {
+        switch (source)
+        {
+            case "container token with newline":
+                Configure("container");
+                Write("token", AwsServices.IdentityToken + "\r\n");
+                break;
+            case "credentials file elsewhere":
+                Configure("process");
+                _environment["AWS_SHARED_CREDENTIALS_FILE"] = Write("secrets/credentials", "");
+                Write("secrets/config", "[default]\ncredential_process = exit 3\n");
+                break;
+            case "keys and process":
+                Write(".aws/credentials", $"[default]\n{Keys}");
+                UseProcess("exit 3");
+                break;
+            case "process and role":
+                Configure("process");
+                Write(".aws/credentials", $"[default]\nrole_arn = {Role}\n");
+                break;
+            case "variables and malformed profiles":
+                Configure("variables");
+                Break("malformed profile");
+                _environment["AWS_CONFIG_FILE"] = Write("config", "[default]\nmalformed\n");
+                break;
+            default:
+                throw new ArgumentOutOfRangeException(nameof(source));
         }
     }
 

@@ -22,6 +22,7 @@ internal sealed class S3Store : IAsyncDisposable
     private static readonly XNamespace s_space = "http://s3.amazonaws.com/doc/2006-03-01/";
     private readonly WebApplication _application;
     private readonly ConcurrentDictionary<string, (string Key, SortedDictionary<int, byte[]> Parts)> _uploads = new();
+    private readonly ConcurrentDictionary<string, DateTimeOffset> _initiated = new();
     private int _uploadCount;
 
     private S3Store(X509Certificate2? certificate)
@@ -69,9 +70,13 @@ internal sealed class S3Store : IAsyncDisposable
     public ValueTask DisposeAsync() => _application.DisposeAsync();
 
     /// <summary>Starts a multipart upload and returns its ID.</summary>
-    public string StartUpload(string key)
+    /// <param name="key">The key of the upload.</param>
+    /// <param name="initiated">The time that listings report; null omits it.</param>
+    public string StartUpload(string key, DateTimeOffset? initiated = null)
     {
         string id = $"upload{Interlocked.Increment(ref _uploadCount):D4}";
+        if (initiated is { } time)
+            _initiated[id] = time;
         _uploads[id] = (key, []);
         return id;
     }
@@ -131,7 +136,7 @@ internal sealed class S3Store : IAsyncDisposable
                 context.Response.StatusCode = 204;
                 break;
             case "POST" when request.Query.ContainsKey("uploads"):
-                string id = StartUpload(key);
+                string id = StartUpload(key, DateTimeOffset.UtcNow);
                 await WriteAsync(context, new XElement(s_space + "InitiateMultipartUploadResult", new XElement(s_space + "UploadId", id)));
                 break;
             case "PUT":
@@ -194,9 +199,10 @@ internal sealed class S3Store : IAsyncDisposable
             list.Add(new XElement(s_space + "NextKeyMarker", uploads[1].Key));
             list.Add(new XElement(s_space + "NextUploadIdMarker", uploads[1].Id));
         }
-        list.Add(uploads.Take(2).Select(static upload => new XElement(
+        list.Add(uploads.Take(2).Select(upload => new XElement(
             s_space + "Upload",
             new XElement(s_space + "Key", upload.Key),
+            _initiated.TryGetValue(upload.Id, out var time) ? new XElement(s_space + "Initiated", time) : null,
             new XElement(s_space + "UploadId", upload.Id))));
         return WriteAsync(context, list);
     }

@@ -40,6 +40,7 @@ internal static class TestBucket
                 Environment.SetEnvironmentVariable(name, null);
         }
         Environment.SetEnvironmentVariable("AWS_EC2_METADATA_DISABLED", "true");
+        Environment.SetEnvironmentVariable("AWS_EC2_METADATA_SERVICE_ENDPOINT", "http://127.0.0.1:0");
         Environment.SetEnvironmentVariable("AWS_ENDPOINT_URL_STS", "http://127.0.0.1:0");
         Environment.SetEnvironmentVariable("AWS_SHARED_CREDENTIALS_FILE", "/dev/null");
         Environment.SetEnvironmentVariable("AWS_CONFIG_FILE", "/dev/null");

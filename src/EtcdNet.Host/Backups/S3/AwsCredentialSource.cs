@@ -12,24 +12,26 @@ namespace EtcdNet.Host.Backups.S3;
 /// <param name="time">The clock.</param>
 internal sealed class AwsCredentialSource(Func<AWSCredentials> resolve, TimeProvider time) : AWSCredentials
 {
-    /// <summary>Bounds the number of hung credential_process commands, which the SDK cannot stop.</summary>
+    /// <summary>Lookups are throttled when so many hang, because the SDK cannot stop a credential_process.</summary>
     private const int MaxAbandonedLookups = 3;
 
     private const DynamicallyAccessedMemberTypes Constructors = DynamicallyAccessedMemberTypes.PublicConstructors;
 
     private static readonly TimeSpan s_lookupTimeout = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan s_throttleInterval = TimeSpan.FromMinutes(15);
 
     /// <summary>Static keys are read again after this time. The SDK misses updates of Kubernetes secrets.</summary>
     private static readonly TimeSpan s_staticKeyLifetime = TimeSpan.FromMinutes(1);
 
     private readonly List<Task> _abandoned = [];
+    private long _abandonedAt;
     private volatile Lookup? _last;
     private volatile ImmutableCredentials? _current;
 
     /// <summary>The secrets that requests are signed with, for removal from error messages.</summary>
     public string?[] Secrets => _current is { } current ? [current.SecretKey, current.Token] : [];
 
-    /// <summary>Selects a provider with the SDK's default chain.</summary>
+    /// <summary>Selects a provider in the order of the SDK's default chain.</summary>
     /// <remarks>
     /// The SDK creates the STS and SSO clients by reflection, so the native build must keep their constructors.
     /// <c>GlobalRuntimeDependencyRegistry</c> is not an alternative: it does not pass on a role's source credentials.
@@ -42,8 +44,12 @@ internal sealed class AwsCredentialSource(Func<AWSCredentials> resolve, TimeProv
     [DynamicDependency(Constructors, typeof(AmazonSSOOIDCConfig))]
     public static AWSCredentials ResolveDefault()
     {
+        bool usesProfile = !AwsEnvironment.HasKeys && !AwsEnvironment.HasWebIdentity;
+        if (usesProfile && AwsEnvironment.Profiles.Credentials() is { } fromProfile)
+            return fromProfile;
         using var chain = new DefaultAWSCredentialsIdentityResolver();
-        return chain.ResolveIdentity(clientConfig: null);
+        AWSCredentials provider = chain.ResolveIdentity(clientConfig: null);
+        return provider is GenericContainerCredentials ? new ContainerCredentials() : provider;
     }
 
     /// <summary>Returns the credentials of the last successful <see cref="RefreshAsync"/>, without blocking.</summary>
@@ -62,6 +68,8 @@ internal sealed class AwsCredentialSource(Func<AWSCredentials> resolve, TimeProv
         {
             Lookup found = await lookup.WaitAsync(s_lookupTimeout, time, cancellation).ConfigureAwait(false);
             (_last, _current) = (found, found.Credentials);
+            lock (_abandoned)
+                _abandoned.Clear();
         }
         catch (Exception error) when (!cancellation.IsCancellationRequested)
         {
@@ -69,7 +77,10 @@ internal sealed class AwsCredentialSource(Func<AWSCredentials> resolve, TimeProv
             if (lookup.IsFaulted)
                 throw new IOException($"no AWS credentials: {AwsErrors.Describe(error, Secrets)}");
             lock (_abandoned)
+            {
                 _abandoned.Add(lookup);
+                _abandonedAt = time.GetTimestamp();
+            }
             throw new IOException(
                 "no AWS credentials: credential_process or the credential service did not respond in "
                 + $"{s_lookupTimeout.TotalSeconds} seconds");
@@ -88,10 +99,11 @@ internal sealed class AwsCredentialSource(Func<AWSCredentials> resolve, TimeProv
         lock (_abandoned)
         {
             _abandoned.RemoveAll(static lookup => lookup.IsCompleted);
-            if (_abandoned.Count >= MaxAbandonedLookups)
+            if (_abandoned.Count >= MaxAbandonedLookups && time.GetElapsedTime(_abandonedAt) < s_throttleInterval)
             {
                 throw new IOException(
-                    $"no AWS credentials: {_abandoned.Count} earlier lookups are still running; "
+                    $"no AWS credentials: {_abandoned.Count} earlier lookups are still running, so the next one waits "
+                    + $"up to {s_throttleInterval.TotalMinutes} minutes; "
                     + "check credential_process or the credential service");
             }
         }

@@ -20,17 +20,19 @@ internal sealed class MetadataProxyBypass(IWebProxy proxy, Uri[] services) : IWe
 
     /// <summary>Wraps the default proxy of the process, if it would be used for one of the services.</summary>
     /// <param name="configured">The URLs of credential services at other than the standard addresses.</param>
-    public static void Install(params string?[] configured)
+    public static void Install(params string?[] configured) =>
+        HttpClient.DefaultProxy = Wrap(HttpClient.DefaultProxy, configured);
+
+    /// <summary>Returns a proxy that the standard and the configured credential services bypass.</summary>
+    public static IWebProxy Wrap(IWebProxy proxy, params string?[] configured)
     {
-        IWebProxy proxy = HttpClient.DefaultProxy;
         Uri[] proxied =
         [
             .. configured.Concat(s_standardServices)
                 .Select(static text => Uri.TryCreate(text, UriKind.Absolute, out Uri? url) ? url : null).OfType<Uri>()
                 .Where(url => !proxy.IsBypassed(url) && proxy.GetProxy(url) is not null),
         ];
-        if (proxied.Length > 0)
-            HttpClient.DefaultProxy = new MetadataProxyBypass(proxy, proxied);
+        return proxied.Length > 0 ? new MetadataProxyBypass(proxy, proxied) : proxy;
     }
 
     /// <inheritdoc/>

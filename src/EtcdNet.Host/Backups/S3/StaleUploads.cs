@@ -9,19 +9,27 @@ namespace EtcdNet.Host.Backups.S3;
 /// <summary>
 /// Aborts the multipart uploads that a crash or an outage left behind, because their parts take space indefinitely.
 /// Only uploads with this member's name and cluster ID are aborted: other members may be uploading to the same prefix.
+/// Names can collide, so an upload must also predate this process or be one that this process left behind.
 /// </summary>
 /// <param name="connection">The bucket.</param>
 /// <param name="time">The clock.</param>
 /// <param name="log">The log of the process.</param>
 internal sealed class StaleUploads(S3Connection connection, TimeProvider time, ILogger log)
 {
+    /// <summary>Bounds memory while cleanups fail. Further uploads are aborted after the next restart.</summary>
+    private const int MaxLeftovers = 10_000;
+
     private static readonly TimeSpan s_cleanupTimeout = TimeSpan.FromSeconds(30);
     private static readonly TimeSpan s_retryInterval = TimeSpan.FromHours(1);
 
     private readonly Lock _lock = new();
+    private readonly DateTime _startedAt = time.GetUtcNow().UtcDateTime;
 
     // A backup and a log file can be in flight at the same time.
     private readonly HashSet<string> _activeKeys = [];
+
+    // Keys instead of upload IDs, because the response that carries the ID may be lost.
+    private readonly HashSet<string> _leftoverKeys = [];
 
     // True at first, because the previous process may have crashed.
     private bool _mayExist = true;
@@ -44,6 +52,8 @@ internal sealed class StaleUploads(S3Connection connection, TimeProvider time, I
         {
             _activeKeys.Remove(key);
             _mayExist |= mayRemain;
+            if (mayRemain && _leftoverKeys.Count < MaxLeftovers)
+                _leftoverKeys.Add(key);
         }
     }
 
@@ -67,29 +77,34 @@ internal sealed class StaleUploads(S3Connection connection, TimeProvider time, I
     /// <param name="cancellation">Cancels the cleanup.</param>
     public async Task CleanUpAsync(string next, CancellationToken cancellation)
     {
-        if (BackupName.OfFile(next) is not { } owner || !TryStartCleanup())
+        if (BackupName.OfFile(next) is not { } owner || TryStartCleanup() is not { } leftovers)
             return;
         using var timeout = new CancellationTokenSource(s_cleanupTimeout, time);
         using var either = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, cancellation);
         try
         {
-            await AbortAllAsync(owner, either.Token).ConfigureAwait(false);
+            await AbortAllAsync(owner, leftovers, either.Token).ConfigureAwait(false);
         }
         catch (Exception error) when (error is IOException or OperationCanceledException)
         {
+            lock (_lock)
+                _leftoverKeys.UnionWith(leftovers);
             cancellation.ThrowIfCancellationRequested();
             Postpone(error is IOException ? error.Message : $"not finished in {s_cleanupTimeout.TotalSeconds} seconds");
         }
     }
 
-    private bool TryStartCleanup()
+    /// <summary>Takes the keys that this process left behind; returns null if no cleanup is due.</summary>
+    private HashSet<string>? TryStartCleanup()
     {
         lock (_lock)
         {
             if (!_mayExist || (_failedAt is { } failedAt && time.GetElapsedTime(failedAt) < s_retryInterval))
-                return false;
+                return null;
             _mayExist = false;
-            return true;
+            HashSet<string> leftovers = [.. _leftoverKeys];
+            _leftoverKeys.Clear();
+            return leftovers;
         }
     }
 
@@ -107,7 +122,7 @@ internal sealed class StaleUploads(S3Connection connection, TimeProvider time, I
             + "s3:ListBucketMultipartUploads and s3:AbortMultipartUpload, or add a lifecycle rule to the bucket");
     }
 
-    private async Task AbortAllAsync(BackupName owner, CancellationToken cancellation)
+    private async Task AbortAllAsync(BackupName owner, HashSet<string> leftovers, CancellationToken cancellation)
     {
         var request = new ListMultipartUploadsRequest
         {
@@ -118,13 +133,13 @@ internal sealed class StaleUploads(S3Connection connection, TimeProvider time, I
         if (page.MultipartUploads is null or [])
         {
             page = await ListWithoutPrefixAsync(cancellation).ConfigureAwait(false);
-            await AbortListedAsync(page, owner, cancellation).ConfigureAwait(false);
+            await AbortListedAsync(page, owner, leftovers, cancellation).ConfigureAwait(false);
             return;
         }
         var markers = new HashSet<(string?, string?)>();
         while (true)
         {
-            await AbortListedAsync(page, owner, cancellation).ConfigureAwait(false);
+            await AbortListedAsync(page, owner, leftovers, cancellation).ConfigureAwait(false);
             if (page.IsTruncated != true || !markers.Add((page.NextKeyMarker, page.NextUploadIdMarker)))
                 return;
             (request.KeyMarker, request.UploadIdMarker) = (page.NextKeyMarker, page.NextUploadIdMarker);
@@ -138,24 +153,24 @@ internal sealed class StaleUploads(S3Connection connection, TimeProvider time, I
             "list uploads", (client, token) => client.ListMultipartUploadsAsync(request, token), cancellation);
 
     /// <summary>MinIO treats a prefix as a complete key. Without a prefix it returns all uploads on one page.</summary>
-    private async Task<ListMultipartUploadsResponse> ListWithoutPrefixAsync(CancellationToken cancellation)
-    {
-        try
+    private Task<ListMultipartUploadsResponse> ListWithoutPrefixAsync(CancellationToken cancellation) =>
+        connection.RunAsync("list uploads", async (client, token) =>
         {
-            var request = new ListMultipartUploadsRequest { BucketName = connection.Bucket };
-            return await ListAsync(request, cancellation).ConfigureAwait(false);
-        }
-        catch (IOException)
-        {
-            // A policy may restrict listings to the prefix.
-            return new ListMultipartUploadsResponse();
-        }
-    }
+            try
+            {
+                return await client.ListMultipartUploadsAsync(connection.Bucket, token).ConfigureAwait(false);
+            }
+            catch (AmazonS3Exception error) when (error.StatusCode == HttpStatusCode.Forbidden)
+            {
+                // A policy may restrict listings to the prefix.
+                return new ListMultipartUploadsResponse();
+            }
+        }, cancellation);
 
     private async Task AbortListedAsync(
-        ListMultipartUploadsResponse page, BackupName owner, CancellationToken cancellation)
+        ListMultipartUploadsResponse page, BackupName owner, HashSet<string> leftovers, CancellationToken cancellation)
     {
-        foreach (var upload in (page.MultipartUploads ?? []).Where(upload => IsStale(upload.Key, owner)))
+        foreach (var upload in (page.MultipartUploads ?? []).Where(upload => IsStale(upload, owner, leftovers)))
         {
             await AbortAsync(upload.Key, upload.UploadId, cancellation).ConfigureAwait(false);
             log.ForContext("target", connection.Location).ForContext("file", upload.Key[connection.Prefix.Length..])
@@ -163,11 +178,12 @@ internal sealed class StaleUploads(S3Connection connection, TimeProvider time, I
         }
     }
 
-    private bool IsStale(string? key, BackupName owner)
+    private bool IsStale(Amazon.S3.Model.MultipartUpload upload, BackupName owner, HashSet<string> leftovers)
     {
-        if (key is null || !key.StartsWith(connection.Prefix, StringComparison.Ordinal)
+        if (upload.Key is not { } key || !key.StartsWith(connection.Prefix, StringComparison.Ordinal)
             || BackupName.OfFile(key[connection.Prefix.Length..]) is not { } name
-            || (name.Member, name.Cluster) != (owner.Member, owner.Cluster))
+            || (name.Member, name.Cluster) != (owner.Member, owner.Cluster)
+            || (upload.Initiated?.ToUniversalTime() > _startedAt && !leftovers.Contains(key)))
         {
             return false;
         }

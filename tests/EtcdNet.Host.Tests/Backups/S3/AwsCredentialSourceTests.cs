@@ -49,19 +49,32 @@ public sealed class AwsCredentialSourceTests
     }
 
     [Fact]
-    public async Task Hung_lookups_time_out_and_do_not_accumulate()
+    public async Task Hung_lookups_time_out_and_are_throttled_until_one_succeeds()
     {
-        var key = new TaskCompletionSource<string>();
-        var source = new AwsCredentialSource(() => new Temporary(key.Task), _time);
+        Task<string> key = new TaskCompletionSource<string>().Task;
+        using var started = new SemaphoreSlim(0);
+        var source = new AwsCredentialSource(() =>
+        {
+            var provider = new Temporary(key);
+            started.Release();
+            return provider;
+        }, _time);
         for (int attempt = 0; attempt < 3; attempt++)
         {
             Task refresh = source.RefreshAsync(default);
+            await started.WaitAsync();
             _time.Advance(TimeSpan.FromMinutes(1));
             IOException timeout = await Assert.ThrowsAsync<IOException>(() => refresh);
             Assert.EndsWith("did not respond in 60 seconds", timeout.Message, StringComparison.Ordinal);
         }
         IOException error = await Assert.ThrowsAsync<IOException>(() => source.RefreshAsync(default));
         Assert.Contains("3 earlier lookups are still running", error.Message, StringComparison.Ordinal);
+
+        _time.Advance(TimeSpan.FromMinutes(15));
+        key = Task.FromResult("key");
+        await source.RefreshAsync(default);
+        await source.RefreshAsync(default);
+        Assert.Equal("key", source.GetCredentials().AccessKey);
     }
 
     [Fact]

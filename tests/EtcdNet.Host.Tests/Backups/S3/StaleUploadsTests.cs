@@ -58,6 +58,47 @@ public sealed class StaleUploadsTests
         Assert.Equal(["test/" + Backup(1)], store.OpenUploads);
     }
 
+    [Theory]
+    [InlineData(403, true)]
+    [InlineData(400, false)]
+    public async Task Only_a_forbidden_listing_without_prefix_is_ignored(int status, bool isIgnored)
+    {
+        await using S3Store store = await S3Store.StartAsync();
+        store.Before = async context =>
+            context.Request.Method == "GET" && !context.Request.Query.ContainsKey("prefix")
+            && await S3Store.RejectAsync(context, status, "Rejected", "no");
+        using S3Target target = TestBucket.Open(store.Url, "prod/", _time, _log.Logger);
+        await target.SaveAsync(Backup(1), [1]);
+        Assert.Equal(isIgnored, _log.Containing("failed to clean up stale multipart uploads").Length == 0);
+    }
+
+    [Fact]
+    public async Task An_upload_that_another_process_initiated_after_startup_is_spared()
+    {
+        await using S3Store store = await S3Store.StartAsync();
+        _time.Advance(TimeSpan.FromDays(1));
+        using S3Target target = TestBucket.Open(store.Url, "", _time, _log.Logger);
+        store.StartUpload(Backup(1), _time.GetUtcNow().AddSeconds(-1));
+        store.StartUpload(Backup(2), _time.GetUtcNow().AddSeconds(1));
+        _time.Advance(TimeSpan.FromMinutes(1));
+        await target.SaveAsync(Backup(3), [1]);
+        Assert.Equal([Backup(2)], store.OpenUploads);
+    }
+
+    [Fact]
+    public async Task A_leftover_of_this_process_is_remembered_after_a_failed_cleanup()
+    {
+        await using S3Store store = await S3Store.StartAsync();
+        using S3Target target = TestBucket.Open(store.Url, "", _time, _log.Logger);
+        await using (await target.CreateAsync(Backup(1), 1, default))
+            store.Refusal = 403;
+        await Assert.ThrowsAsync<IOException>(() => target.SaveAsync(Backup(2), [1]));
+        store.Refusal = 0;
+        _time.Advance(TimeSpan.FromHours(1));
+        await target.SaveAsync(Backup(3), [1]);
+        Assert.Empty(store.OpenUploads);
+    }
+
     [Fact]
     public async Task Uploads_are_not_listed_for_every_file()
     {
