@@ -141,6 +141,8 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
                 await started.ConfigureAwait(false);
                 if (!early)
                     await listeners.StartClientsAsync().ConfigureAwait(false);
+                if (!owner.OutlivesMember)
+                    StartupGarbage.Release();
                 LogReady();
                 owner.Serving(member);
                 owner.Notify(SystemdNotifier.Ready);

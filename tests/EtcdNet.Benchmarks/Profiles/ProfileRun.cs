@@ -9,6 +9,9 @@ namespace EtcdNet.Benchmarks.Profiles;
 /// </summary>
 internal static class ProfileRun
 {
+    /// <summary>What is counted less often than that, as most of a start is, need not be fast.</summary>
+    private const int WeightMin = 1000;
+
     /// <summary>The rows played, by their words.</summary>
     private static readonly string[] _rows =
     [
@@ -40,9 +43,7 @@ internal static class ProfileRun
 
         using var program = new ProgramMetadata(Assemblies(references));
         var writer = new ProfileWriter(program);
-        // Methods that run only at startup are included, so that the compiler places them next to each other.
-        IEnumerable<MethodProfile> methods = Directory.GetFiles(counted.Path).SelectMany(Read);
-        foreach (MethodProfile method in methods.OrderByDescending(static method => method.Weight))
+        foreach (MethodProfile method in Directory.GetFiles(counted.Path).SelectMany(Read).Where(static method => method.Weight >= WeightMin).OrderByDescending(static method => method.Weight))
             writer.Add(method);
         writer.Save(output);
         Console.WriteLine($"{writer.Count} methods");

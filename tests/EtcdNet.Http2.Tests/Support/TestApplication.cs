@@ -71,7 +71,7 @@ internal sealed class TestApplication : IHttpApplication<HttpContext>
         switch (context.Request.Path.Value)
         {
             case Wait:
-                await Task.Delay(Timeout.Infinite, context.RequestAborted)
+                await new TaskCompletionSource().Task.WaitAsync(context.RequestAborted)
                     .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
                 break;
             case Stubborn:
