@@ -9,9 +9,6 @@ namespace EtcdNet.Benchmarks.Profiles;
 /// </summary>
 internal static class ProfileRun
 {
-    /// <summary>What is counted less often than that, as most of a start is, need not be fast.</summary>
-    private const int WeightMin = 1000;
-
     /// <summary>The rows played, by their words.</summary>
     private static readonly string[] _rows =
     [
@@ -43,7 +40,8 @@ internal static class ProfileRun
 
         using var program = new ProgramMetadata(Assemblies(references));
         var writer = new ProfileWriter(program);
-        foreach (MethodProfile method in Directory.GetFiles(counted.Path).SelectMany(Read).Where(static method => method.Weight >= WeightMin).OrderByDescending(static method => method.Weight))
+        IEnumerable<MethodProfile> methods = Directory.GetFiles(counted.Path).SelectMany(Read);
+        foreach (MethodProfile method in methods.OrderByDescending(static method => method.Weight))
             writer.Add(method);
         writer.Save(output);
         Console.WriteLine($"{writer.Count} methods");

@@ -1,3 +1,4 @@
+using EtcdNet.Testing;
 using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance.Packages;
@@ -10,8 +11,9 @@ public sealed class FootprintTests
     {
         if (!PackageScript.CanPack)
             return;
-        await using ServerProcess etcd = await ServerProcess.StartAsync(ServerTarget.Oracle);
-        await using ServerProcess etcdnet = await ServerProcess.StartAsync(ServerTarget.EtcdNet);
+        using var directory = new TempDirectory();
+        await using ServerProcess etcd = await StartCopyAsync(ServerTarget.Oracle, directory.At("etcd"));
+        await using ServerProcess etcdnet = await StartCopyAsync(ServerTarget.EtcdNet, directory.At("etcdnet"));
         Assert.InRange(ResidentKilobytes(etcdnet.Id), 1, ResidentKilobytes(etcd.Id) * 3 / 2);
     }
 
@@ -22,6 +24,29 @@ public sealed class FootprintTests
         if (!PackageScript.CanPack)
             return;
         Assert.InRange(new FileInfo(ServerTarget.EtcdNet.Binary).Length, 1, 40_000_000);
+    }
+
+    /// <summary>
+    /// Linux maps a large folio of the page cache as a whole, so the resident size depends on how the executable was
+    /// written. Both servers therefore run from copies that were written page by page. Each is scraped once.
+    /// </summary>
+    private static async Task<ServerProcess> StartCopyAsync(ServerTarget target, string copy)
+    {
+        await PackageScript.SucceedAsync(
+            "sh", "-c", "dd if=\"$1\" of=\"$2\" bs=4k && chmod +x \"$2\"", "sh", target.Binary, copy);
+        using var http = new HttpClient();
+        ServerProcess server = await ServerProcess.StartAsync(target with { Binary = copy });
+        try
+        {
+            string metrics = await http.GetStringAsync(new Uri(server.ClientUrl, "/metrics"));
+            Assert.Contains("etcd_server_has_leader 1", metrics);
+            return server;
+        }
+        catch
+        {
+            await server.DisposeAsync();
+            throw;
+        }
     }
 
     private static int ResidentKilobytes(int process)
