@@ -1,4 +1,3 @@
-using EtcdNet.Testing;
 using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance.Packages;
