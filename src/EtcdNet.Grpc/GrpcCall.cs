@@ -92,7 +92,9 @@ public sealed class GrpcCall : IServiceProvidersFeature, IServiceProvider
     /// <summary>Size of the answer of a unary call, encoded; 0 when there was none.</summary>
     public long AnswerBytes => (Answer as IMessage)?.CalculateSize() ?? _output?.Size ?? 0;
 
-    /// <summary>Sends the responses of a stream, or the response of a <see cref="GrpcMethod.LargeUnary"/> method.</summary>
+    /// <summary>
+    /// Sends the responses of a stream, or the response of a <see cref="GrpcMethod.LargeUnary"/> method.
+    /// </summary>
     public GrpcOutput Output => _output ?? throw new InvalidOperationException($"{Method.Path} returns its response");
 
     IServiceProvider IServiceProvidersFeature.RequestServices
@@ -185,7 +187,8 @@ public sealed class GrpcCall : IServiceProvidersFeature, IServiceProvider
         if (IsOverdue)
             throw new RpcException(new Status(StatusCode.DeadlineExceeded, GrpcTexts.DeadlineExceeded));
         // As grpc-go does: the answer has the subtype of the request (application/grpc+proto).
-        if (Metadata(HeaderNames.ContentType) is { } type and not GrpcApplication.ContentType && ClientText.IsPlain(type))
+        if (Metadata(HeaderNames.ContentType) is { } type and not GrpcApplication.ContentType
+            && ClientText.IsPlain(type))
             Http.Response.ContentType = type;
     }
 

@@ -121,7 +121,8 @@ public sealed class GrpcHost : IAsyncDisposable
         // The listeners close first, or clients would reconnect to this host when they receive GOAWAY.
         Task stopped = _server.StopAsync(grace.Token);
         // In this order, a client that reopens a stream at once already knows that it needs another connection.
-        await _transport.SendGoAwayAsync().WaitAsync(grace.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await _transport.SendGoAwayAsync().WaitAsync(grace.Token).ConfigureAwait(
+            ConfigureAwaitOptions.SuppressThrowing);
         await _state.StopCallsAsync().ConfigureAwait(false);
         // A client of .NET that reads both at once takes the end of the connection for that of its call, and the status is lost.
         await Task.WhenAny(stopped, Task.Delay(TimeForLastAnswers, CancellationToken.None)).ConfigureAwait(false);
@@ -139,7 +140,8 @@ public sealed class GrpcHost : IAsyncDisposable
             ConnectionMemory.PutBefore(services);
             Func<IServiceProvider, IConnectionListenerFactory> sockets = _transport.AddSockets(services, Bind);
             services.RemoveAll<IConnectionListenerFactory>();
-            services.AddSingleton<IConnectionListenerFactory>(provider => new SniffingListenerFactory(sockets(provider)));
+            services.AddSingleton<IConnectionListenerFactory>(
+                provider => new SniffingListenerFactory(sockets(provider)));
             if (_methods.Length > 0)
                 AddGrpc(services);
         });

@@ -23,7 +23,8 @@ internal sealed class EarlierFounding(EtcdOptions options, ILogger log)
         // Without the flag the founding stands: once a member has run, it needs none.
         if (!options.NamesInitialCluster || options.ForceNewCluster || !options.InitialCluster.Members.TryGetValue(options.Name, out IReadOnlyList<EtcdUrl>? own))
             return false;
-        if (UnusedFounding.Find(FileDisk.Create(), options.DataDir, options.WalDir) is not { } founded || founded == new WalMetadata(IdOf(own), ClusterOfFlags))
+        if (UnusedFounding.Find(FileDisk.Create(), options.DataDir, options.WalDir) is not { } founded
+            || founded == new WalMetadata(IdOf(own), ClusterOfFlags))
             return false;
         IReadOnlyList<RunningCluster> answers = await ask().ConfigureAwait(false);
         bool isSomebodyElse = founded.MemberId != IdOf(own) && MembersOfFlags.Contains(founded.MemberId);

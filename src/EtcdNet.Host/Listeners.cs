@@ -68,7 +68,8 @@ internal sealed class Listeners : IAsyncDisposable
         _clients.Add(new GrpcHost(client, addresses.Clients, methods, http.HandleClientAsync));
         _peerListener = peerListener;
         if (addresses.Metrics.Count > 0)
-            _others.Add(new GrpcHost(HttpOptions(options, connections, log), addresses.Metrics, [], http.HandleMetricsAsync));
+            _others.Add(
+                new GrpcHost(HttpOptions(options, connections, log), addresses.Metrics, [], http.HandleMetricsAsync));
     }
 
     /// <summary>Creates the server for the peer URLs, which may be needed before the member is open.</summary>
@@ -134,5 +135,10 @@ internal sealed class Listeners : IAsyncDisposable
     }
 
     private static GrpcServerOptions HttpOptions(EtcdOptions options, int connections, ILogger log) =>
-        new() { Transport = options.Transport, MaxConnections = connections / 8, LoggerFactory = new FrameworkLog(log) };
+        new()
+        {
+            Transport = options.Transport,
+            MaxConnections = connections / 8,
+            LoggerFactory = new FrameworkLog(log),
+        };
 }

@@ -35,7 +35,8 @@ public sealed class ConnectionLimitTests
         await using EchoHost host = await EchoHost.StartAsync();
         using var client = new GrpcClient(host.Url);
         // The client reads none of the responses, so the handlers stop reading the requests.
-        byte[] request = GrpcClient.Frame(new WatchRequest { CreateRequest = new() { WatchId = 1L << 60 } }.ToByteArray());
+        byte[] request =
+            GrpcClient.Frame(new WatchRequest { CreateRequest = new() { WatchId = 1L << 60 } }.ToByteArray());
         byte[] requests = [.. Enumerable.Repeat(request, 100_000).SelectMany(static bytes => bytes)];
         List<GrpcStream> stalled = [];
         for (int i = 0; i < 4; i++)
@@ -176,7 +177,8 @@ public sealed class ConnectionLimitTests
     /// <summary>A field that is added to the HPACK table, with a value of 255 to 16,510 bytes.</summary>
     private static byte[] Indexed(string name, int length) =>
     [
-        0x40, .. RawHttp2.PlainString(name), 0x7f, (byte)(0x80 | ((length - 0x7f) & 0x7f)), (byte)((length - 0x7f) >> 7),
+        0x40, .. RawHttp2.PlainString(name), 0x7f, (byte)(0x80 | ((length - 0x7f) & 0x7f)),
+            (byte)((length - 0x7f) >> 7),
         .. Encoding.ASCII.GetBytes(new string('x', length)),
     ];
 

@@ -22,7 +22,8 @@ public sealed class FlowControlTests
         byte[] first = new byte[FrameBytes];
         BinaryPrimitives.WriteInt32BigEndian(first.AsSpan(1), 1 << 30);
         await client.SendAsync(new Frame(Frame.Headers, Frame.EndHeaders, 3, RawHttp2.HeaderBlock(EchoHost.Range, "localhost", huffman: false)));
-        await client.SendAsync([new Frame(Frame.Data, 0, 3, first), .. Enumerable.Repeat(new Frame(Frame.Data, 0, 3, new byte[FrameBytes]), (window / FrameBytes) - 1)]);
+        await client.SendAsync([new Frame(Frame.Data, 0, 3, first),
+            .. Enumerable.Repeat(new Frame(Frame.Data, 0, 3, new byte[FrameBytes]), (window / FrameBytes) - 1)]);
         // Frames are taken in order.
         await PingAsync(client);
         gate.Open();

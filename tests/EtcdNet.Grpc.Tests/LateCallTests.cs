@@ -36,7 +36,9 @@ public sealed class LateCallTests
         Assert.Equal([$"{EchoHost.Range} DeadlineExceeded"], observer.Ends);
     }
 
-    /// <summary>A client resets its stream at its deadline, when the server's timer ends the wait for the request.</summary>
+    /// <summary>
+    /// A client resets its stream at its deadline, when the server's timer ends the wait for the request.
+    /// </summary>
     [Fact]
     public async Task Resets_that_race_with_the_deadline_end_each_call_once()
     {

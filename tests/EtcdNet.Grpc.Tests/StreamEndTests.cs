@@ -249,7 +249,8 @@ public sealed class StreamEndTests
         using var aborted = new CancellationTokenSource();
         GrpcMethod method = GrpcMethod.Duplex<WatchRequest, WatchResponse>(Path, WatchRequest.Parser, EchoAsync);
         GrpcHost? host = null;
-        host = new GrpcHost(TestTransport.Options with { Observer = ends }, [new GrpcEndpoint { Address = new IPEndPoint(IPAddress.Loopback, 0) }], [method], async http =>
+        host = new GrpcHost(TestTransport.Options with { Observer = ends },
+            [new GrpcEndpoint { Address = new IPEndPoint(IPAddress.Loopback, 0) }], [method], async http =>
         {
             var metadata = new HeaderDictionary();
             if (how == "deadline")

@@ -108,7 +108,8 @@ public sealed class WebTests
         });
         using var http = Client();
         using HttpResponseMessage answer = await http.GetAsync(new Uri($"https://localhost:{Port(host)}/"));
-        Assert.Equal((HttpStatusCode.InternalServerError, false), (answer.StatusCode, answer.Headers.Contains("secret")));
+        Assert.Equal(
+            (HttpStatusCode.InternalServerError, false), (answer.StatusCode, answer.Headers.Contains("secret")));
         // Kestrel cannot take back bytes that were written to the body.
         if (TestTransport.Current != GrpcTransport.Kestrel)
             Assert.Equal("", await answer.Content.ReadAsStringAsync());

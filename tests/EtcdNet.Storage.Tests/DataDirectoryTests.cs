@@ -13,7 +13,8 @@ public abstract class DataDirectoryTests(DiskKind kind)
         using var temp = new TempDirectory();
         using DataDirectory first = DataDirectory.Open(_disk, temp.Path);
         Assert.True(first.IsNew);
-        DataDirectoryException refused = Assert.Throws<DataDirectoryException>(() => DataDirectory.Open(kind.Create(), temp.Path));
+        DataDirectoryException refused =
+            Assert.Throws<DataDirectoryException>(() => DataDirectory.Open(kind.Create(), temp.Path));
         Assert.Contains(temp.Path, refused.Message, StringComparison.Ordinal);
         Assert.Contains("another process", refused.Message, StringComparison.Ordinal);
     }

@@ -10,8 +10,8 @@ using Microsoft.Extensions.DependencyInjection;
 namespace EtcdNet.Grpc.Hosting;
 
 /// <summary>
-/// What the transport calls for every request: gRPC goes to the package's endpoints, all else to the fallback. Stands directly on Kestrel, without
-/// the middleware pipeline, because that costs more than the rest of a small call.
+/// Receives every request from the transport, and passes gRPC calls to Grpc.AspNetCore and other requests to the
+/// fallback. It uses no middleware pipeline, which would cost more than the rest of a small call.
 /// </summary>
 internal sealed class GrpcApplication(Calls calls, GrpcLoopback loopback, RequestDelegate? fallback, IServiceScopeFactory scopes)
     : IHttpApplication<GrpcApplication.Request>

@@ -23,7 +23,8 @@ internal readonly record struct MessagePrefix(byte Flag, uint Length)
     }
 
     /// <summary>Of at least <see cref="Size"/> bytes.</summary>
-    private static MessagePrefix Read(ReadOnlySpan<byte> prefix) => new(prefix[0], BinaryPrimitives.ReadUInt32BigEndian(prefix[1..]));
+    private static MessagePrefix Read(ReadOnlySpan<byte> prefix) =>
+        new(prefix[0], BinaryPrimitives.ReadUInt32BigEndian(prefix[1..]));
 
     private static MessagePrefix? ReadPieces(in ReadOnlySequence<byte> buffer)
     {

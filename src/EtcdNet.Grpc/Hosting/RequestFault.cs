@@ -13,7 +13,8 @@ internal static class RequestFault
 {
     private static readonly Status Truncated = new(StatusCode.Unknown, "unexpected EOF");
 
-    private static readonly Status NotCompressed = new(StatusCode.Internal, "grpc: compressed flag set with identity or empty encoding");
+    private static readonly Status NotCompressed =
+        new(StatusCode.Internal, "grpc: compressed flag set with identity or empty encoding");
 
     private static readonly Status s_secondMessage =
         new(StatusCode.Internal, "cardinality violation: received multiple request messages for a unary RPC");

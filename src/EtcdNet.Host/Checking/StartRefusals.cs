@@ -45,7 +45,8 @@ internal static class StartRefusals
     /// <summary>A member that has data needs none of the flags that lead to a cluster.</summary>
     private static void CheckMembers(EtcdOptions options)
     {
-        if (options is { Discovery: null, DiscoverySrv: "" } && !DataDirectory.HasMember(FileDisk.Create(), options.DataDir))
+        if (options is { Discovery: null, DiscoverySrv: "" }
+            && !DataDirectory.HasMember(FileDisk.Create(), options.DataDir))
             options.InitialCluster.VerifyBootstrap(options.Name, options.InitialAdvertisePeerUrls);
     }
 

@@ -101,7 +101,8 @@ internal sealed class Http2Request(RequestBody body) : IHeaderReceiver, IHttpReq
             return;
         _block = default;
         _headers.Reset();
-        (Protocol, Scheme, Method, RawTarget, PathBase, _path, _query) = (HttpProtocol.Http2, "", "", "", "", null, null);
+        (Protocol, Scheme, Method, RawTarget, PathBase, _path, _query) =
+            (HttpProtocol.Http2, "", "", "", "", null, null);
         (HeaderBytes, _headerCount, _seen, DeclaredLength) = (0, 0, SeenFields.None, null);
         IsValid = decoder.Decode(block, this) && !Has(SeenFields.Malformed) && HasValidTarget();
         _block.Set(block, tableVersion);
@@ -183,7 +184,9 @@ internal sealed class Http2Request(RequestBody body) : IHeaderReceiver, IHttpReq
         return isFirst;
     }
 
-    /// <summary>After any change, the headers of the next request are decoded again, even from the same block.</summary>
+    /// <summary>
+    /// After any change, the headers of the next request are decoded again, even from the same block.
+    /// </summary>
     private void Change<T>(ref T property, T value) => (property, _block) = (value, default);
 
     private int TargetEnd() => RawTarget.IndexOf('?', StringComparison.Ordinal) is var at && at >= 0 ? at : RawTarget.Length;

@@ -3,7 +3,8 @@ using Microsoft.AspNetCore.Connections;
 namespace EtcdNet.Http2.Protocol;
 
 /// <summary>Finds out whether a silent client is still there, lets go of what an idle one does not need, and sends what has waited for an answer in vain. Beats once a second.</summary>
-internal sealed class Keepalive(Http2ServerOptions options, ConnectionContext connection, FrameWriter output, StreamTable streams)
+internal sealed class Keepalive(
+    Http2ServerOptions options, ConnectionContext connection, FrameWriter output, StreamTable streams)
 {
     /// <summary>The time within which a new client must send its first bytes.</summary>
     private static readonly TimeSpan s_greetingMax = TimeSpan.FromSeconds(120);

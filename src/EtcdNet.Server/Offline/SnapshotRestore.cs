@@ -39,13 +39,15 @@ public static class SnapshotRestore
             throw new InvalidDataException("snapshot missing hash but --skip-hash-check=false; use that flag only for "
                 + "a database that was copied from a data directory (member/snap/db)");
         }
-        using NewDataDirectory made = NewDataDirectory.Begin(FileDisk.Create, plan.DataDirectory, plan.LogDirectory, isForEtcd: false);
+        using NewDataDirectory made =
+            NewDataDirectory.Begin(FileDisk.Create, plan.DataDirectory, plan.LogDirectory, isForEtcd: false);
         if (!plan.SkipHashCheck)
             file.VerifyChecksum();
         Member[] members = [.. plan.Cluster.Select(founder => New(founder.Key, founder.Value, plan.ClusterToken)).OrderBy(static member => member.Id)];
         var identity = new WalMetadata(members.First(member => member.Name == plan.Name).Id, MemberIds.OfCluster(members.Select(static member => member.Id)));
         var last = new EntryId(FoundingTerm, (ulong)members.Length);
-        MemberOptions options = VolumeFit.Fit(StoppedMember.OptionsOf(made.Staging, made.StagingLog), FileDisk.Create());
+        MemberOptions options =
+            VolumeFit.Fit(StoppedMember.OptionsOf(made.Staging, made.StagingLog), FileDisk.Create());
         var files = new MemberFilesOptions { LogDirectory = made.StagingLog, Faster = options.Store, Wal = new WalOptions { SegmentBytes = options.LogSegmentBytes } };
         StateImage image = Make(made, files, identity, backend => Fill(backend, file, plan, members, last, options.LeaseTtlMin), members[0].Id);
         made.Complete();
@@ -65,7 +67,8 @@ public static class SnapshotRestore
     {
         try
         {
-            return MemberFilesMaker.Make(FileDisk.Create(), made.Staging, files, identity, source, last => (new HardState(last.Term, vote, last.Index), []));
+            return MemberFilesMaker.Make(FileDisk.Create(), made.Staging, files, identity, source, last =>
+                (new HardState(last.Term, vote, last.Index), []));
         }
         catch (Exception error) when (error is StateDamagedException or BackendDamagedException)
         {

@@ -14,7 +14,9 @@ internal static class ReportTable
         Add(text, "memory under it", report.Results.Where(static result => result.IsMemory));
         Result[] steps = [.. report.Results.Where(static result => result.Scale is not null && result.Figure == Figure.Cpu.Name)];
         if (steps.Length > 0)
-            text.Append("\n| growth | figure | etcd | epoll | ratio | epoll grew | log n grew | reached |\n|---|---|---|---|---|---|---|---|\n");
+            text.Append(
+                "\n| growth | figure | etcd | epoll | ratio | epoll grew | log n grew | reached |\n"
+                + "|---|---|---|---|---|---|---|---|\n");
         foreach (IGrouping<string, Result> growth in steps.GroupBy(static result => result.Scale!.Of))
             AddGrowth(text, [.. growth.OrderBy(static step => step.Scale!.Size)]);
         return text.ToString();

@@ -27,10 +27,13 @@ internal static class RowList
 
     private static IEnumerable<Row> Requests() =>
     [
-        new UnaryRow("put-10x10", "Put of 256 B", 30_000, _tenTimesTen, Calls.Put) { Bounds = Cpu(0.20, kestrel: 0.55) },
-        new UnaryRow("put-100x1", "Put of 256 B", 20_000, _hundred, Calls.Put) { Bounds = Cpu(0.30, kestrel: 0.55), Scale = Connections(100) },
+        new UnaryRow("put-10x10", "Put of 256 B", 30_000, _tenTimesTen, Calls.Put)
+            { Bounds = Cpu(0.20, kestrel: 0.55) },
+        new UnaryRow("put-100x1", "Put of 256 B", 20_000, _hundred, Calls.Put)
+            { Bounds = Cpu(0.30, kestrel: 0.55), Scale = Connections(100) },
         new UnaryRow("put-100x10", "Put of 256 B", 30_000, new Clients(100, 10), Calls.Put) { Bounds = Cpu() },
-        new UnaryRow("put-one", "Put of 256 B", 3_000, _one, Calls.Put) { Bounds = [.. Cpu(), new Bound(Figure.P50, 0.9)], Scale = Connections(1) },
+        new UnaryRow("put-one", "Put of 256 B", 3_000, _one, Calls.Put)
+            { Bounds = [.. Cpu(), new Bound(Figure.P50, 0.9)], Scale = Connections(1) },
         new UnaryRow("put-busy", "Put of 256 B beside four busy loops", 500, _one, Calls.Put) { BusyLoops = 4, Bounds = [new Bound(Figure.P50, 1.0)] },
         new UnaryRow("put-10x1", "Put of 256 B", 10_000, _ten, Calls.Put) { Bounds = Cpu(), Scale = Connections(10) },
         new UnaryRow("put-1000x1", "Put of 256 B", ThousandClientsRequests, new Clients(1000, 1), Calls.Put)
@@ -42,13 +45,20 @@ internal static class RowList
 
     private static IEnumerable<Row> Ranges() =>
     [
-        new UnaryRow("range-10x10", "Range of one key", 50_000, _tenTimesTen, Calls.Get) { Prepare = Calls.Keys(1), Bounds = Cpu(0.15, kestrel: 0.55) },
-        new UnaryRow("range-100x1", "Range of one key", 30_000, _hundred, Calls.Get) { Prepare = Calls.Keys(1), Bounds = Cpu(0.25, kestrel: 0.55) },
-        new UnaryRow("range-one", "Range of one key", 6_000, _one, Calls.Get) { Prepare = Calls.Keys(1), Bounds = Cpu() },
-        new UnaryRow("range-100-pairs", "Range of 100 pairs", 8_000, _ten, Calls.List(100)) { Prepare = Calls.Keys(100), Bounds = Cpu() },
-        new UnaryRow("range-1000-pairs", "Range of 1,000 pairs", 1_500, _ten, Calls.List(1000)) { Prepare = Calls.Keys(1000), Bounds = Cpu() },
-        new UnaryRow("range-10000-pairs", "Range of 10,000 pairs", 150, _ten, Calls.List(10_000)) { Prepare = Calls.Keys(10_000), Bounds = Cpu() },
-        new UnaryRow("range-tls", "Range of one key over TLS", 40_000, _tenTimesTen, Calls.Get) { IsSecured = true, Prepare = Calls.Keys(1), Bounds = Cpu() },
+        new UnaryRow("range-10x10", "Range of one key", 50_000, _tenTimesTen, Calls.Get)
+            { Prepare = Calls.Keys(1), Bounds = Cpu(0.15, kestrel: 0.55) },
+        new UnaryRow("range-100x1", "Range of one key", 30_000, _hundred, Calls.Get)
+            { Prepare = Calls.Keys(1), Bounds = Cpu(0.25, kestrel: 0.55) },
+        new UnaryRow("range-one", "Range of one key", 6_000, _one, Calls.Get)
+            { Prepare = Calls.Keys(1), Bounds = Cpu() },
+        new UnaryRow("range-100-pairs", "Range of 100 pairs", 8_000, _ten, Calls.List(100))
+            { Prepare = Calls.Keys(100), Bounds = Cpu() },
+        new UnaryRow("range-1000-pairs", "Range of 1,000 pairs", 1_500, _ten, Calls.List(1000))
+            { Prepare = Calls.Keys(1000), Bounds = Cpu() },
+        new UnaryRow("range-10000-pairs", "Range of 10,000 pairs", 150, _ten, Calls.List(10_000))
+            { Prepare = Calls.Keys(10_000), Bounds = Cpu() },
+        new UnaryRow("range-tls", "Range of one key over TLS", 40_000, _tenTimesTen, Calls.Get)
+            { IsSecured = true, Prepare = Calls.Keys(1), Bounds = Cpu() },
     ];
 
     private static IEnumerable<Row> Clusters() =>
@@ -68,19 +78,26 @@ internal static class RowList
         {
             Prepare = Calls.Leases(StreamRow.Leases), Bounds = Cpu(),
         },
-        new UnaryRow("lease-new-streams", "lease keep-alive, each on a new stream", 15_000, _tenTimesTen, Calls.KeepAlive) { Prepare = Calls.Leases(1), Bounds = Cpu() },
-        new StreamRow("watch-create", "creating a watch, 10 on each new stream", 10_000, StreamRow.CreateWatchersAsync) { Bounds = Cpu() },
-        new StreamRow("events-one-key", "watch event, 100 watchers of one key", 200_000, StreamRow.Events(100, 1)) { Bounds = Cpu() },
-        new StreamRow("events-many-keys", "watch event, 10,000 watchers of as many keys", 20_000, StreamRow.Events(10_000, 10_000)) { Bounds = Cpu() },
+        new UnaryRow("lease-new-streams", "lease keep-alive, each on a new stream", 15_000, _tenTimesTen,
+            Calls.KeepAlive) { Prepare = Calls.Leases(1), Bounds = Cpu() },
+        new StreamRow("watch-create", "creating a watch, 10 on each new stream", 10_000, StreamRow.CreateWatchersAsync)
+            { Bounds = Cpu() },
+        new StreamRow("events-one-key", "watch event, 100 watchers of one key", 200_000, StreamRow.Events(100, 1))
+            { Bounds = Cpu() },
+        new StreamRow("events-many-keys", "watch event, 10,000 watchers of as many keys", 20_000,
+            StreamRow.Events(10_000, 10_000)) { Bounds = Cpu() },
     ];
 
     private static IEnumerable<Row> Others() =>
     [
         new UnaryRow("json-put", "Put through the JSON gateway", 5_000, _ten, Calls.PutJson) { Bounds = Cpu() },
-        new UnaryRow("json-range", "Range through the JSON gateway", 5_000, _ten, Calls.GetJson) { Prepare = Calls.Keys(1), Bounds = Cpu() },
+        new UnaryRow("json-range", "Range through the JSON gateway", 5_000, _ten, Calls.GetJson)
+            { Prepare = Calls.Keys(1), Bounds = Cpu() },
         new UnaryRow("large-put", "Put of 1.5 MB", 80, new Clients(4, 1), Calls.PutLarge) { Bounds = Cpu() },
-        new UnaryRow("large-get", "Range of one value of 1.5 MB", 400, new Clients(4, 1), Calls.Get) { Prepare = Calls.PutLargeAsync, Bounds = Cpu() },
-        new StreamRow("kubernetes", "Kubernetes' mix", 5_000, KubernetesLoad.RunAsync) { Prepare = KubernetesLoad.PrepareAsync, Bounds = Cpu() },
+        new UnaryRow("large-get", "Range of one value of 1.5 MB", 400, new Clients(4, 1), Calls.Get)
+            { Prepare = Calls.PutLargeAsync, Bounds = Cpu() },
+        new StreamRow("kubernetes", "Kubernetes' mix", 5_000, KubernetesLoad.RunAsync)
+            { Prepare = KubernetesLoad.PrepareAsync, Bounds = Cpu() },
     ];
 
     private static IEnumerable<Row> LoadToolRows() =>
@@ -94,13 +111,15 @@ internal static class RowList
         {
             Bounds = [.. Cpu(), new Bound(Figure.Rate, null)],
         },
-        new LoadToolRow("tool-range", "Range of one key", 30_000, _tenTimesTen, "range", Filler.Key(0).ToStringUtf8()) { Prepare = Calls.Keys(1), Bounds = Cpu() },
+        new LoadToolRow("tool-range", "Range of one key", 30_000, _tenTimesTen, "range", Filler.Key(0).ToStringUtf8())
+            { Prepare = Calls.Keys(1), Bounds = Cpu() },
     ];
 
     private static IEnumerable<Row> Stores() => new[] { 10_000, 100_000, 1_000_000, LargestStore }.Select(static keys =>
         new StreamRow($"store-{keys}", $"Put and Range among {keys:N0} keys", 40_000, StreamRow.Mixed(keys))
         {
-            Scale = new Scale("keys", keys), GibibytesMin = keys == LargestStore ? 20 : 0, Prepare = Calls.Keys(keys), Bounds = Cpu(),
+            Scale = new Scale("keys", keys), GibibytesMin = keys == LargestStore ? 20 : 0,
+            Prepare = Calls.Keys(keys), Bounds = Cpu(),
         });
 
     private static Scale Connections(int count) => new("connections", count);

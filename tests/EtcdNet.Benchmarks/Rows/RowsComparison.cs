@@ -29,7 +29,8 @@ internal static class RowsComparison
             foreach ((Row row, Result[] results) in rows.Zip(await MeasureAsync(rows, etcd, etcdNet, options)))
             {
                 Console.Error.WriteLine(string.Join(", ", results.Select(static result =>
-                    $"{result.Figure} {ReportTable.Format(result.Etcd)} → {ReportTable.Format(result.EtcdNet)} ({ReportTable.Format(result.Ratio)})"
+                    $"{result.Figure} {ReportTable.Format(result.Etcd)} → {ReportTable.Format(result.EtcdNet)} "
+                    + $"({ReportTable.Format(result.Ratio)})"
                     + $", kestrel {ReportTable.Format(result.Kestrel)} ({ReportTable.Format(result.KestrelRatio)})")));
                 report = report.With(row, results);
             }

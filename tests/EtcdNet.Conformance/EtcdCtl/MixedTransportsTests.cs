@@ -16,7 +16,8 @@ public sealed class MixedTransportsTests
         })];
         string cluster = string.Join(',', places.Select(static place => place.InitialCluster));
         await using ServerGroup members = await ServerGroup.StartAsync(
-            places.Select(place => ServerProcess.Create(ServerTarget.EtcdNet, place with { InitialCluster = cluster })));
+            places.Select(
+                place => ServerProcess.Create(ServerTarget.EtcdNet, place with { InitialCluster = cluster })));
         foreach ((ServerProcess member, string transport) in members.Zip(s_transports))
         {
             Assert.Contains($"\"etcdnet-transport\":\"{transport}\"", member.Log, StringComparison.Ordinal);

@@ -14,7 +14,8 @@ public sealed class TransportFlagTests
     [Fact]
     public void The_variable_and_the_configuration_file_select_one_too()
     {
-        Assert.Equal("kestrel", Starter.RunWith(new() { ["ETCD_ETCDNET_TRANSPORT"] = "kestrel" }).Options.Transport.Name);
+        Assert.Equal(
+            "kestrel", Starter.RunWith(new() { ["ETCD_ETCDNET_TRANSPORT"] = "kestrel" }).Options.Transport.Name);
         Assert.Equal("kestrel", Starter.RunFile("etcdnet-transport: kestrel\n").Options.Transport.Name);
     }
 

@@ -8,7 +8,7 @@ internal static class HeaderFrames
 {
     private const int PrioritySize = 5;
 
-    /// <param name="frames">A complete HEADERS frame and complete CONTINUATION frames, which nobody has read.</param>
+    /// <param name="frames">A complete HEADERS frame and its CONTINUATION frames, not yet read by Kestrel.</param>
     public static void RewriteAuthority(in ReadOnlySequence<byte> frames)
     {
         if (frames.IsSingleSegment && FramePrefix.Size + FramePrefix.Read(frames.FirstSpan).Length == frames.Length)

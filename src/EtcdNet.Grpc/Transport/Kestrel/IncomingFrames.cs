@@ -111,7 +111,9 @@ internal sealed class IncomingFrames(PipeReader inner, PingPolicy pings, Outgoin
         _released = reader.Consumed;
     }
 
-    /// <summary>Rewrites the header block at the position of the reader. False if too little of it has arrived.</summary>
+    /// <summary>
+    /// Rewrites the header block at the position of the reader. False if too little of it has arrived.
+    /// </summary>
     private static bool TryRewrite(SequenceReader<byte> reader)
     {
         SequencePosition start = reader.Position;
