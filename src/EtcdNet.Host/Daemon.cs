@@ -141,9 +141,7 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
                 await started.ConfigureAwait(false);
                 if (!early)
                     await listeners.StartClientsAsync().ConfigureAwait(false);
-                if (!owner.OutlivesMember)
-                    StartupGarbage.Release();
-                LogReady();
+                AnnounceReady(owner);
                 owner.Serving(member);
                 owner.Notify(SystemdNotifier.Ready);
                 first = await FirstAsync(WaitAsync(owner.Token), removed, _fatal.Task).ConfigureAwait(false);
@@ -311,8 +309,10 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
             _log.With(("address", url.Text)).Information("serving peer traffic");
     }
 
-    private void LogReady()
+    private void AnnounceReady(IMemberOwner owner)
     {
+        if (!owner.OutlivesMember)
+            StartupGarbage.Release();
         _log.Information("ready to serve client requests");
         foreach (EtcdUrl url in options.ListenClientUrls)
         {
