@@ -6,12 +6,12 @@ using Serilog;
 namespace EtcdNet.Server;
 
 /// <summary>
-/// Starts checkpoints of the running store, one at a time, and releases the log behind them. Used on the applier's
-/// thread, except where a member says otherwise.
+/// Starts checkpoints of the running store, one at a time, and releases the WAL that they cover. Call on the applier's
+/// thread unless stated otherwise.
 /// </summary>
 internal sealed class CheckpointScheduler
 {
-    // More than the manifest of a store that fits on a small disk.
+    // An upper bound on the manifest size of a store that fits on a small disk.
     private const long ManifestBytesMax = 1 << 20;
 
     private readonly MemberStorage _storage;
@@ -53,7 +53,9 @@ internal sealed class CheckpointScheduler
     /// <summary>A checkpoint has begun and its log has not been released yet. Any thread.</summary>
     public bool IsRunning => _isRunning;
 
-    /// <summary>The log has grown enough for a checkpoint, or the disk needs its space. Any thread.</summary>
+    /// <summary>
+    /// Whether a checkpoint is due because the WAL has grown or the disk is low on space. Any thread.
+    /// </summary>
     public bool IsDueForLog =>
         (HasGrownSince(_writtenAtNewest)
             || ((_keepsLongLog || HasGrownSince(_appliedAtNewest)) && !_collector.HasAmpleRoom))

@@ -6,7 +6,10 @@ using Serilog;
 
 namespace EtcdNet.Server.Compaction;
 
-/// <summary>Proposes compactions by a schedule while this member leads. A step that comes while a proposal is under way is left out.</summary>
+/// <summary>
+/// Proposes scheduled compactions while this member is the leader. Timer ticks are skipped while a proposal is in
+/// flight.
+/// </summary>
 internal sealed class AutoCompactor : IDisposable
 {
     private readonly ICompactionSchedule _schedule;
@@ -20,7 +23,7 @@ internal sealed class AutoCompactor : IDisposable
     private readonly ITimer _timer;
     private int _busy;
 
-    /// <summary>Starts; the first step comes after one interval of the schedule.</summary>
+    /// <summary>Starts the timer. It first fires after one interval of the schedule.</summary>
     public AutoCompactor(
         ICompactionSchedule schedule, IHistory history, IConsensusStatus status, IProposer proposer, TimeProvider time, ILogger log)
     {
@@ -34,7 +37,7 @@ internal sealed class AutoCompactor : IDisposable
         _timer = time.CreateTimer(_ => Step(), null, schedule.Interval, schedule.Interval);
     }
 
-    /// <summary>The compactor that a member's options ask for; null when they ask for none.</summary>
+    /// <summary>Creates the compactor for the given options, or returns null if auto-compaction is off.</summary>
     public static AutoCompactor? For(
         MemberOptions options, IHistory history, IConsensusStatus status, IProposer proposer, TimeProvider time, ILogger log)
     {
@@ -77,7 +80,7 @@ internal sealed class AutoCompactor : IDisposable
         }
         catch (OperationCanceledException) when (_end.IsCancellationRequested)
         {
-            // The member stops.
+            // The member is stopping.
         }
         catch (EtcdException error)
         {
@@ -98,7 +101,7 @@ internal sealed class AutoCompactor : IDisposable
         }
         catch (EtcdException error) when (error.Message == EtcdError.Compacted.Message)
         {
-            // Somebody else was faster: that counts.
+            // The revision is already compacted, which counts as success.
         }
     }
 }

@@ -6,16 +6,19 @@ using Serilog;
 namespace EtcdNet.Server.Compaction;
 
 /// <summary>
-/// Hashes the state of each compaction before the compactor changes it, in the background, one at a time. A store of more than
-/// <see cref="KeysMax"/> keys is not hashed: the list of its revisions would take more memory than a hash is worth.
+/// Hashes the store at each compaction, in the background and one at a time, before the compactor removes anything.
+/// Stores with more than <see cref="KeysMax"/> keys are not hashed, because listing their revisions takes too much
+/// memory.
 /// </summary>
-/// <param name="store">What is hashed.</param>
-/// <param name="wake">Tells the applier that the compactor may go on; any thread.</param>
-/// <param name="log">Log of the process.</param>
+/// <param name="store">The store to hash.</param>
+/// <param name="wake">Notifies the applier, from any thread, that the compactor may continue.</param>
+/// <param name="log">The process log.</param>
 [SuppressMessage("Design", "CA1001", Justification = "A CancellationTokenSource without a timer holds nothing.")]
 internal sealed class CompactionHasher(MvccStore store, Action wake, ILogger log)
 {
-    /// <summary>Keys of the largest store whose compactions are hashed: some 30 MB for a second or two.</summary>
+    /// <summary>
+    /// The most keys for which compactions are hashed. That many need about 30 MB for a second or two.
+    /// </summary>
     private const long KeysMax = 1_000_000;
 
     // Only the hashes of the last ten compactions are kept anyway.
@@ -28,10 +31,12 @@ internal sealed class CompactionHasher(MvccStore store, Action wake, ILogger log
     private int _hashing;
     private bool _isTold;
 
-    /// <summary>A compaction waits for its hash. Any thread.</summary>
+    /// <summary>Whether a compaction is waiting for its hash. Any thread.</summary>
     public bool IsBusy => Volatile.Read(ref _hashing) > 0;
 
-    /// <summary>Applier's thread, between two batches and before the compactor's step.</summary>
+    /// <summary>
+    /// Starts hashing new compactions. Call on the applier's thread between batches, before the compactor runs.
+    /// </summary>
     public void Step()
     {
         while (store.TakeScheduled() is { } compaction)
@@ -73,7 +78,9 @@ internal sealed class CompactionHasher(MvccStore store, Action wake, ILogger log
         _log.Warning("a store of more than {KeysMax} keys is not hashed at compactions: members cannot be compared there", KeysMax);
     }
 
-    /// <summary>Applier's thread: gives up what is not done, and returns when nothing is read any more.</summary>
+    /// <summary>
+    /// Cancels unfinished hashes and waits until they stop reading the store. Call on the applier's thread.
+    /// </summary>
     public void Stop()
     {
         _isStopped = true;

@@ -5,15 +5,18 @@ using EtcdNet.StateMachine.Errors;
 namespace EtcdNet.Server.Compaction;
 
 /// <summary>
-/// One pass through the whole store: what is written gets a checkpoint, since only that can be collected, the dead records are
-/// taken out, and further checkpoints give the files back. A disk that is nearly full gets them back on the way. Applier's thread.
+/// One defragmentation pass over the store. It writes a checkpoint, because only checkpointed data can be collected,
+/// removes the dead records, and writes further checkpoints to release the files. On a nearly full disk it also
+/// releases files during the pass. Runs on the applier's thread.
 /// </summary>
-/// <param name="collector">Takes the space back.</param>
-/// <param name="pace">Says how long a slice may be.</param>
-/// <param name="beginCheckpoint">Begins a checkpoint, after which <see cref="Step"/> has to be called again; false when none can be made.</param>
+/// <param name="collector">Reclaims the space.</param>
+/// <param name="pace">Limits the duration of a slice.</param>
+/// <param name="beginCheckpoint">
+/// Starts a checkpoint, or returns false if it cannot. <see cref="Step"/> must be called again afterwards.
+/// </param>
 internal sealed class Defragmentation(StoreCollector collector, SlicePace pace, Func<bool> beginCheckpoint)
 {
-    // Less than this is not worth writing everything else again.
+    // Less dead space than this does not justify rewriting the store.
     private const long DeadBytesMin = 4096;
     private const int DeadShareMin = 1024;
 
@@ -24,10 +27,12 @@ internal sealed class Defragmentation(StoreCollector collector, SlicePace pace, 
     /// <summary>Completes when the pass is over.</summary>
     public Task Done => _done.Task;
 
-    /// <summary>Time since it was asked for.</summary>
+    /// <summary>The time since the defragmentation was requested.</summary>
     public TimeSpan Elapsed => Stopwatch.GetElapsedTime(_started);
 
-    /// <summary>Does a slice; called while neither a checkpoint nor a compaction is under way. False when the pass is over.</summary>
+    /// <summary>
+    /// Runs one slice, and returns false when the pass is over. Do not call during a checkpoint or a compaction.
+    /// </summary>
     public bool Step()
     {
         if (_bytesLeft < 0)
@@ -44,7 +49,7 @@ internal sealed class Defragmentation(StoreCollector collector, SlicePace pace, 
         return (collector.CheckpointsDue > 0 && beginCheckpoint()) || Finish();
     }
 
-    /// <summary>The member stops.</summary>
+    /// <summary>Fails the pass because the member is stopping.</summary>
     public void Abandon() => _done.TrySetException(EtcdError.Stopped.ToException());
 
     private bool Begin()
@@ -54,7 +59,7 @@ internal sealed class Defragmentation(StoreCollector collector, SlicePace pace, 
             collector.ReleaseAll();
         if (collector.DeadBytes < Math.Max(DeadBytesMin, collector.SizeBytes / DeadShareMin))
             return true;
-        // The room to move anything may have to come from the log.
+        // Moving records may need disk space that the WAL currently occupies.
         collector.ReleaseAll();
         collector.EndPage();
         _bytesLeft = collector.SizeBytes;

@@ -3,15 +3,17 @@ using Serilog;
 
 namespace EtcdNet.Server.Compaction;
 
-/// <summary>Defragments once after a start when there is enough to gain (<c>--bootstrap-defrag-threshold-megabytes</c>).</summary>
-/// <param name="thresholdMegabytes">What is enough; 0: never.</param>
-/// <param name="backend">Knows what could be gained.</param>
-/// <param name="runOnApplier">Runs something between two batches of entries; false when the member stops.</param>
-/// <param name="defragmentAsync">Defragments; to be called there.</param>
-/// <param name="log">Log of the process.</param>
+/// <summary>
+/// Defragments once at startup if enough space can be reclaimed (<c>--bootstrap-defrag-threshold-megabytes</c>).
+/// </summary>
+/// <param name="thresholdMegabytes">The minimum reclaimable space; 0 disables the feature.</param>
+/// <param name="backend">Reports the store's size.</param>
+/// <param name="runOnApplier">Queues work for the applier, and returns false if the member is stopping.</param>
+/// <param name="defragmentAsync">Starts the defragmentation. Must be called on the applier's thread.</param>
+/// <param name="log">The process log.</param>
 internal sealed class DefragmentationAtStart(long thresholdMegabytes, IBackend backend, Func<Action, bool> runOnApplier, Func<Task> defragmentAsync, ILogger log)
 {
-    /// <summary>Nobody waits for it: reads and writes go on meanwhile.</summary>
+    /// <summary>Runs the defragmentation if it is needed. Reads and writes continue in the meantime.</summary>
     public async Task RunAsync(CancellationToken cancellation)
     {
         if (thresholdMegabytes == 0)

@@ -1,18 +1,23 @@
 namespace EtcdNet.Server.Compaction;
 
-/// <summary>Says when to compact and where; knows no clock and no log. One thread at a time.</summary>
+/// <summary>
+/// Decides when to compact and at which revision, without using a clock or the Raft log. Not thread-safe.
+/// </summary>
 internal interface ICompactionSchedule
 {
     /// <summary>Time between two calls of <see cref="Due"/>.</summary>
     TimeSpan Interval { get; }
 
-    /// <summary>One step.</summary>
-    /// <param name="elapsed">Time since the schedule was made.</param>
-    /// <param name="revision">Current revision.</param>
-    /// <param name="leads">This member leads: only then anything is due, but the revisions are noted in any case.</param>
-    /// <returns>The revision to compact at; null for nothing to do.</returns>
+    /// <summary>Records the current revision and checks whether a compaction is due.</summary>
+    /// <param name="elapsed">The time since the schedule was created.</param>
+    /// <param name="revision">The current revision.</param>
+    /// <param name="leads">Whether this member is the leader. Compactions are due only on the leader.</param>
+    /// <returns>The revision to compact at, or null.</returns>
     long? Due(TimeSpan elapsed, long revision, bool leads);
 
-    /// <summary>The compaction that was due is done, by whomever. Not called when it failed: it is due again at the next step.</summary>
+    /// <summary>
+    /// Records that the due compaction is complete, whichever member proposed it. After a failure this is not called,
+    /// so the compaction is due again at the next step.
+    /// </summary>
     void Done(long compacted, TimeSpan elapsed);
 }

@@ -1,9 +1,10 @@
 namespace EtcdNet.Server.Compaction;
 
 /// <summary>
-/// Keeps the history of a span of time (<c>--auto-compaction-mode periodic</c>). Revisions are noted each
-/// tenth of the span, at most each six minutes; the first compaction is due after one span, the following ones after each
-/// span or, when it is longer, each hour. Members that do not lead note revisions too, so that a new leader goes on.
+/// Retains the history of a period of time (<c>--auto-compaction-mode periodic</c>). The revision is sampled ten times
+/// per period, or every six minutes if that is sooner. The first compaction is due after one period, and later ones
+/// every period or every hour, whichever is shorter. Followers also sample, so that a new leader can continue the
+/// schedule.
 /// </summary>
 internal sealed class PeriodicSchedule : ICompactionSchedule
 {

@@ -1,6 +1,8 @@
 namespace EtcdNet.Server.Compaction;
 
-/// <summary>Keeps a number of revisions, each five minutes (<c>--auto-compaction-mode revision</c>).</summary>
+/// <summary>
+/// Compacts every five minutes, retaining a fixed number of revisions (<c>--auto-compaction-mode revision</c>).
+/// </summary>
 /// <param name="kept">Revisions to keep; more than 0.</param>
 internal sealed class RevisionSchedule(long kept) : ICompactionSchedule
 {

@@ -3,8 +3,8 @@ using System.Diagnostics;
 namespace EtcdNet.Server.Compaction;
 
 /// <summary>
-/// How the applier shares its time between writes and housekeeping: that comes in slices which are short against the sync of a write, and
-/// while there are writes it rests in between, so that they find the thread and a processor free.
+/// Divides the applier's time between writes and housekeeping. Housekeeping runs in slices that are short compared with
+/// an fsync. Under write load it pauses between slices, leaving the thread and a CPU free for the writes.
 /// </summary>
 internal sealed class SlicePace
 {
@@ -14,10 +14,10 @@ internal sealed class SlicePace
     private long _started;
     private long _restsUntil;
 
-    /// <summary>The slice that is under way may go on with another step.</summary>
+    /// <summary>Whether the current slice has time for another step.</summary>
     public bool HasTime => Stopwatch.GetElapsedTime(_started) < s_slice;
 
-    /// <summary>Until the next slice; zero when it may begin.</summary>
+    /// <summary>The time until the next slice may begin; zero if it may begin now.</summary>
     public TimeSpan Rest
     {
         get
@@ -27,11 +27,11 @@ internal sealed class SlicePace
         }
     }
 
-    /// <summary>A slice begins.</summary>
+    /// <summary>Marks the start of a slice.</summary>
     public void Begin() => _started = Stopwatch.GetTimestamp();
 
-    /// <summary>The slice is over.</summary>
-    /// <param name="yields">There are writes that the next one should not be in the way of.</param>
+    /// <summary>Marks the end of a slice.</summary>
+    /// <param name="yields">True to pause before the next slice, so that writes are not delayed.</param>
     public void End(bool yields)
     {
         long now = Stopwatch.GetTimestamp();

@@ -6,12 +6,12 @@ using Serilog;
 namespace EtcdNet.Server.Compaction;
 
 /// <summary>
-/// Takes dead space back from the store, a slice at a time. The files go when two checkpoints have been made since: an older one
-/// still needs them. Applier's thread.
+/// Reclaims dead space in the store, one slice at a time. Files are deleted only two checkpoints later, because older
+/// checkpoints still need them. Runs on the applier's thread.
 /// </summary>
 internal sealed class StoreCollector
 {
-    // Some hundred records: a fraction of a slice.
+    // A few hundred records, which take a fraction of a slice.
     private const long BytesPerStep = 32 << 10;
 
     private const int CheckpointsToRelease = 2;
@@ -34,9 +34,6 @@ internal sealed class StoreCollector
     private long _collectedAtOlder;
     private volatile bool _isCollecting;
 
-    /// <param name="storage">Provides the store.</param>
-    /// <param name="policy">Decides when and how fast to collect.</param>
-    /// <param name="log">Log of the process.</param>
     public StoreCollector(MemberStorage storage, CollectionPolicy policy, ILogger log)
     {
         _storage = storage;
@@ -53,23 +50,23 @@ internal sealed class StoreCollector
     /// <summary>Writes are outpacing collection.</summary>
     public bool IsBehind => _policy.IsBehind;
 
-    /// <summary>Checkpoints that have to begin before all that was collected goes back to the disk.</summary>
+    /// <summary>The number of checkpoints still needed to release all collected space to the file system.</summary>
     public int CheckpointsDue { get; private set; }
 
-    /// <summary>Bytes of the store.</summary>
+    /// <summary>The size of the store in bytes.</summary>
     public long SizeBytes => _storage.Backend.SizeInBytes;
 
     /// <summary>Bytes that collection can reclaim.</summary>
     public long DeadBytes => _storage.Backend.ReclaimableBytes;
 
-    /// <summary>False: the disk is so short of space that nothing may be moved before something was given back.</summary>
+    /// <summary>Whether the disk has enough free space to move records. If not, space must be released first.</summary>
     /// <remarks>While writes are accepted, moving records must not use the reserve and so raise NOSPACE.</remarks>
     public bool MayMove => _storage.Space.HasRoomToWork && (!HasMuchUnreleased || HasAmpleRoom || !HasRoom);
 
-    /// <summary>False: the disk is short of space, and writes are refused.</summary>
+    /// <summary>False if the disk is so low on space that writes are rejected.</summary>
     public bool HasRoom => _storage.Space.HasRoom;
 
-    /// <summary>False: the disk will soon be short of space.</summary>
+    /// <summary>False if the disk will soon be low on space.</summary>
     public bool HasAmpleRoom => _storage.Space.HasAmpleRoom;
 
     private bool HasMuchUnreleased =>
@@ -85,14 +82,16 @@ internal sealed class StoreCollector
         ? _collected - _collectedAtNewest >= intervalBytes
         : _collected - _collectedAtOlder >= intervalBytes || (CheckpointsDue > 0 && !HasAmpleRoom);
 
-    /// <summary>A checkpoint begins: it needs less than the ones before.</summary>
+    /// <summary>Records the start of a checkpoint, which no longer needs the space collected so far.</summary>
     public void CheckpointBegins()
     {
         CheckpointsDue = Math.Max(0, CheckpointsDue - 1);
         _collectedAtRunning = _collected;
     }
 
-    /// <summary>A checkpoint has ended. If it was stored, what only the evicted one needed has been released.</summary>
+    /// <summary>
+    /// Records the end of a checkpoint. Storing it released the files that only the evicted checkpoint needed.
+    /// </summary>
     /// <param name="isStored">False if it was discarded; the snapshot that replaces the store then starts over.</param>
     public void CheckpointEnded(bool isStored)
     {
@@ -101,7 +100,9 @@ internal sealed class StoreCollector
         Resume();
     }
 
-    /// <summary>Takes note of the writes since the last call, and of a snapshot that has replaced the store.</summary>
+    /// <summary>
+    /// Accounts for the writes since the last call, and detects whether a snapshot has replaced the store.
+    /// </summary>
     public void Observe()
     {
         if (_backend != _storage.Backend)
@@ -128,18 +129,21 @@ internal sealed class StoreCollector
     /// <summary>Records that automatic collection cannot run at present.</summary>
     public void Pause() => _isCollecting = false;
 
-    /// <summary>Whatever could be released must be: files of the store and of the log.</summary>
+    /// <summary>Requests enough checkpoints to release all store and WAL files that are no longer needed.</summary>
     public void ReleaseAll() => CheckpointsDue = CheckpointsToRelease;
 
-    /// <summary>Makes everything that is written so far collectable, after a checkpoint.</summary>
+    /// <summary>
+    /// Ends the current page, so that everything written so far can be collected after the next checkpoint.
+    /// </summary>
     public void EndPage() => _storage.Backend.EndPage();
 
-    /// <summary>
-    /// Collects from the front for as long as a slice may take. Moving on would leave behind what cannot be read. The member goes on without collecting:
-    /// whoever reads the damaged record is told, everybody else is served, and the next start repairs the store, fetches the state from another member, or refuses.
-    /// </summary>
-    /// <param name="pace">Says when the slice is over.</param>
-    /// <returns>Bytes taken off the front; 0 when no more can be.</returns>
+    /// <summary>Collects from the start of the store for the duration of one slice.</summary>
+    /// <remarks>
+    /// A corrupted record stops collection until restart, because skipping it would discard data. Reads of that record
+    /// fail, and other requests succeed. At the next startup the member repairs the store, fetches the state from a
+    /// peer, or exits with an error.
+    /// </remarks>
+    /// <returns>The number of bytes scanned; 0 if no more can be collected.</returns>
     public long Collect(SlicePace pace)
     {
         if (_damage is not null)

@@ -1,13 +1,17 @@
 namespace EtcdNet.Server.Consensus;
 
-/// <summary>What a client waits for, and can be told now.</summary>
+/// <summary>A result that is ready to be delivered to a waiting client.</summary>
 internal interface IAnswer
 {
-    /// <summary>Tells the client, whose code goes on within this call: for threads that hold nothing.</summary>
+    /// <summary>
+    /// Completes the wait and runs the client's continuation inline. The caller must not hold a lock or own a stage.
+    /// </summary>
     void TellHere();
 }
 
-/// <summary>Clients that are told one after the other, by each thread that executes this.</summary>
+/// <summary>
+/// Completes a batch of waits in order. Several threads may execute the same batch and share the work.
+/// </summary>
 internal sealed class AnswerBatch<T>(T[] answers) : IThreadPoolWorkItem
     where T : IAnswer
 {

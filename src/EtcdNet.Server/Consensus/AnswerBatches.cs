@@ -3,15 +3,16 @@ using System.Runtime.InteropServices;
 namespace EtcdNet.Server.Consensus;
 
 /// <summary>
-/// Tells the clients of applied writes. Those of keys go on in batches, where their answers are written (<see cref="IWaitingClient.PostAnswer"/>): a thread of
-/// the pool for each would cost more than what it does. Others may have more to do than to answer, and get one. Applier's turn.
+/// Completes applied proposals. Key-value writes are completed in batches on the thread that writes their responses
+/// (<see cref="IWaitingClient.PostAnswer"/>), because a thread pool work item for each would cost more than the work
+/// itself. Other requests may have longer continuations, so each gets its own work item. Used only by the apply stage.
 /// </summary>
 internal sealed class AnswerBatches
 {
     private readonly Dictionary<Action<IThreadPoolWorkItem>, List<Settled>> _waiting = new(ReferenceEqualityComparer.Instance);
     private (Action<IThreadPoolWorkItem> Post, List<Settled> Batch) _last;
 
-    /// <summary>Tells them all.</summary>
+    /// <summary>Completes all the given proposals.</summary>
     public void Tell(List<Settled> settled)
     {
         foreach (Settled one in CollectionsMarshal.AsSpan(settled))

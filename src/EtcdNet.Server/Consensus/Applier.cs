@@ -8,9 +8,9 @@ using Serilog;
 namespace EtcdNet.Server.Consensus;
 
 /// <summary>
-/// Applies committed entries in order, the only writer of the state machine. A batch becomes visible to readers before
-/// its clients hear of it, so that whoever was answered finds the write. A snapshot of the leader replaces the state
-/// between two batches. Then it does the housekeeping that needs the writer: slices of compaction and the start of checkpoints.
+/// Applies committed entries in order, and is the only writer of the state machine. A batch becomes visible to readers
+/// before its clients get responses, so clients can read their own writes. Between batches the applier installs
+/// snapshots from the leader and runs housekeeping, such as compaction slices and starting checkpoints.
 /// </summary>
 internal sealed class Applier
 {
@@ -21,11 +21,11 @@ internal sealed class Applier
     private readonly IHousekeeping _housekeeping;
     private readonly TimeProvider _time;
     private readonly ILogger _log;
-    // The loop hands out no more than 1 MiB that it does not know to be applied, and may have to hear of it to go on.
-    // Whatever it has handed out is applied in two batches at most, so that one of them is larger than this if it waits.
+    // The Raft loop hands out at most 1 MiB of entries before it waits for an acknowledgement. Those entries are
+    // applied in at most two batches, so if the loop is waiting, one batch exceeds this size and wakes it.
     private const int QuietBytesMax = 128 << 10;
 
-    // Housekeeping is the applier's own, and follows what is applied.
+    // Housekeeping runs only on the applier's thread, so that thread is woken after this many inline runs.
     private const int StandInTurnsMax = 32;
 
     private const int CalmBatchesMin = 32;
@@ -46,9 +46,9 @@ internal sealed class Applier
     private readonly Func<Urgency> _turn;
     private StandIn? _standIn;
     private int _turnsStoodIn;
-    private long _calmBatches; // in a row
+    private long _calmBatches; // consecutive single-entry batches
     private Settled? _settledByStandIn;
-    private PendingProposal? _applying; // no longer pending, and not yet settled
+    private PendingProposal? _applying; // no longer pending, but not yet completed
 
     public Applier(
         StateMachine.StateMachine machine, ConsensusState state, PendingProposals pending, RaftLoop loop,
@@ -67,7 +67,7 @@ internal sealed class Applier
         _turn = WorkForStandIn;
     }
 
-    /// <summary>Who may apply its own entry in place of the applier's thread; set before anything is applied.</summary>
+    /// <summary>Sets the inline write path, which may apply its own entry. Set before anything is applied.</summary>
     public StandIn StandIn
     {
         set
@@ -77,13 +77,13 @@ internal sealed class Applier
         }
     }
 
-    /// <summary>An apply that takes longer is logged (<c>--warning-apply-duration</c>).</summary>
+    /// <summary>The duration above which an apply is logged as slow (<c>--warning-apply-duration</c>).</summary>
     public TimeSpan SlowApply { get; init; } = TimeSpan.FromMilliseconds(100);
 
-    /// <summary>Number of batches that took too long for another reason than their requests.</summary>
+    /// <summary>The number of batches that were slow, excluding the time spent in their requests.</summary>
     public long SlowApplies { get; private set; }
 
-    /// <summary>Told of every request; null for none.</summary>
+    /// <summary>Notified of every applied request; may be null.</summary>
     public IApplyObserver? Observer { get; set; }
 
     /// <summary>Called after each batch, when its effects are visible.</summary>
@@ -92,34 +92,36 @@ internal sealed class Applier
     /// <summary>Called when the first entry of a term is applied, with that term.</summary>
     public Action<ulong> NewTermApplied { get; set; } = static _ => { };
 
-    /// <summary>Called when the members may have changed.</summary>
+    /// <summary>Called when the membership may have changed.</summary>
     public Action MembersChanged { get; set; } = static () => { };
 
-    /// <summary>Called when this member is part of no configuration any more: it has to stop.</summary>
+    /// <summary>Called when this member has been removed from the cluster and must stop.</summary>
     public Action Removed { get; set; } = static () => { };
 
-    /// <summary>Called when the state was replaced by a leader's, and readers can see it.</summary>
+    /// <summary>Called when a snapshot from the leader has replaced the state and is visible to readers.</summary>
     public Action StateReplaced { get; set; } = static () => { };
 
-    /// <summary>The configuration as applied. Applier's thread.</summary>
+    /// <summary>The last applied configuration. Read only on the applier's thread.</summary>
     public ConfState Configuration => _configuration;
 
-    /// <summary>The last batches had one entry each. Applier's thread.</summary>
+    /// <summary>Whether the recent batches had one entry each. Read only on the applier's thread.</summary>
     public bool IsCalm => _calmBatches >= CalmBatchesMin;
 
     /// <summary>Queues committed entries.</summary>
     public void Apply(Message work) => _inbox.Post(new ApplierWork(work, null, null));
 
     /// <summary>
-    /// Queues a leader's state, which the log counts on already. Everything that was handed out before it is applied, and
-    /// everything that follows it is queued behind it.
+    /// Queues the installation of a snapshot that the WAL already refers to. It runs after the entries queued earlier
+    /// and before those queued later.
     /// </summary>
     public void Install(IReceivedState state) => _inbox.Post(new ApplierWork(null, null, state));
 
-    /// <summary>Runs something on the applier's thread between two batches. False when it has stopped.</summary>
+    /// <summary>
+    /// Queues work to run on the applier's thread between batches. Returns false if the applier has stopped.
+    /// </summary>
     public bool Run(Action work) => _inbox.Post(new ApplierWork(null, work, null));
 
-    /// <summary>Works until <see cref="Stop"/>.</summary>
+    /// <summary>Runs the applier until <see cref="Stop"/> is called.</summary>
     public void Run()
     {
         ReportCaughtUp();
@@ -129,10 +131,10 @@ internal sealed class Applier
             _housekeeping.Finish();
     }
 
-    /// <summary>Ends <see cref="Run"/> after what is queued.</summary>
+    /// <summary>Makes <see cref="Run"/> return after it has processed the queue.</summary>
     public void Stop() => _inbox.Close();
 
-    /// <summary>As <see cref="Stop"/>, without the last checkpoint.</summary>
+    /// <summary>Stops like <see cref="Stop"/>, but skips the final checkpoint.</summary>
     public void Abandon()
     {
         _isAbandoned = true;
@@ -140,8 +142,8 @@ internal sealed class Applier
     }
 
     /// <summary>
-    /// After the applier's thread has ended: ends the waits that a failed batch had taken over, which no deadline would. Not sooner, or the member's own
-    /// proposals would report "server stopped" before the cause is known.
+    /// Completes the proposals of a failed batch, which no longer have a deadline. Call only after the applier's thread
+    /// has exited, or the member's own proposals would report "server stopped" before the cause is known.
     /// </summary>
     public void FailClients()
     {
@@ -159,8 +161,12 @@ internal sealed class Applier
         _settled.Clear();
     }
 
-    /// <summary>Applies the stand-in's entry in place of the applier's thread, if that sleeps and nothing else waits.</summary>
-    /// <param name="settled">The client to be told when no turn is held any more; null when it has gone.</param>
+    /// <summary>
+    /// Applies the inline write path's entry on the calling thread, if the applier is asleep and has no other work.
+    /// </summary>
+    /// <param name="settled">
+    /// The proposal to complete once the caller owns no stage; null if its client has left.
+    /// </param>
     public StandInTurn TryStandIn(out Settled? settled)
     {
         _settledByStandIn = null;
@@ -169,10 +175,12 @@ internal sealed class Applier
         return turn;
     }
 
-    /// <summary>Wakes the applier's thread for what a stand-in has left.</summary>
+    /// <summary>Wakes the applier if the inline write path has left work for it.</summary>
     public bool WakeWhenDue() => _inbox.WakeWhenDue();
 
-    /// <summary>Applies everything that waits, then does one slice of housekeeping. False when there was nothing to do.</summary>
+    /// <summary>
+    /// Applies all queued work, then runs one slice of housekeeping. Returns false if there was nothing to do.
+    /// </summary>
     public bool RunOnce()
     {
         bool worked = _inbox.TryTakeAll(ref _batch);
@@ -271,7 +279,7 @@ internal sealed class Applier
 
     private void ApplyEntry(in Entry entry)
     {
-        // Raft hands out each entry once. A gap or a repetition here would part this member from the others for ever.
+        // Raft delivers each entry once. A gap or a duplicate would make this member diverge permanently.
         if (entry.Index != _machine.ConsistentIndex + 1)
             throw new InvalidOperationException($"entry {entry.Index} was to be applied after entry {_machine.ConsistentIndex}");
         if (entry.Type != EntryType.Normal)
@@ -281,14 +289,14 @@ internal sealed class Applier
         }
         if (entry.Data.IsEmpty)
         {
-            // Raft also makes an empty entry of a configuration change that it refuses.
+            // Raft also replaces a rejected configuration change with an empty entry.
             bool isFirst = entry.Term > _machine.ConsistentTerm;
             _machine.ApplyEmpty(entry.Index, entry.Term);
             if (isFirst)
                 NewTermApplied(entry.Term);
             return;
         }
-        // The proposer of this very entry still has it in parsed form, and has made sure that all others read the same in it.
+        // Reuse the parsed request if it was proposed here. The proposer verified that it matches the entry.
         ulong id = EntryHeader.RequestId(entry.Data.Span);
         PendingProposal? pending = _applying = id == 0 ? null : _pending.Remove(id, entry.Data.Span);
         InternalRaftRequest request = pending?.Request ?? EntryReader.Read(entry.Data.Span);
@@ -318,7 +326,10 @@ internal sealed class Applier
         _applying = null;
     }
 
-    /// <summary>Before the members change: a removed one must not be sent away while it has a vote in a joint configuration.</summary>
+    /// <summary>
+    /// Publishes the applied configuration. Call before the membership changes, so that a removed member is not
+    /// rejected while it still votes in a joint configuration.
+    /// </summary>
     private void Switch(ConfState configuration)
     {
         _configuration = configuration;
@@ -347,14 +358,16 @@ internal sealed class Applier
         _loop.CaughtUp();
     }
 
-    /// <summary>What the requests took themselves is the observer's business; this is about publishing and answering.</summary>
+    /// <summary>
+    /// Warns about slow publishing and completion. The observer reports the time of the requests themselves.
+    /// </summary>
     private void WarnWhenSlow(long started, int count)
     {
         TimeSpan took = _time.GetElapsedTime(started) - _requestTime;
         if (count == 0 || took / count < SlowApply)
             return;
         SlowApplies++;
-        // Nobody waits for what was committed before the start.
+        // No client waits for entries that were committed before startup.
         if (_state.AppliedIndex > _catchUpTo)
             _log.Warning("apply request took too long; took {Took} for {Count} entries, expected {Expected} each", took, count, SlowApply);
     }

@@ -1,19 +1,21 @@
 namespace EtcdNet.Server.Consensus;
 
 /// <summary>
-/// Ends the waits of writes at the deadlines of their clients, which lie between two ticks of Raft. One timer serves all: it is set for the
-/// earliest deadline, and most writes are answered long before theirs, so that a deadline costs a write one comparison. Any thread.
+/// Enforces client deadlines on writes more precisely than Raft ticks allow. A single timer is set for the earliest
+/// deadline. Most writes finish long before it fires, so a deadline usually costs one comparison. Thread-safe.
 /// </summary>
-/// <param name="time">Clock of the member.</param>
-/// <param name="expire">Ends what is over, and gives the earliest deadline that is left.</param>
+/// <param name="time">The clock.</param>
+/// <param name="expire">Fails the expired writes and returns the earliest remaining deadline.</param>
 internal sealed class ClientDeadlines(TimeProvider time, Func<long> expire) : IDisposable
 {
     private readonly Lock _gate = new();
-    private ITimer? _timer; // made for the first client that has a deadline
+    private ITimer? _timer; // created for the first client with a deadline
     private long _next = long.MaxValue;
     private bool _disposed;
 
-    /// <summary>A write that is registered already ends at this moment, in ticks of the clock, if nothing ends it before.</summary>
+    /// <summary>
+    /// Ensures that the timer fires by the deadline, a clock timestamp. Register the write before calling.
+    /// </summary>
     public void Expect(long deadline)
     {
         if (deadline < Volatile.Read(ref _next))
@@ -37,7 +39,7 @@ internal sealed class ClientDeadlines(TimeProvider time, Func<long> expire) : ID
             if (_disposed || deadline >= _next)
                 return;
             Volatile.Write(ref _next, deadline);
-            // Timers count whole milliseconds, and would be early.
+            // Round up, because timers have millisecond resolution and would fire early.
             double milliseconds = Math.Ceiling((deadline - time.GetTimestamp()) * 1000.0 / time.TimestampFrequency);
             TimeSpan delay = TimeSpan.FromMilliseconds(Math.Max(0, milliseconds));
             if (_timer is null)
@@ -49,7 +51,7 @@ internal sealed class ClientDeadlines(TimeProvider time, Func<long> expire) : ID
 
     private void Fire()
     {
-        // Who comes from here on sets the timer; who came before is registered, and seen.
+        // Later writes set the timer themselves. Earlier ones are already registered, so expire() sees them.
         lock (_gate)
             Volatile.Write(ref _next, long.MaxValue);
         Expect(expire());

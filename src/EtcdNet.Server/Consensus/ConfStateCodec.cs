@@ -3,7 +3,7 @@ using Google.Protobuf;
 
 namespace EtcdNet.Server.Consensus;
 
-/// <summary>Between the configuration of the Raft core and its bytes (raftpb.ConfState).</summary>
+/// <summary>Converts a Raft configuration to and from its wire format (raftpb.ConfState).</summary>
 internal static class ConfStateCodec
 {
     public static byte[] Encode(ConfState state)
@@ -16,7 +16,7 @@ internal static class ConfStateCodec
         return message.ToByteArray();
     }
 
-    /// <summary>No bytes are the configuration before the first change.</summary>
+    /// <summary>Decodes a configuration. Empty input yields the empty initial configuration.</summary>
     public static ConfState Decode(ReadOnlyMemory<byte> bytes)
     {
         Protocol.Raftpb.ConfState message = Protocol.Raftpb.ConfState.Parser.ParseFrom(bytes.Span);

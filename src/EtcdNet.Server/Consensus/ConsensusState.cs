@@ -3,9 +3,9 @@ using EtcdNet.Raft;
 namespace EtcdNet.Server.Consensus;
 
 /// <summary>
-/// What other threads may know of the consensus. Written by the loop and the applier, each its own fields; read by anyone
-/// without a lock. <see cref="Current"/> reads the applied index before the commit index, so that applied ≤ commit holds
-/// in every copy.
+/// The consensus state that any thread may read without a lock. The Raft loop and the applier each write their own
+/// fields. <see cref="Current"/> reads the applied index before the commit index, so applied ≤ commit holds in every
+/// copy.
 /// </summary>
 internal sealed class ConsensusState(ulong memberId, ulong clusterId) : IConsensusStatus
 {
@@ -33,21 +33,21 @@ internal sealed class ConsensusState(ulong memberId, ulong clusterId) : IConsens
 
     public bool IsLearner => _configuration.Learners.Contains(memberId);
 
-    /// <summary>The configuration as the loop knows it, which is the one that decisions are made by.</summary>
+    /// <summary>The Raft loop's configuration, which Raft uses for its decisions.</summary>
     public ConfState Configuration => _configuration;
 
-    /// <summary>The configuration as the applier knows it: never older than the list of members.</summary>
+    /// <summary>The applier's configuration, which is never older than the member list.</summary>
     public ConfState AppliedConfiguration => _appliedConfiguration;
 
-    /// <summary>No other member votes.</summary>
+    /// <summary>Whether this member is the only voter.</summary>
     public bool IsOnlyVoter =>
         _configuration is { Voters.Count: 1, VotersOutgoing.Count: 0 } configuration && configuration.Voters[0] == memberId;
 
     /// <summary>
-    /// This member leads, is the only voter, and has applied an entry of its own term. Then nobody else can have
-    /// acknowledged anything, and every write acknowledged here is applied, so that the local state is linearizable.
-    /// A second voter cannot lead without a vote of this member, and the loop publishes the new term before that vote
-    /// leaves; a third one cannot be added before the second one's configuration is published here.
+    /// Whether this member is the leader and only voter, and has applied an entry of its own term. Local reads are then
+    /// linearizable, because only this member can acknowledge writes and it applies them first. A second voter needs
+    /// this member's vote to become leader, and the loop publishes the new term before sending that vote. A third voter
+    /// cannot be added until the configuration with the second is published here.
     /// </summary>
     public bool LeadsAlone => IsLeader && IsOnlyVoter && Volatile.Read(ref _appliedTerm) == Term;
 
@@ -65,7 +65,9 @@ internal sealed class ConsensusState(ulong memberId, ulong clusterId) : IConsens
         }
     }
 
-    /// <summary>Loop only.</summary>
+    /// <summary>
+    /// Publishes the term, leader and commit index, and returns the leader change, if any. Raft loop only.
+    /// </summary>
     public LeaderChange? PublishLeadership(ulong term, ulong leader, ulong commit)
     {
         Leadership old = _leadership;
@@ -79,33 +81,38 @@ internal sealed class ConsensusState(ulong memberId, ulong clusterId) : IConsens
         else
         {
             _leadership = new Leadership(term, leader, term, leader, new CancellationTokenSource());
-            // On other threads: those who asked the old leader go on there.
+            // Cancel asynchronously, so that requests to the old leader do not continue on the Raft loop.
             _ = old.Replaced.CancelAsync();
         }
         return new LeaderChange(leader, term, old.Leader, old.Term);
     }
 
-    /// <summary>Applier only, before the list of members changes.</summary>
+    /// <summary>
+    /// Publishes the applied configuration. Only the applier calls this, before the member list changes.
+    /// </summary>
     public void PublishAppliedConfiguration(ConfState configuration) => _appliedConfiguration = configuration;
 
-    /// <summary>Loop only.</summary>
+    /// <summary>Publishes the configuration that Raft uses. Raft loop only.</summary>
     public void PublishConfiguration(ConfState configuration) => _configuration = configuration;
 
     /// <summary>
-    /// What Raft knows to be applied. It lags behind <see cref="AppliedIndex"/>, and Raft may still look at the entries in between.
+    /// The applied index as reported to Raft. It lags behind <see cref="AppliedIndex"/>, and Raft may still read the
+    /// entries in between.
     /// </summary>
     public ulong ReportedIndex => Volatile.Read(ref _reported);
 
-    /// <summary>Loop only.</summary>
+    /// <summary>Publishes the applied index that Raft knows. Raft loop only.</summary>
     public void PublishReported(ulong index) => Volatile.Write(ref _reported, index);
 
-    /// <summary>Applier only; <paramref name="term"/> is that of the entry at <paramref name="index"/>.</summary>
+    /// <summary>Publishes the index and term of the last applied entry. Applier only.</summary>
     public void PublishApplied(ulong index, ulong term)
     {
         Volatile.Write(ref _applied, index);
         Volatile.Write(ref _appliedTerm, term);
     }
 
-    /// <summary>Who leads, and who was the last to do so: a leader that is not heard for a while is not replaced yet.</summary>
+    /// <summary>
+    /// The current and the last known leader. A leader that is temporarily unknown does not count as replaced.
+    /// </summary>
     private sealed record Leadership(ulong Term, ulong Leader, ulong LastTerm, ulong LastLeader, CancellationTokenSource Replaced);
 }

@@ -3,8 +3,9 @@ using Serilog;
 namespace EtcdNet.Server.Consensus;
 
 /// <summary>
-/// The threads of a member: one for each stage, and one that does their work for a client that is alone. What escapes from one of them leaves the
-/// member in an unknown state, so it is reported as fatal: restarting from disk is safe, going on is not.
+/// Owns a member's threads: one per stage (Raft loop, WAL writer, applier) and one for the inline write path. An
+/// unhandled exception leaves the member in an unknown state and is reported as fatal, because only a restart from disk
+/// is safe.
 /// </summary>
 internal sealed class ConsensusThreads
 {
@@ -52,11 +53,12 @@ internal sealed class ConsensusThreads
         _threads.Add(Start("raft-loop", _loop.Run));
         _threads.Add(Start("log-writer", _writer.Run));
         _threads.Add(Start("applier", RunApplier, EntryReader.StackBytes));
-        // Nobody waits for its end: a stage that has ended gives it no more turns, and it may run the code of a client who waits for the end of this member.
+        // This thread is never joined: it may be running a client continuation that waits for this member to stop, and
+        // it cannot run a stage that has stopped.
         Start(StandIn.ThreadName, _standIn.Run);
     }
 
-    /// <summary>Lets each thread finish what it has, in the order of the work's way.</summary>
+    /// <summary>Stops the threads in pipeline order, letting each finish its queued work.</summary>
     /// <returns>False if a thread has failed, before or during the call. Call <see cref="Abandon"/> then.</returns>
     public bool Stop()
     {
@@ -73,9 +75,9 @@ internal sealed class ConsensusThreads
             _applier.FailClients();
     }
 
-    /// <summary>Stops all at once, also when one of them has failed; from now on failures are nobody's business.</summary>
-    /// <param name="patience">How long to wait for each.</param>
-    /// <returns>False when one does not end.</returns>
+    /// <summary>Stops all threads at once, even if one has failed. Later failures are not reported.</summary>
+    /// <param name="patience">How long to wait for each thread.</param>
+    /// <returns>False if a thread did not exit in time.</returns>
     public bool Abandon(TimeSpan patience)
     {
         _isAbandoned = true;

@@ -2,10 +2,13 @@ using System.Runtime.ExceptionServices;
 
 namespace EtcdNet.Server.Consensus;
 
-/// <summary>Runs what reads entries outside of the applier: requests may be nested deeper than the stack of an ordinary thread allows.</summary>
+/// <summary>
+/// Runs work on a thread with a large stack. Code that parses entries outside the applier needs this, because requests
+/// can be nested too deeply for a normal stack.
+/// </summary>
 internal static class DeepStack
 {
-    /// <summary>Returns, or throws, when the work does.</summary>
+    /// <summary>Runs the work, waits for it, and rethrows any exception.</summary>
     public static void Run(Action work)
     {
         ExceptionDispatchInfo? failure = null;

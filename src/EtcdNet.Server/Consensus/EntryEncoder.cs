@@ -4,24 +4,29 @@ using Google.Protobuf;
 
 namespace EtcdNet.Server.Consensus;
 
-/// <summary>Makes the bytes of an entry: the marshalled request. A large value of a put that came with room around it is not copied.</summary>
+/// <summary>
+/// Serializes a request into the data of a log entry. A large put value in a padded buffer is not copied.
+/// </summary>
 internal static class EntryEncoder
 {
     public const byte PutTag = (InternalRaftRequest.PutFieldNumber << 3) | 2;
     public const byte KeyTag = (PutRequest.KeyFieldNumber << 3) | 2;
     public const byte ValueTag = (PutRequest.ValueFieldNumber << 3) | 2;
 
-    /// <summary>Most bytes before the value beyond those of the key: three tags and three lengths.</summary>
+    /// <summary>The most bytes that precede the value, excluding the key: three tags and three lengths.</summary>
     public const int RoomBefore = 3 * (1 + 5);
 
-    /// <summary>Usual bytes behind the value: the put's other fields and the header with the name of a user.</summary>
+    /// <summary>
+    /// The bytes reserved after the value, normally enough for the put's other fields and a header with a user name.
+    /// </summary>
     public const int RoomBehind = 192;
 
     [ThreadStatic]
     private static EntryMemory? s_memory;
 
-    /// <param name="request">What is proposed, with its header.</param>
-    /// <param name="size">Its size, marshalled.</param>
+    /// <summary>Serializes a request.</summary>
+    /// <param name="request">The request, including its header.</param>
+    /// <param name="size">Its serialized size.</param>
     public static ReadOnlyMemory<byte> Encode(InternalRaftRequest request, int size)
     {
         if (request.Put is { } put && RoomOf(put) is { } value && TryEnclose(request, put, value, size, out ReadOnlyMemory<byte> entry))
@@ -31,10 +36,10 @@ internal static class EntryEncoder
         return data;
     }
 
-    /// <summary>Memory for an entry, with anything in it.</summary>
+    /// <summary>Allocates uninitialized memory for an entry.</summary>
     public static Memory<byte> Allocate(int size) => (s_memory ??= new EntryMemory()).Take(size);
 
-    /// <summary>The value of a put, if it came with room around it.</summary>
+    /// <summary>Returns the padded buffer that holds the put's value, or null if there is none.</summary>
     public static ValueWithRoom? RoomOf(PutRequest put) =>
         MemoryMarshal.TryGetMemoryManager(put.Value.Memory, out ValueWithRoom? value, out int start, out int length) && start == 0 && length == value.Memory.Length ? value : null;
 
@@ -44,7 +49,7 @@ internal static class EntryEncoder
         byte[] putRest = new PutRequest { Lease = put.Lease, PrevKv = put.PrevKv, IgnoreValue = put.IgnoreValue, IgnoreLease = put.IgnoreLease }.ToByteArray();
         byte[] requestRest = new InternalRaftRequest { Header = request.Header }.ToByteArray();
         byte[] before = Before(put, putRest.Length);
-        // Anything else in the request, a field of a later version for instance, takes the usual way.
+        // A request with any other field, such as one from a later version, is serialized normally.
         return before.Length + put.Value.Length + putRest.Length + requestRest.Length == size
             && value.TryEnclose(before, [.. putRest, .. requestRest], out entry);
     }

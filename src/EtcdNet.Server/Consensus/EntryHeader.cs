@@ -9,8 +9,8 @@ internal static class EntryHeader
     private const uint HeaderTag = (InternalRaftRequest.HeaderFieldNumber << 3) | 2;
     private const uint IdTag = RequestHeader.IDFieldNumber << 3;
 
-    /// <summary>The id in the header of an InternalRaftRequest; 0 when there is none.</summary>
-    /// <exception cref="InvalidDataException">The entry is no protocol message.</exception>
+    /// <summary>Returns the ID in the header of an InternalRaftRequest, or 0 if there is none.</summary>
+    /// <exception cref="InvalidDataException">The entry is not a valid protobuf message.</exception>
     public static ulong RequestId(ReadOnlySpan<byte> entry)
     {
         var request = new FieldReader(entry);
@@ -24,7 +24,7 @@ internal static class EntryHeader
         return header.TryReadVarint(out ulong id) ? id : throw Malformed();
     }
 
-    /// <summary>Goes to the value of a field; false when it is not there.</summary>
+    /// <summary>Advances to the value of a field. Returns false if the field is absent.</summary>
     private static bool TryFind(ref FieldReader message, uint wanted)
     {
         while (!message.AtEnd)

@@ -1,20 +1,20 @@
 namespace EtcdNet.Server.Consensus;
 
 /// <summary>
-/// Memory for the bytes of small entries. Those of one log are let go in their order, so many of them share an array: the garbage collector has one object
-/// to look after, and to move twice, where it would have fifty. One thread at a time.
+/// An arena for the data of small entries. Entries are released in log order, so about fifty can share one array, and
+/// the garbage collector has only one object to track and promote. Not thread-safe.
 /// </summary>
 public sealed class EntryMemory
 {
     private const int ArrayBytes = 16 << 10;
 
-    // Larger ones would leave too much of their array unused.
+    // Larger entries would waste too much of a shared array.
     private const int SharedMax = ArrayBytes / 8;
 
     private byte[] _array = [];
     private int _used;
 
-    /// <summary>Gives memory that nobody else has, with anything in it.</summary>
+    /// <summary>Allocates uninitialized memory for the caller's exclusive use.</summary>
     public Memory<byte> Take(int bytes)
     {
         if (bytes > SharedMax)

@@ -5,13 +5,14 @@ using Serilog;
 namespace EtcdNet.Server.Consensus;
 
 /// <summary>
-/// Shortens the first election after a start (<c>--initial-election-tick-advance</c>): as soon as the other members are connected, most
-/// of the election timeout passes at once. Two ticks are left, so that a leader that there may be is heard first. Without it a cluster
-/// that spans continents and has a timeout of a minute would stand still for that minute after each start.
+/// Speeds up the first election after startup (<c>--initial-election-tick-advance</c>). Once the peers are connected,
+/// it fast-forwards all but two ticks of the election timeout, which leaves time to hear from an existing leader.
+/// Without this, a cluster with a one-minute timeout would be unavailable for a minute after startup.
 /// </summary>
 /// <remarks>
-/// As in etcd at least two others must be connected; here the only other one of two is enough too, and never less than an election needs.
-/// Given up after five seconds, the time in which a dead connection is noticed: then the timeout has mostly passed anyway.
+/// As in etcd, at least two peers must be connected, and always enough for a quorum. Unlike in etcd, one peer is enough
+/// in a two-member cluster. It gives up after five seconds, the time needed to detect a dead connection, by when the
+/// timeout has usually expired anyway.
 /// </remarks>
 internal sealed class FirstElection(ConsensusState state, Func<IPeerClient?> client, Action<int> advance, int electionTicks, TimeProvider time, ILogger log)
 {
@@ -19,7 +20,9 @@ internal sealed class FirstElection(ConsensusState state, Func<IPeerClient?> cli
     private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(5);
     private readonly ILogger _log = log.ForContext<FirstElection>();
 
-    /// <summary>Watches the connections until the election is under way. A member that is alone needs no help.</summary>
+    /// <summary>
+    /// Waits for the peers to connect, then advances the election timer. Has no effect on a sole voter.
+    /// </summary>
     public async Task RunAsync(CancellationToken cancellation)
     {
         long started = time.GetTimestamp();
@@ -36,7 +39,9 @@ internal sealed class FirstElection(ConsensusState state, Func<IPeerClient?> cli
         }
     }
 
-    /// <summary>On the loop's thread: time passes, but not under a leader that was heard meanwhile.</summary>
+    /// <summary>
+    /// Ticks the node until it learns of a leader or starts campaigning. Call on the Raft loop's thread.
+    /// </summary>
     public static void Advance(RaftNode node, int ticks)
     {
         for (int i = 0; i < ticks && node.Leader == 0 && node.Role == RaftRole.Follower; i++)

@@ -1,37 +1,40 @@
 namespace EtcdNet.Server.Consensus;
 
 /// <summary>
-/// Proposals that nobody waits for any more, but that may still be on their way to log and store: the disk needs room for them.
-/// Not safe for several threads.
+/// Tracks proposals whose clients have stopped waiting. They may still reach the WAL and the store, so disk space must
+/// be reserved for them. Not thread-safe.
 /// </summary>
 internal sealed class GivenUpProposals
 {
     private readonly Dictionary<ulong, GivenUp> _byId = [];
 
-    /// <summary>There is nothing to look for.</summary>
     public bool IsEmpty => _byId.Count == 0;
 
     public void Add(ulong id, int bytes) => _byId.Add(id, new GivenUp(bytes));
 
-    /// <summary>It is applied, or was never made. Returns its bytes; 0 when it is not here.</summary>
+    /// <summary>
+    /// Removes a proposal that was applied or never submitted. Returns its size, or 0 if it is not tracked.
+    /// </summary>
     public long Remove(ulong id) => _byId.Remove(id, out GivenUp? gone) ? gone.Bytes : 0;
 
-    /// <summary>Everything up to this id is applied or lost. Returns its bytes.</summary>
+    /// <summary>Removes all proposals up to this ID, which are applied or lost. Returns their total size.</summary>
     public long RemoveUpTo(ulong last) => RemoveWhere((id, _) => id <= last);
 
     /// <summary>
-    /// Takes out what is lost, and returns its bytes. A proposal that has not reached the log within the time limit never will; one that has
-    /// may wait for the disk much longer. So what is still here when everything that the log held at the limit is applied, is lost.
+    /// Removes lost proposals and returns their total size. A proposal either reaches the log within the time limit or
+    /// never does, but it may then wait much longer for the disk. It is therefore lost if it is still tracked when all
+    /// entries that were in the log at its time limit have been applied.
     /// </summary>
-    /// <param name="now">Ticks of the clock.</param>
-    /// <param name="timeLimit">Most ticks that a proposal takes to reach the log.</param>
-    /// <param name="lastIndex">Last entry of the log, written or not.</param>
-    /// <param name="appliedIndex">Last entry that is applied.</param>
+    /// <param name="now">The current clock timestamp.</param>
+    /// <param name="timeLimit">The most clock ticks that a proposal takes to reach the log.</param>
+    /// <param name="lastIndex">The last index of the log, whether or not it is durable.</param>
+    /// <param name="appliedIndex">The last applied index.</param>
     public long RemoveLost(long now, long timeLimit, ulong lastIndex, ulong appliedIndex) => RemoveWhere((_, proposal) =>
     {
         proposal.SeenAt ??= now;
         if (now - proposal.SeenAt >= timeLimit)
-            proposal.NotBehind = Math.Min(proposal.NotBehind ?? ulong.MaxValue, lastIndex); // a new leader may cut the log
+            // a new leader may truncate the log
+            proposal.NotBehind = Math.Min(proposal.NotBehind ?? ulong.MaxValue, lastIndex);
         return proposal.NotBehind <= appliedIndex;
     });
 
@@ -54,10 +57,10 @@ internal sealed class GivenUpProposals
     {
         public int Bytes => bytes;
 
-        /// <summary>When it was first looked at.</summary>
+        /// <summary>The timestamp at which the proposal was first checked for loss.</summary>
         public long? SeenAt { get; set; }
 
-        /// <summary>Its entry has this index at most, if there is one.</summary>
+        /// <summary>An upper bound on the index of the proposal's entry, if it has one.</summary>
         public ulong? NotBehind { get; set; }
     }
 }

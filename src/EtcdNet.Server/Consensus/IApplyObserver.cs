@@ -3,12 +3,14 @@ using EtcdNet.StateMachine;
 
 namespace EtcdNet.Server.Consensus;
 
-/// <summary>Told of every request that was applied, in the applier's turn: it must be quick and must not throw.</summary>
+/// <summary>
+/// Observes applied requests. It is called by the apply stage, so it must be fast and must not throw.
+/// </summary>
 internal interface IApplyObserver
 {
-    /// <summary>One request was applied.</summary>
+    /// <summary>Called after a request has been applied.</summary>
     void Applied(InternalRaftRequest request, in ApplyResult result, TimeSpan took);
 
-    /// <summary>A batch was written to the store, and readers see it.</summary>
+    /// <summary>Called after a batch has been written to the store and is visible to readers.</summary>
     void Committed(TimeSpan took);
 }

@@ -1,17 +1,17 @@
 namespace EtcdNet.Server.Consensus;
 
-/// <summary>Work that only the writer of the state machine may do, done by the applier between batches.</summary>
+/// <summary>Maintenance that needs write access to the state machine. The applier runs it between batches.</summary>
 internal interface IHousekeeping
 {
-    /// <summary>There is a slice to do right away.</summary>
+    /// <summary>Whether a slice of work is ready to run now.</summary>
     bool HasWork { get; }
 
-    /// <summary>How long to wait at most before <see cref="Step"/> is called again although nothing came in.</summary>
+    /// <summary>The longest time that an idle applier may wait before calling <see cref="Step"/> again.</summary>
     TimeSpan Interval { get; }
 
-    /// <summary>One slice of at most a few milliseconds. False when there was nothing to do.</summary>
+    /// <summary>Runs one slice of at most a few milliseconds. Returns false if there was nothing to do.</summary>
     bool Step();
 
-    /// <summary>The last call, when the member stops in peace.</summary>
+    /// <summary>Finishes the work during a graceful shutdown. No other call follows.</summary>
     void Finish();
 }

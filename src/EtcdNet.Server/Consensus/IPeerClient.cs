@@ -4,28 +4,42 @@ using Member = EtcdNet.StateMachine.Cluster.Member;
 
 namespace EtcdNet.Server.Consensus;
 
-/// <summary>What a member asks of the others outside of Raft, and knows of its connections to them. Any thread.</summary>
+/// <summary>Sends non-Raft requests to peers and reports the state of the connections to them. Thread-safe.</summary>
 public interface IPeerClient
 {
-    /// <summary>Since when a member has been connected without a break; null when it is not.</summary>
+    /// <summary>
+    /// Returns the time since which a member has been continuously connected, or null if it is disconnected.
+    /// </summary>
     DateTimeOffset? ActiveSince(ulong member);
 
-    /// <summary>The release that a member runs, as it says itself ("3.6.14"); null when it does not answer in time.</summary>
+    /// <summary>
+    /// Returns the version that a member reports, such as "3.6.14", or null if it does not respond in time.
+    /// </summary>
     ValueTask<string?> AskServerVersionAsync(ulong member, CancellationToken cancellation);
 
-    /// <summary>The hash of a member's keys at a revision; null when it does not answer in time, is behind, or has compacted the revision.</summary>
+    /// <summary>
+    /// Returns a member's key-value hash at a revision. Returns null if the member does not respond in time, has not
+    /// reached the revision, or has compacted it.
+    /// </summary>
     ValueTask<MemberHash?> AskHashAsync(ulong member, long revision, CancellationToken cancellation);
 
-    /// <summary>Asks the leader to renew a lease by its clock.</summary>
-    /// <returns>The full TTL in seconds; 0 when the leader does not know the lease.</returns>
-    /// <exception cref="StateMachine.Errors.EtcdException">The leader cannot be reached or leads no more.</exception>
+    /// <summary>Asks the leader to renew a lease.</summary>
+    /// <returns>The full TTL in seconds, or 0 if the leader does not know the lease.</returns>
+    /// <exception cref="StateMachine.Errors.EtcdException">
+    /// The member is unreachable or no longer the leader.
+    /// </exception>
     ValueTask<long> RenewLeaseAsync(ulong leader, long id, CancellationToken cancellation);
 
-    /// <summary>Asks the leader for the time that a lease still has; the header of the answer is not used. Null when the leader does not know the lease.</summary>
-    /// <exception cref="StateMachine.Errors.EtcdException">The leader cannot be reached or leads no more.</exception>
+    /// <summary>
+    /// Asks the leader for a lease's remaining TTL. Returns null if the lease is unknown. The response header is
+    /// unused.
+    /// </summary>
+    /// <exception cref="StateMachine.Errors.EtcdException">
+    /// The member is unreachable or no longer the leader.
+    /// </exception>
     ValueTask<LeaseTimeToLiveResponse?> LeaseTimeToLiveAsync(ulong leader, LeaseTimeToLiveRequest request, CancellationToken cancellation);
 
-    /// <summary>Asks the leader to make a learner a voter; gives the members after that.</summary>
+    /// <summary>Asks the leader to promote a learner, and returns the resulting member list.</summary>
     /// <exception cref="StateMachine.Errors.EtcdException">
     /// MemberNotFound, MemberNotLearner, LearnerNotReady, an authorization error, a timeout, or NotLeader.
     /// </exception>

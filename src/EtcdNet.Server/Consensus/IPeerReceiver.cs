@@ -6,66 +6,78 @@ using Member = EtcdNet.StateMachine.Cluster.Member;
 namespace EtcdNet.Server.Consensus;
 
 /// <summary>
-/// The member behind a transport: what it is handed, and what other members ask it outside of Raft, above all followers that pass on what
-/// only the leader can do. Called from many threads at once; except for <see cref="ReceiveSnapshot"/> nothing here may block.
+/// The local member as seen by the peer transport. It receives Raft messages and non-Raft requests, mainly those that
+/// followers forward to the leader. It is called concurrently, and only <see cref="ReceiveSnapshot"/> may block.
 /// </summary>
 public interface IPeerReceiver
 {
-    /// <summary>This cluster: who names another one is not answered.</summary>
+    /// <summary>The local cluster's ID. Requests for another cluster are rejected.</summary>
     ulong ClusterId { get; }
 
     /// <summary>True while the cluster is being downgraded.</summary>
     bool IsDowngradeEnabled { get; }
 
-    /// <summary>True while clients have to be users.</summary>
+    /// <summary>True while authentication is enabled.</summary>
     bool IsAuthEnabled { get; }
 
-    /// <summary>A message that <paramref name="peer"/> sent. Its addresses are to be checked here.</summary>
+    /// <summary>Validates the sender and recipient of a Raft message, and queues it.</summary>
     /// <param name="peer">The sender.</param>
-    /// <param name="message">What it says.</param>
-    /// <param name="post">Runs work when the messages that have come together are received, and soon in any case; null: nobody knows which those are.</param>
+    /// <param name="message">The message.</param>
+    /// <param name="post">
+    /// Schedules work to run soon, after the current batch of messages; null if batches are unknown.
+    /// </param>
     ReceiveResult Receive(ulong peer, Message message, Action<IThreadPoolWorkItem>? post = null);
 
-    /// <summary>A snapshot and the state that it announces. Blocks on the stream; called on a thread of its own.</summary>
-    /// <exception cref="IOException">The stream broke.</exception>
-    /// <exception cref="InvalidDataException">It does not hold what it should.</exception>
+    /// <summary>
+    /// Receives a snapshot message and its state. Blocks on the stream, so call it on a dedicated thread.
+    /// </summary>
+    /// <exception cref="IOException">Reading the stream failed.</exception>
+    /// <exception cref="InvalidDataException">The stream does not contain the announced state.</exception>
     ReceiveResult ReceiveSnapshot(ulong peer, Message message, Stream state);
 
-    /// <summary>The state as it is applied now, for a member that has lost its own; null while there is none.</summary>
+    /// <summary>
+    /// Captures the applied state for a peer that has lost its own. Returns null if no state is available.
+    /// </summary>
     ValueTask<IOutgoingSnapshot?> CaptureAsync(CancellationToken cancellation);
 
-    /// <summary>A message to that member was dropped or could not be delivered.</summary>
+    /// <summary>Reports that a message to a peer was dropped or could not be delivered.</summary>
     void ReportUnreachable(ulong peer);
 
-    /// <summary>What became of a snapshot; comes once for each.</summary>
+    /// <summary>Reports the outcome of sending a snapshot. Called once per snapshot.</summary>
     void ReportSnapshot(ulong peer, bool ok);
 
     /// <summary>
-    /// That member closed a connection and takes no new one: its process is gone. If it was the leader there is no need to wait
-    /// for the election timeout. May come more than once, and does not come while only the network is silent.
+    /// Reports that a peer's process has exited: it closed a connection and refuses new ones. If it was the leader, an
+    /// election can start before the timeout. This may be called repeatedly, but not for a silent network failure.
     /// </summary>
     void ReportGone(ulong peer);
 
-    /// <summary>True for a former member.</summary>
+    /// <summary>Returns whether a member has been removed from the cluster.</summary>
     bool IsRemoved(ulong member);
 
-    /// <summary>Another member says that this one was removed from the cluster. It should stop. May come more than once.</summary>
+    /// <summary>
+    /// Reports that, according to a peer, this member was removed and should stop. May be called repeatedly.
+    /// </summary>
     void RemovedFromCluster();
 
     /// <summary>
-    /// The hash of the keys as this member has them at a revision (0: now), without asking whether it is up to date; 0 when a record is
-    /// damaged, which no healthy member has. One is computed at a time.
+    /// Hashes the local keys at a revision (0 for the current one), without a linearizable read. The hash is 0 if a
+    /// record is corrupted; a healthy member never returns 0. Hashes are computed one at a time.
     /// </summary>
     /// <exception cref="StateMachine.Errors.EtcdException">Compacted, FutureRev.</exception>
     ValueTask<HashKVResponse> HashKvAsync(long revision, CancellationToken cancellation);
 
-    /// <summary>Renews a lease by this member's clock.</summary>
-    /// <returns>The full TTL in seconds; 0 when there is no such lease.</returns>
-    /// <exception cref="StateMachine.Errors.EtcdException">This member does not lead, or is not up to date in time.</exception>
+    /// <summary>Renews a lease using this member's clock.</summary>
+    /// <returns>The full TTL in seconds, or 0 if the lease does not exist.</returns>
+    /// <exception cref="StateMachine.Errors.EtcdException">
+    /// This member is not the leader, or did not catch up in time.
+    /// </exception>
     ValueTask<long> RenewLeaseAsync(long id, CancellationToken cancellation);
 
-    /// <summary>The time that a lease still has by this member's clock; null when there is no such lease.</summary>
-    /// <exception cref="StateMachine.Errors.EtcdException">This member does not lead, or is not up to date in time.</exception>
+    /// <summary>Returns a lease's remaining TTL by this member's clock, or null if the lease does not exist.</summary>
+    /// <exception cref="StateMachine.Errors.EtcdException">
+    /// This member is not the leader, or did not catch up in time.
+    /// </exception>
     ValueTask<LeaseTimeToLiveResponse?> LeaseTimeToLiveAsync(LeaseTimeToLiveRequest request, CancellationToken cancellation);
 
     /// <summary>Makes a learner a voter, writes an audit line, and returns the members.</summary>

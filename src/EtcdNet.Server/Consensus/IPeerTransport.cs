@@ -5,33 +5,34 @@ using EtcdNet.StateMachine.Cluster;
 namespace EtcdNet.Server.Consensus;
 
 /// <summary>
-/// Carries messages to the other members. Never blocks: what cannot be sent now is dropped, Raft sends again. Messages may
-/// be lost, late, out of order and doubled, except that a <see cref="MessageType.Prop"/> must never arrive twice: what was
-/// proposed twice is applied twice.
+/// Sends Raft messages to peers. It never blocks: messages that cannot be sent now are dropped, and Raft retries.
+/// Messages may be lost, delayed, reordered or duplicated, but a <see cref="MessageType.Prop"/> must never be
+/// duplicated, because it would be applied twice.
 /// </summary>
 public interface IPeerTransport
 {
     /// <summary>
-    /// Sends one message, which is no <see cref="MessageType.Snap"/>, to <c>message.To</c>. In the turn of loop or log writer, on any thread.
-    /// A member that cannot be reached is told to <see cref="IPeerReceiver.ReportUnreachable"/>.
+    /// Sends a message other than <see cref="MessageType.Snap"/> to <c>message.To</c>. It is called by whichever thread
+    /// is running the Raft loop or the WAL writer. Failures are reported to
+    /// <see cref="IPeerReceiver.ReportUnreachable"/>.
     /// </summary>
     void Send(Message message);
 
     /// <summary>
-    /// Sends a <see cref="MessageType.Snap"/> together with the state that it announces, on a thread of its own. The
-    /// transport owns <paramref name="state"/> and disposes it; exactly once, when it is known, it tells
-    /// <see cref="IPeerReceiver.ReportSnapshot"/> how it went, or nothing more is sent to that member.
+    /// Sends a <see cref="MessageType.Snap"/> and its state on a dedicated thread. The transport owns and disposes
+    /// <paramref name="state"/>. It must report the outcome to <see cref="IPeerReceiver.ReportSnapshot"/> exactly once,
+    /// or Raft sends nothing more to that member.
     /// </summary>
     void SendSnapshot(Message message, IOutgoingSnapshot state);
 
     /// <summary>
-    /// Who belongs to the cluster now, and who never will again. Who is in neither list keeps its connection: it is on its
-    /// way out through a joint configuration. Applier's thread, after every change; also when the transport is set.
+    /// Updates the current and the removed members. A peer in neither list is leaving through a joint configuration and
+    /// keeps its connection. Called when the transport is set, and on the applier's thread after every change.
     /// </summary>
     void MembersChanged(IReadOnlyList<Member> members, IReadOnlyList<ulong> removed);
 }
 
-/// <summary>The transport of a cluster of one.</summary>
+/// <summary>The transport of a single-member cluster.</summary>
 public sealed class NoPeers : IPeerTransport
 {
     /// <inheritdoc/>

@@ -3,42 +3,44 @@ using Google.Protobuf;
 
 namespace EtcdNet.Server.Consensus;
 
-/// <summary>Puts a request into the replicated log and waits until this member has applied it.</summary>
+/// <summary>Appends a request to the replicated log and waits until this member has applied it.</summary>
 public interface IProposer
 {
     /// <summary>
-    /// Proposes <paramref name="request"/> (its header is filled in here) and returns the answer of the state machine.
+    /// Fills in the header of <paramref name="request"/>, proposes it, and returns the state machine's response.
     /// </summary>
     /// <exception cref="StateMachine.Errors.EtcdException">
-    /// The state machine refused it, the request is too large, there are too many, there is no leader, or it timed out.
-    /// After a time-out or cancellation the request may still take effect.
+    /// The state machine rejected the request, it is too large, there are too many requests, there is no leader, or it
+    /// timed out. After a timeout or cancellation the request may still take effect.
     /// </exception>
     ValueTask<IMessage> ProposeAsync(InternalRaftRequest request, CancellationToken cancellation);
 
     /// <summary>
-    /// Proposes what is only right while this member leads in a term. It is never passed on to another leader: a member may stand still between
-    /// its decision and the proposal, and another one lead when it goes on.
+    /// Proposes a request that is valid only while this member leads in the given term. It is never forwarded, because
+    /// the leader may change while this member is stalled between its decision and the proposal.
     /// </summary>
-    /// <exception cref="StateMachine.Errors.EtcdException">NotLeader, or as above.</exception>
+    /// <exception cref="StateMachine.Errors.EtcdException">NotLeader, or any error of a normal proposal.</exception>
     ValueTask<IMessage> ProposeAsLeaderAsync(InternalRaftRequest request, ulong term, CancellationToken cancellation) => ProposeAsync(request, cancellation);
 
-    /// <summary>Largest request that is taken, marshalled with its header, in bytes (<c>--max-request-bytes</c>).</summary>
+    /// <summary>The maximum serialized size of a request, including its header (<c>--max-request-bytes</c>).</summary>
     int RequestBytesMax => int.MaxValue;
 
     /// <summary>
-    /// The same for a client that may have a deadline, and that is told when and for how long the request was applied, before the answer is there.
-    /// A deadline costs no cancellation token.
+    /// Proposes a request for a client that may have a deadline, which needs no cancellation token. The client is
+    /// notified of the apply timing before it gets the response.
     /// </summary>
-    /// <exception cref="StateMachine.Errors.EtcdException">As above, and DeadlineExceeded.</exception>
+    /// <exception cref="StateMachine.Errors.EtcdException">
+    /// DeadlineExceeded, or any error of a normal proposal.
+    /// </exception>
     ValueTask<IMessage> ProposeAsync(InternalRaftRequest request, IProposalClient client, CancellationToken cancellation) => ProposeAsync(request, cancellation);
 }
 
 /// <summary>The client that waits for a write.</summary>
 public interface IProposalClient : IWaitingClient
 {
-    /// <summary>In the applier's turn; must only take notes.</summary>
-    /// <param name="startedAt">When it began, in <see cref="System.Diagnostics.Stopwatch"/> ticks.</param>
-    /// <param name="took">How long it took.</param>
+    /// <summary>Records the timing of the apply. It is called by the apply stage and must do nothing else.</summary>
+    /// <param name="startedAt">The start time, in <see cref="System.Diagnostics.Stopwatch"/> ticks.</param>
+    /// <param name="took">The duration.</param>
     void Applied(long startedAt, TimeSpan took);
 }
 
@@ -51,12 +53,15 @@ public interface IReadIndexGate
     /// <exception cref="StateMachine.Errors.EtcdException">No leader, leader changed, or timed out.</exception>
     ValueTask WaitAsync(CancellationToken cancellation);
 
-    /// <summary>The same for a client whose neighbours ask at the same time, and are told together with it: on a thread that must not be kept for long.</summary>
-    /// <exception cref="StateMachine.Errors.EtcdException">As above.</exception>
+    /// <summary>
+    /// Waits for a linearizable read together with the other requests in the client's batch. The continuation runs on a
+    /// shared thread and must be short.
+    /// </summary>
+    /// <exception cref="StateMachine.Errors.EtcdException">No leader, leader changed, or timed out.</exception>
     ValueTask WaitAsync(IWaitingClient client) => WaitAsync(client.Cancellation);
 }
 
-/// <summary>What this member knows of the consensus right now. Any thread; a consistent copy.</summary>
+/// <summary>A consistent copy of this member's view of the consensus state, usable on any thread.</summary>
 /// <param name="MemberId">This member.</param>
 /// <param name="ClusterId">Its cluster.</param>
 /// <param name="Leader">Leader of <paramref name="Term"/> as known here, 0 for none.</param>
@@ -68,8 +73,8 @@ public readonly record struct ConsensusStatus(
     ulong MemberId, ulong ClusterId, ulong Leader, ulong Term, ulong CommitIndex, ulong AppliedIndex, bool IsLearner)
 {
     /// <summary>
-    /// Fires when the next leader is known, which may be the same member in a later term: what was asked of this one may never be answered. A
-    /// process that stands still keeps its connections.
+    /// Cancelled when the next leader is known, which may be the same member in a later term. Requests to the old
+    /// leader may never complete, because a stalled process keeps its connections open.
     /// </summary>
     public CancellationToken Replaced { get; init; }
 
@@ -80,12 +85,12 @@ public readonly record struct ConsensusStatus(
 /// <summary>Source of <see cref="ConsensusStatus"/>.</summary>
 public interface IConsensusStatus
 {
-    /// <summary>The state at this moment.</summary>
+    /// <summary>The current status.</summary>
     ConsensusStatus Current { get; }
 
-    /// <summary>Leader as known here, 0 for none.</summary>
+    /// <summary>The ID of the known leader, or 0 if there is none.</summary>
     ulong Leader => Current.Leader;
 
-    /// <summary>This member does not vote.</summary>
+    /// <summary>Whether this member is a non-voting learner.</summary>
     bool IsLearner => Current.IsLearner;
 }

@@ -1,23 +1,25 @@
 namespace EtcdNet.Server.Consensus;
 
-/// <summary>A client that waits for the consensus. While it waits its members may be asked for by any thread.</summary>
+/// <summary>
+/// A client that is waiting for a proposal or a read index. Any thread may read its properties during the wait.
+/// </summary>
 public interface IWaitingClient
 {
-    /// <summary>Time until its deadline, not above zero when that has passed; null for none.</summary>
+    /// <summary>The time until the deadline: zero or negative if it has passed, and null if there is none.</summary>
     TimeSpan? TimeLeft { get; }
 
-    /// <summary>Fires when the client has left, or does not wait any longer.</summary>
+    /// <summary>Cancelled when the client disconnects or stops waiting.</summary>
     CancellationToken Cancellation { get; }
 
     /// <summary>
-    /// Runs work where the client's answer is written best: together with those of its neighbours. If the work takes long it is executed once more at the
-    /// same time. Null for any thread of the pool.
+    /// Schedules work on the thread that writes this client's response, so that responses are batched. Slow work is
+    /// executed again concurrently. If null, the thread pool is used.
     /// </summary>
     Action<IThreadPoolWorkItem>? PostAnswer => null;
 
     /// <summary>
-    /// Runs work when the requests that have come together with the client's have been read, and soon in any case: what is done for all of them at once.
-    /// Null when nobody knows which those are.
+    /// Schedules work to run soon, after the batch of requests that arrived with this one has been read. Null if the
+    /// transport does not track batches.
     /// </summary>
     Action<IThreadPoolWorkItem>? PostBatch => null;
 }

@@ -5,17 +5,16 @@ using EtcdNet.Storage.WriteAhead;
 namespace EtcdNet.Server.Consensus;
 
 /// <summary>
-/// Group commit: takes every write that waits, appends them all to the write-ahead log, makes them durable with one
-/// fdatasync, and only then lets the answers go that promise durability (Raft thesis §10.2.1 lets the leader send
-/// entries while it writes them itself). A failed write or sync ends the process; it is never tried again, because
-/// after a failed fsync nobody knows what is on the disk.
+/// Writes the WAL with group commit: it appends all queued writes, syncs them with one fdatasync, and only then
+/// releases the responses that promise durability. The leader may replicate entries while it writes them (Raft thesis
+/// §10.2.1). A failed write or sync is fatal and never retried, because the disk's contents are then unknown.
 /// </summary>
 internal sealed class LogWriter
 {
-    // A small part of the smallest reserve of free space.
+    // Growth is reported after this many bytes, a small fraction of the smallest disk reserve.
     private const long UntoldBytesMax = 1 << 20;
 
-    // Of one small write of one client.
+    // Limits for an inline run, enough for one small write from one client.
     private const int StandInItemsMax = 4;
     private const int StandInBytesMax = 64 << 10;
 
@@ -35,12 +34,12 @@ internal sealed class LogWriter
     private (ulong Term, ulong Vote) _promised;
     private readonly Func<Urgency> _turn;
 
-    /// <param name="wal">Where to write.</param>
-    /// <param name="entries">What Raft reads back; gets the entries once they are durable.</param>
-    /// <param name="snapshots">Where the states of accepted snapshots are.</param>
-    /// <param name="respond">Takes each answer when its write is durable.</param>
-    /// <param name="responded">Called when all answers of a write are given: one wake-up is enough for them.</param>
-    /// <param name="time">Clock.</param>
+    /// <param name="wal">The WAL to write.</param>
+    /// <param name="entries">The in-memory log that Raft reads. It receives entries once they are durable.</param>
+    /// <param name="snapshots">Holds the state of an accepted snapshot.</param>
+    /// <param name="respond">Receives each response once its write is durable.</param>
+    /// <param name="responded">Called after all responses of a batch, so that they share one wake-up.</param>
+    /// <param name="time">The clock.</param>
     public LogWriter(Wal wal, EntryLog entries, IncomingSnapshots snapshots, Action<Message> respond, Action responded, TimeProvider time)
     {
         _time = time;
@@ -58,25 +57,28 @@ internal sealed class LogWriter
         };
     }
 
-    /// <summary>The thread that may do turns in place of this one's; set before anything is appended.</summary>
+    /// <summary>Sets the thread that may run this stage inline. Set before anything is appended.</summary>
     public StandInThread? StandIn
     {
         set => _inbox.StandIn = value;
     }
 
-    /// <summary>Takes a leader's state that the log counts on from now on; set before anything is appended.</summary>
+    /// <summary>Receives a snapshot's state once the WAL refers to it. Set before anything is appended.</summary>
     public Action<IReceivedState> Install { get; set; } = static _ => throw new InvalidOperationException("no applier");
 
-    /// <summary>Called in the place of the constructor's when the writer's own thread has nothing else to do. Set before anything is appended.</summary>
+    /// <summary>
+    /// Replaces the constructor's <c>responded</c> callback when the writer's own thread has no more work. Set before
+    /// anything is appended.
+    /// </summary>
     public Action RespondedLast { get; set; }
 
-    /// <summary>Called whenever the log has grown by some more, however far behind the applier is.</summary>
+    /// <summary>Called as the WAL grows, regardless of how far the applier lags.</summary>
     public Action Grew { get; set; } = static () => { };
 
-    /// <summary>When the write that is under way began, in ticks of the clock; 0 for none. Any thread.</summary>
+    /// <summary>The timestamp at which the current write began, or 0 if there is none. Any thread.</summary>
     public long WritingSince => Volatile.Read(ref _writingSince);
 
-    /// <summary>Queues a write of the Raft core. Loop's thread.</summary>
+    /// <summary>Queues a write requested by the Raft core. Called by the Raft loop.</summary>
     public void Append(Message work) => _inbox.Post(new LogWork(work, 0), MovesOnlyCommit(work) ? Urgency.Lazy : Urgency.Now);
 
     /// <summary>Segments are being removed, or are about to be. Any thread.</summary>
@@ -92,23 +94,26 @@ internal sealed class LogWriter
     /// <summary>Queues the removal of segments that were only kept for holds that have moved on or ended.</summary>
     public void ReleaseUnheld() => ReleaseBefore(0);
 
-    /// <summary>Works until <see cref="Stop"/>.</summary>
+    /// <summary>Runs the writer until <see cref="Stop"/> is called.</summary>
     public void Run()
     {
         while (_inbox.Wait(Timeout.InfiniteTimeSpan))
             RunOnce();
     }
 
-    /// <summary>Ends <see cref="Run"/> after what is queued.</summary>
+    /// <summary>Makes <see cref="Run"/> return after it has processed the queue.</summary>
     public void Stop() => _inbox.Close();
 
-    /// <summary>Writes what waits in place of the writer's thread if that sleeps and it is little: blocks until it is durable.</summary>
+    /// <summary>
+    /// Writes the queued work on the calling thread if it is small and the writer is asleep. Blocks until it is
+    /// durable.
+    /// </summary>
     public StandInTurn TryStandIn() => _inbox.TryStandIn(ref _batch, static waiting => IsLittle(waiting), _turn);
 
-    /// <summary>Wakes the writer's thread for what a stand-in has left.</summary>
+    /// <summary>Wakes the writer if the inline write path has left work for it.</summary>
     public bool WakeWhenDue() => _inbox.WakeWhenDue();
 
-    /// <summary>Writes everything that waits. False when nothing did.</summary>
+    /// <summary>Writes all queued work. Returns false if there was none.</summary>
     public bool RunOnce()
     {
         if (!_inbox.TryTakeAll(ref _batch))
@@ -150,7 +155,10 @@ internal sealed class LogWriter
         Volatile.Write(ref _writingSince, 0);
     }
 
-    /// <summary>A commit index alone is written with the next entries, and nobody waits for that: it is not worth a wake-up.</summary>
+    /// <summary>
+    /// Returns whether only the commit index changed. Nothing waits for that, so it is written with the next entries
+    /// and needs no wake-up.
+    /// </summary>
     private bool MovesOnlyCommit(Message work)
     {
         (ulong, ulong) before = _promised;
@@ -159,7 +167,9 @@ internal sealed class LogWriter
         return work is { Entries.Count: 0, Responses.Count: 0, Snapshot: null } && _promised == before;
     }
 
-    /// <summary>One write and one fdatasync for all of them; nothing at all when only the commit index moved.</summary>
+    /// <summary>
+    /// Saves part of the batch with one write and one fdatasync, or with no I/O if only the commit index changed.
+    /// </summary>
     private void Write(int begin, int end)
     {
         if (begin == end)
@@ -190,8 +200,8 @@ internal sealed class LogWriter
     }
 
     /// <summary>
-    /// The state first, then the mark by which it counts, then the entries behind it. The mark is synced even when nothing
-    /// else has to be: its answer says that the state is here to stay (Raft paper §7).
+    /// Writes the snapshot's state, then the WAL marker that activates it, then the following entries. The marker is
+    /// always synced, because the response promises that the state is durable (Raft paper §7).
     /// </summary>
     private void WriteSnapshot(Message message)
     {
@@ -203,7 +213,7 @@ internal sealed class LogWriter
         _wal.SaveSnapshot(new WalSnapshotMark(snapshot.Index, snapshot.Term), hardState with { Commit = snapshot.Index });
         _wal.Save(hardState with { Commit = Math.Max(hardState.Commit, snapshot.Index) }, message.Entries);
         _entries.Reset(new EntryId(snapshot.Term, snapshot.Index));
-        // Before the answers: what Raft hands out for applying because of them has to come behind it.
+        // Queue the install before responding: the entries that Raft then commits must be applied after it.
         Install(state);
         Finish(new LogWork(message, 0));
         Respond();

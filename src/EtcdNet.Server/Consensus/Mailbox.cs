@@ -3,16 +3,16 @@ using System.Runtime.ExceptionServices;
 namespace EtcdNet.Server.Consensus;
 
 /// <summary>
-/// Hands work from many threads to one. Everything that waits is taken in one go, so the cost of a wake-up is shared
-/// by the whole batch; a post to a consumer that is awake costs a short lock and nothing else. Work that can wait for
-/// the consumer's next turn says so (<see cref="Urgency"/>), since a wake-up costs more than most work does.
+/// A multi-producer, single-consumer queue. The consumer takes all queued items at once, so a batch shares one wake-up,
+/// and posting to an awake consumer costs only a short lock. Items that can wait say so (<see cref="Urgency"/>),
+/// because a wake-up costs more than most work.
 /// </summary>
 /// <remarks>
-/// The box also says whose turn it is, and there is one turn at a time. It is the consumer's from the moment when <see cref="Wait"/> returns
-/// until it is called again. While the consumer sleeps in there another thread may have a turn in its place (<see cref="TryStandIn"/>), if
-/// nobody has decided to wake it. Each turn begins and ends under the lock, so that it sees everything that the one before has done.
-/// No wake-up is lost: what is posted during a stand-in's turn is judged when that ends, under the same lock, and a consumer that wakes up
-/// meanwhile says so there and is woken then.
+/// The mailbox also ensures that only one thread runs the consumer's stage at a time. The consumer owns the stage from
+/// the return of <see cref="Wait"/> until it calls that method again. While it sleeps and no wake-up is pending,
+/// another thread may run the stage inline (<see cref="TryStandIn"/>). Ownership changes under the lock, so each owner
+/// sees the previous owner's writes. No wake-up is lost: at the end of an inline run, the consumer is woken if items
+/// posted during the run require it, or if it woke up during the run.
 /// </remarks>
 public sealed class Mailbox<T>
 {
@@ -26,10 +26,13 @@ public sealed class Mailbox<T>
     private bool _closed;
     private ExceptionDispatchInfo? _failure;
 
-    /// <summary>The thread whose posts wake nobody, since it will look after them itself; null for none. Set before anything is posted.</summary>
+    /// <summary>
+    /// The inline thread, whose posts do not wake the consumer because it handles them itself. May be null. Set before
+    /// anything is posted.
+    /// </summary>
     internal StandInThread? StandIn { get; set; }
 
-    /// <summary>Whether nothing waits at this moment.</summary>
+    /// <summary>Whether the queue is currently empty.</summary>
     internal bool IsEmpty
     {
         get
@@ -39,7 +42,7 @@ public sealed class Mailbox<T>
         }
     }
 
-    /// <summary>Adds one item. False after <see cref="Close"/>: the item was not taken.</summary>
+    /// <summary>Adds an item. Returns false without adding it after <see cref="Close"/>.</summary>
     public bool Post(T item, Urgency urgency = Urgency.Now)
     {
         bool wakes;
@@ -55,7 +58,7 @@ public sealed class Mailbox<T>
         return true;
     }
 
-    /// <summary>As <see cref="PostQuietly(T, Urgency, out bool)"/>, for several items that stay together.</summary>
+    /// <summary>Adds several items atomically, like <see cref="PostQuietly(T, Urgency, out bool)"/>.</summary>
     internal bool PostQuietly(List<T> items, Urgency urgency, out bool wouldWake)
     {
         wouldWake = false;
@@ -71,7 +74,10 @@ public sealed class Mailbox<T>
         }
     }
 
-    /// <summary>As <see cref="Post(T, Urgency)"/>, but leaves it to the caller to do something about a consumer that would have been woken.</summary>
+    /// <summary>
+    /// Adds an item like <see cref="Post(T, Urgency)"/>, but only reports whether the consumer needs waking. The caller
+    /// must then wake it or run its stage inline.
+    /// </summary>
     internal bool PostQuietly(T item, Urgency urgency, out bool wouldWake)
     {
         wouldWake = false;
@@ -88,8 +94,8 @@ public sealed class Mailbox<T>
     }
 
     /// <summary>
-    /// Swaps the waiting items into <paramref name="batch"/>, which is cleared first and becomes the next buffer.
-    /// Consumer only. False when nothing waits.
+    /// Swaps the queued items into <paramref name="batch"/>, whose old list is cleared and reused as the queue. Returns
+    /// false if the queue is empty. Consumer only.
     /// </summary>
     public bool TryTakeAll(ref List<T> batch)
     {
@@ -105,10 +111,10 @@ public sealed class Mailbox<T>
     }
 
     /// <summary>
-    /// Waits until something of that urgency is there, the time is over, or the box is closed. Consumer only. False when
-    /// closed and empty.
+    /// Waits for an item of the given urgency, the timeout, or closure. Returns false if the mailbox is closed and
+    /// empty. Consumer only.
     /// </summary>
-    /// <remarks>What a stand-in's turn has thrown is thrown here: it is the consumer who fails.</remarks>
+    /// <remarks>An exception from an inline run is rethrown here, so that the consumer's thread fails.</remarks>
     public bool Wait(TimeSpan timeout, Urgency wakesAt = Urgency.Soon)
     {
         for (bool slept = false; ; slept = true)
@@ -122,7 +128,7 @@ public sealed class Mailbox<T>
                 if (hasTurn)
                 {
                     _wakesAt = wakesAt;
-                    // A sleep may end for nothing; only one without an end has to go on then.
+                    // Wake-ups can be spurious. Only a wait without a timeout has to resume after one.
                     if (_urgency >= wakesAt || _closed || (slept && timeout != Timeout.InfiniteTimeSpan))
                         return _incoming.Count != 0 || !_closed;
                     _consumerWaits = true;
@@ -134,12 +140,16 @@ public sealed class Mailbox<T>
     }
 
     /// <summary>
-    /// Does one turn of a consumer that sleeps although something waits for which it would be woken. Too much for a stand-in wakes it instead.
+    /// Runs the consumer's stage once on the calling thread, if the consumer is asleep and due to be woken. If the work
+    /// is not suitable for an inline run, wakes the consumer instead.
     /// </summary>
-    /// <param name="batch">The consumer's, as in <see cref="TryTakeAll"/>.</param>
-    /// <param name="isLittle">Whether a stand-in may do this. Called under the lock.</param>
-    /// <param name="turn">Does it; gives what is worth waking the consumer for from then on, <see cref="Urgency.Lazy"/> to wake it right away.</param>
-    /// <param name="urgency">What that which waits is worth by now.</param>
+    /// <param name="batch">The consumer's batch list, as in <see cref="TryTakeAll"/>.</param>
+    /// <param name="isLittle">Decides, under the lock, whether the items may be processed inline.</param>
+    /// <param name="turn">
+    /// Processes the batch and returns the urgency at which to wake the consumer afterwards. <see cref="Urgency.Lazy"/>
+    /// wakes it immediately.
+    /// </param>
+    /// <param name="urgency">Raises the queued items to at least this urgency.</param>
     internal StandInTurn TryStandIn(ref List<T> batch, Func<List<T>, bool> isLittle, Func<Urgency> turn, Urgency urgency = Urgency.Lazy)
     {
         bool isMine;
@@ -174,7 +184,9 @@ public sealed class Mailbox<T>
         }
     }
 
-    /// <summary>Wakes the consumer for what was posted quietly. False when there was no need.</summary>
+    /// <summary>
+    /// Wakes the consumer if items that were posted without a wake-up require it. Returns whether it did.
+    /// </summary>
     internal bool WakeWhenDue()
     {
         bool wakes;
@@ -188,7 +200,7 @@ public sealed class Mailbox<T>
         return wakes;
     }
 
-    /// <summary>Wakes the consumer for what was posted with less urgency; nothing happens when nothing waits.</summary>
+    /// <summary>Wakes the consumer if any item is queued, regardless of its urgency.</summary>
     public void Wake()
     {
         bool wakes;
@@ -198,7 +210,7 @@ public sealed class Mailbox<T>
             _parking.Unpark();
     }
 
-    /// <summary>Refuses further items and wakes the consumer, which still gets what waits.</summary>
+    /// <summary>Rejects further items and wakes the consumer, which still receives the queued ones.</summary>
     public void Close()
     {
         lock (_gate)
@@ -206,7 +218,9 @@ public sealed class Mailbox<T>
         _parking.Unpark();
     }
 
-    /// <summary>The consumer sleeps, nobody has its turn or is about to wake it, and something waits that is worth that.</summary>
+    /// <summary>
+    /// Whether the consumer is asleep with urgent work queued, and no thread is running its stage or waking it.
+    /// </summary>
     private bool IsWakeDue => _consumerWaits && !_isStoodInFor && _urgency >= _wakesAt;
 
     private void EndStandIn(Urgency wakesAt, ExceptionDispatchInfo? failure)
@@ -217,7 +231,7 @@ public sealed class Mailbox<T>
             _isStoodInFor = false;
             _failure = failure;
             _wakesAt = wakesAt;
-            // One that does not wait any more has woken up meanwhile, and sleeps until it gets its turn.
+            // A consumer that is no longer waiting woke up during the run, and is parked until the stage is free.
             wakes = !_consumerWaits || _closed || _urgency >= wakesAt;
             _consumerWaits &= !wakes;
         }
@@ -225,7 +239,10 @@ public sealed class Mailbox<T>
             _parking.Unpark();
     }
 
-    /// <summary>Whether the poster has to unpark the consumer, which it does without the lock: the consumer would only run into it.</summary>
+    /// <summary>
+    /// Returns whether the poster must unpark the consumer. It does so after releasing the lock, on which the consumer
+    /// would otherwise block.
+    /// </summary>
     private bool WakesConsumer(Urgency urgency)
     {
         if (urgency > _urgency)
@@ -237,28 +254,28 @@ public sealed class Mailbox<T>
     }
 }
 
-/// <summary>What a post is worth to its consumer.</summary>
+/// <summary>Determines whether a posted item wakes the consumer.</summary>
 public enum Urgency
 {
-    /// <summary>It is enough when the consumer finds it the next time that it is awake for something else.</summary>
+    /// <summary>The item waits until the consumer wakes up for another reason.</summary>
     Lazy,
 
-    /// <summary>Wakes a consumer that has nothing else in sight.</summary>
+    /// <summary>Wakes the consumer, unless it expects another wake-up shortly.</summary>
     Soon,
 
     /// <summary>Wakes the consumer.</summary>
     Now,
 }
 
-/// <summary>What became of a turn that a stand-in wanted to have.</summary>
+/// <summary>The outcome of an attempt to run a stage inline.</summary>
 internal enum StandInTurn
 {
-    /// <summary>Nothing waits, the consumer does it itself, or it has failed.</summary>
+    /// <summary>There was no work, the consumer is handling it, or the run threw an exception.</summary>
     NoNeed,
 
-    /// <summary>More waits than a stand-in may do; the consumer was woken for it.</summary>
+    /// <summary>The work was not suitable for an inline run, so the consumer was woken.</summary>
     TooMuch,
 
-    /// <summary>Everything that waited is done.</summary>
+    /// <summary>All queued work was processed.</summary>
     Done,
 }

@@ -5,10 +5,15 @@ using Google.Protobuf;
 
 namespace EtcdNet.Server.Consensus;
 
-/// <summary>A change of several members as a list of single ones, which is how the member list understands it.</summary>
+/// <summary>
+/// Splits a multi-member configuration change into the single changes that the membership store accepts.
+/// </summary>
 internal static class MemberChanges
 {
-    /// <summary>The single changes, each with its own context; one without a fitting context gets none and is refused by the member list.</summary>
+    /// <summary>
+    /// Returns the single changes with their contexts. A change without a valid context gets an empty one, which the
+    /// membership store rejects.
+    /// </summary>
     public static IReadOnlyList<Protocol.Raftpb.ConfChange> Of(ConfChangeV2 change)
     {
         IReadOnlyList<byte[]> contexts = Contexts(change);

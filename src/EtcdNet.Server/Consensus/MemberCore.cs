@@ -9,8 +9,8 @@ using Serilog;
 namespace EtcdNet.Server.Consensus;
 
 /// <summary>
-/// The consensus part of a member, wired up: loop, log writer and applier with what is between them. It has no threads of
-/// its own: <see cref="ConsensusThreads"/> runs it, or a simulator.
+/// Wires up a member's consensus components: the Raft loop, the WAL writer, the applier and their helpers. It has no
+/// threads of its own; <see cref="ConsensusThreads"/> or a simulator drives it.
 /// </summary>
 internal sealed class MemberCore : IDisposable
 {
@@ -24,11 +24,6 @@ internal sealed class MemberCore : IDisposable
     private long _expired;
     private volatile LeaderStart _leaderStart = new(0, 0);
 
-    /// <param name="parts">What was recovered from the disk.</param>
-    /// <param name="settings">Timing and limits.</param>
-    /// <param name="housekeeping">Makes the applier's spare-time work.</param>
-    /// <param name="time">Clock of this member.</param>
-    /// <param name="log">Log of the process.</param>
     public MemberCore(CoreParts parts, CoreSettings settings, Func<MemberCore, IHousekeeping> housekeeping, TimeProvider time, ILogger log)
     {
         _time = time;
@@ -46,7 +41,8 @@ internal sealed class MemberCore : IDisposable
         CatchUps = new FollowerCatchUps(parts.Wal, parts.Entries, State, work => Loop!.Post(work), settings, time, log);
         var node = new RaftNode(settings.ForRaft(identity.MemberId, machine.AppliedIndex, CatchUps), parts.Entries);
         Loop = new RaftLoop(node, State, Pending, settings.TickInterval, time, log) { Stopped = Stopped };
-        // Late answers to an earlier life must not be taken for those of this one, nor another member's: rounds begin at random as well.
+        // Read rounds also start at a random number, so that responses meant for a previous process or another member
+        // are not mistaken for ours.
         Reads = new ReadIndexGate(BitOperations.RotateLeft(settings.FirstRequestId, 32), State, Loop.ReadIndex, settings.Proposals.RequestTimeout, time);
         Writer = new LogWriter(parts.Wal, parts.Entries, Loop.Incoming, Deliver, Loop.Wake, time);
         Housekeeping = housekeeping(this);
@@ -103,19 +99,21 @@ internal sealed class MemberCore : IDisposable
 
     public ReadIndexGate Reads { get; }
 
-    /// <summary>Where the transport hands in what it received.</summary>
+    /// <summary>Receives messages from the peer transport.</summary>
     public PeerInbox Inbox { get; }
 
-    /// <summary>Told on the loop's thread, after the waiting reads were.</summary>
+    /// <summary>
+    /// Called on the Raft loop's thread after a leader change, once the waiting reads have been notified.
+    /// </summary>
     public Action<LeaderChange> LeaderChanged { get; set; } = static _ => { };
 
-    /// <summary>Told on the applier's thread when the first entry of a term is applied.</summary>
+    /// <summary>Called on the applier's thread when the first entry of a term is applied.</summary>
     public Action<ulong> NewTermApplied { get; set; } = static _ => { };
 
-    /// <summary>Asks the other members; null for one that is alone.</summary>
+    /// <summary>The client for non-Raft requests to peers; null without a peer transport.</summary>
     public IPeerClient? Client { get; set; }
 
-    /// <summary>Clients that waited too long, by their own deadline or by this member's limit.</summary>
+    /// <summary>The number of proposals that exceeded the client's deadline or the request timeout.</summary>
     public long ProposalsFailed => _expired + Proposer.Expired;
 
     /// <summary>
@@ -130,7 +128,7 @@ internal sealed class MemberCore : IDisposable
             _stopped.Cancel();
     }
 
-    /// <summary>Ends all waits; after the threads have stopped.</summary>
+    /// <summary>Fails all waits and releases resources. Call after the threads have stopped.</summary>
     public void Dispose()
     {
         EndWaits();
@@ -140,7 +138,7 @@ internal sealed class MemberCore : IDisposable
         _outgoing.Dispose();
     }
 
-    /// <summary>Answers of the log writer: most are for this member itself.</summary>
+    /// <summary>Routes a response from the WAL writer. Most are addressed to this member.</summary>
     private void Deliver(Message message)
     {
         if (message.To == State.MemberId)
@@ -172,8 +170,9 @@ internal sealed class MemberCore : IDisposable
     }
 
     /// <summary>
-    /// What was proposed under an earlier leader and is not applied when the first entry of the new one is, was lost with the old one
-    /// (at best it is passed on once more): its clients need not wait for the end of their time.
+    /// Fails proposals that were made under an earlier leader and are still unapplied at the first entry of the new
+    /// term. They were almost certainly lost (at best they are forwarded again), so their clients need not wait for a
+    /// timeout.
     /// </summary>
     private void OnNewTermApplied(ulong term)
     {
@@ -183,20 +182,23 @@ internal sealed class MemberCore : IDisposable
         NewTermApplied(term);
     }
 
-    /// <summary>A leader that cannot write keeps its place, since it goes on to send heartbeats; others could serve better.</summary>
+    /// <summary>
+    /// Transfers leadership if a WAL write has stalled. Such a leader still sends heartbeats, so it would otherwise
+    /// never be replaced.
+    /// </summary>
     private void HandOverWhenStalled()
     {
         long since = Writer.WritingSince;
         if (since == 0 || !State.IsLeader || Loop.Node.LeadTransferee != 0 || _time.GetElapsedTime(since) < _electionTimeout)
             return;
-        // Only to one whose disk has done what this one's has not: when all stand still nobody is better off.
+        // Transfer only to a member that has persisted more. If all disks are stalled, a transfer does not help.
         if (Leadership.Successor(Loop.Node.Status, mustBeAhead: true) is not { } successor)
             return;
         _log.Warning("the disk has not answered for {Elapsed}; transferring the leadership to {RemotePeerId:x}", _time.GetElapsedTime(since), successor);
         Loop.TransferLeader(successor);
     }
 
-    /// <summary>etcd's three time-outs (etcd-behaviour.md, Time-outs).</summary>
+    /// <summary>Chooses among etcd's three timeout errors (see docs/internals/etcd-semantics.md).</summary>
     private EtcdException WhyLate(long deadline)
     {
         long started = deadline - (long)(_requestTimeout.TotalSeconds * _time.TimestampFrequency);
@@ -223,19 +225,19 @@ internal sealed class MemberCore : IDisposable
     private sealed record LeaderStart(ulong Term, ulong LastProposed);
 }
 
-/// <summary>What a member brought back from its disk.</summary>
-/// <param name="Wal">The write-ahead log, open for writing.</param>
-/// <param name="Entries">Its entries in memory.</param>
-/// <param name="Machine">The state machine at a checkpoint, or empty.</param>
-/// <param name="Configuration">Who votes at that point.</param>
-/// <param name="States">Sends and receives whole states.</param>
+/// <summary>The state that a member recovered from disk.</summary>
+/// <param name="Wal">The WAL, open for writing.</param>
+/// <param name="Entries">The in-memory log entries.</param>
+/// <param name="Machine">The state machine, restored from a checkpoint or empty.</param>
+/// <param name="Configuration">The Raft configuration at that checkpoint.</param>
+/// <param name="States">Captures and receives snapshots.</param>
 internal sealed record CoreParts(
     Wal Wal, EntryLog Entries, StateMachine.StateMachine Machine, ConfState Configuration, IStateStore States);
 
-/// <summary>Timing and limits of the consensus part.</summary>
+/// <summary>Timing settings and limits of the consensus components.</summary>
 internal sealed record CoreSettings
 {
-    /// <summary>Id of the first request: random, of 63 bits, another one at each start.</summary>
+    /// <summary>The first request ID, a 63-bit random number chosen at each startup.</summary>
     public required ulong FirstRequestId { get; init; }
 
     /// <summary>Length of a Raft tick.</summary>
@@ -257,16 +259,16 @@ internal sealed record CoreSettings
 
     public TimeSpan SlowApply { get; init; } = TimeSpan.FromMilliseconds(100);
 
-    /// <summary>Most bytes of one append message.</summary>
+    /// <summary>The maximum size of an append message in bytes.</summary>
     public ulong MessageBytesMax { get; init; } = 1 << 20;
 
-    /// <summary>Most append messages on their way to one member.</summary>
+    /// <summary>The maximum number of in-flight append messages per member.</summary>
     public int InflightMessagesMax { get; init; } = 512;
 
     /// <summary>Memory for log entries above which a follower accepts no more until it has applied some.</summary>
     public long ApplyBacklogBytesMax { get; init; } = long.MaxValue;
 
-    /// <summary>Most payload bytes in the uncommitted tail.</summary>
+    /// <summary>The maximum total payload size of uncommitted entries.</summary>
     public ulong UncommittedBytesMax { get; init; } = 1UL << 30;
 
     /// <summary>How long the WAL is retained for a follower that acknowledges nothing after a snapshot.</summary>
@@ -276,7 +278,7 @@ internal sealed record CoreSettings
     public Action<Action> RunInBackground { get; init; } = static work =>
         Task.Factory.StartNew(work, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
 
-    /// <summary>The settings of the Raft core.</summary>
+    /// <summary>Creates the options for the Raft core.</summary>
     public RaftOptions ForRaft(ulong memberId, ulong applied, IRetainedLog retainedLog) => new()
     {
         RetainedLog = retainedLog,

@@ -6,8 +6,8 @@ using EtcdNet.StateMachine.Errors;
 namespace EtcdNet.Server.Consensus;
 
 /// <summary>
-/// An entry that changes the configuration, judged by the members there are. One that does not fit is still handed to Raft, for nobody: every
-/// member counts the same changes.
+/// A configuration change entry, validated against the current membership. A rejected change is still passed to Raft as
+/// a no-op with node ID 0, so that every member counts the same changes.
 /// </summary>
 internal sealed class MembershipEntry
 {
@@ -30,29 +30,30 @@ internal sealed class MembershipEntry
         After = ConfStateChange.After(configuration, ForRaft);
     }
 
-    /// <summary>Why it is refused; null when it is not.</summary>
+    /// <summary>The reason why the change is rejected, or null if it is valid.</summary>
     public EtcdError? Refusal { get; }
 
-    /// <summary>Who votes afterwards.</summary>
+    /// <summary>The configuration after the change.</summary>
     public ConfState After { get; }
 
-    /// <summary>What Raft has to count.</summary>
+    /// <summary>The change to pass to Raft.</summary>
     public ConfChangeV2 ForRaft { get; }
 
-    /// <summary>The change, if it is one of a single member.</summary>
+    /// <summary>The single-member change, or null for a multi-member change.</summary>
     public Protocol.Raftpb.ConfChange? Single { get; }
 
-    /// <summary>Reads an entry of a type that is not <see cref="EntryType.Normal"/>.</summary>
+    /// <summary>Parses and validates an entry whose type is not <see cref="EntryType.Normal"/>.</summary>
     /// <param name="entry">
-    /// A change of one member, or of several through a joint configuration and the way out of it (Raft paper §6). etcd never proposes the latter.
+    /// A single-member change, or a change that enters or leaves a joint configuration (Raft paper §6). etcd never
+    /// proposes the latter.
     /// </param>
-    /// <param name="members">The members before it.</param>
-    /// <param name="configuration">Who votes before it.</param>
+    /// <param name="members">The membership before the change.</param>
+    /// <param name="configuration">The configuration before the change.</param>
     public static MembershipEntry Read(in Entry entry, MemberStore members, ConfState configuration) => entry.Type == EntryType.ConfChangeV2
         ? new MembershipEntry(entry, ConfChangeCodec.DecodeV2(entry.Data), members, configuration)
         : new MembershipEntry(entry, Protocol.Raftpb.ConfChange.Parser.ParseFrom(entry.Data.Span), members, configuration);
 
-    /// <summary>Changes the members.</summary>
+    /// <summary>Applies the change to the state machine.</summary>
     public void Apply(StateMachine.StateMachine machine)
     {
         byte[] after = ConfStateCodec.Encode(After);

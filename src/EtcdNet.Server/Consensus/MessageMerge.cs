@@ -2,13 +2,16 @@ using EtcdNet.Raft;
 
 namespace EtcdNet.Server.Consensus;
 
-/// <summary>Finds messages that say nothing which a later one to the same member does not say. Raft may lose any message, so these need not be sent.</summary>
+/// <summary>
+/// Finds messages that a later message to the same member makes redundant. Raft tolerates message loss, so they can be
+/// dropped safely.
+/// </summary>
 internal static class MessageMerge
 {
-    // Those that belong together are close to each other.
+    // Related messages are close together, so the search is limited.
     private const int DistanceMax = 8;
 
-    /// <summary>Whether a message can be left out, since one behind it in the list is sent.</summary>
+    /// <summary>Returns whether a later message in the list makes the one at the index redundant.</summary>
     public static bool IsSuperseded(IReadOnlyList<Message> messages, int index)
     {
         Message message = messages[index];
@@ -25,7 +28,7 @@ internal static class MessageMerge
 
     private static bool CanBe(Message message) => message.Type switch
     {
-        // With the newest read all before it are confirmed.
+        // Confirming the newest read also confirms all earlier reads.
         MessageType.Heartbeat => true,
         MessageType.App => message.Entries.Count == 0,
         MessageType.AppResp => !message.Reject,

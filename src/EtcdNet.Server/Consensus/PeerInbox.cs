@@ -4,7 +4,7 @@ using EtcdNet.StateMachine.Cluster;
 
 namespace EtcdNet.Server.Consensus;
 
-/// <summary>Where a transport hands in what it received from the other members, and what became of its sending. Any thread.</summary>
+/// <summary>Receives Raft messages and delivery reports from the peer transport. Thread-safe.</summary>
 internal sealed class PeerInbox : IThreadPoolWorkItem
 {
     private readonly ConsensusState _state;
@@ -22,22 +22,22 @@ internal sealed class PeerInbox : IThreadPoolWorkItem
     /// <summary>Returns whether the applier is so far behind that no more entries should be accepted.</summary>
     public Func<bool> IsApplyBacklogFull { get; init; } = static () => false;
 
-    /// <summary>This member.</summary>
     public ulong MemberId => _state.MemberId;
 
-    /// <summary>Its cluster.</summary>
     public ulong ClusterId => _state.ClusterId;
 
     /// <summary>
-    /// True for a former member: it is told so instead of being heard (etcd answers it 410 Gone). One that is on its way out
-    /// through a joint configuration still has its vote (Raft paper §6).
+    /// Returns whether a member has been removed, in which case its messages are rejected (etcd responds with 410
+    /// Gone). A member that is leaving through a joint configuration still votes (Raft paper §6).
     /// </summary>
     public bool IsRemoved(ulong id) => _members.Removed.Contains(id) && !_state.AppliedConfiguration.VotersOutgoing.Contains(id);
 
-    /// <summary>Takes a message that came from member <paramref name="peer"/>.</summary>
-    /// <param name="peer">Who sent it, as far as the connection proves it.</param>
-    /// <param name="message">Anything but a <see cref="MessageType.Snap"/>, which comes with its state.</param>
-    /// <param name="post">Runs work when the messages that have come together are received; null: nobody knows which those are.</param>
+    /// <summary>Validates and queues a message from a peer.</summary>
+    /// <param name="peer">The sender, as identified by the connection.</param>
+    /// <param name="message">Any message except <see cref="MessageType.Snap"/>, which arrives with its state.</param>
+    /// <param name="post">
+    /// Schedules work to run after the current batch of messages; null if batches are unknown.
+    /// </param>
     public ReceiveResult Receive(ulong peer, Message message, Action<IThreadPoolWorkItem>? post = null)
     {
         if (message.Type == MessageType.Snap)
@@ -72,7 +72,7 @@ internal sealed class PeerInbox : IThreadPoolWorkItem
         }
     }
 
-    /// <summary>Handles what was received.</summary>
+    /// <summary>Runs the Raft loop inline, or wakes it, to process the received messages.</summary>
     public void Execute()
     {
         Volatile.Write(ref _isTurnPosted, 0);
@@ -80,11 +80,13 @@ internal sealed class PeerInbox : IThreadPoolWorkItem
     }
 
     /// <summary>
-    /// Takes a snapshot: reads its state, proves it, and hands both to Raft. Blocks on the stream, so
-    /// call it on a thread of its own. One at a time: <see cref="ReceiveResult.Busy"/> while another one is under way.
+    /// Reads and verifies a snapshot's state, then passes the snapshot to Raft. Blocks on the stream, so call it on a
+    /// dedicated thread. Returns <see cref="ReceiveResult.Busy"/> while another snapshot is in progress.
     /// </summary>
-    /// <exception cref="InvalidDataException">The stream does not hold the state that it should; nothing changed.</exception>
-    /// <exception cref="IOException">The stream broke; nothing changed.</exception>
+    /// <exception cref="InvalidDataException">
+    /// The stream does not contain the announced state. Nothing was changed.
+    /// </exception>
+    /// <exception cref="IOException">Reading the stream failed. Nothing was changed.</exception>
     public ReceiveResult ReceiveSnapshot(ulong peer, Message message, Stream state)
     {
         if (message.Type != MessageType.Snap || message.Snapshot is not { IsEmpty: false } snapshot)
@@ -110,21 +112,21 @@ internal sealed class PeerInbox : IThreadPoolWorkItem
         return ReceiveResult.Stopped;
     }
 
-    /// <summary>A message to that member could not be delivered.</summary>
+    /// <summary>Reports that a message to a peer could not be delivered.</summary>
     public void ReportUnreachable(ulong peer) => _loop.ReportUnreachable(peer);
 
-    /// <summary>That member's process has ended: its connections closed, and it takes no new ones.</summary>
+    /// <summary>Reports that a peer's process has exited: its connections closed, and it refuses new ones.</summary>
     public void ReportGone(ulong peer) => _loop.ReportGone(peer);
 
-    /// <summary>Whether a snapshot has reached that member.</summary>
+    /// <summary>Reports whether a snapshot reached a peer.</summary>
     public void ReportSnapshot(ulong peer, bool ok) => _loop.ReportSnapshot(peer, ok);
 
     private ReceiveResult Validate(ulong peer, Message message)
     {
-        // Only the sender is told: a member that passes on what a former member asked is none itself.
+        // Check only the direct sender. A member that forwards a removed member's request is not itself removed.
         if (IsRemoved(peer))
             return ReceiveResult.Removed;
-        // Requests that were passed on keep the name of who asked first; everything else is said by the sender itself.
+        // Forwarded requests keep the ID of their origin. All other messages must come from the peer itself.
         bool mayBePassedOn = message.Type is MessageType.Prop or MessageType.ReadIndex or MessageType.TransferLeader;
         bool isHonest = message.To == MemberId && !LocalThreads.Contains(message.From) && !MessageTypes.IsLocal(message.Type)
             && message.Responses.Count == 0 && (mayBePassedOn || message.From == peer);
@@ -132,19 +134,19 @@ internal sealed class PeerInbox : IThreadPoolWorkItem
     }
 }
 
-/// <summary>What became of something received.</summary>
+/// <summary>The outcome of receiving a message from a peer.</summary>
 public enum ReceiveResult
 {
     /// <summary>Handed to Raft.</summary>
     Taken,
 
-    /// <summary>The sender is no member any more.</summary>
+    /// <summary>The sender has been removed from the cluster.</summary>
     Removed,
 
-    /// <summary>It is not for this member, not from who it says, or of a kind that members do not send.</summary>
+    /// <summary>The message has the wrong recipient or sender, or a type that peers do not send.</summary>
     Refused,
 
-    /// <summary>Another snapshot is under way.</summary>
+    /// <summary>Another snapshot is in progress.</summary>
     Busy,
 
     /// <summary>This member is stopping.</summary>

@@ -5,12 +5,13 @@ using Google.Protobuf;
 namespace EtcdNet.Server.Consensus;
 
 /// <summary>
-/// A proposal whose client waits. Exactly one party settles it: the one that removes it from <see cref="PendingProposals"/>. Not pooled: a new one lies beside
-/// its request in memory, and an old one that points to new objects costs the garbage collector more.
+/// A proposal whose client is waiting. The thread that removes it from <see cref="PendingProposals"/> must complete it.
+/// Instances are not pooled: a new one is allocated next to its request, and an old object that references gen0 objects
+/// costs the GC more.
 /// </summary>
 internal sealed class PendingProposal : IValueTaskSource<IMessage>
 {
-    // The applier must not run the code of clients.
+    // The applier must not run client continuations.
     private ManualResetValueTaskSourceCore<IMessage> _core = new() { RunContinuationsAsynchronously = true };
     private bool _isCompleted;
 
@@ -29,27 +30,32 @@ internal sealed class PendingProposal : IValueTaskSource<IMessage>
     public ulong Id { get; }
 
     /// <summary>
-    /// The request as every member reads it from the entry, so that this member's applier need not parse it again.
-    /// Null for a configuration change.
+    /// The request as every member parses it from the entry, so that the local applier can skip parsing. Null for a
+    /// configuration change.
     /// </summary>
     public InternalRaftRequest? Request { get; }
 
-    /// <summary>The bytes that were proposed; with the id they prove that an entry is this proposal.</summary>
+    /// <summary>The proposed bytes. Together with the ID, they identify this proposal's entry.</summary>
     public ReadOnlyMemory<byte> Data { get; }
 
-    /// <summary>Who wants to know when the request was applied, or null.</summary>
+    /// <summary>The client to notify of the apply timing, or null.</summary>
     public IProposalClient? Client { get; }
 
-    /// <summary>Where the client is told together with others (<see cref="AnswerBatches"/>); null when it is told alone.</summary>
+    /// <summary>
+    /// Schedules a batched completion (<see cref="AnswerBatches"/>); null if the proposal is completed individually.
+    /// </summary>
     public Action<IThreadPoolWorkItem>? PostAnswer { get; }
 
-    /// <summary>When the wait ends with a time-out, in ticks of the time provider.</summary>
+    /// <summary>The clock timestamp at which the wait times out.</summary>
     public long Deadline { get; }
 
-    /// <summary>The deadline is the client's own, not the limit of this member.</summary>
+    /// <summary>Whether the deadline comes from the client rather than from the member's request timeout.</summary>
     public bool IsClientDeadline { get; }
 
-    /// <summary>The client's code goes on within the call that settles this: for threads of the pool that hold nothing. False from the start.</summary>
+    /// <summary>
+    /// Whether completion runs the client's continuation inline; false by default. Set it only on a thread that holds
+    /// no lock and owns no stage.
+    /// </summary>
     public bool ContinuesHere
     {
         set => _core.RunContinuationsAsynchronously = !value;

@@ -3,7 +3,7 @@ using EtcdNet.StateMachine.Errors;
 
 namespace EtcdNet.Server.Consensus;
 
-/// <summary>The proposals of this member that are not applied yet, by request id.</summary>
+/// <summary>Tracks this member's unapplied proposals by request ID.</summary>
 internal sealed class PendingProposals
 {
     private readonly Lock _gate = new();
@@ -13,11 +13,12 @@ internal sealed class PendingProposals
     private long _bytes;
 
     /// <summary>
-    /// Bytes of what was proposed and is neither applied nor lost, as entries, whether its clients still wait or not. Any thread, without waiting.
+    /// The total entry size of proposals that are neither applied nor lost, including abandoned ones. Any thread may
+    /// read it without blocking.
     /// </summary>
     public long Bytes => Volatile.Read(ref _bytes);
 
-    /// <summary>Number of clients that wait.</summary>
+    /// <summary>The number of waiting clients.</summary>
     public int Count
     {
         get
@@ -27,13 +28,13 @@ internal sealed class PendingProposals
         }
     }
 
-    /// <summary>Registers a wait.</summary>
-    /// <param name="id">Id of the request.</param>
-    /// <param name="request">The request as it was proposed, or null for a configuration change.</param>
-    /// <param name="data">Its bytes.</param>
-    /// <param name="deadline">When the wait ends, in ticks of the clock.</param>
-    /// <param name="isClientDeadline">The client has set it.</param>
-    /// <param name="client">Who waits, or null.</param>
+    /// <summary>Registers a proposal.</summary>
+    /// <param name="id">The request ID.</param>
+    /// <param name="request">The request, or null for a configuration change.</param>
+    /// <param name="data">The serialized request.</param>
+    /// <param name="deadline">The clock timestamp at which the wait times out.</param>
+    /// <param name="isClientDeadline">Whether the client set the deadline.</param>
+    /// <param name="client">The waiting client, or null.</param>
     /// <exception cref="EtcdException">The member is stopping.</exception>
     public PendingProposal Add(
         ulong id, InternalRaftRequest? request, ReadOnlyMemory<byte> data, long deadline,
@@ -50,7 +51,9 @@ internal sealed class PendingProposals
         }
     }
 
-    /// <summary>Takes out a proposal that was not made, and the wait for it; whoever gets that has to settle it.</summary>
+    /// <summary>
+    /// Removes a proposal that was never submitted to Raft. The caller must complete the returned proposal.
+    /// </summary>
     public PendingProposal? Remove(ulong id)
     {
         lock (_gate)
@@ -60,7 +63,10 @@ internal sealed class PendingProposals
         }
     }
 
-    /// <summary>Takes out a wait whose client has gone, though the proposal may still be applied; whoever gets it has to settle it.</summary>
+    /// <summary>
+    /// Marks a proposal as abandoned by its client; it may still be applied. The caller must complete the returned
+    /// proposal.
+    /// </summary>
     public PendingProposal? GiveUp(ulong id)
     {
         lock (_gate)
@@ -68,8 +74,9 @@ internal sealed class PendingProposals
     }
 
     /// <summary>
-    /// Takes out the wait for an entry. Ids do not repeat (<see cref="RequestIdGenerator"/>), but members of other making
-    /// draw them in their own way. So the bytes decide as well, else a member could apply another request than the others do.
+    /// Removes the proposal that matches an entry. Our IDs are unique (<see cref="RequestIdGenerator"/>), but etcd
+    /// members generate theirs differently, so the bytes must match too. Otherwise this member could apply a different
+    /// request than its peers.
     /// </summary>
     public PendingProposal? Remove(ulong id, ReadOnlySpan<byte> entry)
     {
@@ -90,17 +97,17 @@ internal sealed class PendingProposals
             return _byId.ContainsKey(id);
     }
 
-    /// <summary>Ends the waits that have reached the limit of this member. Any thread.</summary>
-    /// <param name="now">Ticks of the clock.</param>
-    /// <param name="error">What a client is told whose wait ends at the given ticks.</param>
+    /// <summary>Fails the proposals that have exceeded the member's request timeout. Any thread.</summary>
+    /// <param name="now">The current clock timestamp.</param>
+    /// <param name="error">Creates the error for a proposal with the given deadline.</param>
     public int Expire(long now, Func<long, Exception> error) =>
         FailAll(pending => !pending.IsClientDeadline && pending.Deadline <= now, TakeGivenUp, pending => error(pending.Deadline));
 
-    /// <summary>Ends the waits of the clients whose own deadline has passed. Any thread.</summary>
+    /// <summary>Fails the proposals whose client deadline has passed. Any thread.</summary>
     public int ExpireClients(long now) =>
         FailAll(pending => pending.IsClientDeadline && pending.Deadline <= now, TakeGivenUp, static _ => EtcdError.DeadlineExceeded.ToException());
 
-    /// <summary>The earliest deadline that a waiting client has set; <see cref="long.MaxValue"/> for none.</summary>
+    /// <summary>Returns the earliest client deadline, or <see cref="long.MaxValue"/> if there is none.</summary>
     public long EarliestClientDeadline()
     {
         long earliest = long.MaxValue;
@@ -115,7 +122,7 @@ internal sealed class PendingProposals
         return earliest;
     }
 
-    /// <summary>Ends the waits for everything that was proposed up to a request id, since it is lost. Any thread.</summary>
+    /// <summary>Fails all proposals up to a request ID, because they are lost. Any thread.</summary>
     public int FailUpTo(ulong id, Exception error)
     {
         lock (_gate)
@@ -123,14 +130,16 @@ internal sealed class PendingProposals
         return FailAll(pending => pending.Id <= id, Take, _ => error);
     }
 
-    /// <summary>Stops counting the bytes of what was given up and will not be applied any more (<see cref="GivenUpProposals.RemoveLost"/>).</summary>
+    /// <summary>
+    /// Stops counting abandoned proposals that can no longer be applied (<see cref="GivenUpProposals.RemoveLost"/>).
+    /// </summary>
     public void ForgetLost(long now, long timeLimit, ulong lastIndex, ulong appliedIndex)
     {
         lock (_gate)
             _bytes -= _givenUp.RemoveLost(now, timeLimit, lastIndex, appliedIndex);
     }
 
-    /// <summary>Ends every wait, and every later one at once.</summary>
+    /// <summary>Fails all current and future proposals with the given error.</summary>
     public void Close(Exception error)
     {
         PendingProposal[] all;

@@ -2,16 +2,19 @@ using System.Threading.Tasks.Sources;
 
 namespace EtcdNet.Server.Consensus;
 
-/// <summary>A client that waits for a read to be confirmed. Whoever removes it from its <see cref="ReadRound"/> tells it.</summary>
+/// <summary>
+/// A read that is waiting for confirmation. The thread that removes it from its <see cref="ReadRound"/> must complete
+/// it.
+/// </summary>
 internal sealed class PendingRead(IWaitingClient client) : IValueTaskSource, IAnswer
 {
-    // Told only by threads that hold nothing.
+    // Continuations run inline, so the completing thread must not hold a lock or own a stage.
     private ManualResetValueTaskSourceCore<bool> _core;
     private bool _isCompleted;
 
     public IWaitingClient Client { get; } = client;
 
-    /// <summary>Why the read cannot be made; null when it can.</summary>
+    /// <summary>The error to fail the read with, or null if it may proceed.</summary>
     public Exception? Error { get; set; }
 
     public ValueTask Task => new(this, _core.Version);

@@ -3,29 +3,32 @@ using EtcdNet.StateMachine.Errors;
 namespace EtcdNet.Server.Consensus;
 
 /// <summary>
-/// Holds proposals back until the requests that have come with them are read (<see cref="IWaitingClient.PostBatch"/>), so that they share a turn of the
-/// loop, a write to the log and a message to each member. Any thread.
+/// Collects proposals until the requests that arrived with them have been read
+/// (<see cref="IWaitingClient.PostBatch"/>), so that they share one Raft loop iteration, one WAL write and one message
+/// per peer. Thread-safe.
 /// </summary>
-/// <param name="loop">Takes several.</param>
-/// <param name="standIn">Takes one; null: nobody does.</param>
-/// <param name="pending">Those who wait for them.</param>
+/// <param name="loop">Receives batches.</param>
+/// <param name="standIn">Receives single proposals; may be null.</param>
+/// <param name="pending">The registered proposals.</param>
 internal sealed class ProposalBatch(RaftLoop loop, StandIn? standIn, PendingProposals pending) : IThreadPoolWorkItem
 {
-    /// <summary>With so many of them the disk could be at work while more are read.</summary>
+    /// <summary>
+    /// A batch of this size is submitted at once, so that the disk works while more requests are read.
+    /// </summary>
     private const int CountMax = 64;
 
     private const int BytesMax = 64 << 10;
 
     private readonly Lock _gate = new();
-    private readonly List<Action<IThreadPoolWorkItem>> _asked = []; // to run this
+    private readonly List<Action<IThreadPoolWorkItem>> _asked = []; // schedulers this batch was posted to
     private List<RaftInput> _waiting = [];
     private List<RaftInput>? _spare;
     private PendingProposal? _last;
     private int _bytes;
 
-    /// <summary>Proposes a request soon.</summary>
-    /// <param name="proposal">Registered already.</param>
-    /// <param name="post">Runs this when the requests that have come together are read.</param>
+    /// <summary>Adds a proposal to the batch.</summary>
+    /// <param name="proposal">A proposal that is already registered.</param>
+    /// <param name="post">Schedules the batch to run after the current requests have been read.</param>
     public void Add(PendingProposal proposal, Action<IThreadPoolWorkItem> post)
     {
         bool isFirst, isFull;
@@ -34,7 +37,7 @@ internal sealed class ProposalBatch(RaftLoop loop, StandIn? standIn, PendingProp
             _waiting.Add(RaftInput.Proposal(proposal.Id, proposal.Data));
             _last = proposal;
             _bytes += proposal.Data.Length;
-            // Of those that are read there: another place may be held up by something that takes long.
+            // Post to each scheduler, because another one may be delayed by slow work.
             isFirst = !_asked.Contains(post);
             if (isFirst)
                 _asked.Add(post);
@@ -46,7 +49,7 @@ internal sealed class ProposalBatch(RaftLoop loop, StandIn? standIn, PendingProp
             post(this);
     }
 
-    /// <summary>Proposes what waits.</summary>
+    /// <summary>Submits the collected proposals.</summary>
     public void Execute()
     {
         List<RaftInput> batch;

@@ -3,10 +3,10 @@ using EtcdNet.StateMachine.Errors;
 
 namespace EtcdNet.Server.Consensus;
 
-/// <summary>What a client is told when its proposal did not get through.</summary>
+/// <summary>Maps failed proposals to client errors.</summary>
 internal static class ProposalErrors
 {
-    /// <summary>The node did not take it.</summary>
+    /// <summary>Returns the error for a proposal that Raft dropped.</summary>
     public static Exception Dropped(ProposeResult result) => result switch
     {
         ProposeResult.DroppedNoLeader => EtcdError.NoLeader.ToException(),

@@ -3,10 +3,7 @@ using EtcdNet.StateMachine.Errors;
 
 namespace EtcdNet.Server.Consensus;
 
-/// <summary>
-/// What the loop was asked to propose and has not handed to the node yet: one batch of the log, however many requests are in it.
-/// Loop's thread.
-/// </summary>
+/// <summary>Holds proposals until the Raft loop passes them to the node as a single batch. Raft loop only.</summary>
 internal sealed class ProposalQueue(RaftNode node, PendingProposals pending)
 {
     private readonly List<ulong> _ids = [];
@@ -16,7 +13,9 @@ internal sealed class ProposalQueue(RaftNode node, PendingProposals pending)
     private ulong _highestProposed;
     private bool _wasHeld;
 
-    /// <summary>Requests up to this id were handed to the node, if they were made at all: none of them waits here.</summary>
+    /// <summary>
+    /// The ID up to which every submitted request has been passed to the node and none is still queued here.
+    /// </summary>
     public ulong LastProposed
     {
         get
@@ -30,10 +29,10 @@ internal sealed class ProposalQueue(RaftNode node, PendingProposals pending)
         }
     }
 
-    /// <summary>The term in which this member leads and may append; 0 for none.</summary>
+    /// <summary>The current term if this member is the leader and may append; otherwise 0.</summary>
     private ulong LedTerm => node.Role == RaftRole.Leader && node.LeadTransferee == 0 ? node.Term : 0;
 
-    /// <summary>Adds a request for whoever leads.</summary>
+    /// <summary>Adds a request that any leader may append.</summary>
     public void Add(ulong id, ReadOnlyMemory<byte> data)
     {
         _ids.Add(id);
@@ -47,11 +46,11 @@ internal sealed class ProposalQueue(RaftNode node, PendingProposals pending)
         Add(id, data);
     }
 
-    /// <summary>Adds a configuration change; id 0 when nobody waits for it.</summary>
+    /// <summary>Adds a configuration change. The ID is 0 if no client is waiting for it.</summary>
     public void AddConfChange(ulong id, EntryType type, ReadOnlyMemory<byte> change) => _confChanges.Add((id, type, change));
 
-    /// <summary>Keeps the requests until there is a leader who takes them.</summary>
-    /// <param name="dropAbandoned">Let go of those whose clients have gone meanwhile.</param>
+    /// <summary>Keeps the requests queued until a leader can accept them.</summary>
+    /// <param name="dropAbandoned">True to drop requests whose clients have stopped waiting.</param>
     public void Hold(bool dropAbandoned)
     {
         if (_requiredTerms.Count != 0)
@@ -61,7 +60,7 @@ internal sealed class ProposalQueue(RaftNode node, PendingProposals pending)
             DropAbandoned();
     }
 
-    /// <summary>Hands everything to the node.</summary>
+    /// <summary>Passes all queued proposals to the node.</summary>
     public void Propose()
     {
         if (_requiredTerms.Count != 0)
@@ -89,7 +88,10 @@ internal sealed class ProposalQueue(RaftNode node, PendingProposals pending)
             pending.Remove(id)?.Fail(ProposalErrors.Dropped(result));
     }
 
-    /// <summary>What is bound to another term than the one in which this member leads must never reach another leader.</summary>
+    /// <summary>
+    /// Fails requests that are bound to a term in which this member does not lead. They must never reach another
+    /// leader.
+    /// </summary>
     private void RefuseOutdated(ulong led)
     {
         RemoveWhere(id =>
@@ -102,7 +104,7 @@ internal sealed class ProposalQueue(RaftNode node, PendingProposals pending)
         _requiredTerms.Clear();
     }
 
-    /// <summary>A proposal whose client has gone while there was no leader need not be made.</summary>
+    /// <summary>Drops proposals whose clients stopped waiting while there was no leader.</summary>
     private void DropAbandoned()
     {
         RemoveWhere(IsAbandoned);
@@ -113,7 +115,7 @@ internal sealed class ProposalQueue(RaftNode node, PendingProposals pending)
     {
         if (pending.Contains(id))
             return false;
-        pending.Remove(id); // its bytes need no room
+        pending.Remove(id); // stop reserving space for it
         return true;
     }
 

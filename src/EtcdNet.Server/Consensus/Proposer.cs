@@ -6,19 +6,21 @@ using Google.Protobuf;
 
 namespace EtcdNet.Server.Consensus;
 
-/// <summary>Limits of proposals; etcd's values.</summary>
+/// <summary>Limits on proposals. The defaults match etcd.</summary>
 public sealed record ProposerLimits
 {
-    /// <summary>Largest entry, bytes (<c>--max-request-bytes</c>).</summary>
+    /// <summary>The maximum entry size in bytes (<c>--max-request-bytes</c>).</summary>
     public int RequestBytesMax { get; init; } = 1_572_864;
 
-    /// <summary>How far applying may lag behind committing before writes are refused.</summary>
+    /// <summary>The number of committed but unapplied entries above which writes are rejected.</summary>
     public ulong CommittedNotAppliedMax { get; init; } = 5000;
 
-    /// <summary>Ends of leases are refused only when applying lags twice as far behind (gate PriorityRequest): they make the store smaller.</summary>
+    /// <summary>
+    /// Whether lease revocations, which shrink the store, tolerate twice the apply lag (feature gate PriorityRequest).
+    /// </summary>
     public bool PriorityRequests { get; init; }
 
-    /// <summary>How far applying may lag behind for this request to be taken.</summary>
+    /// <summary>Returns the maximum apply lag at which the request is accepted.</summary>
     public ulong LagMax(InternalRaftRequest request) =>
         PriorityRequests && request.LeaseRevoke is not null ? 2 * CommittedNotAppliedMax : CommittedNotAppliedMax;
 
@@ -26,7 +28,9 @@ public sealed record ProposerLimits
     public TimeSpan RequestTimeout { get; init; } = TimeSpan.FromSeconds(7);
 }
 
-/// <summary>Turns a request into an entry, hands it to the loop, and lets the client wait for the applier.</summary>
+/// <summary>
+/// Encodes requests as entries and submits them to the Raft loop. The applier completes the returned tasks.
+/// </summary>
 internal sealed class Proposer : IProposer, IDisposable
 {
     private readonly ConsensusState _state;
@@ -56,7 +60,7 @@ internal sealed class Proposer : IProposer, IDisposable
         _deadlines = new ClientDeadlines(time, ExpireClients);
     }
 
-    /// <summary>Clients whose deadline has passed before their write was applied.</summary>
+    /// <summary>The number of writes whose client deadline passed before they were applied.</summary>
     public long Expired => Volatile.Read(ref _expired);
 
     /// <inheritdoc/>
@@ -112,10 +116,12 @@ internal sealed class Proposer : IProposer, IDisposable
     }
 
     /// <summary>
-    /// Proposes a change of one member (its id is filled in here) and returns when this member has applied it; the answer
-    /// is the change. A change that Raft ignores, as another one is pending, is never answered and times out, like etcd's.
+    /// Assigns an ID to a single-member change, proposes it, and returns it once it is applied locally. If Raft ignores
+    /// it because another change is pending, the call times out, as in etcd.
     /// </summary>
-    /// <exception cref="StateMachine.Errors.EtcdException">The state machine refused it, or as <see cref="ProposeAsync"/>.</exception>
+    /// <exception cref="StateMachine.Errors.EtcdException">
+    /// The state machine rejected the change, or any error of <see cref="ProposeAsync"/>.
+    /// </exception>
     public ValueTask<IMessage> ProposeConfChangeAsync(ConfChange change, CancellationToken cancellation)
     {
         ulong id = _ids.Next();
@@ -130,7 +136,7 @@ internal sealed class Proposer : IProposer, IDisposable
     /// <inheritdoc/>
     public void Dispose() => _deadlines.Dispose();
 
-    /// <summary>The client's deadline, or the limit of this member when that is earlier.</summary>
+    /// <summary>Returns the earlier of the client's deadline and the member's request timeout.</summary>
     private (long Deadline, bool IsClients) DeadlineOf(IProposalClient? client)
     {
         long now = _time.GetTimestamp();

@@ -4,7 +4,7 @@ using Serilog.Events;
 
 namespace EtcdNet.Server.Consensus;
 
-/// <summary>Writes the log lines of the Raft core to the log of the process.</summary>
+/// <summary>Forwards the Raft core's log messages to the process log.</summary>
 internal sealed class RaftLogAdapter(ILogger log) : IRaftLogger
 {
     private readonly ILogger _log = log.ForContext<RaftNode>();
@@ -15,8 +15,8 @@ internal sealed class RaftLogAdapter(ILogger log) : IRaftLogger
 
     private static LogEventLevel ToSerilog(RaftLogLevel level) => level switch
     {
-        // The core tells every step of an election, and with storage writes in flight something in nearly every batch.
-        // What an operator needs of it, the loop says in its own words.
+        // At info level the core logs every election step and, with writes in flight, nearly every batch. The Raft loop
+        // logs the events that operators need.
         RaftLogLevel.Debug or RaftLogLevel.Info => LogEventLevel.Debug,
         RaftLogLevel.Warn => LogEventLevel.Warning,
         _ => LogEventLevel.Error,

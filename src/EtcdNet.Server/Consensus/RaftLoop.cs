@@ -6,11 +6,11 @@ using Serilog;
 namespace EtcdNet.Server.Consensus;
 
 /// <summary>
-/// The only owner of the <see cref="RaftNode"/>. Takes everything that waits (proposals, messages, reads, finished
-/// storage work, time), steps the node, and passes on what the node wants done: writes to the <see cref="LogWriter"/>,
-/// committed entries to the <see cref="Applier"/>, messages to the peers. Does no IO itself, so a slow disk never
-/// keeps it from answering a heartbeat. A thread drives it through <see cref="Run"/>, a simulator through
-/// <see cref="RunOnce"/>; while the thread sleeps a <see cref="StandIn"/> may have a turn.
+/// Owns and drives the <see cref="RaftNode"/>. Each iteration feeds it all queued input (proposals, messages, reads,
+/// storage responses and ticks) and routes its output: writes to the <see cref="LogWriter"/>, committed entries to the
+/// <see cref="Applier"/>, and messages to peers. The loop does no I/O, so a slow disk never delays heartbeats. A thread
+/// drives it with <see cref="Run"/> and a simulator with <see cref="RunOnce"/>. While the thread sleeps, the
+/// <see cref="StandIn"/> may run an iteration.
 /// </summary>
 public sealed class RaftLoop
 {
@@ -19,7 +19,7 @@ public sealed class RaftLoop
     private readonly TimeProvider _time;
     private readonly ILogger _log;
     private readonly TimeSpan _tickInterval;
-    // More than one client sends: the thread is worth waking.
+    // More items than this indicate several clients, which justifies waking the loop's thread.
     private const int StandInItemsMax = 8;
     private const int ReadContextBytes = 3 * sizeof(ulong);
 
@@ -57,28 +57,28 @@ public sealed class RaftLoop
         };
     }
 
-    /// <summary>The thread that may do turns in place of this one's; set before the loop runs.</summary>
+    /// <summary>Sets the thread that may run this stage inline. Set before the loop runs.</summary>
     internal StandInThread? StandIn
     {
         set => _inbox.StandIn = value;
     }
 
-    /// <summary>Takes the writes of the node; set before the loop runs.</summary>
+    /// <summary>Receives the node's WAL writes. Set before the loop runs.</summary>
     internal Action<Message> AppendWork { get; set; } = static _ => throw new InvalidOperationException("no log writer");
 
-    /// <summary>Takes the committed entries; set before the loop runs.</summary>
+    /// <summary>Receives committed entries. Set before the loop runs.</summary>
     internal Action<Message> ApplyWork { get; set; } = static _ => throw new InvalidOperationException("no applier");
 
-    /// <summary>Takes confirmed reads: round and index; set before the loop runs.</summary>
+    /// <summary>Receives the round number and index of each confirmed read. Set before the loop runs.</summary>
     internal Action<ulong, ulong> ReadConfirmed { get; set; } = static (_, _) => { };
 
     /// <summary>Carries messages to other members.</summary>
     internal IPeerTransport Transport { get; set; } = new NoPeers();
 
-    /// <summary>States of other members on their way in.</summary>
+    /// <summary>Tracks the snapshot that is being received.</summary>
     internal IncomingSnapshots Incoming { get; } = new();
 
-    /// <summary>States of this member on their way out; set before the loop runs.</summary>
+    /// <summary>Provides snapshots for peers. Set before the loop runs.</summary>
     internal OutgoingSnapshots? Outgoing { get; set; }
 
     /// <summary>Called on the loop's thread with the receiver of each snapshot, before it is sent.</summary>
@@ -93,18 +93,18 @@ public sealed class RaftLoop
     /// <summary>Called on the loop's thread once a tick.</summary>
     internal Action Ticked { get; set; } = static () => { };
 
-    /// <summary>Requests up to this id were handed to the node; none of them is held here. Loop's thread.</summary>
+    /// <summary>The ID up to which all requests have been passed to the node. Read only on the loop's thread.</summary>
     internal ulong LastProposed => _proposals.LastProposed;
 
-    /// <summary>The core, to be looked at between two calls of <see cref="RunOnce"/>.</summary>
+    /// <summary>The Raft node. Access it only between calls of <see cref="RunOnce"/>.</summary>
     internal RaftNode Node => _node;
 
     /// <summary>Queues a proposal. False when the loop has stopped.</summary>
     internal bool Propose(ulong id, ReadOnlyMemory<byte> data) => _inbox.Post(RaftInput.Proposal(id, data), Urgency.Soon);
 
     /// <summary>
-    /// Queues proposals that were made together, and has a turn in place of the loop's thread if that sleeps: for threads that hold nothing. False when the
-    /// loop has stopped.
+    /// Queues a batch of proposals and runs the loop inline if it is asleep. The caller must not hold a lock or own a
+    /// stage. Returns false if the loop has stopped.
     /// </summary>
     internal bool ProposeHere(List<RaftInput> proposals)
     {
@@ -114,27 +114,38 @@ public sealed class RaftLoop
         return isTaken;
     }
 
-    /// <summary>As <see cref="Step"/>, but a loop that would have been woken is left to the caller (<see cref="StandInWhenDue"/>).</summary>
+    /// <summary>
+    /// Queues a message like <see cref="Step"/>, but without waking the loop. The caller must call
+    /// <see cref="StandInWhenDue"/> if needed.
+    /// </summary>
     internal bool StepQuietly(Message message, out bool wouldWake) => _inbox.PostQuietly(RaftInput.Message(message), Urgency.Now, out wouldWake);
 
-    /// <summary>Has a turn in place of the loop's thread if that sleeps and should not: for threads that hold nothing.</summary>
+    /// <summary>
+    /// Runs the loop inline if it is asleep and has work. The caller must not hold a lock or own a stage.
+    /// </summary>
     internal void StandInWhenDue() => _inbox.TryStandIn(ref _batch, _isRoutine, _turn);
 
-    /// <summary>As <see cref="Propose(ulong, ReadOnlyMemory{byte})"/>, but a loop that would have been woken is left to the caller.</summary>
+    /// <summary>
+    /// Queues a proposal like <see cref="Propose(ulong, ReadOnlyMemory{byte})"/>, but only reports whether the loop
+    /// needs waking.
+    /// </summary>
     internal bool ProposeQuietly(ulong id, ReadOnlyMemory<byte> data, out bool wouldWake) =>
         _inbox.PostQuietly(RaftInput.Proposal(id, data), Urgency.Soon, out wouldWake);
 
-    /// <summary>Queues a proposal that is made only if this member leads in a term, and refused with NotLeader otherwise. False when the loop has stopped.</summary>
+    /// <summary>
+    /// Queues a proposal that fails with NotLeader unless this member leads in the given term. Returns false if the
+    /// loop has stopped.
+    /// </summary>
     internal bool ProposeAsLeader(ulong id, ReadOnlyMemory<byte> data, ulong term) =>
         _inbox.Post(RaftInput.LeaderProposal(id, data, term), Urgency.Soon);
 
     /// <summary>Queues the proposal of a configuration change, in encoded form. False when the loop has stopped.</summary>
     internal bool ProposeConfChange(ulong id, EntryType type, ReadOnlyMemory<byte> change) => _inbox.Post(RaftInput.ConfChange(id, type, change));
 
-    /// <summary>Asks the leader, which may be this member, to hand over; nothing happens when it cannot.</summary>
+    /// <summary>Asks the leader, which may be this member, to transfer leadership. Does nothing if it cannot.</summary>
     internal bool TransferLeader(ulong to) => _inbox.Post(RaftInput.Transfer(to));
 
-    /// <summary>Looks at the node on the loop's thread.</summary>
+    /// <summary>Runs a function that reads the node on the loop's thread.</summary>
     /// <exception cref="StateMachine.Errors.EtcdException">Stopped.</exception>
     internal Task<T> InspectAsync<T>(Func<RaftNode, T> look, CancellationToken cancellation) =>
         StageCall.RunAsync(work => Post(_ => work()), () => look(_node), null, Stopped, cancellation);
@@ -145,58 +156,65 @@ public sealed class RaftLoop
     /// <summary>Reports that a message to a peer was not delivered.</summary>
     internal bool ReportUnreachable(ulong peer) => _inbox.Post(RaftInput.Unreachable(peer));
 
-    /// <summary>Reports that a peer's process has ended.</summary>
+    /// <summary>Reports that a peer's process has exited.</summary>
     internal bool ReportGone(ulong peer) => _inbox.Post(RaftInput.Gone(peer));
 
-    /// <summary>Reports how sending a snapshot went.</summary>
+    /// <summary>Reports the outcome of sending a snapshot.</summary>
     internal bool ReportSnapshot(ulong peer, bool ok) => _inbox.Post(RaftInput.SnapshotSent(peer, ok));
 
-    /// <summary>Queues a message of a peer or of this member's storage threads.</summary>
+    /// <summary>Queues a message from a peer or a local storage stage.</summary>
     public bool Step(Message message) => _inbox.Post(RaftInput.Message(message));
 
-    /// <summary>Queues a message that may wait until the loop is awake for something else, a tick at the latest.</summary>
+    /// <summary>Queues a message without waking the loop. It is processed at the next tick at the latest.</summary>
     internal bool StepLazily(Message message) => _inbox.Post(RaftInput.Message(message), Urgency.Lazy);
 
-    /// <summary>Makes the loop look at what was queued lazily.</summary>
+    /// <summary>Wakes the loop to process lazily queued messages.</summary>
     internal void Wake() => _inbox.Wake();
 
     /// <summary>Queues the confirmation of a read round.</summary>
     internal bool ReadIndex(ulong round) => _inbox.Post(RaftInput.ReadIndex(round));
 
-    /// <summary>Reports a configuration change that the applier has applied; before the apply is reported as done.</summary>
+    /// <summary>Reports an applied configuration change. Call before reporting its entry as applied.</summary>
     internal bool ConfChangeApplied(ConfChangeV2 change) => _inbox.Post(RaftInput.ConfChangeApplied(change));
 
-    /// <summary>Lets time pass for a member that knows no leader (<see cref="FirstElection"/>).</summary>
+    /// <summary>Advances the election timer if no leader is known (<see cref="FirstElection"/>).</summary>
     internal void AdvanceElection(int ticks) => _inbox.Post(RaftInput.Run(node => FirstElection.Advance(node, ticks)));
 
-    /// <summary>Reports that everything committed before the start is applied: a member that is alone may lead at once.</summary>
+    /// <summary>
+    /// Reports that all entries committed before startup are applied, so a sole voter may campaign at once.
+    /// </summary>
     internal bool CaughtUp() => _inbox.Post(RaftInput.CaughtUp());
 
-    /// <summary>Works until <see cref="Stop"/>.</summary>
+    /// <summary>Runs the loop until <see cref="Stop"/> is called.</summary>
     public void Run()
     {
-        // What was committed before the start waits in the node, and nothing wakes the loop for it.
+        // Run once first: entries committed before startup are ready in the node, and nothing wakes the loop for them.
         do
             RunOnce();
         while (_inbox.Wait(UntilNextTick(), WakesAt));
     }
 
-    /// <summary>One round in place of the loop's thread if that sleeps and little waits; time passes on that thread only.</summary>
+    /// <summary>
+    /// Runs one iteration inline if the loop is asleep and has little work. Only the loop's own thread ticks.
+    /// </summary>
     internal StandInTurn TryStandIn() => _inbox.TryStandIn(ref _batch, _isLittle, _turn);
 
     /// <summary>
-    /// As <see cref="Wake"/>, for the log writer when it has nothing to write before the loop has worked: it does one round itself if the loop's thread sleeps,
-    /// and saves waking it and being woken. What else there is, as an election, stays with the loop's thread.
+    /// Like <see cref="Wake"/>, but runs one iteration inline if the loop is asleep. The WAL writer calls this when it
+    /// is idle, which saves two wake-ups. Non-routine work, such as an election, stays on the loop's thread.
     /// </summary>
     internal void WakeOrStandIn() => _inbox.TryStandIn(ref _batch, _isRoutine, _turn, Urgency.Now);
 
-    /// <summary>Wakes the loop's thread for what a stand-in has left.</summary>
+    /// <summary>Wakes the loop if the inline write path has left work for it.</summary>
     internal bool WakeWhenDue() => _inbox.WakeWhenDue();
 
-    /// <summary>Ends <see cref="Run"/> after what is queued.</summary>
+    /// <summary>Makes <see cref="Run"/> return after it has processed the queue.</summary>
     public void Stop() => _inbox.Close();
 
-    /// <summary>One round: time, everything that waits, everything that follows from it. False when there was nothing to do.</summary>
+    /// <summary>
+    /// Ticks if due, then processes all queued input and the resulting output. Returns false if there was nothing to
+    /// do.
+    /// </summary>
     public bool RunOnce()
     {
         bool ticked = TickWhenDue();
@@ -217,7 +235,10 @@ public sealed class RaftLoop
         DropUnwantedSnapshot();
     }
 
-    /// <summary>What requests bring here all the time, on this member or another. It changes neither term nor leader, and so may be done by any thread.</summary>
+    /// <summary>
+    /// Returns whether an input is ordinary request traffic. Such input changes neither the term nor the leader, so any
+    /// thread may process it inline.
+    /// </summary>
     private bool IsRoutine(RaftInput input) => input.Kind is RaftInputKind.Proposal or RaftInputKind.ReadIndex
         || (input is { Kind: RaftInputKind.Message, Subject: Message message } && message.Type switch
         {
@@ -229,9 +250,9 @@ public sealed class RaftLoop
         });
 
     /// <summary>
-    /// The log is being written, and nobody but the log waits for entries: a proposal could not be written before that is
-    /// done, which wakes the loop, so it is not worth a wake-up of its own, and more of them share the next write. With
-    /// other voters each proposal leaves at once, since those write at the same time.
+    /// Whether a WAL write is in flight on the only voter. New proposals must wait for that write, whose completion
+    /// wakes the loop, so they need no wake-up and can share the next write. With other voters, proposals are sent
+    /// immediately, because those voters write in parallel.
     /// </summary>
     private bool WritesAlone => _writes > 0 && _state.IsOnlyVoter;
 
@@ -243,7 +264,7 @@ public sealed class RaftLoop
         return left > TimeSpan.Zero ? left : TimeSpan.Zero;
     }
 
-    /// <summary>Times that the others had to wait for this leader's heartbeat for more than two intervals.</summary>
+    /// <summary>The number of times that this leader's heartbeat came after more than two intervals.</summary>
     public long LateHeartbeats { get; private set; }
 
     private bool TickWhenDue()
@@ -251,12 +272,12 @@ public sealed class RaftLoop
         TimeSpan elapsed = _time.GetElapsedTime(_lastTick);
         if (elapsed < _tickInterval)
             return false;
-        // A loop that was held up must not make up for lost time: each missed tick would bring an election nearer
-        // although the messages that would have prevented it still wait in the inbox.
+        // Do not make up for missed ticks. They could trigger an election while the messages that would prevent it are
+        // still in the inbox.
         _lastTick = _time.GetTimestamp();
         if (elapsed > _tickInterval * 2 && _state.IsLeader && !_state.LeadsAlone)
             LateHeartbeats++;
-        // Before the first tick the process was starting.
+        // A delay before the first tick is only startup time.
         if (elapsed > _tickInterval * 5 && _hasTicked)
             _log.Warning("raft loop stalled for {Elapsed} (overloaded CPU?)", elapsed);
         _hasTicked = true;
@@ -321,7 +342,9 @@ public sealed class RaftLoop
         }
     }
 
-    /// <summary>A cluster of one need not wait for an election timeout: nobody else can lead.</summary>
+    /// <summary>
+    /// Campaigns at once if this member is the only voter, because no other member can become leader.
+    /// </summary>
     private void CampaignWhenAlone()
     {
         if (_campaignWhenAlone && _node.Leader == 0 && _state.IsOnlyVoter)
@@ -330,8 +353,8 @@ public sealed class RaftLoop
 
     private void ProposeCollected(bool ticked)
     {
-        // Without a leader the clients wait for one until their time is over, as etcd's do; so they do while one hands over, who would
-        // refuse them.
+        // As in etcd, proposals wait for a leader until they time out. They also wait during a leadership transfer,
+        // when the leader would drop them.
         if (_node.Leader == 0 || IsHandingOver)
         {
             _proposals.Hold(dropAbandoned: ticked);
@@ -343,7 +366,9 @@ public sealed class RaftLoop
         _proposals.Propose();
     }
 
-    /// <summary>This member leads, and waits for another one to take over: it must not append any more (Raft thesis §3.10).</summary>
+    /// <summary>
+    /// Whether this leader is transferring leadership and must not append entries (Raft thesis §3.10).
+    /// </summary>
     private bool IsHandingOver => _node.LeadTransferee != 0 && _node.Role == RaftRole.Leader;
 
     private void ProcessReady(Ready ready)
@@ -388,7 +413,7 @@ public sealed class RaftLoop
         Transport.SendSnapshot(message, Outgoing!.Take(snapshot));
     }
 
-    /// <summary>An answer to what this member did not ask is of no interest, whoever sent it.</summary>
+    /// <summary>Confirms a read round. Responses to requests that this member did not send are ignored.</summary>
     private void ConfirmRead(ReadState read)
     {
         ReadOnlySpan<byte> context = read.Context.Span;
@@ -397,8 +422,9 @@ public sealed class RaftLoop
     }
 
     /// <summary>
-    /// A read is named by member and round: the leader must not take those of two members for one. Each try has a name of its own, for leaders that put it
-    /// into their heartbeats: they would take a late answer to the first try for one to the second.
+    /// Builds a ReadIndex context from the member ID, the round and an attempt counter. The ID separates the reads of
+    /// different members. The counter is for leaders that put the context in heartbeats, which could mistake a late
+    /// response to one attempt for a response to the next.
     /// </summary>
     private byte[] ReadContext(ulong round)
     {
@@ -409,7 +435,10 @@ public sealed class RaftLoop
         return context;
     }
 
-    /// <summary>Raft does not say that it ignores a snapshot; it did when the snapshot neither came out nor is held back.</summary>
+    /// <summary>
+    /// Discards a snapshot that Raft ignored. Raft does not report this, so it is inferred when the snapshot was
+    /// neither returned in a Ready nor is still held.
+    /// </summary>
     private void DropUnwantedSnapshot()
     {
         if (!_snapshotUnderJudgement || _node.HoldsSnapshot)
@@ -419,7 +448,7 @@ public sealed class RaftLoop
             _log.Information("ignored a snapshot at index {Index}: this member already has that state", unwanted.Index);
     }
 
-    /// <summary>A new term without a leader, or a leader that stays, is no news.</summary>
+    /// <summary>Logs a leader change. A new term with the same leader, or still without one, is not logged.</summary>
     private void LogLeader(LeaderChange change)
     {
         if (change.Leader == change.OldLeader)
