@@ -11,15 +11,15 @@ using Serilog;
 namespace EtcdNet.Server;
 
 /// <summary>
-/// The writer's spare-time work, a few milliseconds at a time between batches: releasing what a compaction killed, taking
-/// its space back, making checkpoints, and letting go of log entries that nobody will ask for.
+/// Runs maintenance on the applier's thread between batches, a few milliseconds at a time. It removes compacted
+/// revisions, reclaims their space, starts checkpoints, and trims the in-memory log.
 /// </summary>
 internal sealed class Housekeeping : IHousekeeping
 {
     // Under a small quota, dead space of 1/16 of the quota is already collected.
     private const int QuotaShare = 16;
 
-    // Each may have to come from the disk.
+    // Kept small, because each record may need a disk read.
     private const int RecordsPerStep = 20;
 
     private const double NearQuotaFraction = 0.75;
@@ -28,7 +28,7 @@ internal sealed class Housekeeping : IHousekeeping
     private const int UnitsPerWrite = 4;
     private const int RequiredUnitsMax = 50_000;
 
-    // Removing a file of the log takes some tens of milliseconds.
+    // Deleting a WAL segment takes tens of milliseconds.
     private static readonly TimeSpan s_releaseCheck = TimeSpan.FromMilliseconds(10);
 
     private readonly MemberStorage _storage;
@@ -45,11 +45,11 @@ internal sealed class Housekeeping : IHousekeeping
     private readonly SlicePace _pace = new();
     private ulong _appliedAtSlice;
 
-    /// <param name="storage">What is kept in order; its writer calls.</param>
-    /// <param name="options">When a checkpoint is due.</param>
-    /// <param name="core">Whose log writer is told which entries no checkpoint needs any more.</param>
-    /// <param name="checkpointed">Told of each checkpoint.</param>
-    /// <param name="log">Log of the process.</param>
+    /// <param name="storage">The storage to maintain.</param>
+    /// <param name="options">The checkpoint and collection settings.</param>
+    /// <param name="core">Provides the applier, and the WAL writer that releases segments after a checkpoint.</param>
+    /// <param name="checkpointed">Called for each checkpoint.</param>
+    /// <param name="log">The process log.</param>
     public Housekeeping(
         MemberStorage storage, MemberOptions options, MemberCore core, Action<CheckpointResult> checkpointed, ILogger log)
     {
@@ -68,23 +68,27 @@ internal sealed class Housekeeping : IHousekeeping
             storage, core, _collector, options.CheckpointAfterBytes, checkpointed, _log);
     }
 
-    /// <summary>Called when keys were put since the last call, whoever proposed them.</summary>
+    /// <summary>Called when keys have been put since the last call, whichever member proposed them.</summary>
     public Action StoreGrew { get; set; } = static () => { };
 
     /// <summary>Returns the used fraction of the fuller quota.</summary>
     public Func<double> UsedQuota { get; set; } = static () => 0;
 
-    /// <summary>Told how long each slice of a compaction held up the applier, and whether it was the last one.</summary>
+    /// <summary>Called with the duration of each compaction slice, and whether it was the last one.</summary>
     public Action<TimeSpan, bool> Compacted { get; set; } = static (_, _) => { };
 
-    /// <summary>Told how long each defragmentation took.</summary>
+    /// <summary>Called with the duration of each defragmentation.</summary>
     public Action<TimeSpan> Defragmented { get; set; } = static _ => { };
 
     /// <summary>The store is being defragmented. Any thread.</summary>
     public bool IsDefragmenting => Volatile.Read(ref _defragmentation) is not null;
 
-    /// <summary>Collection, a checkpoint or the removal of log files is about to free disk space. Any thread.</summary>
-    /// <remarks>Asked in the order in which one leads to the next, so that no step falls between two questions.</remarks>
+    /// <summary>
+    /// Whether collection, a checkpoint or the deletion of WAL segments is about to free disk space. Any thread.
+    /// </summary>
+    /// <remarks>
+    /// The steps are checked in the order in which they occur, so a transition between two is not missed.
+    /// </remarks>
     public bool IsMakingRoom =>
         _collector.IsCollecting || IsCheckpointDue || _checkpoints.IsRunning || _core.Writer.IsReleasing;
 
@@ -109,9 +113,9 @@ internal sealed class Housekeeping : IHousekeeping
         _collector.Observe();
         _storage.CloseRetired();
         TellOfGrowth();
-        // Who writes would soon have to wait for what it gives back.
+        // When space is low, writes will soon depend on the space that the checkpoint releases.
         _storage.Checkpointer.IsUrgent = !_collector.HasAmpleRoom;
-        // A snapshot on its way to another member needs its records.
+        // A snapshot that is being sent to a peer pins its records.
         bool isPinned = _storage.IsPinned;
         if (isPinned || _defragmentation is not null)
             _collector.Pause();
@@ -122,10 +126,10 @@ internal sealed class Housekeeping : IHousekeeping
     }
 
     /// <summary>
-    /// Applier's thread: goes through the whole store once and takes back what is dead, however little it is. Completes when
-    /// that is done; reads and writes go on meanwhile. Who asks while it goes on shares it.
+    /// Reclaims all dead space in one pass over the store, while reads and writes continue. Concurrent calls share the
+    /// pass. Call on the applier's thread.
     /// </summary>
-    /// <exception cref="EtcdException">By the task: the disk is too full, or the member stops.</exception>
+    /// <exception cref="EtcdException">The task fails if the disk is too full or the member stops.</exception>
     public Task DefragmentAsync() =>
         (_defragmentation ??= new Defragmentation(_collector, _pace, _checkpoints.TryBegin)).Done;
 
@@ -137,7 +141,9 @@ internal sealed class Housekeeping : IHousekeeping
         _checkpoints.Finish();
     }
 
-    /// <summary>After the applier's thread has ended without <see cref="Finish"/>: returns when nothing is read in the background any more.</summary>
+    /// <summary>
+    /// Waits for background reads to stop. Call if the applier's thread has exited without <see cref="Finish"/>.
+    /// </summary>
     public void Abandon()
     {
         _defragmentation?.Abandon();
@@ -149,7 +155,7 @@ internal sealed class Housekeeping : IHousekeeping
 
     private bool IsBehind => _collector.IsBehind || (_storage.Machine.Compactor.HasWork && IsNearQuota);
 
-    // From here on, compaction must keep pace with writes.
+    // Near a quota, compaction must keep pace with writes.
     private bool IsNearQuota => UsedQuota() >= NearQuotaFraction;
 
     private bool WorkASlice()
@@ -159,7 +165,7 @@ internal sealed class Housekeeping : IHousekeeping
         if (!worked)
             return false;
         ulong applied = _storage.Machine.ConsistentIndex;
-        // Who writes would soon have to wait for room instead.
+        // Do not yield when space is low, because writes would soon have to wait for space instead.
         _pace.End(yields: applied != _appliedAtSlice && _collector.HasAmpleRoom && !IsBehind);
         _appliedAtSlice = applied;
         return true;
@@ -168,11 +174,11 @@ internal sealed class Housekeeping : IHousekeeping
     // A defragmentation starts the checkpoints that release its space itself.
     private bool IsCheckpointDue => _checkpoints.IsDueForLog || (!IsDefragmenting && _checkpoints.IsDueForStore);
 
-    // A compaction that was asked for before is part of it.
+    // Earlier compactions finish first, so that the defragmentation reclaims their space.
     private bool MayDefragment =>
         _defragmentation is not null && !_checkpoints.IsRunning && !_hasher.IsBusy && !AwaitsRelease;
 
-    // The files of the log that the last checkpoint let go of may be the very room that is missing.
+    // The WAL segments released by the last checkpoint may free the space that is needed.
     private bool AwaitsRelease => _defragmentation is not null && _core.Writer.IsReleasing && !_collector.MayMove;
 
     private bool Defragment(Defragmentation pass)
@@ -225,6 +231,6 @@ internal sealed class Housekeeping : IHousekeeping
         return true;
     }
 
-    // Within a pass of the compactor the index says less than a checkpoint counts. There is time between two passes.
+    // During a compaction pass the index omits records that a checkpoint still counts, so collect only between passes.
     private bool Collect() => !_storage.Machine.Compactor.IsRunning && _collector.CollectIfWorthwhile(_pace);
 }

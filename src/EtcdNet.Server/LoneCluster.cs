@@ -8,14 +8,16 @@ using Serilog;
 namespace EtcdNet.Server;
 
 /// <summary>
-/// Makes a cluster of one out of the data of a member whose others are lost for good (<c>--force-new-cluster</c>): the log gets
-/// committed entries that remove them. What this member had not known to be committed is kept, since it may have been acknowledged
-/// (etcd drops it).
+/// Turns a member whose peers are permanently lost into a single-member cluster (<c>--force-new-cluster</c>), by
+/// appending committed entries that remove them. Unlike etcd, it keeps entries that were not known to be committed,
+/// because they may have been acknowledged.
 /// </summary>
 internal static class LoneCluster
 {
-    /// <summary>Writes those entries; gives the log with them.</summary>
-    /// <exception cref="DataDirectoryException">This member is none any more, or a change of several members is under way.</exception>
+    /// <summary>Writes the entries that remove the peers, and returns the resulting log.</summary>
+    /// <exception cref="DataDirectoryException">
+    /// This member was removed, or a multi-member change is in progress.
+    /// </exception>
     public static EntryLog Make(MemberFiles store, StateMachine.StateMachine machine, ConfState configuration, MemberOptions options, ILogger log)
     {
         ulong self = store.Wal.Metadata.MemberId;
@@ -38,7 +40,7 @@ internal static class LoneCluster
         void Add(ConfChange change) => entries.Add(new Entry(EntryType.ConfChange, term, ++index, ConfChangeCodec.Encode(change)));
     }
 
-    /// <summary>Who the members are at the end of the log.</summary>
+    /// <summary>Returns the voters and learners at the end of the log.</summary>
     private static (SortedSet<ulong> Voters, SortedSet<ulong> Learners) After(ConfState configuration, MemberFiles store, StateMachine.StateMachine machine)
     {
         if (configuration.VotersOutgoing.Count > 0 || store.Contents.Entries.Any(static entry => entry.Type == EntryType.ConfChangeV2))

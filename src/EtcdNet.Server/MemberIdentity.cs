@@ -5,10 +5,14 @@ using EtcdNet.Storage.WriteAhead;
 
 namespace EtcdNet.Server;
 
-/// <summary>Which member of which cluster a data directory belongs to, and how a new cluster begins.</summary>
+/// <summary>
+/// Computes the member and cluster IDs of a new data directory, and the first entries of a new cluster.
+/// </summary>
 internal static class MemberIdentity
 {
-    /// <summary>Ids of this member in a new cluster, as etcd computes them, or of one that joins.</summary>
+    /// <summary>
+    /// Returns the IDs assigned to a joining member, or computes those of a new cluster as etcd does.
+    /// </summary>
     public static WalMetadata Of(MemberOptions options)
     {
         if (options.Joins is { } joins)
@@ -18,8 +22,8 @@ internal static class MemberIdentity
     }
 
     /// <summary>
-    /// The first entries of a new cluster: its members are added. They count as committed from the start, since every
-    /// member writes the same (surface section 5.6).
+    /// Returns the bootstrap entries, which add the initial members. They are committed from the start, because every
+    /// member writes the same entries.
     /// </summary>
     public static (HardState State, IReadOnlyList<Entry> Entries) FirstEntries(MemberOptions options)
     {

@@ -11,63 +11,79 @@ using Serilog;
 
 namespace EtcdNet.Server;
 
-/// <summary>Settings of one member, checked and in their final types.</summary>
+/// <summary>The validated and parsed settings of one member.</summary>
 public sealed record MemberOptions
 {
     /// <summary>Human-readable name (<c>--name</c>).</summary>
     public required string Name { get; init; }
 
-    /// <summary>Where everything is kept (<c>--data-dir</c>).</summary>
+    /// <summary>The data directory (<c>--data-dir</c>).</summary>
     public required string DataDirectory { get; init; }
 
-    /// <summary>Where the write-ahead log is kept apart from the rest (<c>--wal-dir</c>); null: with the rest.</summary>
+    /// <summary>A separate directory for the WAL (<c>--wal-dir</c>); null to keep it in the data directory.</summary>
     public string? LogDirectory { get; init; }
 
     /// <summary>This member's peer URLs (<c>--initial-advertise-peer-urls</c>); its id is computed from them.</summary>
     public required IReadOnlyList<string> PeerUrls { get; init; }
 
-    /// <summary>Client URLs told to clients (<c>--advertise-client-urls</c>).</summary>
+    /// <summary>The URLs advertised to clients (<c>--advertise-client-urls</c>).</summary>
     public required IReadOnlyList<string> ClientUrls { get; init; }
 
     /// <summary>
-    /// Peer URLs of each member of a new cluster, this one among them (<c>--initial-cluster</c>); none: a cluster of one.
+    /// The peer URLs of each initial member, including this one (<c>--initial-cluster</c>). Empty for a single-member
+    /// cluster.
     /// </summary>
     public IReadOnlyList<IReadOnlyList<string>> InitialCluster { get; init; } = [];
 
     /// <summary>
-    /// Who this member is in a cluster that runs already (<c>--initial-cluster-state existing</c>): it begins with nothing
-    /// and gets everything from the leader. Null to found a new cluster. Ignored when the directory has data.
+    /// This member's identity in an existing cluster (<c>--initial-cluster-state existing</c>). It starts empty and
+    /// gets its data from the leader. Null to bootstrap a new cluster. Ignored if the directory has data.
     /// </summary>
     public WalMetadata? Joins { get; init; }
 
     /// <summary>
-    /// The directory holds no member that any other one has heard of: what an earlier start may have founded there under other settings
-    /// gives way to this cluster.
+    /// Whether the directory holds no member that is known to any peer. An earlier bootstrap with different settings
+    /// may then be replaced.
     /// </summary>
     public bool IsFirstStart { get; init; }
 
-    /// <summary>Make a cluster of this one member out of its data (<c>--force-new-cluster</c>): the others are removed without being asked.</summary>
+    /// <summary>
+    /// Whether to remove all other members without a quorum and continue with the local data
+    /// (<c>--force-new-cluster</c>).
+    /// </summary>
     public bool ForceNewCluster { get; init; }
 
-    /// <summary>Refuse changes of the members after which there might be no quorum (<c>--strict-reconfig-check</c>).</summary>
+    /// <summary>
+    /// Whether to reject membership changes that could cause quorum loss (<c>--strict-reconfig-check</c>).
+    /// </summary>
     public bool StrictReconfigurationCheck { get; init; } = true;
 
-    /// <summary>Most learners in the cluster (<c>--max-learners</c>). The same on every member.</summary>
+    /// <summary>The maximum number of learners (<c>--max-learners</c>). Must be the same on every member.</summary>
     public int MaxLearners { get; init; } = MemberStore.DefaultMaxLearners;
 
-    /// <summary>Compare the data with the other members' before taking part, and do not when it differs (gate InitialCorruptCheck).</summary>
+    /// <summary>
+    /// Whether to compare data with the peers at startup, and fail if it differs (feature gate InitialCorruptCheck).
+    /// </summary>
     public bool InitialCorruptCheck { get; init; }
 
-    /// <summary>Time between the leader's comparisons of all members' data; zero: none (<c>--corrupt-check-time</c>).</summary>
+    /// <summary>
+    /// The interval of the leader's full corruption check; zero disables it (<c>--corrupt-check-time</c>).
+    /// </summary>
     public TimeSpan CorruptCheckInterval { get; init; }
 
-    /// <summary>Time between comparisons of what members kept of compactions; zero: none (gate CompactHashCheck, <c>--compact-hash-check-time</c>).</summary>
+    /// <summary>
+    /// The interval of the compaction hash check; zero disables it (feature gate CompactHashCheck,
+    /// <c>--compact-hash-check-time</c>).
+    /// </summary>
     public TimeSpan CompactHashCheckInterval { get; init; }
 
-    /// <summary>Time between the leader's looks whether a downgrade is done; zero: it is not done by itself (<c>--downgrade-check-time</c>).</summary>
+    /// <summary>
+    /// How often the leader checks whether a downgrade is complete (<c>--downgrade-check-time</c>). With zero, a
+    /// downgrade never completes automatically.
+    /// </summary>
     public TimeSpan DowngradeCheckInterval { get; init; } = TimeSpan.FromSeconds(5);
 
-    /// <summary>Part of the ids of members and cluster (<c>--initial-cluster-token</c>).</summary>
+    /// <summary>An input to the member and cluster IDs (<c>--initial-cluster-token</c>).</summary>
     public string ClusterToken { get; init; } = "etcd-cluster";
 
     /// <summary>Length of a Raft tick (<c>--heartbeat-interval</c>).</summary>
@@ -76,19 +92,29 @@ public sealed record MemberOptions
     /// <summary>Silence after which a follower campaigns (<c>--election-timeout</c>); at least five heartbeats.</summary>
     public TimeSpan ElectionTimeout { get; init; } = TimeSpan.FromMilliseconds(1000);
 
-    /// <summary>Smallest lease TTL, seconds: one and a half election timeouts, rounded up. The same on every member.</summary>
+    /// <summary>
+    /// The minimum lease TTL in seconds: 1.5 election timeouts, rounded up. Must be the same on every member.
+    /// </summary>
     public long LeaseTtlMin => (long)Math.Ceiling(1.5 * ElectionTimeout.TotalSeconds);
 
-    /// <summary>Shorten the first election after a start (<c>--initial-election-tick-advance</c>).</summary>
+    /// <summary>
+    /// Whether to speed up the first election after startup (<c>--initial-election-tick-advance</c>).
+    /// </summary>
     public bool ElectionTickAdvance { get; init; } = true;
 
-    /// <summary><c>--pre-vote</c>.</summary>
+    /// <summary>Whether to use Raft's pre-vote phase (<c>--pre-vote</c>).</summary>
     public bool PreVote { get; init; } = true;
 
-    /// <summary>Megabytes of dead space from which on the store is defragmented at the start; 0: never (<c>--bootstrap-defrag-threshold-megabytes</c>).</summary>
+    /// <summary>
+    /// The dead space in megabytes at which the store is defragmented at startup; 0 disables this
+    /// (<c>--bootstrap-defrag-threshold-megabytes</c>).
+    /// </summary>
     public long DefragmentAtStartMegabytes { get; init; }
 
-    /// <summary>Bytes the store may take (<c>--quota-backend-bytes</c>): 0 is 2 GiB, negative is no limit.</summary>
+    /// <summary>
+    /// The store's size limit in bytes (<c>--quota-backend-bytes</c>). 0 means 2 GiB, and a negative value means no
+    /// limit.
+    /// </summary>
     public long QuotaBytes { get; init; }
 
     /// <summary>
@@ -101,67 +127,93 @@ public sealed record MemberOptions
     public long HeapLimitBytes { get; init; } = GC.GetGCMemoryInfo().TotalAvailableMemoryBytes;
 
     /// <summary>
-    /// The leader tells the others now and then how long leases still live, so that the next leader does not start over (gate
-    /// LeaseCheckpoint). The remainders are part of the state and survive restarts, whatever LeaseCheckpointPersist says.
+    /// Whether the leader periodically replicates remaining lease TTLs, so that a new leader does not reset them
+    /// (feature gate LeaseCheckpoint). They are part of the state and survive restarts, regardless of
+    /// LeaseCheckpointPersist.
     /// </summary>
     public bool LeaseCheckpoints { get; init; }
 
-    /// <summary>Asks the other members for the state when this one's store is damaged; null: the start is refused then.</summary>
+    /// <summary>
+    /// Fetches the state from a peer if the local store is corrupted. If null, startup fails in that case.
+    /// </summary>
     public IStateSource? States { get; init; }
 
-    /// <summary>Backups that the member makes of its own accord (<c>--backup-interval</c>); null: none.</summary>
+    /// <summary>The plan for scheduled backups (<c>--backup-interval</c>); null disables them.</summary>
     public BackupPlan? Backups { get; init; }
 
-    /// <summary>Span of time whose history automatic compaction keeps; 0 for none (<c>--auto-compaction-mode periodic</c>).</summary>
+    /// <summary>
+    /// The period of history that auto-compaction retains; 0 disables it (<c>--auto-compaction-mode periodic</c>).
+    /// </summary>
     public TimeSpan AutoCompactionPeriod { get; init; }
 
-    /// <summary>Revisions that automatic compaction keeps; 0 for none (<c>--auto-compaction-mode revision</c>).</summary>
+    /// <summary>
+    /// The number of revisions that auto-compaction retains; 0 disables it (<c>--auto-compaction-mode revision</c>).
+    /// </summary>
     public long AutoCompactionRevisions { get; init; }
 
-    /// <summary>Records that one step of a compaction looks at; between two steps waiting writes are applied (<c>--compaction-batch-limit</c>).</summary>
+    /// <summary>
+    /// The number of records per compaction step (<c>--compaction-batch-limit</c>). Writes are applied between steps.
+    /// </summary>
     public int CompactionBatch { get; init; } = 1000;
 
-    /// <summary>Health says NOT_SERVING while the store is defragmented (gate StopGRPCServiceOnDefrag).</summary>
+    /// <summary>
+    /// Whether the health service reports NOT_SERVING during defragmentation (feature gate StopGRPCServiceOnDefrag).
+    /// </summary>
     public bool StopServingOnDefragmentation { get; init; }
 
-    /// <summary>Most compares, and most operations of a branch (<c>--max-txn-ops</c>).</summary>
+    /// <summary>
+    /// The maximum number of compares in a transaction, and of operations in each branch (<c>--max-txn-ops</c>).
+    /// </summary>
     public int TxnOpsMax { get; init; } = 128;
 
     /// <summary>
-    /// Most memory for the keys and values of one answer that has to be in memory as a whole: that of a transaction, the previous pairs of a
-    /// deletion, a range sorted by value. An eighth of what the process may use, so that some of them fit beside each other and are sent, but
-    /// room for some twenty of the largest values, and no more than 1 GiB.
+    /// The memory limit for the keys and values of a response that must be fully buffered: a transaction, a delete with
+    /// previous values, or a range sorted by value. The default is 1/8 of the available memory, so that several fit at
+    /// once, but at least 32 MiB (about twenty of the largest values) and at most 1 GiB.
     /// </summary>
     public long AnswerBytesMax { get; init; } = Math.Clamp(GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 8, 32L << 20, MvccStore.DefaultAnswerBytesMax);
 
-    /// <summary>Kind of the tokens that stand for users (<c>--auth-token</c>, <c>--auth-token-ttl</c>). The same on every member.</summary>
+    /// <summary>
+    /// The auth token settings (<c>--auth-token</c>, <c>--auth-token-ttl</c>). Must be the same on every member.
+    /// </summary>
     public TokenOptions AuthToken { get; init; } = new();
 
-    /// <summary>The first user of a fresh cluster, which then has authentication on before it serves anybody; null for none.</summary>
+    /// <summary>
+    /// The root user to create in a new cluster, which then enables authentication before serving clients. May be null.
+    /// </summary>
     public RootAccount? Root { get; init; }
 
-    /// <summary>Cost of hashing passwords, 4 to 31: two to the power of it rounds (<c>--bcrypt-cost</c>).</summary>
+    /// <summary>
+    /// The bcrypt cost, from 4 to 31: the base-2 logarithm of the number of rounds (<c>--bcrypt-cost</c>).
+    /// </summary>
     public int BcryptCost { get; init; } = 10;
 
-    /// <summary>Limits of proposals (<c>--max-request-bytes</c> among them).</summary>
+    /// <summary>Limits on proposals, including <c>--max-request-bytes</c>.</summary>
     public ProposerLimits Proposals { get; init; } = new();
 
-    /// <summary>Idle time after which a watcher that asked for it is told the revision (<c>--watch-progress-notify-interval</c>).</summary>
+    /// <summary>
+    /// The idle time after which a watcher that opted in gets a progress notification
+    /// (<c>--watch-progress-notify-interval</c>).
+    /// </summary>
     public TimeSpan WatchProgressInterval { get; init; } = TimeSpan.FromMinutes(10);
 
-    /// <summary>An apply that takes longer is logged (<c>--warning-apply-duration</c>).</summary>
+    /// <summary>The duration above which an apply is logged as slow (<c>--warning-apply-duration</c>).</summary>
     public TimeSpan SlowApply { get; init; } = TimeSpan.FromMilliseconds(100);
 
-    /// <summary>Do not sync the log (<c>--unsafe-no-fsync</c>): acknowledged writes are lost with a crash of the machine.</summary>
+    /// <summary>
+    /// Whether to skip WAL syncs (<c>--unsafe-no-fsync</c>). A machine crash can then lose acknowledged writes.
+    /// </summary>
     public bool UnsafeNoSync { get; init; }
 
-    /// <summary>Size of a file of the write-ahead log, bytes.</summary>
+    /// <summary>The size of a WAL segment in bytes.</summary>
     public int LogSegmentBytes { get; init; } = WalOptions.SegmentBytesDefault;
 
-    /// <summary>Bytes of write-ahead log after which a checkpoint is made.</summary>
+    /// <summary>The WAL growth in bytes that triggers a checkpoint.</summary>
     public long CheckpointAfterBytes { get; init; } = 64L << 20;
 
-    /// <summary>Longest time between two looks at what there is to tidy up; whatever is under way does not wait for it.</summary>
+    /// <summary>
+    /// The longest interval between checks for housekeeping work. Work in progress does not wait for it.
+    /// </summary>
     public TimeSpan HousekeepingInterval { get; init; } = TimeSpan.FromSeconds(1);
 
     /// <summary>The least amount of dead space in the store that is collected automatically.</summary>
@@ -173,10 +225,14 @@ public sealed record MemberOptions
     /// <summary>Applied entries, beyond <see cref="CatchUpEntries"/>, after which the older ones are dropped from memory (<c>--snapshot-count</c>).</summary>
     public ulong SnapshotCount { get; init; } = 10_000;
 
-    /// <summary>Applied entries that stay in memory for a follower that is a little behind (<c>--snapshot-catchup-entries</c>).</summary>
+    /// <summary>
+    /// The number of applied entries kept in memory for lagging followers (<c>--snapshot-catchup-entries</c>).
+    /// </summary>
     public ulong CatchUpEntries { get; init; } = 5000;
 
-    /// <summary>Bytes of entries that stay in memory for such a follower at most, however few entries that makes.</summary>
+    /// <summary>
+    /// The maximum size of the entries kept in memory for lagging followers, regardless of their number.
+    /// </summary>
     public long CatchUpBytes { get; init; } = 64L << 20;
 
     /// <summary>How long a leader retains its WAL for a follower that acknowledges nothing after a snapshot.</summary>
@@ -185,13 +241,14 @@ public sealed record MemberOptions
     /// <summary>Ticks of silence after which a follower campaigns.</summary>
     internal int ElectionTicks => (int)Math.Round(ElectionTimeout / HeartbeatInterval);
 
-    /// <summary>The settings of the consensus part.</summary>
+    /// <summary>Creates the settings of the consensus components.</summary>
     internal CoreSettings ForCore(ulong memberId, TimeProvider time, ILogger log) => new()
     {
         TickInterval = HeartbeatInterval,
         ElectionTicks = ElectionTicks,
         PreVote = PreVote,
-        // Never that of another member or another start. All but six bits of a new Guid are random, from the system's own generator, which needs no OpenSSL.
+        // Must differ between members and restarts. All but six bits of a new Guid come from the system's random
+        // generator, which does not need OpenSSL.
         FirstRequestId = BitConverter.ToUInt64(Guid.NewGuid().ToByteArray(), sizeof(ulong)) >> 1,
         Random = new Random(unchecked((int)(memberId ^ (ulong)time.GetTimestamp()))),
         RaftLogger = new RaftLogAdapter(log),
@@ -202,7 +259,7 @@ public sealed record MemberOptions
         CatchUpStallLimit = CatchUpStallLimit,
     };
 
-    /// <summary>The settings of watches.</summary>
+    /// <summary>Creates the watch settings.</summary>
     internal WatchOptions ForWatches() => new()
     {
         ProgressInterval = WatchProgressInterval,

@@ -15,7 +15,10 @@ using Serilog;
 
 namespace EtcdNet.Server;
 
-/// <summary>What a member has around its consensus part, wired up: watches, leases, users, membership, quota, and the API on top of them.</summary>
+/// <summary>
+/// Wires up the components around a member's consensus core: watches, leases, auth, membership, quotas and the API
+/// services.
+/// </summary>
 internal sealed class MemberParts : IDisposable
 {
     private readonly LeaderMonitor _leaderMonitor;
@@ -27,13 +30,13 @@ internal sealed class MemberParts : IDisposable
     private readonly AutoCompactor? _autoCompactor;
     private bool _isStopped;
 
-    /// <param name="options">Settings.</param>
-    /// <param name="storage">What was recovered.</param>
-    /// <param name="core">The consensus part.</param>
-    /// <param name="removed">Called when another member says that this one was removed.</param>
-    /// <param name="time">Clock.</param>
-    /// <param name="log">Log of the process.</param>
-    /// <param name="stopping">Ends the streams of clients.</param>
+    /// <param name="options">The member's settings.</param>
+    /// <param name="storage">The recovered storage.</param>
+    /// <param name="core">The consensus components.</param>
+    /// <param name="removed">Called when a peer reports that this member was removed.</param>
+    /// <param name="time">The clock.</param>
+    /// <param name="log">The process log.</param>
+    /// <param name="stopping">Cancelled at shutdown to close client streams.</param>
     public MemberParts(MemberOptions options, MemberStorage storage, MemberCore core, Action removed, TimeProvider time, ILogger log, CancellationToken stopping)
     {
         StateMachine.StateMachine machine = storage.Machine;
@@ -55,7 +58,7 @@ internal sealed class MemberParts : IDisposable
             IsRoomComing = () => !machine.Alarms.HasNoSpace && (WalRetention.Reclaim() || Housekeeping.IsMakingRoom),
         };
         Housekeeping.UsedQuota = () => Quota.UsedFraction(0);
-        // The applier may be far behind the log, and the disk must not be full before it has seen that.
+        // The applier may lag far behind the WAL, so the disk could fill up before it notices the growth.
         core.Writer.Grew = () => CheckGrowth(storage.Entries.BytesBehind(core.State.AppliedIndex));
         Housekeeping.StoreGrew = () => CheckGrowth(0);
         WatchHub = new WatchHub(machine.Store, options.ForWatches());
@@ -102,7 +105,7 @@ internal sealed class MemberParts : IDisposable
 
     public AuthGuard Guard { get; }
 
-    /// <summary>Gives a fresh cluster its first user; null when none is asked for.</summary>
+    /// <summary>Creates the root user of a new cluster; null if none is configured.</summary>
     public RootFounding? RootFounding { get; }
 
     public LeaseExpirer Leases { get; }
@@ -121,7 +124,7 @@ internal sealed class MemberParts : IDisposable
 
     public MemberServices Services { get; }
 
-    /// <summary>Ends what works of its own accord; before the threads stop.</summary>
+    /// <summary>Stops the background components. Call before the consensus threads stop.</summary>
     public void Stop()
     {
         if (_isStopped)
@@ -133,10 +136,12 @@ internal sealed class MemberParts : IDisposable
         _leaderMonitor.Dispose();
     }
 
-    /// <summary>When nothing is applied any more, and while the storage is still open.</summary>
+    /// <summary>
+    /// Stops the token provider. Call after the applier has stopped and before the storage is closed.
+    /// </summary>
     public void StopTokens() => (_tokens as IDisposable)?.Dispose();
 
-    /// <summary>After the threads have stopped.</summary>
+    /// <summary>Releases the remaining resources. Call after the threads have stopped.</summary>
     public void Dispose()
     {
         _passwords.Dispose();

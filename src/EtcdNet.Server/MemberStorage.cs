@@ -14,7 +14,9 @@ using Serilog;
 
 namespace EtcdNet.Server;
 
-/// <summary>What a member has on disk, recovered: the locked directory, the log, and the state machine over its backend.</summary>
+/// <summary>
+/// A member's recovered storage: the locked data directory, the WAL, and the state machine with its backend.
+/// </summary>
 internal sealed class MemberStorage : IStateStore, IDisposable
 {
     private const long RecordsWorthCollecting = 100_000;
@@ -28,7 +30,7 @@ internal sealed class MemberStorage : IStateStore, IDisposable
     private readonly List<ExchangeableBackend.Retired> _retired = [];
     private int _pins;
 
-    // What has to be left at least while a leader's state comes in: for the log's next files, and for the checkpoint at its end.
+    // The free space to keep while receiving a snapshot, for the next WAL segments and the snapshot's checkpoint.
     private long IncomingRoomBytes => Math.Max(IncomingRoomBytesMin, 2L * _options.LogSegmentBytes);
 
     private MemberStorage(MemberFiles store, EntryLog entries, StateMachine.StateMachine machine, DiskSpaceGuard space, MemberOptions options, FileDisk? disk)
@@ -54,7 +56,9 @@ internal sealed class MemberStorage : IStateStore, IDisposable
 
     public FasterBackend Backend => _store.Backend;
 
-    /// <summary>Told when the store in force could not be written, on any thread; of one that takes its place as well.</summary>
+    /// <summary>
+    /// Called on any thread when a write to the store fails. It carries over to a store installed from a snapshot.
+    /// </summary>
     public Action<DiskFailedException>? WriteFailed
     {
         get => Backend.WriteFailed;
@@ -65,22 +69,26 @@ internal sealed class MemberStorage : IStateStore, IDisposable
 
     public StateMachine.StateMachine Machine { get; }
 
-    /// <summary>Bytes of the entries that the log held behind the recovered checkpoint.</summary>
+    /// <summary>The size of the WAL entries after the recovered checkpoint.</summary>
     public long UnappliedBytes { get; }
 
-    /// <summary>Keeps a reserve of the disk free.</summary>
+    /// <summary>Keeps a reserve of free disk space.</summary>
     public DiskSpaceGuard Space { get; }
 
-    /// <summary>Told of each state of a leader that was made durable, and how long that took from its first byte on. Log writer's thread.</summary>
+    /// <summary>
+    /// Called on the WAL writer's thread when a received snapshot is durable, with the time since its first byte.
+    /// </summary>
     public Action<CheckpointResult, TimeSpan> StateSaved { get; set; } = static (_, _) => { };
 
-    /// <summary>Where simple tokens outlive a restart; null where there is no real disk.</summary>
+    /// <summary>The file that persists simple tokens across restarts; null on a simulated disk.</summary>
     public TokenFile? Tokens { get; private init; }
 
-    /// <summary>Who votes at the applied index.</summary>
+    /// <summary>The Raft configuration at the recovered applied index.</summary>
     public ConfState Configuration { get; }
 
-    /// <summary>Opens the directory and brings back what was in it; nothing is written before that has succeeded.</summary>
+    /// <summary>
+    /// Opens the data directory and recovers its contents. Nothing is written until recovery has succeeded.
+    /// </summary>
     public static MemberStorage Open(MemberOptions options, IDisk disk, TimeProvider time, ILogger log, IWalObserver? walObserver)
     {
         DateTimeOffset lastSign = disk is FileDisk ? LastWrite(options.LogDirectory ?? Path.Combine(options.DataDirectory, "member", "wal")) : default;
@@ -123,7 +131,7 @@ internal sealed class MemberStorage : IStateStore, IDisposable
     private static DateTimeOffset LastWrite(string directory) =>
         Directory.Exists(directory) ? Directory.EnumerateFiles(directory).Select(static file => new DateTimeOffset(File.GetLastWriteTimeUtc(file))).DefaultIfEmpty().Max() : default;
 
-    /// <summary>Somebody reads the state as it was: nothing may be compacted or collected. Any thread.</summary>
+    /// <summary>Whether a snapshot is reading the state, which blocks compaction and collection. Any thread.</summary>
     public bool IsPinned => Volatile.Read(ref _pins) > 0;
 
     /// <inheritdoc/>
@@ -154,7 +162,7 @@ internal sealed class MemberStorage : IStateStore, IDisposable
         catch (Exception error)
         {
             incoming.Abandon();
-            // The new state machine stands alone: when it contradicts itself, what it was filled with is wrong and not this program.
+            // The new state machine is isolated, so an inconsistency in it indicates bad input rather than a bug.
             if (error is StateDamagedException or BackendDamagedException or InvariantException)
                 throw new InvalidDataException(error.Message, error);
             throw;
@@ -172,14 +180,15 @@ internal sealed class MemberStorage : IStateStore, IDisposable
         return image;
     }
 
-    // It needs as much room as the state in force, and a full disk would end the member. The leader sends it again.
+    // A snapshot needs as much space as the current state, and a full disk is fatal. The leader retries after this
+    // error.
     private void ThrowWithoutRoom(FasterBackend backend)
     {
         if (!Space.HasBytes(backend.UnwrittenBytes + IncomingRoomBytes))
             throw new IOException($"there is no room for the leader's snapshot: {Space.FindShortage(0)}");
     }
 
-    /// <summary>Applier: goes on from a leader's state, whose checkpoint the log counts on already.</summary>
+    /// <summary>Switches to a received snapshot whose checkpoint the WAL already refers to. Applier only.</summary>
     internal void Install(IncomingStore incoming, StateMachine.StateMachine machine)
     {
         incoming.Backend.WriteFailed = WriteFailed;
@@ -187,7 +196,7 @@ internal sealed class MemberStorage : IStateStore, IDisposable
         _retired.Add(Machine.Adopt(machine));
     }
 
-    /// <summary>Applier: closes stores that were replaced, as soon as nobody reads in them.</summary>
+    /// <summary>Closes replaced stores once they have no readers. Applier only.</summary>
     public void CloseRetired()
     {
         if (_retired.Count == 0 || IsPinned || !_retired.TrueForAll(static retired => retired.IsUnused))
@@ -198,8 +207,8 @@ internal sealed class MemberStorage : IStateStore, IDisposable
     }
 
     /// <summary>
-    /// Gives back what the recovery used and needs no more: a third of the heap, which would stay for hours in a server with
-    /// little to do. Called once, when the log is applied.
+    /// Frees the temporary memory of recovery, about a third of the heap, which an idle server would keep for hours.
+    /// Call once, after the log has been applied.
     /// </summary>
     public void ReleaseRecoveryMemory()
     {
@@ -207,8 +216,8 @@ internal sealed class MemberStorage : IStateStore, IDisposable
             GC.Collect(GC.MaxGeneration, GCCollectionMode.Aggressive, blocking: true, compacting: true);
     }
 
-    /// <summary>Closes everything as it is, without a word of it on the disk; from now on nobody can write there.</summary>
-    /// <param name="isInUse">A thread still reads the store, whose memory has to stay.</param>
+    /// <summary>Closes the storage without writing anything, and blocks all further writes.</summary>
+    /// <param name="isInUse">True if a thread still reads the store, so that its memory must not be freed.</param>
     public void Abandon(bool isInUse)
     {
         _disk?.Seal();
@@ -219,7 +228,7 @@ internal sealed class MemberStorage : IStateStore, IDisposable
         }
         catch (Exception)
         {
-            // That it cannot write is meant, and what had failed before was told.
+            // Write failures are expected on a sealed disk, and any earlier failure has already been reported.
         }
         finally
         {
@@ -250,7 +259,7 @@ internal sealed class MemberStorage : IStateStore, IDisposable
         return machine;
     }
 
-    /// <summary>A state machine over a store, proven to be what the checkpoint says.</summary>
+    /// <summary>Restores a state machine from a store and verifies it against the checkpoint.</summary>
     internal static StateMachine.StateMachine Load(FasterBackend backend, Checkpoint? checkpoint, MemberOptions options)
     {
         var machine = NewMachine(backend, options);
@@ -282,14 +291,14 @@ internal sealed class MemberStorage : IStateStore, IDisposable
         return force ? LoneCluster.Make(store, machine, configuration, options, log) : store.NewEntryLog(configuration);
     }
 
-    // The commit index is written with the first entry, behind it. Without it that batch was torn by a power cut, and the
-    // entry that may be left of it would never be applied: nobody votes yet. Who has voted is waiting for a leader's snapshot, and would
-    // forget its vote here.
+    // The commit index is written after the bootstrap entries, in the same batch. If it is missing, a power loss tore
+    // the batch, and any surviving entry would never be applied because there are no voters yet. A member that has
+    // voted is waiting for a snapshot instead, and bootstrapping it would erase its vote.
     private static bool IsUnfounded(MemberFiles store, StateMachine.StateMachine machine, MemberOptions options) =>
         machine.ConsistentIndex == 0 && store.Wal.HardState is { Term: <= 1, Vote: 0, Commit: 0 }
         && options.Joins is null && store.Wal.Metadata == MemberIdentity.Of(options);
 
-    /// <summary>The first entries of a new cluster; a start that was interrupted before it begins again here.</summary>
+    /// <summary>Writes the first entries of a new cluster. An interrupted bootstrap restarts here.</summary>
     private static EntryLog Found(Wal wal, MemberOptions options)
     {
         (HardState state, IReadOnlyList<Entry> entries) = MemberIdentity.FirstEntries(options);

@@ -16,9 +16,9 @@ using Serilog;
 namespace EtcdNet.Server;
 
 /// <summary>
-/// One running member: owns its storage, its three threads and its services, and starts and stops them in the right
-/// order. <see cref="Open"/> recovers, <see cref="StartAsync"/> returns when the member can serve,
-/// <see cref="DisposeAsync"/> stops in peace.
+/// A running member. It owns the storage, the consensus threads and the services, and starts and stops them in order.
+/// <see cref="Open"/> recovers the data, <see cref="StartAsync"/> completes when the member can serve, and
+/// <see cref="DisposeAsync"/> shuts it down gracefully.
 /// </summary>
 public sealed class RunningMember : IAsyncDisposable
 {
@@ -59,49 +59,52 @@ public sealed class RunningMember : IAsyncDisposable
         _core.Applier.Removed = OnRemoved;
     }
 
-    /// <summary>The API.</summary>
+    /// <summary>The services that implement the client API.</summary>
     public MemberServices Services => _parts.Services;
 
-    /// <summary>What this member knows of the consensus.</summary>
+    /// <summary>This member's view of the consensus state.</summary>
     public IConsensusStatus Status => _core.State;
 
     /// <summary>The replicated state.</summary>
     public StateMachine.StateMachine Machine => _storage.Machine;
 
-    /// <summary>Size of the store.</summary>
+    /// <summary>The store's backend, which reports its size.</summary>
     public StateMachine.IBackend Backend => _storage.Machine.Backend;
 
     /// <summary>Confirms that reads are linearizable; for health checks.</summary>
     public IReadIndexGate Reads => _core.Reads;
 
-    /// <summary>Clients must not be served before <see cref="StartAsync"/> has completed: the cluster is fresh and is to get its first user.</summary>
+    /// <summary>
+    /// Whether a new cluster still needs its root user. If so, do not serve clients until <see cref="StartAsync"/> has
+    /// completed.
+    /// </summary>
     public bool AwaitsRoot => _parts.RootFounding is { IsDue: true };
 
-    /// <summary>For what is no RPC.</summary>
+    /// <summary>Authorizes administrative requests that are not RPCs.</summary>
     public IAdministration Administration => Guard;
 
-    /// <summary>Where a transport hands in what the other members say and ask.</summary>
+    /// <summary>Receives messages and requests from the peer transport.</summary>
     public IPeerReceiver Receiver => _parts.Receiver;
 
     /// <summary>
-    /// Completes when this member was removed from its cluster for good: the process has to end, some election timeouts
-    /// later, since the others may have to hear from it that the change is committed.
+    /// Completes when this member has been permanently removed from its cluster. The process should exit a few election
+    /// timeouts later, because peers may still need to learn from it that the removal is committed.
     /// </summary>
     public Task Removed => _removed.Task;
 
-    /// <summary>Told of each checkpoint on the applier's thread.</summary>
+    /// <summary>Called on the applier's thread for each checkpoint.</summary>
     internal Action<CheckpointResult>? Checkpointed { get; set; }
 
-    /// <summary>Told of each state of a leader that was made durable, and how long that took from its first byte on.</summary>
+    /// <summary>Called when a received snapshot is durable, with the time since its first byte.</summary>
     internal Action<CheckpointResult, TimeSpan> StateSaved
     {
         set => _storage.StateSaved = value;
     }
 
-    /// <summary>Heartbeats that this member, as the leader, sent too late.</summary>
+    /// <summary>The number of heartbeats that this member sent late as the leader.</summary>
     internal long LateHeartbeats => _core.Loop.LateHeartbeats;
 
-    /// <summary>A leader's state is taking the place of this member's.</summary>
+    /// <summary>Whether a snapshot from the leader is being installed.</summary>
     internal bool IsInstallingState => _core.Loop.Incoming.IsInstalling;
 
     internal FollowerCatchUps CatchUps => _core.CatchUps;
@@ -118,7 +121,7 @@ public sealed class RunningMember : IAsyncDisposable
 
     internal long SlowApplies => _core.Applier.SlowApplies;
 
-    /// <summary>Told of every request that is applied; before <see cref="StartAsync"/>.</summary>
+    /// <summary>Sets the observer of applied requests. Set before <see cref="StartAsync"/>.</summary>
     internal IApplyObserver? ApplyObserver
     {
         set => _core.Applier.Observer = value;
@@ -146,18 +149,18 @@ public sealed class RunningMember : IAsyncDisposable
 
     internal Housekeeping Housekeeping => _parts.Housekeeping;
 
-    /// <summary>Recovers the member of a data directory, or founds a new cluster of one in an empty one.</summary>
-    /// <param name="options">Settings.</param>
-    /// <param name="fatal">Called when the member cannot go on; the process has to end.</param>
-    /// <param name="time">Clock.</param>
-    /// <param name="log">Log of the process.</param>
-    /// <param name="walObserver">Told about every sync, or null.</param>
+    /// <summary>Recovers a member from its data directory, or bootstraps a new one if the directory is empty.</summary>
+    /// <param name="options">The member's settings.</param>
+    /// <param name="fatal">Called when the member cannot continue and the process must exit.</param>
+    /// <param name="time">The clock.</param>
+    /// <param name="log">The process log.</param>
+    /// <param name="walObserver">Notified of every WAL sync; may be null.</param>
     /// <exception cref="Storage.DataDirectoryException">The directory cannot be used.</exception>
     public static RunningMember Open(
         MemberOptions options, Action<Exception> fatal, TimeProvider time, ILogger log, Storage.WriteAhead.IWalObserver? walObserver = null) =>
         Open(options, FileDisk.Create(), fatal, time, log, walObserver);
 
-    /// <summary>As <see cref="Open(MemberOptions, Action{Exception}, TimeProvider, ILogger, Storage.WriteAhead.IWalObserver?)"/>, on any disk.</summary>
+    /// <summary>Opens a member on the given disk, which may be simulated.</summary>
     internal static RunningMember Open(
         MemberOptions options, IDisk disk, Action<Exception> fatal, TimeProvider time, ILogger log, Storage.WriteAhead.IWalObserver? walObserver = null) =>
         OpenFitted(MemoryFit.Fit(VolumeFit.Fit(options, disk)), disk, fatal, time, log, walObserver);
@@ -177,9 +180,12 @@ public sealed class RunningMember : IAsyncDisposable
         }
     }
 
-    /// <summary>Connects the member to the others; before <see cref="StartAsync"/>.</summary>
-    /// <param name="transport">Carries messages.</param>
-    /// <param name="client">Asks the others; null: nobody ever is connected, as far as checks are concerned, and what only a leader can do fails elsewhere.</param>
+    /// <summary>Connects the member to its peers. Call before <see cref="StartAsync"/>.</summary>
+    /// <param name="transport">Sends Raft messages.</param>
+    /// <param name="client">
+    /// Sends non-Raft requests. If null, checks treat all peers as disconnected, and leader-only requests fail on a
+    /// follower.
+    /// </param>
     public void Connect(IPeerTransport transport, IPeerClient? client = null)
     {
         _core.Client = client;
@@ -196,15 +202,22 @@ public sealed class RunningMember : IAsyncDisposable
         return _parts.Leadership.LeaveAsync(cancellation);
     }
 
-    /// <summary>Asks for another leader; nothing happens when it cannot be done. The new one shows in <see cref="Status"/>.</summary>
+    /// <summary>
+    /// Requests a leadership transfer, which is ignored if it is not possible. <see cref="Status"/> shows the outcome.
+    /// </summary>
     public void TransferLeader(ulong to) => _core.Loop.TransferLeader(to);
 
-    /// <summary>Changes one member of the cluster; completes when this member has applied the change.</summary>
-    /// <exception cref="EtcdException">It does not fit the members there are, there is no leader, or it timed out.</exception>
+    /// <summary>Proposes a single-member change and waits until this member has applied it.</summary>
+    /// <exception cref="EtcdException">
+    /// The change conflicts with the membership, there is no leader, or it timed out.
+    /// </exception>
     public async ValueTask ChangeMemberAsync(ConfChange change, CancellationToken cancellation) =>
         await _core.Proposer.ProposeConfChangeAsync(change, cancellation).ConfigureAwait(false);
 
-    /// <summary>Starts the threads; completes when a leader is known, and the member has applied its log and told its name and URLs.</summary>
+    /// <summary>
+    /// Starts the threads. Completes when a leader is known and the member has applied its log and published its name
+    /// and URLs.
+    /// </summary>
     public Task StartAsync(CancellationToken cancellation) => _started = StartUntilStoppedAsync(cancellation);
 
     private async Task StartUntilStoppedAsync(CancellationToken stop)
@@ -219,10 +232,10 @@ public sealed class RunningMember : IAsyncDisposable
         await versions.Releases.WaitForClusterAsync(_leaderKnown.Task, cancellation).ConfigureAwait(false);
         _storage.ReleaseRecoveryMemory();
         await new AttributePublisher(_options, _core.State, _core.Proposer, versions.Releases, _time, _log).PublishAsync(cancellation).ConfigureAwait(false);
-        // Its log is applied now; before, there was only the last checkpoint to compare.
+        // Check again now that the log is applied. The first check covered only the last checkpoint.
         if (_options.InitialCorruptCheck)
             await _parts.Corruption.BeforeServingAsync(cancellation).ConfigureAwait(false);
-        // Alone there is nobody to ask, and clients find the version decided.
+        // A sole voter can set the cluster version at once, so that the first clients see it.
         if (_core.State.LeadsAlone)
             await versions.DecideAsync(cancellation).ConfigureAwait(false);
         if (_parts.RootFounding is { } founding)
@@ -243,8 +256,9 @@ public sealed class RunningMember : IAsyncDisposable
     }
 
     /// <summary>
-    /// Ends streams and waits with "server stopped", finishes what is in the log, makes a checkpoint and closes the
-    /// files. If a consensus thread has failed, or fails in the meantime, it continues as <see cref="AbandonAsync"/>.
+    /// Shuts down gracefully: fails streams and waits with "server stopped", finishes the queued log work, writes a
+    /// checkpoint and closes the files. If a consensus thread has failed, or fails in the meantime, it continues as
+    /// <see cref="AbandonAsync"/>.
     /// </summary>
     public async ValueTask DisposeAsync()
     {
@@ -265,10 +279,13 @@ public sealed class RunningMember : IAsyncDisposable
     }
 
     /// <summary>
-    /// Ends like a killed process, in one that lives on: no checkpoint, no mark of an orderly end, and the disk takes nothing more. For a member that
-    /// cannot continue, or that is to fail on purpose.
+    /// Stops the member as if its process had been killed: it writes no checkpoint or clean-shutdown marker, and blocks
+    /// further disk writes. Use it after a fatal error or to simulate a crash.
     /// </summary>
-    /// <returns>False when a thread does not end; then it keeps its memory, and the data directory only until a write that it is in the middle of has ended.</returns>
+    /// <returns>
+    /// False if a thread did not exit. The member's memory then stays allocated, and the data directory stays locked
+    /// until any write in progress has finished.
+    /// </returns>
     public async ValueTask<bool> AbandonAsync()
     {
         await _stopping.CancelAsync().ConfigureAwait(false);
@@ -290,7 +307,7 @@ public sealed class RunningMember : IAsyncDisposable
 
     private async Task WaitForJobsAsync()
     {
-        // The start comes first, because it sets the other two.
+        // Wait for startup first, because it assigns the other two tasks.
         await _started.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         await _monitored.ConfigureAwait(false);
         await _firstElection.ConfigureAwait(false);
@@ -301,7 +318,7 @@ public sealed class RunningMember : IAsyncDisposable
         if (change.Leader != 0)
             LeaderChanges++;
         if (change.Leader == _storage.MemberId)
-            return; // ready with the first entry of its term
+            return; // the leader is ready once the first entry of its term is applied
         Leases.Demote();
         if (change.Leader != 0)
             _leaderKnown.TrySetResult();
@@ -341,6 +358,8 @@ public sealed class RunningMember : IAsyncDisposable
         }
     }
 
-    /// <summary>Runs something between two batches of entries; false when the member stops.</summary>
+    /// <summary>
+    /// Queues work to run on the applier's thread between batches. Returns false if the member is stopping.
+    /// </summary>
     internal bool RunOnApplier(Action work) => _core.Applier.Run(work);
 }

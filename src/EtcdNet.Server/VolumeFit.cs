@@ -8,29 +8,29 @@ using Serilog;
 namespace EtcdNet.Server;
 
 /// <summary>
-/// Fits the sizes of files, buffers and reserves to the volumes that a member lives on. From 4 GiB on they are the usual
-/// ones; a small volume gets smaller ones, so that most of it is left for data. Files of other sizes, made when the volume was
-/// another one, stay in use.
+/// Scales files, buffers and reserves to the size of a member's volumes. Volumes of 4 GiB or more use the defaults.
+/// Smaller ones use smaller sizes, leaving most of the space for data. Existing files of other sizes remain usable.
 /// </summary>
 internal static class VolumeFit
 {
-    /// <summary>What a new member needs: its reserve, its log, and some room for data.</summary>
+    /// <summary>The minimum free space for a new member: its reserve, its WAL and some data.</summary>
     internal const long VolumeBytesMin = 64L << 20;
 
-    /// <summary>What a new log needs on a volume of its own (<c>--wal-dir</c>).</summary>
+    /// <summary>The minimum free space for a new WAL on a separate volume (<c>--wal-dir</c>).</summary>
     internal const long LogVolumeBytesMin = 32L << 20;
 
-    // A file of the log or the store is at most this share of its volume.
+    // A WAL or store file takes at most 1/64 of its volume.
     private const int FileShare = 64;
     private const long FileBytesMin = 4L << 20;
     private const long FileBytesMax = 64L << 20;
     private const int MemoryBitsMin = 24;
 
-    // In smaller pages values of 1 MiB would leave half of the room empty, and collection would take that for dead space without end.
+    // With smaller pages, 1 MiB values would leave half the space empty, and collection would endlessly treat it as
+    // dead.
     private const int PageBitsMin = 22;
 
-    /// <summary>The settings for the volumes as they are.</summary>
-    /// <exception cref="DataDirectoryException">A new member would have no room to work.</exception>
+    /// <summary>Returns the options adjusted to the current volume sizes.</summary>
+    /// <exception cref="DataDirectoryException">There is too little free space for a new member.</exception>
     public static MemberOptions Fit(MemberOptions options, IDisk disk)
     {
         long storeFile = FileBytesOn(UsableBytes(disk, options.DataDirectory, "member", "--data-dir", VolumeBytesMin));
@@ -38,15 +38,16 @@ internal static class VolumeFit
         return options with
         {
             LogSegmentBytes = (int)Math.Min(options.LogSegmentBytes, logFile),
-            // It gives back files of both.
+            // A checkpoint releases both WAL and store files.
             CheckpointAfterBytes = Math.Min(options.CheckpointAfterBytes, Math.Min(logFile, storeFile)),
             Store = Fit(options.Store, BitOperations.Log2((ulong)storeFile)),
         };
     }
 
     /// <summary>
-    /// What has to stay free. In the data directory: what is in memory and not in the files yet, what a checkpoint and a
-    /// collection write before they give anything back, and the log's growth up to the next checkpoint. The store's comes first.
+    /// Returns the space to keep free on each volume, starting with the data directory. Its reserve covers unflushed
+    /// data, what a checkpoint and a collection write before they release space, and WAL growth until the next
+    /// checkpoint.
     /// </summary>
     public static IReadOnlyList<DiskReserve> Reserves(MemberOptions options)
     {
@@ -54,7 +55,7 @@ internal static class VolumeFit
         return SeparateLog(options) is { } separate ? [store, new DiskReserve(separate, 3L * options.LogSegmentBytes)] : [store];
     }
 
-    /// <summary>Warns when the disk and not the quota will limit the store.</summary>
+    /// <summary>Logs a warning if disk space, rather than the quota, will limit the store.</summary>
     public static void Report(MemberStorage storage, MemberOptions options, ILogger log)
     {
         if (storage.Space.FindShortage(0) is { } shortage)
@@ -74,7 +75,7 @@ internal static class VolumeFit
         }
     }
 
-    // --wal-dir may name the place in the data directory where the log would be without it.
+    // --wal-dir may name the default location inside the data directory.
     private static string? SeparateLog(MemberOptions options) =>
         options.LogDirectory is { } path && Path.TrimEndingDirectorySeparator(Path.GetFullPath(path)) != Path.Combine(Path.GetFullPath(options.DataDirectory), "member", "wal")
             ? path : null;
@@ -90,8 +91,8 @@ internal static class VolumeFit
         Math.Clamp(1L << BitOperations.Log2((ulong)Math.Max(1, volume / FileShare)), FileBytesMin, FileBytesMax);
 
     /// <summary>
-    /// What is free and what the member has already, in the one subdirectory that is its own: file systems and administrators put others beside
-    /// it, which it may not be able to read. Whatever is odd about the directory is told when it is opened.
+    /// Returns the free space plus the size of the member's own subdirectory. Other subdirectories are skipped, because
+    /// they may be unreadable. Errors are ignored here and reported when the directory is opened.
     /// </summary>
     private static long UsableBytes(IDisk disk, string directory, string ownDirectory, string flag, long needed)
     {

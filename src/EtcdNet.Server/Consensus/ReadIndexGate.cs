@@ -3,8 +3,9 @@ using EtcdNet.StateMachine.Errors;
 namespace EtcdNet.Server.Consensus;
 
 /// <summary>
-/// Makes reads linearizable (Raft thesis §6.4). One round of leadership confirmation serves every read that waits when
-/// it starts; reads that come later wait for the next round, since a round only covers writes acknowledged before it.
+/// Makes reads linearizable with ReadIndex (Raft thesis §6.4). One round of leadership confirmation serves all reads
+/// that are waiting when it starts. Later reads wait for the next round, because a round covers only the writes
+/// acknowledged before it.
 /// </summary>
 internal sealed class ReadIndexGate : IReadIndexGate
 {
@@ -24,11 +25,14 @@ internal sealed class ReadIndexGate : IReadIndexGate
     private ulong _lastRound;
     private Exception? _closedBy;
 
-    /// <param name="lastRound">Rounds are numbered from the next number on. Unique among the members: a follower's round is confirmed by its leader.</param>
-    /// <param name="state">Applied index and the short cut of a member that leads alone.</param>
-    /// <param name="startRound">Asks the loop for a confirmation; false when it has stopped.</param>
-    /// <param name="requestTimeout">How long a read waits in all.</param>
-    /// <param name="time">Clock.</param>
+    /// <param name="lastRound">
+    /// Rounds are numbered from this value plus one. The numbers must be unique across members, because the leader
+    /// confirms the followers' rounds.
+    /// </param>
+    /// <param name="state">Provides the applied index and the single-voter fast path.</param>
+    /// <param name="startRound">Asks the Raft loop for a confirmation, and returns false if it has stopped.</param>
+    /// <param name="requestTimeout">The total time that a read may wait.</param>
+    /// <param name="time">The clock.</param>
     public ReadIndexGate(ulong lastRound, ConsensusState state, Func<ulong, bool> startRound, TimeSpan requestTimeout, TimeProvider time)
     {
         _lastRound = lastRound;
@@ -39,17 +43,17 @@ internal sealed class ReadIndexGate : IReadIndexGate
         _startOfNext = new StartOfNext(this);
     }
 
-    /// <summary>Rounds that failed (etcd_server_read_indexes_failed_total).</summary>
+    /// <summary>The number of failed rounds (etcd_server_read_indexes_failed_total).</summary>
     public long Failed { get; private set; }
 
-    /// <summary>Rounds that had to be asked for again (etcd_server_slow_read_indexes_total).</summary>
+    /// <summary>The number of retried ReadIndex requests (etcd_server_slow_read_indexes_total).</summary>
     public long Slow { get; private set; }
 
     /// <inheritdoc/>
     public ValueTask WaitAsync(CancellationToken cancellation)
     {
-        // Alone, the local state is up to date by construction; KvService reads it after this check, and a second voter
-        // cannot have counted before the flag fell.
+        // A sole voter's state is always current. KvService reads it after this check, and a second voter cannot count
+        // toward a quorum before the flag is cleared.
         if (_state.LeadsAlone)
             return ValueTask.CompletedTask;
         Task done;
@@ -78,13 +82,15 @@ internal sealed class ReadIndexGate : IReadIndexGate
                 return ValueTask.FromException(_closedBy);
             done = NextUnderLock().Join(client, answer, out isFirst);
         }
-        // Another place may be held up by something that takes long.
+        // Post to each scheduler, because another one may be delayed by slow work.
         if (isFirst)
             batch(_startOfNext);
         return done;
     }
 
-    /// <summary>Loop's thread: the leader confirmed <paramref name="round"/> at <paramref name="index"/>.</summary>
+    /// <summary>
+    /// Records that the leader confirmed <paramref name="round"/> at <paramref name="index"/>. Raft loop only.
+    /// </summary>
     public void Confirmed(ulong round, ulong index)
     {
         lock (_gate)
@@ -99,7 +105,7 @@ internal sealed class ReadIndexGate : IReadIndexGate
         Applied();
     }
 
-    /// <summary>Any thread: the applied index has moved.</summary>
+    /// <summary>Completes the confirmed rounds whose index has been applied. Any thread.</summary>
     public void Applied()
     {
         List<ReadRound>? done = null;
@@ -118,7 +124,8 @@ internal sealed class ReadIndexGate : IReadIndexGate
     }
 
     /// <summary>
-    /// Loop's thread: there is another leader, and a read in flight may never be answered (rule 51). While there is none, reads wait for one.
+    /// Fails the round in flight after a leader change, because it may never be confirmed. While there is no leader,
+    /// reads keep waiting. Raft loop only.
     /// </summary>
     public void LeaderChanged()
     {
@@ -135,7 +142,9 @@ internal sealed class ReadIndexGate : IReadIndexGate
         lost.End(EtcdError.LeaderChanged.ToException());
     }
 
-    /// <summary>Loop's thread, each tick: asks again for what got lost, ends what took too long.</summary>
+    /// <summary>
+    /// Retries unconfirmed rounds, and fails reads that timed out or were cancelled. The Raft loop calls it every tick.
+    /// </summary>
     public void Tick()
     {
         List<ReadRound> unapplied;
@@ -168,7 +177,7 @@ internal sealed class ReadIndexGate : IReadIndexGate
             read.Client.PostAnswer!(new AnswerBatch<PendingRead>([read]));
     }
 
-    /// <summary>Ends every wait, and every later one at once.</summary>
+    /// <summary>Fails all current and future reads with the given error.</summary>
     public void Close(Exception error)
     {
         ReadRound[] all;
@@ -197,8 +206,8 @@ internal sealed class ReadIndexGate : IReadIndexGate
         return _next;
     }
 
-    /// <summary>Starts the next round if none is running and all that come together are in it.</summary>
-    /// <param name="isComplete">They are by now.</param>
+    /// <summary>Starts the next round if none is running and its batch of reads is complete.</summary>
+    /// <param name="isComplete">True to mark the batch as complete.</param>
     private void StartNextUnderLock(bool isComplete = false)
     {
         if (_next is not { } next)
@@ -212,7 +221,7 @@ internal sealed class ReadIndexGate : IReadIndexGate
         _startRound(next.Number);
     }
 
-    /// <summary>Runs when the requests that have come together are read.</summary>
+    /// <summary>Starts the next round after the current batch of requests has been read.</summary>
     private sealed class StartOfNext(ReadIndexGate gate) : IThreadPoolWorkItem
     {
         public void Execute()

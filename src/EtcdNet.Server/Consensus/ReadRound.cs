@@ -1,6 +1,9 @@
 namespace EtcdNet.Server.Consensus;
 
-/// <summary>Reads that one confirmation of the leader is enough for. Under the lock of the <see cref="ReadIndexGate"/> until it is taken out of there.</summary>
+/// <summary>
+/// The reads that share one leadership confirmation. The lock of the <see cref="ReadIndexGate"/> guards a round until
+/// the gate removes it.
+/// </summary>
 internal sealed class ReadRound(ulong number)
 {
     private readonly List<(Action<IThreadPoolWorkItem> Post, List<PendingRead> Reads)> _places = [];
@@ -10,10 +13,10 @@ internal sealed class ReadRound(ulong number)
 
     public ulong Number { get; } = number;
 
-    /// <summary>All that are about to join have done so.</summary>
+    /// <summary>Whether all reads of the current request batch have joined.</summary>
     public bool IsComplete { get; set; }
 
-    /// <summary>What has to be applied before the reads are made.</summary>
+    /// <summary>The index that must be applied before the reads may proceed.</summary>
     public ulong Index { get; set; }
 
     /// <summary>True when <see cref="End"/> has notified every read. Any thread.</summary>
@@ -23,13 +26,13 @@ internal sealed class ReadRound(ulong number)
 
     public long Asked { get; set; }
 
-    /// <summary>For who goes on on a thread of the pool.</summary>
+    /// <summary>Adds a read that continues on the thread pool.</summary>
     public Task Join() => (_done ??= new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously)).Task;
 
-    /// <summary>For who goes on together with others.</summary>
-    /// <param name="client">Who.</param>
-    /// <param name="post">Where they are told.</param>
-    /// <param name="isFirst">Of those who are told there.</param>
+    /// <summary>Adds a read that is completed in a batch with others.</summary>
+    /// <param name="client">The waiting client.</param>
+    /// <param name="post">Schedules the batch's completion.</param>
+    /// <param name="isFirst">Whether this is the round's first read with that scheduler.</param>
     public ValueTask Join(IWaitingClient client, Action<IThreadPoolWorkItem> post, out bool isFirst)
     {
         int place = 0;
@@ -43,7 +46,9 @@ internal sealed class ReadRound(ulong number)
         return read.Task;
     }
 
-    /// <summary>Takes out the clients that do not wait any longer. To look is not worth it before the second tick.</summary>
+    /// <summary>
+    /// Moves cancelled reads to the list. The first call skips the scan, because most rounds end within a tick.
+    /// </summary>
     public void RemoveCancelled(List<PendingRead> cancelled)
     {
         if (_wasSeen)

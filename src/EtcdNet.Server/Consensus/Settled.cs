@@ -2,10 +2,10 @@ using EtcdNet.StateMachine;
 
 namespace EtcdNet.Server.Consensus;
 
-/// <summary>A request that is applied and visible, whose client has yet to hear of it.</summary>
+/// <summary>A proposal that is applied and visible, but whose client has not been notified yet.</summary>
 internal readonly record struct Settled(PendingProposal Pending, ApplyResult Result) : IAnswer
 {
-    /// <summary>Tells the client, whose code goes on on a thread of the pool.</summary>
+    /// <summary>Completes the proposal. The client's continuation runs on the thread pool.</summary>
     public void Tell()
     {
         if (Result.Error is { } error)

@@ -6,31 +6,38 @@ using Google.Protobuf.Collections;
 namespace EtcdNet.Server.Consensus;
 
 /// <summary>
-/// Carries the small write of a client that is alone from loop to log writer, loop and applier on one thread of its own, in turns that it has
-/// in place of their threads while those sleep. They are not woken then, for each of which the write would wait for a processor.
+/// The fast path for a small, uncontended write. One dedicated thread runs the Raft loop, the WAL writer, the loop
+/// again and the applier while their threads sleep, which avoids a scheduling delay at each stage.
 /// </summary>
 /// <remarks>
-/// <para>It holds one turn at a time, so that the loop goes on while the disk works, and nothing while the client's code runs. What it posts on
-/// the way wakes nobody (<see cref="Mailbox{T}.StandIn"/>); at the end it wakes whom it has left something to do. Where it meets the work of
-/// others it wakes the stage's thread and leaves: under load there is no stand-in, and batches are as large as ever.</para>
-/// <para>It does not work within the call that proposes: that has to return, or a disk that stands still would keep the client from hearing of
-/// its deadline. Nor does it on the thread pool, which wakes several threads for one, and could have none left to send heartbeats while the disk works.</para>
-/// <para>While the code of a client keeps the thread, writes go the way of all others. One that was left to it in the first moments of that is done at
-/// the next tick.</para>
+/// <para>
+/// The thread owns one stage at a time, so the Raft loop can run during the disk write, and owns none while a client
+/// continuation runs. Its posts do not wake other threads (<see cref="Mailbox{T}.StandIn"/>); at the end it wakes the
+/// stages that have work left. If it finds other work in a stage, it wakes that stage's thread and pauses. Under load
+/// the path is therefore unused and does not reduce batching.
+/// </para>
+/// <para>
+/// It cannot run on the proposing thread, because a stalled disk would then keep the client from seeing its deadline.
+/// It avoids the thread pool, which wakes several threads per work item and could run out of threads for heartbeats
+/// during a disk write.
+/// </para>
+/// <para>
+/// While a slow continuation blocks the thread, writes take the normal path. A write handed over just before that is
+/// detected is processed at the next tick.
+/// </para>
 /// </remarks>
 internal sealed class StandIn
 {
-    /// <summary>Name of its thread.</summary>
     public const string ThreadName = "stand-in";
 
     private const int EntryBytesMax = 16 << 10;
     private const int OperationsMax = 16;
-    // Clients that are not alone are rarely so a moment later; a slow disk stays one for longer.
+    // Pauses in milliseconds. Contention tends to persist briefly, and a slow disk for longer.
     private const long PauseBesideOthers = 100;
     private const long PauseOnSlowDisk = 1000;
-    // Now and then a write takes long on every disk, and more often beside busy neighbours.
+    // Only this many consecutive slow writes indicate a slow disk. Any disk has occasional ones, especially if shared.
     private const int SlowWritesMax = 10;
-    // The code of a client mostly sends an answer, which takes a small part of this.
+    // Milliseconds allowed for a client continuation. It usually just sends a response, which is much faster.
     private const long TellingMax = 5;
     private static readonly TimeSpan s_slowWrite = TimeSpan.FromMilliseconds(5);
 
@@ -46,7 +53,7 @@ internal sealed class StandIn
     private long _tellsUntil = long.MaxValue;
     private int _slowWrites;
 
-    /// <summary>For these stages; before they run.</summary>
+    /// <summary>Attaches the inline write path to the stages. Call before they run.</summary>
     public StandIn(RaftLoop loop, LogWriter writer, Applier applier)
     {
         (_loop, _writer, _applier) = (loop, writer, applier);
@@ -54,10 +61,13 @@ internal sealed class StandIn
         applier.StandIn = this;
     }
 
-    /// <summary>The thread that does the work.</summary>
+    /// <summary>Identifies the thread that runs the stages inline.</summary>
     public StandInThread Thread { get; } = new();
 
-    /// <summary>Queues a proposal as <see cref="RaftLoop.Propose"/> does. False when the loop has stopped.</summary>
+    /// <summary>
+    /// Queues a proposal like <see cref="RaftLoop.Propose"/>, using the inline path if possible. Returns false if the
+    /// loop has stopped.
+    /// </summary>
     public bool Propose(PendingProposal proposal)
     {
         (ulong id, ReadOnlyMemory<byte> data) = (proposal.Id, proposal.Data);
@@ -77,7 +87,7 @@ internal sealed class StandIn
         return isTaken;
     }
 
-    /// <summary>Works until <see cref="Stop"/>.</summary>
+    /// <summary>Runs the inline thread until <see cref="Stop"/> is called.</summary>
     public void Run()
     {
         while (!_isStopped)
@@ -92,14 +102,17 @@ internal sealed class StandIn
         }
     }
 
-    /// <summary>Ends <see cref="Run"/>. What was left to it is done by the threads of the stages.</summary>
+    /// <summary>Makes <see cref="Run"/> return. The stages' own threads process any remaining work.</summary>
     public void Stop()
     {
         _isStopped = true;
         _parking.Unpark();
     }
 
-    /// <summary>It is the entry that is being carried, which is known to be small and to need little stack.</summary>
+    /// <summary>
+    /// Returns whether this is the entry of the current inline write, which is known to be small and to need little
+    /// stack.
+    /// </summary>
     public bool Carries(in Entry entry) => entry.Type == EntryType.Normal && entry.Data.Equals(_entry);
 
     private void Work()
@@ -114,12 +127,12 @@ internal sealed class StandIn
         Volatile.Write(ref _tellsUntil, long.MaxValue);
     }
 
-    /// <summary>Does what a client that is alone would wake the threads for; gives the client when its write is applied.</summary>
+    /// <summary>Runs the stages inline. Returns the proposal if it was applied.</summary>
     private Settled? Carry()
     {
         if (!HasDone(_loop.TryStandIn()))
             return null;
-        // Writes of others that are committed must not wait for the disk with this one.
+        // Other clients' committed writes must not wait for this disk write.
         if (_applier.WakeWhenDue())
             Pause();
         long begun = Stopwatch.GetTimestamp();
@@ -128,14 +141,16 @@ internal sealed class StandIn
             NoteWrite(Stopwatch.GetElapsedTime(begun));
             HasDone(_loop.TryStandIn());
         }
-        // What others have proposed meanwhile need not wait for this client.
+        // Proposals that arrived in the meantime must not wait for this client.
         if (_writer.WakeWhenDue())
             Pause();
         HasDone(_applier.TryStandIn(out Settled? settled));
         return settled;
     }
 
-    /// <summary>Beside a slow disk a few wake-ups are nothing, and others may need the thread that would wait for it.</summary>
+    /// <summary>
+    /// Pauses the inline path if the disk is slow. Wake-ups are then negligible, and other work may need the thread.
+    /// </summary>
     private void NoteWrite(TimeSpan took)
     {
         _slowWrites = took < s_slowWrite ? 0 : _slowWrites + 1;
@@ -152,7 +167,7 @@ internal sealed class StandIn
 
     private void WakeOthers()
     {
-        // All three, whatever the first ones give.
+        // The non-short-circuiting operator ensures that all three are called.
         if (_loop.WakeWhenDue() | _writer.WakeWhenDue() | _applier.WakeWhenDue())
             Pause();
     }
@@ -165,13 +180,13 @@ internal sealed class StandIn
         Volatile.Write(ref _isUnderWay, 0);
     }
 
-    /// <summary>Applying it takes little time and stack.</summary>
+    /// <summary>Returns whether applying the proposal takes little time and stack.</summary>
     private static bool IsSmall(PendingProposal proposal) => proposal.Data.Length <= EntryBytesMax
         && (proposal.Request?.Put is not null || (proposal.Request?.Txn is { } txn
             && txn.Compare.Count + txn.Success.Count + txn.Failure.Count <= OperationsMax
             && AreOfOneKey(txn)));
 
-    // By index: what the lists' enumerators leave behind costs more than the look.
+    // Uses indexes, because allocating enumerators would cost more than the check.
     private static bool AreOfOneKey(TxnRequest txn)
     {
         for (int i = 0; i < txn.Compare.Count; i++)

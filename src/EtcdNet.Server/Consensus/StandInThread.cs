@@ -1,16 +1,18 @@
 namespace EtcdNet.Server.Consensus;
 
-/// <summary>Tells the one thread of a member that does other threads' work (<see cref="StandIn"/>) that it is the one.</summary>
+/// <summary>Identifies the thread that is currently running a member's stages inline (<see cref="StandIn"/>).</summary>
 internal sealed class StandInThread
 {
     private volatile int _id;
 
-    /// <summary>The calling thread is the one. Whatever others have written here meanwhile, it is never the caller's id.</summary>
+    /// <summary>
+    /// Whether the caller is the inline thread. This is race-free, because no other thread stores the caller's ID.
+    /// </summary>
     public bool IsHere => _id == Environment.CurrentManagedThreadId;
 
-    /// <summary>The calling thread becomes the one; nobody else may be it.</summary>
+    /// <summary>Marks the caller as the inline thread. No other thread may be marked at the time.</summary>
     public void Enter() => _id = Environment.CurrentManagedThreadId;
 
-    /// <summary>Nobody is any more.</summary>
+    /// <summary>Clears the mark.</summary>
     public void Leave() => _id = 0;
 }

@@ -4,8 +4,8 @@ using EtcdNet.Protocol.Wire;
 namespace EtcdNet.Server.Consensus;
 
 /// <summary>
-/// Tells requests of the v2 API (etcdserverpb.Request) in the log. etcd up to 3.5 writes its members' names and client URLs and the cluster
-/// version as such, straight into the entry instead of in the field v2 of an InternalRaftRequest.
+/// Detects v2 API requests (etcdserverpb.Request) in the log. etcd up to 3.5 uses them for member names, client URLs
+/// and the cluster version, and writes them directly into the entry instead of the v2 field of an InternalRaftRequest.
 /// </summary>
 internal static class V2Entry
 {
@@ -13,8 +13,8 @@ internal static class V2Entry
     private const byte MethodTag = (Request.MethodFieldNumber << 3) | 2;
 
     /// <summary>
-    /// Both messages have a field 2: the name of a method in the one, a message in the other. Parsing cannot tell them apart: some
-    /// names are valid messages with unknown fields.
+    /// Returns whether an entry is a bare v2 request. Field 2 is a method name in a v2 request and a message in an
+    /// InternalRaftRequest. Parsing cannot distinguish them, because some names are valid messages with unknown fields.
     /// </summary>
     public static bool IsV2(ReadOnlySpan<byte> entry)
     {

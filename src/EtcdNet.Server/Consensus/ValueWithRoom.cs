@@ -3,9 +3,9 @@ using System.Buffers;
 namespace EtcdNet.Server.Consensus;
 
 /// <summary>
-/// A large value in an array of its own with unused room on both sides, so that the entry that proposes it can be made around it instead
-/// of from a copy. The value itself is written once, before anybody else sees it, and never changes; nor is the array pooled, since entry,
-/// store and watchers keep it for as long as they like.
+/// Holds a large value with headroom and tailroom, so that a log entry can be built around it without a copy. The value
+/// is written once, before it is shared, and never changes. The array is not pooled, because the entry, the store and
+/// watchers may keep it indefinitely.
 /// </summary>
 internal sealed class ValueWithRoom : MemoryManager<byte>
 {
@@ -14,24 +14,24 @@ internal sealed class ValueWithRoom : MemoryManager<byte>
     private readonly int _length;
     private int _claimed;
 
-    /// <param name="before">Bytes of room before the value.</param>
-    /// <param name="value">Copied here.</param>
-    /// <param name="behind">Bytes of room behind the value.</param>
+    /// <param name="before">The headroom in bytes.</param>
+    /// <param name="value">The value to copy into the buffer.</param>
+    /// <param name="behind">The tailroom in bytes.</param>
     public ValueWithRoom(int before, in ReadOnlySequence<byte> value, int behind)
     {
         (_start, _length) = (before, checked((int)value.Length));
-        // Zeros first would cost as much as the copy does.
+        // Zeroing the array would cost as much as the copy.
         _bytes = GC.AllocateUninitializedArray<byte>(checked(before + _length + behind));
         value.CopyTo(_bytes.AsSpan(_start, _length));
     }
 
     /// <summary>
-    /// Puts something before and behind the value. False when there is not enough room, or when that was done before:
-    /// the result of the first time must not change.
+    /// Writes a prefix and a suffix around the value. Returns false if they do not fit, or if an earlier call
+    /// succeeded, because its result must not change.
     /// </summary>
-    /// <param name="before">What comes before the value.</param>
-    /// <param name="behind">What comes behind it.</param>
-    /// <param name="whole">All three together.</param>
+    /// <param name="before">The prefix.</param>
+    /// <param name="behind">The suffix.</param>
+    /// <param name="whole">The prefix, value and suffix as one block.</param>
     public bool TryEnclose(ReadOnlySpan<byte> before, ReadOnlySpan<byte> behind, out ReadOnlyMemory<byte> whole)
     {
         whole = default;
@@ -52,12 +52,12 @@ internal sealed class ValueWithRoom : MemoryManager<byte>
     /// <inheritdoc/>
     public override void Unpin()
     {
-        // The handle of Pin is the array's own.
+        // The handle returned by Pin unpins the array itself.
     }
 
     /// <inheritdoc/>
     protected override void Dispose(bool disposing)
     {
-        // The collector takes the array.
+        // The garbage collector frees the array.
     }
 }

@@ -30,8 +30,13 @@ internal sealed class CorruptionCheck(
     private readonly ILogger _log = log.ForContext<CorruptionCheck>();
     private long _compactionChecked;
 
-    /// <summary>Before a member takes part, and again before it serves clients (gate InitialCorruptCheck): nobody may read what only it has.</summary>
-    /// <exception cref="DataDirectoryException">Another member has something else at the same revision.</exception>
+    /// <summary>
+    /// Compares hashes before the member takes part in Raft, and again before it serves clients, so that clients never
+    /// read divergent data (feature gate InitialCorruptCheck).
+    /// </summary>
+    /// <exception cref="DataDirectoryException">
+    /// The local data is corrupted, or a peer has different data at the same revision.
+    /// </exception>
     public async Task BeforeServingAsync(CancellationToken cancellation)
     {
         if (await own.AtAsync(0, cancellation).ConfigureAwait(false) is not { } here)
@@ -53,8 +58,11 @@ internal sealed class CorruptionCheck(
             + $"if the others agree, {DamageAdvice.ReplaceMember}");
     }
 
-    /// <summary>On the leader, now and then (<c>--corrupt-check-time</c>): raises the alarm for each member that differs or cannot be right.</summary>
-    /// <exception cref="EtcdException">No quorum, or the alarm was not taken.</exception>
+    /// <summary>
+    /// Runs the leader's periodic check (<c>--corrupt-check-time</c>). Raises the alarm for each member with a
+    /// different hash or an impossible revision.
+    /// </summary>
+    /// <exception cref="EtcdException">There is no quorum, or proposing the alarm failed.</exception>
     public async Task CompareAsync(CancellationToken cancellation)
     {
         if (await own.AtAsync(0, cancellation).ConfigureAwait(false) is not { } here)
@@ -77,8 +85,8 @@ internal sealed class CorruptionCheck(
     }
 
     /// <summary>
-    /// Everything that was committed when the others answered is here after this: a leader alone may read without asking anybody, but a
-    /// learner can have applied before it.
+    /// Waits until everything that was committed when the peers responded is applied locally. A linearizable read is
+    /// not enough: a sole voter skips ReadIndex, and a learner may have applied further than the leader.
     /// </summary>
     private async Task CatchUpAsync(CancellationToken cancellation)
     {
@@ -88,8 +96,11 @@ internal sealed class CorruptionCheck(
             await Task.Delay(ApplyPoll, time, cancellation).ConfigureAwait(false);
     }
 
-    /// <summary>On the leader (gate CompactHashCheck): compares the hashes that all members kept of the last compactions, newest first.</summary>
-    /// <exception cref="EtcdException">The alarm was not taken.</exception>
+    /// <summary>
+    /// Compares the members' hashes of recent compactions, newest first. Runs on the leader (feature gate
+    /// CompactHashCheck).
+    /// </summary>
+    /// <exception cref="EtcdException">Proposing the alarm failed.</exception>
     public async Task CompareCompactionsAsync(CancellationToken cancellation)
     {
         foreach (KvHashResult here in machine.Store.Hashes.NewestFirst().Where(hash => hash.Revision > _compactionChecked))
@@ -114,7 +125,8 @@ internal sealed class CorruptionCheck(
         return null;
     }
 
-    /// <returns>True when older compactions need not be looked at: all members agree on this one, or the alarm is raised.</returns>
+    /// <summary>Compares the hashes of one compaction.</summary>
+    /// <returns>True if older compactions can be skipped, because all members agree or the alarm was raised.</returns>
     private async Task<bool> JudgeCompactionAsync(KvHashResult here, Answer[] others, CancellationToken cancellation)
     {
         Answer[] comparable = [.. others.Where(other => other.Hash?.CompactRevision == here.CompactRevision)];
@@ -131,7 +143,7 @@ internal sealed class CorruptionCheck(
         _log.Error("the members' hashes of compaction {Revision} differ: {Hashes:l}", here.Revision,
             string.Join("; ", members.Select(static group => $"{group.Key}: {string.Join(',', group.Select(static member => member.ToString("x")))}")));
         int quorum = ((others.Length + 1) / 2) + 1;
-        // Without a majority nobody knows who is right: 0 stands for all.
+        // Without a majority the correct hash is unknown, so raise the alarm for ID 0, which means all members.
         ulong[] wrong = members.FirstOrDefault(group => group.Count() >= quorum) is { } right
             ? [.. members.Where(group => group.Key != right.Key).SelectMany(static group => group)]
             : [0];
@@ -144,7 +156,7 @@ internal sealed class CorruptionCheck(
     {
         if (machine.Alarms.Get(AlarmType.Corrupt).Any(alarm => alarm.MemberID == member))
             return;
-        // It may have been removed while it was asked.
+        // The member may have been removed since it was queried.
         if (member != 0 && machine.Members.Find(member) is null)
             return;
         var alarm = new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Activate, MemberID = member, Alarm = AlarmType.Corrupt };
@@ -159,6 +171,6 @@ internal sealed class CorruptionCheck(
             .Select(async member => new Answer(member.Id, link is null ? null : await link.AskHashAsync(member.Id, revision, cancellation).ConfigureAwait(false)))).ConfigureAwait(false);
     }
 
-    /// <summary>What a member answered; null: nothing that can be used.</summary>
+    /// <summary>A peer's hash, or null if it returned no usable response.</summary>
     private readonly record struct Answer(ulong Member, MemberHash? Hash);
 }

@@ -4,22 +4,24 @@ using Serilog;
 
 namespace EtcdNet.Server.Corruption;
 
-/// <summary>Lets the leader compare the members' data from time to time.</summary>
-/// <param name="check">How.</param>
-/// <param name="interval">Time between comparisons of everything; zero: none (<c>--corrupt-check-time</c>).</param>
-/// <param name="compactionInterval">Time between comparisons of what was kept of compactions; zero: none (<c>--compact-hash-check-time</c>).</param>
-/// <param name="status">Who leads.</param>
-/// <param name="time">Clock.</param>
-/// <param name="log">Log of the process.</param>
+/// <summary>Runs the periodic corruption checks while this member is the leader.</summary>
+/// <param name="check">Performs the checks.</param>
+/// <param name="interval">The interval of the full check; zero disables it (<c>--corrupt-check-time</c>).</param>
+/// <param name="compactionInterval">
+/// The interval of the compaction hash check; zero disables it (<c>--compact-hash-check-time</c>).
+/// </param>
+/// <param name="status">Reports whether this member is the leader.</param>
+/// <param name="time">The clock.</param>
+/// <param name="log">The process log.</param>
 internal sealed class CorruptionMonitor(
     CorruptionCheck check, TimeSpan interval, TimeSpan compactionInterval, IConsensusStatus status, TimeProvider time, ILogger log)
 {
-    /// <summary>What a timer can wait for: 49 days.</summary>
+    /// <summary>The longest period that a timer supports, about 49 days.</summary>
     private const uint PauseMillisecondsMax = uint.MaxValue - 2;
 
     private readonly ILogger _log = log.ForContext<CorruptionMonitor>();
 
-    /// <summary>Compares until cancelled.</summary>
+    /// <summary>Runs the checks until cancelled.</summary>
     public Task RunAsync(CancellationToken cancellation) => Task.WhenAll(
         EveryAsync(interval, check.CompareAsync, cancellation),
         EveryAsync(compactionInterval, check.CompareCompactionsAsync, cancellation));
@@ -36,7 +38,7 @@ internal sealed class CorruptionMonitor(
         }
     }
 
-    // What fails now is tried again with the next interval.
+    // A failed check is retried at the next interval.
     private async Task TryAsync(Func<CancellationToken, Task> compare, CancellationToken cancellation)
     {
         try

@@ -5,15 +5,17 @@ using Serilog;
 namespace EtcdNet.Server.Corruption;
 
 /// <summary>
-/// The hash of this member's keys, for itself and for those that ask: one at a time and off the threads that serve others, since it reads
-/// every record.
+/// Hashes this member's keys for local checks and for peers. Hashing reads every record, so it runs in the background,
+/// one hash at a time.
 /// </summary>
 internal sealed class LocalKvHasher(StateMachine.StateMachine machine, ILogger log) : IDisposable
 {
     private readonly ILogger _log = log.ForContext<LocalKvHasher>();
     private readonly SemaphoreSlim _turn = new(1);
 
-    /// <summary>Hashes a revision (0: now); null when a record is damaged, which is logged.</summary>
+    /// <summary>
+    /// Hashes the keys at a revision (0 for the current one). If a record is corrupted, logs that and returns null.
+    /// </summary>
     /// <exception cref="StateMachine.Errors.EtcdException">Compacted, FutureRev.</exception>
     /// <exception cref="OperationCanceledException">Cancelled.</exception>
     public async Task<KvHashResult?> AtAsync(long revision, CancellationToken cancellation)

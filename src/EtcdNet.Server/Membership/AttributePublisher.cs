@@ -5,7 +5,7 @@ using Serilog;
 
 namespace EtcdNet.Server.Membership;
 
-/// <summary>Tells the cluster this member's name and client URLs, through the log.</summary>
+/// <summary>Publishes this member's name and client URLs to the cluster through the Raft log.</summary>
 internal sealed class AttributePublisher(MemberOptions options, IConsensusStatus status, IProposer proposer, PeerReleases releases, TimeProvider time, ILogger log)
 {
     private static readonly TimeSpan s_pause = TimeSpan.FromMilliseconds(100);
@@ -13,8 +13,8 @@ internal sealed class AttributePublisher(MemberOptions options, IConsensusStatus
     private readonly ILogger _log = log.ForContext<AttributePublisher>();
 
     /// <summary>
-    /// Completes when they are applied here. A member that joins a troubled cluster tries until somebody takes them. The first tries are
-    /// short: what is forwarded to the leader before the connection to it stands is lost, and telling twice does no harm.
+    /// Proposes the attributes, retrying until they are applied locally. Early attempts time out quickly, because a
+    /// proposal forwarded before the leader is connected is lost, and duplicates are harmless.
     /// </summary>
     /// <exception cref="EtcdException">The member stops.</exception>
     /// <exception cref="OperationCanceledException">Cancelled.</exception>
@@ -31,7 +31,7 @@ internal sealed class AttributePublisher(MemberOptions options, IConsensusStatus
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation, patienceOver.Token);
         try
         {
-            // Each attempt gets a header of its own.
+            // Clone the request, because each attempt needs its own header.
             await proposer.ProposeAsync(attributes.Clone(), limit.Token).ConfigureAwait(false);
         }
         catch (OperationCanceledException) when (!cancellation.IsCancellationRequested)
@@ -41,7 +41,7 @@ internal sealed class AttributePublisher(MemberOptions options, IConsensusStatus
         catch (EtcdException error) when (error.Message != EtcdError.Stopped.Message)
         {
             _log.Warning("failed to publish local member to cluster through raft: {Reason}", error.Message);
-            // It may be refused at once, as long as this member has much to apply.
+            // Pause, because proposals are rejected immediately while this member has a large apply backlog.
             await Task.Delay(s_pause, time, cancellation).ConfigureAwait(false);
             return false;
         }

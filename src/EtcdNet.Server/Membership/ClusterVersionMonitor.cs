@@ -8,8 +8,8 @@ using Serilog;
 namespace EtcdNet.Server.Membership;
 
 /// <summary>
-/// Agrees on the version of the cluster: the leader asks every member for its release and proposes the lowest minor one, when that is
-/// higher than what was agreed before (surface section 5.6). While nothing is agreed and somebody does not answer it is "3.0.0".
+/// Determines the cluster version. The leader queries every member's version and proposes the lowest minor version if
+/// it is higher than the current one. If no version is set yet and a member does not respond, it proposes "3.0.0".
 /// </summary>
 internal sealed class ClusterVersionMonitor(
     MemberStore members, IConsensusStatus status, IProposer proposer, Func<IPeerClient?> client, TimeProvider time, ILogger log)
@@ -24,13 +24,16 @@ internal sealed class ClusterVersionMonitor(
     private readonly SemaphoreSlim _wake = new(0, 1);
     private long? _downgradeLookedAt;
 
-    /// <summary>What the members run.</summary>
+    /// <summary>Queries the versions that the members run.</summary>
     public PeerReleases Releases { get; } = new(status.Current.MemberId, members, client, time, log);
 
-    /// <summary>Time between looks whether a downgrade is done (<c>--downgrade-check-time</c>); zero: it is never done by itself.</summary>
+    /// <summary>
+    /// How often to check whether a downgrade is complete (<c>--downgrade-check-time</c>). With zero, a downgrade never
+    /// completes automatically.
+    /// </summary>
     public TimeSpan DowngradeInterval { get; init; } = TimeSpan.FromSeconds(5);
 
-    /// <summary>Looks now instead of with the next interval. Any thread.</summary>
+    /// <summary>Triggers a check without waiting for the next interval. Any thread.</summary>
     public void Wake()
     {
         try
@@ -39,15 +42,17 @@ internal sealed class ClusterVersionMonitor(
         }
         catch (SemaphoreFullException)
         {
-            // It is about to look anyway.
+            // A check is already pending.
         }
     }
 
     /// <inheritdoc/>
     public void Dispose() => _wake.Dispose();
 
-    /// <summary>Looks every four seconds until cancelled.</summary>
-    /// <exception cref="InvalidOperationException">The cluster has agreed on a version that is newer than this release: it must not take part.</exception>
+    /// <summary>Checks the cluster version every four seconds until cancelled.</summary>
+    /// <exception cref="InvalidOperationException">
+    /// The cluster version is newer than this release, so the member must stop.
+    /// </exception>
     public async Task RunAsync(CancellationToken cancellation)
     {
         while (true)
@@ -62,7 +67,9 @@ internal sealed class ClusterVersionMonitor(
     private TimeSpan Pause() =>
         members.DowngradeTarget is not null && DowngradeInterval > TimeSpan.Zero && DowngradeInterval < Interval ? DowngradeInterval : Interval;
 
-    /// <summary>One look, on the leader.</summary>
+    /// <summary>
+    /// Checks the members' versions once and updates the cluster version if needed. Call on the leader.
+    /// </summary>
     public async Task DecideAsync(CancellationToken cancellation)
     {
         Version? agreed = Minor(members.ClusterVersion);
@@ -72,7 +79,7 @@ internal sealed class ClusterVersionMonitor(
             return;
         }
         IReadOnlyList<Version?> releases = await Releases.AskAsync(cancellation).ConfigureAwait(false);
-        // One that is too old to take part has no say.
+        // A member that is too old to participate counts as unknown.
         Version? lowest = releases.All(static release => release >= OldestPeer) ? releases.Min() : null;
         if (lowest is null && agreed is null)
             lowest = Undecided;
@@ -81,7 +88,10 @@ internal sealed class ClusterVersionMonitor(
         await ProposeAsync(agreed, lowest, releases, cancellation).ConfigureAwait(false);
     }
 
-    /// <summary>The cluster goes to the target at once, so that older members may join; when all run the target the downgrade is over.</summary>
+    /// <summary>
+    /// Lowers the cluster version to the target at once, so that older members can join. Ends the downgrade when all
+    /// members run the target version.
+    /// </summary>
     private async Task DowngradeAsync(Version? agreed, Version target, CancellationToken cancellation)
     {
         if (agreed is not null && agreed > target)

@@ -6,19 +6,24 @@ using System.Text;
 namespace EtcdNet.Server.Membership;
 
 /// <summary>
-/// A URL to listen on or to advertise: <c>http</c>/<c>https</c> with host and port, or <c>unix</c>/<c>unixs</c>. Members and clients compare its
-/// text letter by letter, and the ids of members are made of it: it is the one that etcd would write (<see cref="Uri"/> would add a slash).
+/// A listen or advertise URL: <c>http</c> or <c>https</c> with a host and port, or <c>unix</c> or <c>unixs</c>. Members
+/// and clients compare URLs as strings, and member IDs are derived from them, so the string must match etcd's exactly
+/// (<see cref="Uri"/> would append a slash).
 /// </summary>
-/// <param name="Text">As given, but with the scheme in small letters, and blanks and letters outside ASCII escaped.</param>
+/// <param name="Text">
+/// The URL as given, with the scheme in lower case and with spaces and non-ASCII characters escaped.
+/// </param>
 /// <param name="Scheme">http, https, unix or unixs.</param>
-/// <param name="Host">Host without brackets; may be empty. For unix sockets what stands before the first slash.</param>
-/// <param name="Port">0 to 65535; -1 for a unix socket.</param>
+/// <param name="Host">
+/// The host without brackets; may be empty. For a Unix socket, the part before the first slash.
+/// </param>
+/// <param name="Port">0 to 65535, or -1 for a Unix socket.</param>
 public sealed record EtcdUrl(string Text, string Scheme, string Host, int Port)
 {
-    /// <summary>Longest path of a unix socket, bytes.</summary>
+    /// <summary>The maximum length of a Unix socket path in bytes.</summary>
     public const int UnixPathBytesMax = 107;
 
-    /// <summary>What Go takes in a host besides letters outside ASCII; <c>%</c> stands before an escaped byte.</summary>
+    /// <summary>The ASCII characters that Go accepts in a host. <c>%</c> introduces an escaped byte.</summary>
     private static readonly SearchValues<char> s_hostCharacters =
         SearchValues.Create("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_.~!$&'()*+,;=:[]<>\"%");
 
@@ -28,13 +33,18 @@ public sealed record EtcdUrl(string Text, string Scheme, string Host, int Port)
     /// <summary>True for unix and unixs.</summary>
     public bool IsUnix => Scheme is "unix" or "unixs";
 
-    /// <summary>Path of the socket of a unix URL: host and path, without what follows a question mark.</summary>
+    /// <summary>The socket path of a Unix URL: its host and path, without the query.</summary>
     public string UnixPath { get; private init; } = "";
 
-    /// <summary>The operating system takes the path of the socket: it has 1 to <see cref="UnixPathBytesMax"/> bytes.</summary>
+    /// <summary>
+    /// Whether the socket path has a length that the OS accepts: 1 to <see cref="UnixPathBytesMax"/> bytes.
+    /// </summary>
     public bool HasUsablePath => Encoding.UTF8.GetByteCount(UnixPath) is > 0 and <= UnixPathBytesMax;
 
-    /// <summary>The host when it is an address; null for a name. As in Go, <c>127.1</c> is a name, and an address has no zone.</summary>
+    /// <summary>
+    /// The host as an IP address, or null for a host name. As in Go, <c>127.1</c> and addresses with a zone count as
+    /// names.
+    /// </summary>
     public IPAddress? Address =>
         !IsUnix && IPAddress.TryParse(Host, out IPAddress? address)
         && (address.AddressFamily == AddressFamily.InterNetwork ? address.ToString() == Host : !Host.Contains('%', StringComparison.Ordinal))
@@ -43,13 +53,18 @@ public sealed record EtcdUrl(string Text, string Scheme, string Host, int Port)
     /// <inheritdoc/>
     public override string ToString() => Text;
 
-    /// <summary>Reads a comma list; the answer is sorted and holds each URL once, as in etcd.</summary>
+    /// <summary>
+    /// Parses a comma-separated list of URLs. As in etcd, the result is sorted and has no duplicates.
+    /// </summary>
     /// <param name="text">URLs separated by commas, blanks around them allowed.</param>
     /// <param name="urls">The URLs, when there is no error.</param>
     /// <returns>etcd's error text, or null.</returns>
     public static string? TryParseList(string text, out IReadOnlyList<EtcdUrl> urls) => TryParseList(text.Split(','), out urls);
 
-    /// <summary>The same for texts of one URL each; none at all is an error too.</summary>
+    /// <summary>
+    /// Parses one URL per string into a sorted list without duplicates. Returns an error message or null. An empty list
+    /// is an error.
+    /// </summary>
     public static string? TryParseList(IReadOnlyCollection<string> texts, out IReadOnlyList<EtcdUrl> urls)
     {
         var error = TryParseAll(texts, out var all);
@@ -57,7 +72,9 @@ public sealed record EtcdUrl(string Text, string Scheme, string Host, int Port)
         return error;
     }
 
-    /// <summary>The same, but a URL that is given twice stands there twice.</summary>
+    /// <summary>
+    /// Parses one URL per string into a sorted list, keeping duplicates. Returns an error message or null.
+    /// </summary>
     public static string? TryParseAll(IReadOnlyCollection<string> texts, out IReadOnlyList<EtcdUrl> urls)
     {
         var found = new List<EtcdUrl>();

@@ -3,14 +3,17 @@ using EtcdNet.StateMachine.Errors;
 
 namespace EtcdNet.Server.Membership;
 
-/// <summary>A question that only the leader can answer, asked by another member.</summary>
+/// <summary>Forwards a request that only the leader can handle.</summary>
 internal static class LeaderQuestion
 {
-    /// <summary>Asks the leader of a moment, and gives it up as soon as there is another one.</summary>
-    /// <param name="asked">Who leads.</param>
-    /// <param name="ask">Sends the question.</param>
-    /// <param name="cancellation">Nobody waits for the answer any more.</param>
-    /// <exception cref="EtcdException">TimeoutDueToLeaderFail: another one leads, and whether this one did what it was asked is unknown; or what <paramref name="ask"/> throws.</exception>
+    /// <summary>Sends a request to the current leader, and cancels it when that leader is replaced.</summary>
+    /// <param name="asked">The status that identifies the leader.</param>
+    /// <param name="ask">Sends the request.</param>
+    /// <param name="cancellation">Cancels the wait.</param>
+    /// <exception cref="EtcdException">
+    /// TimeoutDueToLeaderFail if the leader changed, in which case the outcome is unknown, or any error from
+    /// <paramref name="ask"/>.
+    /// </exception>
     public static async ValueTask<T> AskAsync<T>(ConsensusStatus asked, Func<CancellationToken, ValueTask<T>> ask, CancellationToken cancellation)
     {
         using var either = CancellationTokenSource.CreateLinkedTokenSource(cancellation, asked.Replaced);

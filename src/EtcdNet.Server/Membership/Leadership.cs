@@ -7,13 +7,15 @@ using Serilog;
 
 namespace EtcdNet.Server.Membership;
 
-/// <summary>Hands the leadership to another member (Raft thesis §3.10): on request, before a stop, and when the disk stands still.</summary>
+/// <summary>
+/// Transfers leadership to another member (Raft thesis §3.10): on request, before shutdown, or when the disk stalls.
+/// </summary>
 internal sealed class Leadership(MemberCore core, MemberStore members, MemberOptions options, TimeProvider time, ILogger log)
 {
     private readonly ILogger _log = log.ForContext<Leadership>();
 
-    /// <summary>Hands over to a certain member; returns when it leads.</summary>
-    /// <exception cref="EtcdException">NotLeader, BadLeaderTransferee; TimeoutLeaderTransfer when it does not come to lead.</exception>
+    /// <summary>Transfers leadership to the target and waits until it is the leader.</summary>
+    /// <exception cref="EtcdException">NotLeader, BadLeaderTransferee or TimeoutLeaderTransfer.</exception>
     public ValueTask MoveAsync(ulong target, CancellationToken cancellation) => MoveAsync(target, options.Proposals.RequestTimeout, cancellation);
 
     private async ValueTask MoveAsync(ulong target, TimeSpan limit, CancellationToken cancellation)
@@ -33,7 +35,10 @@ internal sealed class Leadership(MemberCore core, MemberStore members, MemberOpt
         _log.Information("leadership transferred to {RemotePeerId:x}; took {Took}", target, time.GetElapsedTime(started));
     }
 
-    /// <summary>Before a stop: hands over to whoever is furthest, if there is anybody. Never fails; without a successor the others elect one.</summary>
+    /// <summary>
+    /// Transfers leadership to the most up-to-date voter before shutdown. Failures are only logged, because the
+    /// remaining members can elect a leader.
+    /// </summary>
     public async Task LeaveAsync(CancellationToken cancellation)
     {
         try
@@ -49,11 +54,11 @@ internal sealed class Leadership(MemberCore core, MemberStore members, MemberOpt
     }
 
     /// <summary>
-    /// The voter that has most of the log, among those that answer and get entries at present; null when this member does not lead or
-    /// nobody else can.
+    /// Returns the active, replicating voter with the longest log. Returns null if there is none or this member is not
+    /// the leader.
     /// </summary>
-    /// <param name="status">The node of this member.</param>
-    /// <param name="mustBeAhead">It has to have more of the log on its disk than this member.</param>
+    /// <param name="status">This member's Raft status.</param>
+    /// <param name="mustBeAhead">True to require that the voter has persisted more of the log than this member.</param>
     public static ulong? Successor(RaftStatus status, bool mustBeAhead = false)
     {
         ProgressStatus? best = null;

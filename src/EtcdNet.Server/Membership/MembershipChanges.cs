@@ -5,28 +5,30 @@ using EtcdNet.StateMachine.Errors;
 
 namespace EtcdNet.Server.Membership;
 
-/// <summary>Adds, removes, updates and promotes members: checks what can be checked, and brings the change through the log.</summary>
-/// <param name="core">The consensus part of this member.</param>
-/// <param name="members">Who the members are.</param>
-/// <param name="check">Null with <c>--strict-reconfig-check=false</c>.</param>
-/// <param name="client">The way to the leader; gives null while there is none.</param>
-/// <param name="limits">How long a promotion that is passed on may take.</param>
-/// <param name="time">Clock; the ids of new members depend on it.</param>
+/// <summary>Validates and proposes changes that add, remove, update or promote members.</summary>
+/// <param name="core">This member's consensus components.</param>
+/// <param name="members">The current membership.</param>
+/// <param name="check">The quorum check; null with <c>--strict-reconfig-check=false</c>.</param>
+/// <param name="client">Returns the client for reaching the leader, or null if there is no client.</param>
+/// <param name="limits">Provides the timeout of a forwarded promotion.</param>
+/// <param name="time">The clock, on which new member IDs depend.</param>
 internal sealed class MembershipChanges(
     MemberCore core, MemberStore members, ReconfigurationCheck? check, Func<IPeerClient?> client, ProposerLimits limits, TimeProvider time)
 {
-    /// <summary>A learner is ready when it has this share of what the leader has, as in etcd.</summary>
+    /// <summary>As in etcd, a learner can be promoted when it has this fraction of the leader's log.</summary>
     private const double ReadyShare = 0.9;
 
     private static readonly TimeSpan LeaderPoll = TimeSpan.FromMilliseconds(50);
 
-    /// <summary>Adds a member that has yet to be started. Gives it with its id.</summary>
-    /// <exception cref="EtcdException">MemberBadURLs, MemberNotEnoughStarted, Unhealthy, PeerURLExist, TooManyLearners; or what proposals throw.</exception>
+    /// <summary>Adds a member that has not been started yet, and returns it with its new ID.</summary>
+    /// <exception cref="EtcdException">
+    /// MemberBadURLs, MemberNotEnoughStarted, Unhealthy, PeerURLExist, TooManyLearners; or what proposals throw.
+    /// </exception>
     public async ValueTask<Member> AddAsync(IReadOnlyCollection<string> peerUrls, bool asLearner, CancellationToken cancellation)
     {
         string[] urls = Parse(peerUrls);
         check?.ThrowUnlessAddable(asLearner);
-        // The time makes the id another one than that of a member that was removed from the same address.
+        // The timestamp ensures that the ID differs from that of a removed member with the same URLs.
         var member = new Member
         {
             Id = MemberIds.OfMember(urls, "", time.GetUtcNow().ToUnixTimeSeconds()), PeerUrls = urls, IsLearner = asLearner,
@@ -36,8 +38,10 @@ internal sealed class MembershipChanges(
         return member;
     }
 
-    /// <summary>Removes a member for ever.</summary>
-    /// <exception cref="EtcdException">MemberNotFound, MemberNotEnoughStarted, Unhealthy; or what proposals throw.</exception>
+    /// <summary>Removes a member permanently.</summary>
+    /// <exception cref="EtcdException">
+    /// MemberNotFound, MemberNotEnoughStarted, Unhealthy; or what proposals throw.
+    /// </exception>
     public ValueTask RemoveAsync(ulong id, CancellationToken cancellation)
     {
         check?.ThrowUnlessRemovable(id);
@@ -48,15 +52,19 @@ internal sealed class MembershipChanges(
     /// <exception cref="EtcdException">MemberBadURLs, MemberNotFound, PeerURLExist; or what proposals throw.</exception>
     public ValueTask UpdateAsync(ulong id, IReadOnlyCollection<string> peerUrls, CancellationToken cancellation)
     {
-        // etcd does not look at the URLs; of a member that is not there it says so whatever they are.
+        // etcd does not validate the URLs here, so an unknown member takes precedence over invalid URLs.
         if (EtcdUrl.TryParseList(peerUrls, out _) is not null && members.Find(id) is null)
             throw EtcdError.MemberNotFound.ToException();
         var member = new Member { Id = id, PeerUrls = Parse(peerUrls) };
         return ProposeAsync(ConfChangeType.UpdateNode, id, MemberJson.WriteContext(member), cancellation);
     }
 
-    /// <summary>Makes a learner a voter; passed on to the leader, which alone knows how far the learner is.</summary>
-    /// <exception cref="EtcdException">MemberNotFound, MemberNotLearner, LearnerNotReady, MemberNotEnoughStarted; or what proposals throw.</exception>
+    /// <summary>
+    /// Promotes a learner. A follower forwards the request, because only the leader knows the learner's progress.
+    /// </summary>
+    /// <exception cref="EtcdException">
+    /// MemberNotFound, MemberNotLearner, LearnerNotReady, MemberNotEnoughStarted; or what proposals throw.
+    /// </exception>
     public async ValueTask<IReadOnlyList<Member>> PromoteAsync(
         ulong id, ForwardedUser user, CancellationToken cancellation)
     {
@@ -83,7 +91,7 @@ internal sealed class MembershipChanges(
             }
             catch (EtcdException error) when (error.Message == EtcdError.TimeoutDueToLeaderFail.Message)
             {
-                // The old leader may have done it.
+                // The old leader may already have promoted the learner.
                 (failure, isUnknown) = (error, true);
             }
             catch (EtcdException error) when (isUnknown && error.Message == EtcdError.MemberNotLearner.Message)
@@ -96,7 +104,7 @@ internal sealed class MembershipChanges(
         }
     }
 
-    /// <summary>The same, by this member alone.</summary>
+    /// <summary>Promotes a learner without forwarding the request.</summary>
     /// <exception cref="EtcdException">NotLeader, and what <see cref="PromoteAsync"/> throws.</exception>
     public async ValueTask<IReadOnlyList<Member>> PromoteHereAsync(ulong id, CancellationToken cancellation)
     {
@@ -107,7 +115,7 @@ internal sealed class MembershipChanges(
         return members.Members;
     }
 
-    /// <summary>Looks at the URLs alone, before anything else is asked.</summary>
+    /// <summary>Validates peer URLs. Call before any other check.</summary>
     /// <exception cref="EtcdException">MemberBadURLs.</exception>
     public static void ThrowUnlessUrls(IReadOnlyCollection<string> peerUrls) => Parse(peerUrls);
 

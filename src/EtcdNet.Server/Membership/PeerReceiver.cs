@@ -11,16 +11,16 @@ using Member = EtcdNet.StateMachine.Cluster.Member;
 namespace EtcdNet.Server.Membership;
 
 /// <summary>
-/// A running member as the others see it. What is of Raft goes to its inbox; questions it answers itself, as the leader or not at all:
-/// nothing is passed on twice.
+/// Handles peer traffic for a running member. Raft messages go to the inbox. Other requests are handled locally and
+/// never forwarded again, so leader-only requests fail on a follower.
 /// </summary>
-/// <param name="inbox">Takes messages and snapshots.</param>
-/// <param name="removed">Called when another member says that this one was removed.</param>
-/// <param name="leases">Knows the time of leases.</param>
+/// <param name="inbox">Receives messages and snapshots.</param>
+/// <param name="removed">Called when a peer reports that this member was removed.</param>
+/// <param name="leases">Renews leases and reports their TTLs.</param>
 /// <param name="promote">Authorizes and runs a forwarded promotion.</param>
 /// <param name="machine">The replicated state.</param>
-/// <param name="own">Hashes it.</param>
-/// <param name="runOnApplier">Runs something between two batches; false when the applier has stopped.</param>
+/// <param name="own">Hashes the local keys.</param>
+/// <param name="runOnApplier">Queues work for the applier, and returns false if it has stopped.</param>
 /// <param name="capture">Pins the state, on the applier's thread.</param>
 /// <param name="stopped">Signals that the member has stopped.</param>
 internal sealed class PeerReceiver(

@@ -9,15 +9,15 @@ using Member = EtcdNet.StateMachine.Cluster.Member;
 namespace EtcdNet.Server.Membership;
 
 /// <summary>
-/// Which releases of etcd the members run, and what may therefore be written into the log that they share: an etcd member that meets a
-/// request it does not know ends, and does so again at each start.
+/// Queries the members' etcd versions and chooses request formats that all of them understand. An etcd member crashes
+/// on an unknown request in the log, and again at every restart.
 /// </summary>
 internal sealed class PeerReleases(ulong self, MemberStore members, Func<IPeerClient?> client, TimeProvider time, ILogger log)
 {
     private static readonly Version Own = EtcdVersion.Minor(EtcdVersion.Server)!;
     private static readonly Version Oldest = EtcdVersion.Minor(EtcdVersion.OldestPeer)!;
 
-    /// <summary>This release does not know requests of the v2 API any more.</summary>
+    /// <summary>The first etcd version that no longer accepts v2 API requests.</summary>
     private static readonly Version WithoutV2 = new(3, 7);
 
     private static readonly TimeSpan s_interval = TimeSpan.FromSeconds(1);
@@ -25,7 +25,9 @@ internal sealed class PeerReleases(ulong self, MemberStore members, Func<IPeerCl
     private readonly ILogger _log = log.ForContext<PeerReleases>();
     private readonly ConcurrentDictionary<ulong, string> _reported = [];
 
-    /// <summary>The minor release of each member, this one's first; null for one that does not answer.</summary>
+    /// <summary>
+    /// Returns the minor version of each member, starting with this one. A member that does not respond yields null.
+    /// </summary>
     public async Task<IReadOnlyList<Version?>> AskAsync(CancellationToken cancellation)
     {
         (Member Member, string? Release)[] answers = await AskOthersAsync(cancellation).ConfigureAwait(false);
@@ -40,10 +42,12 @@ internal sealed class PeerReleases(ulong self, MemberStore members, Func<IPeerCl
     }
 
     /// <summary>
-    /// Waits until there is a leader and this member is known to belong to the cluster. A founder hears only now what the others run, and
-    /// one that is too old may be why there is no leader.
+    /// Waits until there is a leader and this member is in the member list. Meanwhile it checks the peers' versions,
+    /// which an initial member cannot learn earlier, because an outdated peer may be preventing the election.
     /// </summary>
-    /// <exception cref="IncompatibleMemberException">One is too old, and this member has not been part of the cluster before.</exception>
+    /// <exception cref="IncompatibleMemberException">
+    /// A peer is too old, and this member is new to the cluster.
+    /// </exception>
     public async Task WaitForClusterAsync(Task leaderKnown, CancellationToken cancellation)
     {
         while (!leaderKnown.IsCompleted)
@@ -57,8 +61,12 @@ internal sealed class PeerReleases(ulong self, MemberStore members, Func<IPeerCl
             await Task.Delay(s_poll, time, cancellation).ConfigureAwait(false);
     }
 
-    /// <summary>The name and client URLs of this member, as every member understands them.</summary>
-    /// <exception cref="IncompatibleMemberException">One is too old, and this member has not been part of the cluster before.</exception>
+    /// <summary>
+    /// Builds the request that publishes this member's name and client URLs, in a format that every member understands.
+    /// </summary>
+    /// <exception cref="IncompatibleMemberException">
+    /// A peer is too old, and this member is new to the cluster.
+    /// </exception>
     public async Task<InternalRaftRequest> AttributesAsync(string name, IReadOnlyList<string> clientUrls, CancellationToken cancellation)
     {
         if (!IsDecided)
@@ -72,24 +80,30 @@ internal sealed class PeerReleases(ulong self, MemberStore members, Func<IPeerCl
         return new InternalRaftRequest { ClusterMemberAttrSet = new ClusterMemberAttrSetRequest { MemberID = self, MemberAttributes = attributes } };
     }
 
-    /// <summary>The version of the cluster as every member understands it.</summary>
-    /// <param name="version">What is to be agreed on.</param>
-    /// <param name="releases">What <see cref="AskAsync"/> answered.</param>
+    /// <summary>Builds the request that sets the cluster version, in a format that every member understands.</summary>
+    /// <param name="version">The version to set.</param>
+    /// <param name="releases">The result of <see cref="AskAsync"/>.</param>
     public InternalRaftRequest ClusterVersion(string version, IReadOnlyList<Version?> releases) => !IsDecided && NeedV2(releases)
         ? Put("/0/version", version)
         : new InternalRaftRequest { ClusterVersionSet = new ClusterVersionSetRequest { Ver = version } };
 
-    /// <summary>Nobody older can be in a cluster that has agreed on 3.5.</summary>
+    /// <summary>Whether the cluster version is at least 3.5, which rules out older members.</summary>
     private bool IsDecided => EtcdVersion.Minor(members.ClusterVersion) >= Oldest;
 
-    /// <summary>Before that, a founder that is silent may be of any release; all up to 3.6 know the v2 form.</summary>
+    /// <summary>
+    /// Returns whether to use the v2 format, which all versions up to 3.6 understand. Until the cluster version is set,
+    /// an unresponsive member could run any version.
+    /// </summary>
     private static bool NeedV2(IReadOnlyList<Version?> releases) =>
         !releases.All(static release => release >= Oldest) && !releases.Any(static release => release >= WithoutV2);
 
     private static Version?[] Releases((Member Member, string? Release)[] others) =>
         [Own, .. others.Select(static other => EtcdVersion.Minor(other.Release))];
 
-    /// <summary>A member that has told its URLs stays whoever comes: it keeps apart from one that is too old, and the others may need it.</summary>
+    /// <summary>
+    /// Whether this member has published its URLs. If so, it keeps running and only avoids an outdated peer, because
+    /// the cluster may need it for a quorum.
+    /// </summary>
     private bool HasTakenPart => members.Find(self) is { ClientUrls.Count: > 0 };
 
     private void ThrowIfTooOld((Member Member, string? Release)[] others)
@@ -114,7 +128,7 @@ internal sealed class PeerReleases(ulong self, MemberStore members, Func<IPeerCl
     }
 }
 
-/// <summary>Another member runs a release of etcd that would not survive what this one writes into the log.</summary>
+/// <summary>Thrown when a peer runs an etcd version that would crash on the entries that EtcdNet writes.</summary>
 public sealed class IncompatibleMemberException(Member member, string release) : Exception(Describe(member, release))
 {
     internal static string Describe(Member member, string release) =>

@@ -5,12 +5,13 @@ using EtcdNet.StateMachine.Errors;
 namespace EtcdNet.Server.Membership;
 
 /// <summary>
-/// Refuses changes of the members after which the cluster could be without a quorum (<c>--strict-reconfig-check</c>).
-/// It judges by who has started (told its name) and who is connected; what the log itself cannot take is judged when it is applied.
+/// Rejects membership changes that could cause quorum loss (<c>--strict-reconfig-check</c>), based on which members
+/// have started (published a name) and which are connected. Changes that are invalid in themselves are rejected when
+/// applied.
 /// </summary>
 internal sealed class ReconfigurationCheck(ulong self, MemberStore members, Func<IPeerClient?> client, TimeProvider time)
 {
-    /// <summary>A member counts as healthy when it has been connected for so long.</summary>
+    /// <summary>A member counts as healthy after it has been connected for this long.</summary>
     private static readonly TimeSpan HealthyAfter = TimeSpan.FromSeconds(5);
 
     private IEnumerable<Member> Voters => members.Members.Where(static member => !member.IsLearner);
@@ -20,7 +21,8 @@ internal sealed class ReconfigurationCheck(ulong self, MemberStore members, Func
     {
         if (!asLearner && !HasQuorumWithOneMore(Voters))
             throw EtcdError.MemberNotEnoughStarted.ToException();
-        // The new member counts as one that is down, a learner too: it may be promoted. One member alone may always grow.
+        // The new member counts as down, even as a learner, because it may be promoted. A single member may always
+        // grow.
         Member[] voters = [.. Voters];
         if (voters.Length > 1 && voters.Count(IsConnected) < QuorumOf(voters.Length + 1))
             throw EtcdError.Unhealthy.ToException();
@@ -36,7 +38,7 @@ internal sealed class ReconfigurationCheck(ulong self, MemberStore members, Func
         Member[] rest = [.. voters.Where(member => member.Id != id)];
         if (rest.Count(IsStarted) < QuorumOf(rest.Length))
             throw EtcdError.MemberNotEnoughStarted.ToException();
-        // One that is down does not count among those that are needed now.
+        // Removing a disconnected member does not reduce the number of available voters.
         if (id != self && client()?.ActiveSince(id) is null)
             return;
         if (voters.Count(IsConnected) - 1 < QuorumOf(rest.Length))
@@ -46,7 +48,7 @@ internal sealed class ReconfigurationCheck(ulong self, MemberStore members, Func
     /// <exception cref="EtcdException">MemberNotEnoughStarted.</exception>
     public void ThrowUnlessPromotable(ulong id)
     {
-        // The learner itself counts as started: the leader has seen how far it is.
+        // The learner counts as started, because the leader has seen its progress.
         Member[] others = [.. Voters.Where(member => member.Id != id)];
         if (others.Count(IsStarted) + 1 < QuorumOf(others.Length + 1))
             throw EtcdError.MemberNotEnoughStarted.ToException();
@@ -56,7 +58,10 @@ internal sealed class ReconfigurationCheck(ulong self, MemberStore members, Func
 
     private static int QuorumOf(int voters) => (voters / 2) + 1;
 
-    /// <summary>One member may always become two: it is how a cluster grows out of a backup.</summary>
+    /// <summary>
+    /// Returns whether the started voters would still form a quorum with one more voter. A single member always passes,
+    /// so that a cluster restored from a backup can grow.
+    /// </summary>
     private static bool HasQuorumWithOneMore(IEnumerable<Member> voters)
     {
         Member[] all = [.. voters];

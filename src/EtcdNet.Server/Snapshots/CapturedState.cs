@@ -3,7 +3,7 @@ using EtcdNet.StateMachine;
 
 namespace EtcdNet.Server.Snapshots;
 
-/// <summary>A state machine's image with the records that belong to it.</summary>
+/// <summary>An outgoing snapshot: an image of the state machine and its pinned records.</summary>
 internal sealed class CapturedState(SnapshotMetadata metadata, StateImage image, IRecordSource records, PinnedState pinned, Action unpin) : IOutgoingSnapshot
 {
     private int _disposed;

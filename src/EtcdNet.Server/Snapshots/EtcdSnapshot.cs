@@ -3,15 +3,17 @@ using EtcdNet.Storage.Bolt;
 
 namespace EtcdNet.Server.Snapshots;
 
-/// <summary>The state of a snapshot as a member takes it that runs etcd itself: its database file, and the v2 store in the message.</summary>
+/// <summary>
+/// A snapshot in the format that an etcd member expects: a bbolt database file, and the v2 store for the Raft message.
+/// </summary>
 public sealed class EtcdSnapshot : IDisposable
 {
     private const int PieceBytes = 1 << 20;
     private readonly BoltFile _file;
 
-    /// <summary>Reads everything once to learn how large the file is, which may take seconds.</summary>
-    /// <param name="state">Has to stay pinned.</param>
-    /// <param name="cancellation">Ends the reading.</param>
+    /// <summary>Reads the entire state once to compute the file size, which may take seconds.</summary>
+    /// <param name="state">The state, which must stay pinned.</param>
+    /// <param name="cancellation">Cancels the read.</param>
     internal EtcdSnapshot(PinnedState state, CancellationToken cancellation)
     {
         V2Store = EtcdV2Store.Of(state);
@@ -29,10 +31,10 @@ public sealed class EtcdSnapshot : IDisposable
         }
     }
 
-    /// <summary>For the field data of the snapshot in the message; etcd up to 3.6 ends without it.</summary>
+    /// <summary>The data field of the Raft snapshot message. etcd up to 3.6 crashes without it.</summary>
     public ReadOnlyMemory<byte> V2Store { get; }
 
-    /// <summary>Writes the file, once. Blocks on the stream.</summary>
+    /// <summary>Writes the database file, blocking on the stream. Call only once.</summary>
     public void WriteTo(Stream stream)
     {
         ArgumentNullException.ThrowIfNull(stream);

@@ -9,19 +9,23 @@ using Google.Protobuf;
 
 namespace EtcdNet.Server.Snapshots;
 
-/// <summary>The state of a leader that runs etcd: its database as a stream, and in the message before it who belongs to the cluster.</summary>
+/// <summary>
+/// Reads a snapshot from an etcd leader. The stream holds its database, and the Raft message holds the membership.
+/// </summary>
 internal static class EtcdStateStream
 {
-    /// <summary>Fills a new state machine, whose records go into an empty store.</summary>
-    /// <param name="opening">What was read of the stream already.</param>
-    /// <param name="rest">What follows.</param>
-    /// <param name="message">What the leader says about it.</param>
-    /// <param name="incoming">The store.</param>
-    /// <param name="machine">The state machine over it.</param>
-    /// <param name="more">Called about every mebibyte; may throw to end it.</param>
-    /// <returns>The state with its records counted.</returns>
-    /// <exception cref="InvalidDataException">It is damaged, of a later release, or not of the moment that the message speaks of.</exception>
-    /// <exception cref="IOException">The stream broke.</exception>
+    /// <summary>Imports the snapshot into a new state machine and an empty store.</summary>
+    /// <param name="opening">The bytes already read from the stream.</param>
+    /// <param name="rest">The rest of the stream.</param>
+    /// <param name="message">The snapshot from the Raft message.</param>
+    /// <param name="incoming">The empty store.</param>
+    /// <param name="machine">The state machine that uses that store.</param>
+    /// <param name="more">Called about once per MiB; may throw to abort.</param>
+    /// <returns>An image of the state, including its record count.</returns>
+    /// <exception cref="InvalidDataException">
+    /// The database is corrupted, is from a newer version, or does not match the message.
+    /// </exception>
+    /// <exception cref="IOException">Reading the stream failed.</exception>
     public static StateImage Read(ReadOnlySpan<byte> opening, Stream rest, Snapshot message, IncomingStore incoming, StateMachine.StateMachine machine, Action more)
     {
         using StreamedDatabase database = StreamedDatabase.Receive(incoming.Disk, incoming.Backend.Directory, opening, rest, more);
@@ -37,7 +41,8 @@ internal static class EtcdStateStream
     }
 
     /// <summary>
-    /// A leader that has just started may send a database that is ahead of its message, while it goes through its log again. Its next one is right.
+    /// Checks the database's version and position. An etcd leader that is still replaying its log after a restart may
+    /// send a database that is ahead of the message. Its next snapshot will match.
     /// </summary>
     private static void ThrowUnlessExpected(EtcdState state, SnapshotMetadata metadata)
     {
@@ -48,9 +53,10 @@ internal static class EtcdStateStream
     }
 
     /// <summary>
-    /// The members in the message are those that the sender goes by, whatever its release. Up to 3.5 the database may have others: those of the
-    /// cluster that it was restored from, and voters that were learners once. From 3.6 on the sender makes the message of its database, and from
-    /// 3.8 on it leaves them out. Who is a learner is known to Raft in any case.
+    /// Takes the membership from the message, which is authoritative in every etcd version. Up to 3.5, the database may
+    /// be stale: it can list the members of the cluster it was restored from, and promoted voters as learners. Since
+    /// 3.6 the message is built from the database, and since 3.8 it omits the members. Learner status always comes from
+    /// the Raft configuration.
     /// </summary>
     private static void SetMembers(SmallState state, Snapshot message)
     {

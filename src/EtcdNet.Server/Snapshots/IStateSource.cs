@@ -1,27 +1,33 @@
 namespace EtcdNet.Server.Snapshots;
 
-/// <summary>Asks other members for their state before this one runs.</summary>
+/// <summary>Fetches the state from a peer before this member starts.</summary>
 public interface IStateSource
 {
-    /// <summary>Cancelled when this process is to end, whatever it waits for.</summary>
+    /// <summary>Cancelled when the process is shutting down, which aborts any wait.</summary>
     CancellationToken Stop { get; }
 
-    /// <summary>Opens the peer port, where the others verify requests. Blocks; call it before the first one.</summary>
+    /// <summary>
+    /// Opens the peer port, which peers use to verify this member's requests. Blocks. Call before the first request.
+    /// </summary>
     /// <param name="member">This member's ID.</param>
     /// <exception cref="IOException">Another process listens there.</exception>
     void Listen(ulong member);
 
-    /// <summary>The state of a member, in the form of <see cref="IOutgoingSnapshot.WriteTo"/>. Blocks, and so does the stream.</summary>
-    /// <param name="member">Who asks.</param>
-    /// <param name="cluster">Their cluster.</param>
-    /// <param name="peer">The ID of the member that is asked.</param>
-    /// <param name="peerUrl">One of that member's peer URLs.</param>
-    /// <exception cref="StateRefusedException">It will not give it either when it is asked again.</exception>
-    /// <exception cref="IOException">It does not give it now.</exception>
-    /// <exception cref="OperationCanceledException"><see cref="Stop"/>.</exception>
+    /// <summary>
+    /// Requests a peer's state in the format of <see cref="IOutgoingSnapshot.WriteTo"/>. The call and the stream both
+    /// block.
+    /// </summary>
+    /// <param name="member">This member's ID.</param>
+    /// <param name="cluster">The cluster ID.</param>
+    /// <param name="peer">The peer's ID.</param>
+    /// <param name="peerUrl">One of the peer's URLs.</param>
+    /// <exception cref="StateRefusedException">The request failed permanently.</exception>
+    /// <exception cref="IOException">The request failed, but may be retried.</exception>
+    /// <exception cref="OperationCanceledException"><see cref="Stop"/> was cancelled.</exception>
     Stream Open(ulong member, ulong cluster, ulong peer, string peerUrl);
 }
 
-/// <summary>Another member does not give its state, or gives one that cannot be read here.</summary>
-/// <param name="message">Why.</param>
+/// <summary>
+/// Thrown when a peer permanently rejects a request for its state, or sends a state that this version cannot read.
+/// </summary>
 public sealed class StateRefusedException(string message) : Exception(message);

@@ -3,54 +3,68 @@ using EtcdNet.StateMachine;
 
 namespace EtcdNet.Server.Snapshots;
 
-/// <summary>The replicated state of this member on its way out to others, and that of others on its way in.</summary>
+/// <summary>Captures snapshots of the replicated state for peers, and receives snapshots from them.</summary>
 internal interface IStateStore
 {
     /// <summary>
-    /// Pins the state as it is between two entries, so that it can be read while the member goes on. Applier's thread,
-    /// outside of a batch. Null while it cannot be done; asked again later.
+    /// Pins the current state so that it can be read while the member keeps running. Call on the applier's thread
+    /// between batches. Returns null if no state is available yet, in which case the caller retries.
     /// </summary>
-    /// <param name="configuration">Who votes at this moment.</param>
+    /// <param name="configuration">The applied configuration.</param>
     IOutgoingSnapshot? Capture(ConfState configuration);
 
-    /// <summary>Reads and proves a state beside the one in force. Not the applier's thread.</summary>
-    /// <param name="announced">The message before it.</param>
-    /// <param name="stream">The state, as EtcdNet or as etcd sends it.</param>
-    /// <exception cref="InvalidDataException">It is not what its image or <paramref name="announced"/> says.</exception>
+    /// <summary>Reads a snapshot into a separate store and verifies it. Do not call on the applier's thread.</summary>
+    /// <param name="announced">The snapshot from the Raft message.</param>
+    /// <param name="stream">The state, in EtcdNet's or etcd's format.</param>
+    /// <exception cref="InvalidDataException">
+    /// The state does not match its image or <paramref name="announced"/>.
+    /// </exception>
     IReceivedState Receive(Snapshot announced, Stream stream);
 }
 
-/// <summary>A pinned state of this member. To be disposed soon: nothing can be compacted meanwhile.</summary>
+/// <summary>A pinned snapshot of this member's state. Dispose it promptly, because it blocks compaction.</summary>
 public interface IOutgoingSnapshot : IDisposable
 {
-    /// <summary>Where it stands in the log.</summary>
+    /// <summary>The snapshot's log position and configuration.</summary>
     SnapshotMetadata Metadata { get; }
 
-    /// <summary>Writes it in the form that <see cref="Consensus.IPeerReceiver.ReceiveSnapshot"/> reads. Any one thread; blocks on the stream.</summary>
+    /// <summary>
+    /// Writes the state in the format that <see cref="Consensus.IPeerReceiver.ReceiveSnapshot"/> reads. Blocks on the
+    /// stream. Any single thread may call it.
+    /// </summary>
     void WriteTo(Stream stream);
 
-    /// <summary>The same for a member that runs etcd; to be used before this one is disposed. Any one thread; may take seconds.</summary>
-    /// <exception cref="OperationCanceledException">It was cancelled meanwhile.</exception>
+    /// <summary>
+    /// Converts the snapshot to etcd's format, which may take seconds. The result is valid until this snapshot is
+    /// disposed. Any single thread may call it.
+    /// </summary>
+    /// <exception cref="OperationCanceledException">The conversion was cancelled.</exception>
     EtcdSnapshot ToEtcd(CancellationToken cancellation);
 }
 
-/// <summary>A state that was received and proven. It goes through <see cref="MakeDurable"/> and <see cref="Install"/>, or <see cref="Abandon"/>.</summary>
+/// <summary>
+/// A received and verified snapshot. Call either <see cref="MakeDurable"/> and then <see cref="Install"/>, or
+/// <see cref="Abandon"/>.
+/// </summary>
 internal interface IReceivedState
 {
-    /// <summary>Where it stands in the log.</summary>
+    /// <summary>The last entry that the snapshot includes.</summary>
     EntryId Id { get; }
 
-    /// <summary>Who votes at that point.</summary>
+    /// <summary>The Raft configuration at that entry.</summary>
     ConfState Configuration { get; }
 
     /// <summary>
-    /// Puts it on the disk as a checkpoint that counts from the moment that the log says so. Log writer's thread; blocks.
+    /// Writes the snapshot as a checkpoint, which takes effect once the WAL refers to it. Blocks the WAL writer's
+    /// thread.
     /// </summary>
     void MakeDurable();
 
-    /// <summary>The state machine goes on from it. Applier's thread, between two batches.</summary>
+    /// <summary>
+    /// Replaces the state machine's state with the snapshot. Call on the applier's thread between batches.
+    /// </summary>
     void Install();
 
-    /// <summary>Raft did not want it.</summary>
+    /// <summary>Discards a snapshot that Raft did not accept.</summary>
     void Abandon();
 }

@@ -3,8 +3,8 @@ using EtcdNet.Raft;
 namespace EtcdNet.Server.Snapshots;
 
 /// <summary>
-/// The one snapshot that may be on its way in: received by the transport, judged by Raft, made durable by the log writer.
-/// Only one at a time, since each needs as much disk as the state in force.
+/// Tracks an incoming snapshot as the transport receives it, Raft accepts it, the WAL writer persists it and the
+/// applier installs it. Only one is allowed at a time, because each needs as much disk space as the current state.
 /// </summary>
 internal sealed class IncomingSnapshots
 {
@@ -20,7 +20,7 @@ internal sealed class IncomingSnapshots
         Accepted,
     }
 
-    /// <summary>One was accepted and is not in force yet. Any thread.</summary>
+    /// <summary>Whether a snapshot has been accepted but not yet installed. Any thread.</summary>
     public bool IsInstalling
     {
         get
@@ -30,7 +30,9 @@ internal sealed class IncomingSnapshots
         }
     }
 
-    /// <summary>Transport: a snapshot begins. False when one is under way.</summary>
+    /// <summary>
+    /// Starts receiving a snapshot. Returns false if another is in progress. Called by the transport.
+    /// </summary>
     public bool TryBegin()
     {
         lock (_gate)
@@ -42,14 +44,14 @@ internal sealed class IncomingSnapshots
         }
     }
 
-    /// <summary>Transport: it did not come through.</summary>
+    /// <summary>Records that the transfer failed. Called by the transport.</summary>
     public void Fail()
     {
         lock (_gate)
             _stage = Stage.Idle;
     }
 
-    /// <summary>Transport: it is here and proven; its message goes to Raft next.</summary>
+    /// <summary>Registers a verified snapshot before its message goes to Raft. Called by the transport.</summary>
     public void Offer(IReceivedState state)
     {
         lock (_gate)
@@ -59,8 +61,8 @@ internal sealed class IncomingSnapshots
         }
     }
 
-    /// <summary>Loop: Raft goes on from it.</summary>
-    /// <exception cref="InvalidOperationException">Raft took a snapshot whose state was not offered.</exception>
+    /// <summary>Records that Raft accepted the snapshot. Called by the Raft loop.</summary>
+    /// <exception cref="InvalidOperationException">The snapshot's state was not offered.</exception>
     public void Accept(SnapshotMetadata snapshot)
     {
         lock (_gate)
@@ -71,8 +73,10 @@ internal sealed class IncomingSnapshots
         }
     }
 
-    /// <summary>Loop: Raft has seen the message; what it did not accept is of no use.</summary>
-    /// <returns>Where that stood in the log; null when it was accepted.</returns>
+    /// <summary>
+    /// Discards the offered snapshot unless Raft accepted it. Called by the Raft loop after Raft has seen the message.
+    /// </summary>
+    /// <returns>The log position of the discarded snapshot, or null if it was accepted.</returns>
     public EntryId? Judged()
     {
         IReceivedState? unwanted = null;
@@ -85,7 +89,7 @@ internal sealed class IncomingSnapshots
         return unwanted?.Id;
     }
 
-    /// <summary>Log writer: the state of an accepted snapshot.</summary>
+    /// <summary>Takes the state of the accepted snapshot. Called by the WAL writer.</summary>
     public IReceivedState Take(SnapshotMetadata snapshot)
     {
         lock (_gate)
@@ -98,7 +102,7 @@ internal sealed class IncomingSnapshots
         }
     }
 
-    /// <summary>Applier: it is in force; the next one may come.</summary>
+    /// <summary>Records that the snapshot is installed, which allows the next one. Called by the applier.</summary>
     public void Installed()
     {
         lock (_gate)

@@ -11,26 +11,29 @@ using Serilog;
 namespace EtcdNet.Server.Snapshots;
 
 /// <summary>
-/// A member whose store is damaged, while its log is whole, starts with the state of another one. It asks the others until one gives it, or all have refused.
+/// Recovers a member that has a corrupted store but an intact WAL, by fetching a snapshot from a peer at startup. It
+/// retries until a peer provides a usable snapshot or all have failed permanently.
 /// </summary>
-/// <param name="source">Asks the others.</param>
-/// <param name="options">Settings of the member.</param>
-/// <param name="disk">Where its data is.</param>
-/// <param name="time">Clock.</param>
-/// <param name="log">Log of the process.</param>
+/// <param name="source">Sends the requests to peers.</param>
+/// <param name="options">The member's settings.</param>
+/// <param name="disk">The disk that holds the data directory.</param>
+/// <param name="time">The clock.</param>
+/// <param name="log">The process log.</param>
 internal sealed class LostState(IStateSource source, MemberOptions options, IDisk disk, TimeProvider time, ILogger log)
 {
     private const long RoomBytesMin = 8L << 20;
 
-    // Who lags catches up with the cluster; who still does not fit after that never will.
+    // A lagging peer may catch up, so retry, but give up on it after this many unusable snapshots.
     private const int MisfitsMax = 5;
     private static readonly TimeSpan s_pauseMin = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan s_pauseMax = TimeSpan.FromMinutes(1);
 
     private readonly ILogger _log = log.ForContext<LostState>().ForContext("data-dir", options.DataDirectory);
 
-    /// <summary>See <see cref="StateGivers"/>.</summary>
-    /// <exception cref="OperationCanceledException">The process is to end.</exception>
+    /// <summary>
+    /// Yields one fetch attempt per peer, in rounds with backoff. Implements <see cref="StateGivers"/>.
+    /// </summary>
+    /// <exception cref="OperationCanceledException">The process is shutting down.</exception>
     public IEnumerable<StateFetcher> Givers(WalMetadata self, IReadOnlyList<Checkpoint> damaged)
     {
         List<Giver> givers =
@@ -47,7 +50,7 @@ internal sealed class LostState(IStateSource source, MemberOptions options, IDis
             foreach (Giver giver in givers)
             {
                 yield return backend => Fetch(backend, self, giver);
-                // Whoever asks for the next one could not use this one.
+                // The caller continues the enumeration only if it could not use this snapshot.
                 if (giver.HasGiven)
                     NoteMisfit(giver, "it does not go on to the log of this member");
             }
@@ -119,17 +122,17 @@ internal sealed class LostState(IStateSource source, MemberOptions options, IDis
             throw new IOException($"there is no room for it: {free} bytes are free in {options.DataDirectory}, {needed} are needed to go on");
     }
 
-    /// <summary>Somebody to ask.</summary>
+    /// <summary>A peer URL from which the state can be fetched.</summary>
     private sealed class Giver(ulong id, string url)
     {
         public ulong Id => id;
 
         public string Url => url;
 
-        /// <summary>The last answer was a whole state.</summary>
+        /// <summary>Whether the last attempt returned a complete snapshot.</summary>
         public bool HasGiven { get; set; }
 
-        /// <summary>States from there that could not be used.</summary>
+        /// <summary>The number of unusable snapshots received from this peer.</summary>
         public int Misfits { get; set; }
     }
 }

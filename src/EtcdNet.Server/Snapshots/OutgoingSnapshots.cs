@@ -4,12 +4,12 @@ using EtcdNet.Server.Consensus;
 namespace EtcdNet.Server.Snapshots;
 
 /// <summary>
-/// Snapshots for members that need entries which are gone. Raft asks on the loop's thread and must not wait, so the first
-/// answer is "not now" while the applier pins its state; Raft asks again when it hears of that member.
+/// Provides snapshots for followers that need compacted entries. The Raft loop must not block, so the first request
+/// fails as temporarily unavailable while the applier pins the state. Raft retries when the follower next responds.
 /// </summary>
 internal sealed class OutgoingSnapshots : IDisposable
 {
-    // A pinned state that nobody fetched for so long is let go: the member that needed it is gone.
+    // An unclaimed snapshot is released after this many ticks, because the follower that needed it is gone.
     private const int TicksUntilStale = 50;
 
     private readonly ConsensusState _state;
@@ -21,23 +21,23 @@ internal sealed class OutgoingSnapshots : IDisposable
     private bool _asked;
     private int _ticks;
 
-    /// <param name="state">Tells the configuration as the loop knows it.</param>
-    /// <param name="firstIndex">First entry of the log: a snapshot must reach up to it.</param>
-    /// <param name="runOnApplier">Runs something between two batches; false when the applier has stopped.</param>
+    /// <param name="state">Provides the Raft loop's configuration.</param>
+    /// <param name="firstIndex">Returns the first log index, with which a snapshot must be contiguous.</param>
+    /// <param name="runOnApplier">Queues work for the applier, and returns false if it has stopped.</param>
     /// <param name="capture">Pins the state, on the applier's thread.</param>
     public OutgoingSnapshots(ConsensusState state, Func<ulong> firstIndex, Func<Action, bool> runOnApplier, Func<IOutgoingSnapshot?> capture)
     {
         (_state, _firstIndex, _runOnApplier, _capture) = (state, firstIndex, runOnApplier, capture);
     }
 
-    /// <summary>Loop, for Raft: a snapshot, which the next message of that kind will carry.</summary>
-    /// <exception cref="SnapshotTemporarilyUnavailableException">It is being made.</exception>
+    /// <summary>Returns a snapshot for Raft to send in its next snapshot message. Raft loop only.</summary>
+    /// <exception cref="SnapshotTemporarilyUnavailableException">The snapshot is still being captured.</exception>
     public Snapshot Offer()
     {
         if (Interlocked.Exchange(ref _captured, null) is { } captured)
         {
             SnapshotMetadata metadata = captured.Metadata;
-            // The receiver must be a member in it, and must be able to go on from the log.
+            // The snapshot must be contiguous with the log, and its configuration must include the receiver.
             if (metadata.Index + 1 >= _firstIndex() && metadata.ConfState.Equals(_state.Configuration))
             {
                 _promised.Add(captured);
@@ -53,7 +53,7 @@ internal sealed class OutgoingSnapshots : IDisposable
         throw new SnapshotTemporarilyUnavailableException();
     }
 
-    /// <summary>Loop: the state that belongs to a message.</summary>
+    /// <summary>Takes the pinned state of a snapshot that was offered. Raft loop only.</summary>
     public IOutgoingSnapshot Take(Snapshot snapshot)
     {
         int at = _promised.FindIndex(promised => ReferenceEquals(promised.Metadata, snapshot.Metadata));
@@ -64,7 +64,7 @@ internal sealed class OutgoingSnapshots : IDisposable
         return taken;
     }
 
-    /// <summary>Loop, each tick.</summary>
+    /// <summary>Releases a stale snapshot. The Raft loop calls it every tick.</summary>
     public void Tick()
     {
         if (Volatile.Read(ref _captured) is null)
@@ -73,7 +73,7 @@ internal sealed class OutgoingSnapshots : IDisposable
             Interlocked.Exchange(ref _captured, null)?.Dispose();
     }
 
-    /// <summary>Lets go of what is pinned; after loop and applier have stopped.</summary>
+    /// <summary>Releases all pinned snapshots. Call after the Raft loop and the applier have stopped.</summary>
     public void Dispose()
     {
         Interlocked.Exchange(ref _captured, null)?.Dispose();

@@ -7,7 +7,7 @@ using EtcdNet.Storage.Checkpoints;
 
 namespace EtcdNet.Server.Snapshots;
 
-/// <summary>A leader's state in a store of its own beside the running one.</summary>
+/// <summary>A snapshot from the leader, held in a separate store until it is installed.</summary>
 internal sealed class ReceivedState(MemberStorage storage, IncomingStore incoming, StateImage image, StateMachine.StateMachine machine, long started) : IReceivedState
 {
     /// <inheritdoc/>
@@ -26,15 +26,14 @@ internal sealed class ReceivedState(MemberStorage storage, IncomingStore incomin
     /// <inheritdoc/>
     public void Install() => storage.Install(incoming, machine);
 
-    /// <inheritdoc/>
-    /// <remarks>
-    /// In the background: deleting large files would keep the loop from its heartbeats. A deletion that fails stops the disk, and with it whoever
-    /// writes next.
-    /// </remarks>
+    /// <summary>
+    /// Discards the snapshot in the background, because deleting large files would delay the Raft loop's heartbeats. A
+    /// failed deletion marks the disk as failed, so the next write reports it.
+    /// </summary>
     public void Abandon() => Task.Run(incoming.Abandon);
 
-    /// <summary>The message and the state must be of the same moment.</summary>
-    /// <exception cref="InvalidDataException">They are not.</exception>
+    /// <summary>Verifies that the state has the index, term and configuration announced in the message.</summary>
+    /// <exception cref="InvalidDataException">They differ.</exception>
     public static void ThrowUnlessExpected(StateMachine.StateMachine machine, SnapshotMetadata expected)
     {
         if (machine.ConsistentIndex != expected.Index || machine.ConsistentTerm != expected.Term

@@ -26,10 +26,12 @@ internal static class StateStream
     private const int RecordBytesMax = 64 << 20;
     private const long BytesPerCheck = 1 << 20;
 
-    /// <summary>Writes a state.</summary>
-    /// <param name="stream">Where to.</param>
-    /// <param name="image">Everything besides the records.</param>
-    /// <param name="records">The records, each once; those newer than the image and dead ones may be among them.</param>
+    /// <summary>Writes a snapshot.</summary>
+    /// <param name="stream">The destination.</param>
+    /// <param name="image">All state except the records.</param>
+    /// <param name="records">
+    /// Yields each record once. It may include dead records and records newer than the image.
+    /// </param>
     public static void Write(Stream stream, StateImage image, IRecordSource records)
     {
         WriteHead(stream, image);
@@ -53,8 +55,8 @@ internal static class StateStream
         stream.Flush();
     }
 
-    /// <summary>The first bytes of a stream: they tell whether it holds a state in this form.</summary>
-    /// <exception cref="EndOfStreamException">It ends before.</exception>
+    /// <summary>Reads the first bytes of a stream, which identify its format.</summary>
+    /// <exception cref="EndOfStreamException">The stream is too short.</exception>
     public static byte[] ReadOpening(Stream stream)
     {
         byte[] opening = new byte[OpeningBytes];
@@ -62,14 +64,14 @@ internal static class StateStream
         return opening;
     }
 
-    /// <summary>Reads a state and puts its records into an empty backend.</summary>
-    /// <param name="opening">What <see cref="ReadOpening"/> gave.</param>
-    /// <param name="stream">The rest.</param>
-    /// <param name="backend">Where to.</param>
-    /// <param name="more">Called about every mebibyte; may throw to end it.</param>
-    /// <param name="begun">Told what the state has besides its records, before they come; may throw to end it.</param>
-    /// <exception cref="InvalidDataException">It is no state, or it is damaged.</exception>
-    /// <exception cref="EndOfStreamException">It ends too early.</exception>
+    /// <summary>Reads a snapshot and writes its records to an empty backend.</summary>
+    /// <param name="opening">The result of <see cref="ReadOpening"/>.</param>
+    /// <param name="stream">The rest of the stream.</param>
+    /// <param name="backend">The destination.</param>
+    /// <param name="more">Called about once per MiB; may throw to abort.</param>
+    /// <param name="begun">Called with the image before the records are read; may throw to abort.</param>
+    /// <exception cref="InvalidDataException">The stream is not a snapshot, or is corrupted.</exception>
+    /// <exception cref="EndOfStreamException">The stream is truncated.</exception>
     public static StateImage Read(ReadOnlySpan<byte> opening, Stream stream, IBackend backend, Action? more = null, Action<StateImage>? begun = null)
     {
         long sinceCheck = BytesPerCheck;
