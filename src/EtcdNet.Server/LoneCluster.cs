@@ -23,7 +23,9 @@ internal static class LoneCluster
         ulong self = store.Wal.Metadata.MemberId;
         (SortedSet<ulong> voters, SortedSet<ulong> learners) = After(configuration, store, machine);
         if (!voters.Contains(self) && !learners.Contains(self))
-            throw new DataDirectoryException($"{store.Directory.Root} cannot become a cluster of its own: member {self:x} was removed from its cluster");
+            throw new DataDirectoryException(
+                $"{store.Directory.Root} cannot become a single-member cluster: member {self:x} was removed from its "
+                + "cluster");
         HardState before = store.Wal.HardState;
         ulong index = Math.Max(store.Wal.LastIndex, machine.ConsistentIndex);
         ulong term = Math.Max(before.Term, machine.ConsistentTerm);
@@ -44,7 +46,8 @@ internal static class LoneCluster
     private static (SortedSet<ulong> Voters, SortedSet<ulong> Learners) After(ConfState configuration, MemberFiles store, StateMachine.StateMachine machine)
     {
         if (configuration.VotersOutgoing.Count > 0 || store.Contents.Entries.Any(static entry => entry.Type == EntryType.ConfChangeV2))
-            throw new DataDirectoryException($"{store.Directory.Root} cannot become a cluster of its own: a change of several members was under way");
+            throw new DataDirectoryException(
+                $"{store.Directory.Root} cannot become a single-member cluster: a multi-member change was in progress");
         var (voters, learners) = (new SortedSet<ulong>(configuration.Voters), new SortedSet<ulong>(configuration.Learners));
         foreach (Entry entry in store.Contents.Entries.Where(entry => entry.Type == EntryType.ConfChange && entry.Index > machine.ConsistentIndex))
         {

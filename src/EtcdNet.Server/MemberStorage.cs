@@ -185,7 +185,7 @@ internal sealed class MemberStorage : IStateStore, IDisposable
     private void ThrowWithoutRoom(FasterBackend backend)
     {
         if (!Space.HasBytes(backend.UnwrittenBytes + IncomingRoomBytes))
-            throw new IOException($"there is no room for the leader's snapshot: {Space.FindShortage(0)}");
+            throw new IOException($"not enough disk space for the leader's snapshot: {Space.FindShortage(0)}");
     }
 
     /// <summary>Switches to a received snapshot whose checkpoint the WAL already refers to. Applier only.</summary>

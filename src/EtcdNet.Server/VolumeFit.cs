@@ -60,7 +60,8 @@ internal static class VolumeFit
     {
         if (storage.Space.FindShortage(0) is { } shortage)
         {
-            log.Warning("disk space is low: {Shortage:l}. Writes will be refused until some is freed", shortage.ToString());
+            log.Warning(
+                "disk space is low: {Shortage:l}. Writes will be rejected until some is freed", shortage.ToString());
             return;
         }
 
@@ -70,7 +71,8 @@ internal static class VolumeFit
         if (quota > room)
         {
             log.Warning(
-                "the disk is smaller than --quota-backend-bytes: {Directory} has room for about {Room} bytes of data, the quota is {Quota}. Writes will be refused when less than {Reserve} bytes are free",
+                "the disk is smaller than --quota-backend-bytes: {Directory} has room for about {Room} bytes of "
+                + "data, the quota is {Quota}. Writes will be rejected when less than {Reserve} bytes are free",
                 reserve.Directory, room, quota, reserve.Bytes);
         }
     }

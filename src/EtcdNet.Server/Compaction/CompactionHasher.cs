@@ -75,7 +75,9 @@ internal sealed class CompactionHasher(MvccStore store, Action wake, ILogger log
         if (_isTold || _isStopped)
             return;
         _isTold = true;
-        _log.Warning("a store of more than {KeysMax} keys is not hashed at compactions: members cannot be compared there", KeysMax);
+        _log.Warning(
+            "a store of more than {KeysMax} keys is not hashed at compactions: compaction hash checks are skipped",
+            KeysMax);
     }
 
     /// <summary>

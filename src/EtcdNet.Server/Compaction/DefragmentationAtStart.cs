@@ -27,7 +27,7 @@ internal sealed class DefragmentationAtStart(long thresholdMegabytes, IBackend b
             return;
         }
 
-        line.Information("defragmenting at the start");
+        line.Information("defragmenting at startup");
         var done = new TaskCompletionSource<Task>(TaskCreationOptions.RunContinuationsAsynchronously);
         if (runOnApplier(() => done.SetResult(defragmentAsync())))
             await (await done.Task.WaitAsync(cancellation).ConfigureAwait(false)).WaitAsync(cancellation).ConfigureAwait(false);

@@ -168,7 +168,9 @@ internal sealed class StoreCollector
         catch (Exception damage) when (damage is StoreDamagedException or BackendDamagedException)
         {
             _damage = damage;
-            _log.Error("the store is damaged and can no longer reclaim space: {Damage:l}. The rest is served. {Advice:l}", damage.Message, DamageAdvice.WhileRunning);
+            _log.Error(
+                "the store is damaged and can no longer reclaim space: {Damage:l}. Other requests are still served. "
+                + "{Advice:l}", damage.Message, DamageAdvice.WhileRunning);
             return 0;
         }
     }

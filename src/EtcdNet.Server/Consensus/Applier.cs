@@ -281,7 +281,8 @@ internal sealed class Applier
     {
         // Raft delivers each entry once. A gap or a duplicate would make this member diverge permanently.
         if (entry.Index != _machine.ConsistentIndex + 1)
-            throw new InvalidOperationException($"entry {entry.Index} was to be applied after entry {_machine.ConsistentIndex}");
+            throw new InvalidOperationException(
+                $"entry {entry.Index} cannot be applied after entry {_machine.ConsistentIndex}");
         if (entry.Type != EntryType.Normal)
         {
             ApplyConfChange(entry);

@@ -39,5 +39,5 @@ internal static class EntryHeader
         return false;
     }
 
-    private static InvalidDataException Malformed() => new("malformed log entry: it is no request");
+    private static InvalidDataException Malformed() => new("malformed log entry: not a request");
 }

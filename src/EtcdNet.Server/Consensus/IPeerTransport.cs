@@ -37,7 +37,8 @@ public sealed class NoPeers : IPeerTransport
 {
     /// <inheritdoc/>
     public void Send(Message message) =>
-        throw new InvalidOperationException($"a cluster of one has nobody to send {message.Type} to (member {message.To:x})");
+        throw new InvalidOperationException(
+            $"a single-member cluster has no peer to send {message.Type} to (member {message.To:x})");
 
     /// <inheritdoc/>
     public void SendSnapshot(Message message, IOutgoingSnapshot state)

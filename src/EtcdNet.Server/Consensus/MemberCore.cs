@@ -194,7 +194,9 @@ internal sealed class MemberCore : IDisposable
         // Transfer only to a member that has persisted more. If all disks are stalled, a transfer does not help.
         if (Leadership.Successor(Loop.Node.Status, mustBeAhead: true) is not { } successor)
             return;
-        _log.Warning("the disk has not answered for {Elapsed}; transferring the leadership to {RemotePeerId:x}", _time.GetElapsedTime(since), successor);
+        _log.Warning(
+            "a WAL write has stalled for {Elapsed}; transferring the leadership to {RemotePeerId:x}",
+            _time.GetElapsedTime(since), successor);
         Loop.TransferLeader(successor);
     }
 

@@ -27,7 +27,7 @@ internal abstract class ThreadParking
         if (timeout == TimeSpan.Zero)
             return;
         if (timeout < TimeSpan.Zero && timeout != Timeout.InfiniteTimeSpan)
-            throw new ArgumentOutOfRangeException(nameof(timeout), timeout, "a time to sleep cannot be negative");
+            throw new ArgumentOutOfRangeException(nameof(timeout), timeout, "the timeout cannot be negative");
         Sleep(timeout);
     }
 

@@ -9,18 +9,18 @@ using Serilog;
 namespace EtcdNet.Server.Corruption;
 
 /// <summary>
-/// Compares what this member keeps with what the others keep, as etcd does (surface section 5.6): members that applied the same log have
-/// the same hash, so one that has another was damaged, or has a defect. Who does not answer, is behind, or has compacted meanwhile
-/// proves nothing.
+/// Compares this member's data with its peers', as etcd does. Members that applied the same log have the same hash, so
+/// a different hash indicates corruption or a bug. Peers that do not respond, lag, or have compacted the revision are
+/// skipped.
 /// </summary>
-/// <param name="machine">What this member keeps.</param>
-/// <param name="self">Its id.</param>
-/// <param name="own">Hashes it.</param>
-/// <param name="reads">Tells when this member has everything that any client could have been told before.</param>
-/// <param name="status">Knows what is committed, and what of it is applied here.</param>
-/// <param name="proposer">For the alarm CORRUPT, which stops all writes.</param>
-/// <param name="client">Asks the others.</param>
-/// <param name="log">Log of the process.</param>
+/// <param name="machine">The local state machine.</param>
+/// <param name="self">This member's ID.</param>
+/// <param name="own">Hashes the local keys.</param>
+/// <param name="reads">Waits until all acknowledged writes are applied locally.</param>
+/// <param name="status">Provides the commit index.</param>
+/// <param name="proposer">Proposes the CORRUPT alarm, which blocks all writes.</param>
+/// <param name="client">Queries the peers.</param>
+/// <param name="log">The process log.</param>
 internal sealed class CorruptionCheck(
     StateMachine.StateMachine machine, LocalKvHasher own, ulong self, IReadIndexGate reads, IConsensusStatus status, IProposer proposer,
     Func<IPeerClient?> client, TimeProvider time, ILogger log)
@@ -46,11 +46,13 @@ internal sealed class CorruptionCheck(
         }
         Answer[] others = await AskOthersAsync(here.Revision, cancellation).ConfigureAwait(false);
         foreach (Answer other in others.Where(other => other.Hash is not { IsDamaged: false } hash || hash.CompactRevision != here.CompactRevision))
-            _log.Warning("skipped member {RemotePeerId:x} in the startup comparison: it does not answer, is at another revision, or is damaged itself", other.Member);
+            _log.Warning(
+                "skipped member {RemotePeerId:x} in the startup comparison: it did not respond, is at a different "
+                + "revision, or is corrupted", other.Member);
         Answer[] different = [.. others.Where(other => Differs(other, here) && !other.Hash!.Value.IsDamaged)];
         if (different.Length == 0)
         {
-            _log.Information("compared the data with that of the other members that answered; revision {Revision}", here.Revision);
+            _log.Information("compared the data with the peers that responded; revision {Revision}", here.Revision);
             return;
         }
         string members = string.Join(", ", different.Select(other => $"{other.Member:x} has {other.Hash!.Value.Hash}"));
@@ -75,7 +77,9 @@ internal sealed class CorruptionCheck(
         foreach (Answer other in others)
         {
             if (other.Hash is not { } hash)
-                _log.Warning("skipped member {RemotePeerId:x} in the comparison: it does not answer, or is behind", other.Member);
+                _log.Warning(
+                    "skipped member {RemotePeerId:x} in the comparison: it did not respond or is lagging",
+                    other.Member);
             else if (WhyWrong(hash, here) is { } reason)
             {
                 _log.Error("found data inconsistency with member {RemotePeerId:x}: {Reason:l}", other.Member, reason);
@@ -135,7 +139,9 @@ internal sealed class CorruptionCheck(
         {
             if (all)
                 _compactionChecked = here.Revision;
-            _log.Information("compared the hashes of compaction {Revision}; {Members} of {Others} others answered, all the same", here.Revision, comparable.Length, others.Length);
+            _log.Information(
+                "compared the hashes of compaction {Revision}; {Members} of {Others} peers responded, and all match",
+                here.Revision, comparable.Length, others.Length);
             return all;
         }
 
@@ -161,7 +167,7 @@ internal sealed class CorruptionCheck(
             return;
         var alarm = new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Activate, MemberID = member, Alarm = AlarmType.Corrupt };
         await proposer.ProposeAsync(new InternalRaftRequest { Alarm = alarm }, cancellation).ConfigureAwait(false);
-        _log.Error("alarm CORRUPT raised for member {MemberId:x}: writes are refused until it is disarmed", member);
+        _log.Error("alarm CORRUPT raised for member {MemberId:x}: writes are rejected until it is disarmed", member);
     }
 
     private async Task<Answer[]> AskOthersAsync(long revision, CancellationToken cancellation)

@@ -154,7 +154,9 @@ public sealed record EtcdUrl(string Text, string Scheme, string Host, int Port)
     {
         // %25 is the percent sign before a zone.
         host = host[1..^1].Replace("%25", "%", StringComparison.Ordinal);
-        return IsIPv6(host.Split('%')[0]) ? null : $"parse \"{text}\": invalid host: only an IPv6 address may stand in brackets";
+        return IsIPv6(host.Split('%')[0])
+            ? null
+            : $"parse \"{text}\": invalid host: only an IPv6 address may be in brackets";
     }
 
     private static bool IsIPv6(string text) => IPAddress.TryParse(text, out var address) && address.AddressFamily == AddressFamily.InterNetworkV6;

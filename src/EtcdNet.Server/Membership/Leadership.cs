@@ -49,7 +49,9 @@ internal sealed class Leadership(MemberCore core, MemberStore members, MemberOpt
         }
         catch (Exception error) when (error is EtcdException or OperationCanceledException)
         {
-            _log.Warning("failed to transfer the leadership before the stop: {Reason}; the other members elect a new leader", error.Message);
+            _log.Warning(
+                "failed to transfer the leadership before shutdown: {Reason}; the other members elect a new leader",
+                error.Message);
         }
     }
 

@@ -36,7 +36,10 @@ internal sealed class PeerReleases(ulong self, MemberStore members, Func<IPeerCl
             if (EtcdVersion.IsTooOld(release) && _reported.TryAdd(member.Id, release!))
                 _log.Error("{Reason:l}", IncompatibleMemberException.Describe(member, release!));
             else if (EtcdVersion.IsLenient(release) && _reported.TryAdd(member.Id, release!))
-                _log.Warning("member {RemotePeerId:x} runs etcd {Release:l}, which allows transactions that other releases refuse; with authentication enabled the members' data can diverge: upgrade it to 3.5.30, 3.6.11 or later", member.Id, release);
+                _log.Warning(
+                    "member {RemotePeerId:x} runs etcd {Release:l}, which allows transactions that other releases "
+                    + "reject; with authentication enabled the members' data can diverge: upgrade it to 3.5.30, "
+                    + "3.6.11 or later", member.Id, release);
         }
         return Releases(answers);
     }

@@ -47,9 +47,12 @@ internal static class EtcdStateStream
     private static void ThrowUnlessExpected(EtcdState state, SnapshotMetadata metadata)
     {
         if (EtcdVersion.FindLater(state) is { } later)
-            throw new InvalidDataException($"the database is of etcd {later}, this member knows those up to {EtcdVersion.Cluster}");
+            throw new InvalidDataException(
+                $"the database is from etcd {later}, but this member supports up to {EtcdVersion.Cluster}");
         if ((state.Index, state.Term) != (metadata.Index, metadata.Term))
-            throw new InvalidDataException($"the database is that of entry {state.Term}/{state.Index}, the message speaks of {metadata.Term}/{metadata.Index}");
+            throw new InvalidDataException(
+                $"the database is at entry {state.Term}/{state.Index}, but the message announces "
+                + $"{metadata.Term}/{metadata.Index}");
     }
 
     /// <summary>

@@ -52,7 +52,7 @@ internal sealed class LostState(IStateSource source, MemberOptions options, IDis
                 yield return backend => Fetch(backend, self, giver);
                 // The caller continues the enumeration only if it could not use this snapshot.
                 if (giver.HasGiven)
-                    NoteMisfit(giver, "it does not go on to the log of this member");
+                    NoteMisfit(giver, "the snapshot is not contiguous with the local WAL");
             }
             givers.RemoveAll(static giver => giver.Misfits >= MisfitsMax);
             if (givers.Count > 0)
@@ -62,7 +62,8 @@ internal sealed class LostState(IStateSource source, MemberOptions options, IDis
 
     private void Wait(List<Giver> givers, TimeSpan pause)
     {
-        _log.ForContext("peer-urls", Urls(givers)).ForContext("retry-after", pause).Warning("this member cannot start without the state of another one; waiting for one that gives it");
+        _log.ForContext("peer-urls", Urls(givers)).ForContext("retry-after", pause).Warning(
+            "this member cannot start without a snapshot; waiting for a peer to provide one");
         Task.Delay(pause, time, source.Stop).GetAwaiter().GetResult();
     }
 
@@ -74,19 +75,23 @@ internal sealed class LostState(IStateSource source, MemberOptions options, IDis
             using Stream stream = source.Open(self.MemberId, self.ClusterId, giver.Id, giver.Url);
             StateImage image = StateStream.Read(StateStream.ReadOpening(stream), stream, backend, () => ThrowWithoutRoom(backend), RefuseLaterRelease);
             new StateMachine.StateMachine(backend, options.LeaseTtlMin, options.MaxLearners).Restore(image, backend);
-            _log.ForContext("address", giver.Url).ForContext("index", image.AppliedIndex).ForContext("revision", image.Revision).Information("took over the state of another member in the place of the damaged one");
+            _log.ForContext("address", giver.Url).ForContext("index", image.AppliedIndex)
+                .ForContext("revision", image.Revision).Information(
+                    "replaced the corrupted store with a peer's snapshot");
             giver.HasGiven = true;
             return image;
         }
         catch (StateRefusedException refused)
         {
-            _log.ForContext("address", giver.Url).ForContext("error", refused.Message).Error("this member does not give its state, and is not asked again");
+            _log.ForContext("address", giver.Url).ForContext("error", refused.Message).Error(
+                "failed to fetch a snapshot from peer; not retrying");
             giver.Misfits = MisfitsMax;
         }
         catch (IOException error) when (error is not DiskFailedException)
         {
             source.Stop.ThrowIfCancellationRequested();
-            _log.ForContext("address", giver.Url).ForContext("error", error.Message).Warning("this member does not give its state");
+            _log.ForContext("address", giver.Url).ForContext("error", error.Message).Warning(
+                "failed to fetch a snapshot from peer");
         }
         catch (Exception error) when (error is InvalidDataException or StateDamagedException or BackendDamagedException or InvariantException)
         {
@@ -98,14 +103,15 @@ internal sealed class LostState(IStateSource source, MemberOptions options, IDis
     private void NoteMisfit(Giver giver, string reason)
     {
         giver.Misfits++;
-        _log.ForContext("address", giver.Url).ForContext("error", reason).Error("failed to take over the state of another member");
+        _log.ForContext("address", giver.Url).ForContext("error", reason).Error("cannot use the snapshot from peer");
     }
 
     private static void RefuseLaterRelease(StateImage image)
     {
         string cluster = SmallState.Parser.ParseFrom(image.SmallState.Span).ClusterVersion;
         if (EtcdVersion.Minor(cluster) > EtcdVersion.Minor(EtcdVersion.Cluster))
-            throw new StateRefusedException($"its cluster is of version {cluster}, and this release reads the state of those up to {EtcdVersion.Cluster}");
+            throw new StateRefusedException(
+                $"the cluster version is {cluster}, but this release supports up to {EtcdVersion.Cluster}");
     }
 
     private static string[] Urls(IEnumerable<Giver> givers) => [.. givers.Select(static giver => giver.Url)];
@@ -119,7 +125,9 @@ internal sealed class LostState(IStateSource source, MemberOptions options, IDis
     {
         long needed = backend.UnwrittenBytes + Math.Max(RoomBytesMin, 2L * options.LogSegmentBytes);
         if (disk.FreeBytes(options.DataDirectory) is var free && free < needed)
-            throw new IOException($"there is no room for it: {free} bytes are free in {options.DataDirectory}, {needed} are needed to go on");
+            throw new IOException(
+                $"not enough disk space for the snapshot: {free} bytes are free in {options.DataDirectory}, {needed} "
+                + "are needed");
     }
 
     /// <summary>A peer URL from which the state can be fetched.</summary>

@@ -58,7 +58,8 @@ internal sealed class OutgoingSnapshots : IDisposable
     {
         int at = _promised.FindIndex(promised => ReferenceEquals(promised.Metadata, snapshot.Metadata));
         if (at < 0)
-            throw new InvalidOperationException($"snapshot {snapshot.Metadata.Term}/{snapshot.Metadata.Index} was not promised");
+            throw new InvalidOperationException(
+                $"snapshot {snapshot.Metadata.Term}/{snapshot.Metadata.Index} was not offered");
         IOutgoingSnapshot taken = _promised[at];
         _promised.RemoveAt(at);
         return taken;

@@ -39,6 +39,7 @@ internal sealed class ReceivedState(MemberStorage storage, IncomingStore incomin
         if (machine.ConsistentIndex != expected.Index || machine.ConsistentTerm != expected.Term
             || !ConfStateCodec.Decode(machine.ConfState).Equals(expected.ConfState))
             throw new InvalidDataException(
-                $"the state is that of entry {machine.ConsistentTerm}/{machine.ConsistentIndex}, the message speaks of {expected.Term}/{expected.Index}");
+                $"the state is at entry {machine.ConsistentTerm}/{machine.ConsistentIndex}, but the message "
+                + $"announces {expected.Term}/{expected.Index}");
     }
 }

@@ -7,7 +7,7 @@ using EtcdNet.Storage;
 namespace EtcdNet.Server.Snapshots;
 
 /// <summary>
-/// The state of a member as a stream of bytes, for another EtcdNet member:
+/// The snapshot format between EtcdNet members, with field sizes in bytes:
 /// <code>
 /// magic 8 · length of the head 4 · CRC-32C of the head 4
 /// head: applied index, term, revision, compact revision, finished compact revision, record count, CRC sum (8 each), small state
@@ -114,7 +114,7 @@ internal static class StateStream
             ArrayPool<byte>.Shared.Return(bytes);
         }
         if (BinaryPrimitives.ReadUInt64LittleEndian(header.AsSpan(8)) != count)
-            throw new InvalidDataException("the state is damaged: the number of records is not what was written");
+            throw new InvalidDataException("the state is damaged: the record count does not match");
         return image;
     }
 
@@ -141,11 +141,11 @@ internal static class StateStream
     {
         int length = BinaryPrimitives.ReadInt32LittleEndian(opening[8..]);
         if (BinaryPrimitives.ReadUInt64LittleEndian(opening) != Magic || length is < 8 * HeadNumbers or > HeadBytesMax)
-            throw new InvalidDataException("the stream holds no state of a member in a form that this version knows");
+            throw new InvalidDataException("the stream is not a snapshot in a supported format");
         byte[] head = new byte[length];
         stream.ReadExactly(head);
         if (Crc32C.Compute(head) != BinaryPrimitives.ReadUInt32LittleEndian(opening[12..]))
-            throw new InvalidDataException("the state is damaged: the checksum of its head does not match");
+            throw new InvalidDataException("the state is damaged: the header checksum does not match");
         return new StateImage(
             BinaryPrimitives.ReadUInt64LittleEndian(head), BinaryPrimitives.ReadUInt64LittleEndian(head.AsSpan(8)),
             BinaryPrimitives.ReadInt64LittleEndian(head.AsSpan(16)), BinaryPrimitives.ReadInt64LittleEndian(head.AsSpan(24)),
