@@ -3,12 +3,10 @@ using EtcdNet.StateMachine.Errors;
 
 namespace EtcdNet.Server.Auth;
 
-/// <summary>By what a read was admitted.</summary>
-/// <param name="Auth">The users and permissions that it was judged by.</param>
-/// <param name="Caller">Who reads.</param>
+/// <summary>The auth state and the caller with which a read was authorized.</summary>
 public readonly record struct Admission(AuthView Auth, Caller Caller)
 {
-    /// <summary>Demands any user, if users are needed.</summary>
+    /// <summary>Requires an authenticated user if authentication is enabled.</summary>
     /// <exception cref="EtcdException">UserEmpty.</exception>
     internal void RequireUser()
     {

@@ -11,34 +11,31 @@ using Google.Protobuf;
 namespace EtcdNet.Server.Auth;
 
 /// <summary>
-/// Finds out who calls and whether they may. Reads are judged here; writes are only given the caller's name, and judged
-/// when they are applied, by every member alike.
+/// Authenticates callers and checks their permissions. Reads are authorized here. Writes are only stamped with the
+/// caller's name, and every member authorizes them identically when it applies them.
 /// </summary>
-/// <param name="store">Users, roles and permissions.</param>
-/// <param name="leases">The keys that hang on leases.</param>
-/// <param name="tokens">What tokens mean.</param>
 public sealed class AuthGuard(AuthStore store, LeaseStore leases, ITokenProvider tokens) : ILeaseGuard, IWatchGuard, IAdministration
 {
-    /// <summary>How often something is judged when users change under it each time.</summary>
+    /// <summary>Maximum number of authorization attempts while the auth state keeps changing.</summary>
     private const int TurnsMax = 5;
 
-    /// <summary>Requests need a user. While they do not, nothing here has to be asked.</summary>
+    /// <summary>Whether authentication is enabled. If it is not, callers can skip all checks.</summary>
     public bool IsOn => store.View.Enabled;
 
     /// <inheritdoc/>
     bool IAdministration.NeedsUsers => IsOn;
 
     /// <summary>
-    /// A read that was made without asking here needed no rights: true only when nobody needs any now, and the keys are not those of another
-    /// state. To be asked after the read.
+    /// Whether a read that skipped authorization is valid: authentication is still disabled, and no snapshot is
+    /// replacing the state. Check this after the read.
     /// </summary>
     public bool NobodyNeedsRights => !store.IsBeingReplaced && !store.View.Enabled;
 
-    /// <summary>Who calls; nobody when authentication is off or no token was sent.</summary>
-    /// <exception cref="EtcdException">InvalidAuthToken, or the member cannot find out.</exception>
+    /// <summary>Identifies the caller, which is anonymous if authentication is disabled or no token was sent.</summary>
+    /// <exception cref="EtcdException">InvalidAuthToken, or the member cannot validate the token.</exception>
     public async ValueTask<Caller> IdentifyAsync(CallContext call) => (await AdmitAsync(call).ConfigureAwait(false)).Caller;
 
-    /// <summary>Demands any user.</summary>
+    /// <summary>Requires an authenticated user.</summary>
     /// <exception cref="EtcdException">UserEmpty, InvalidAuthToken.</exception>
     public async ValueTask RequireUserAsync(CallContext call)
     {
@@ -46,7 +43,9 @@ public sealed class AuthGuard(AuthStore store, LeaseStore leases, ITokenProvider
             (await AdmitAsync(call).ConfigureAwait(false)).RequireUser();
     }
 
-    /// <summary>Demands a user with the role root, and tells which one it is; nobody while authentication is off.</summary>
+    /// <summary>
+    /// Requires a user with the root role and returns it. Returns the anonymous caller if authentication is disabled.
+    /// </summary>
     /// <exception cref="EtcdException">UserEmpty, InvalidAuthToken, UserNotFound, PermissionDenied.</exception>
     public async ValueTask<Caller> RequireAdminAsync(CallContext call)
     {
@@ -57,7 +56,9 @@ public sealed class AuthGuard(AuthStore store, LeaseStore leases, ITokenProvider
         return admission.Caller;
     }
 
-    /// <summary>Demands the right to read a range. What is read then must not be sent before <see cref="Holds"/> was asked.</summary>
+    /// <summary>
+    /// Requires read permission for a range. Call <see cref="Holds"/> before sending the result of the read.
+    /// </summary>
     /// <exception cref="EtcdException">UserEmpty, InvalidAuthToken, AuthOldRevision, PermissionDenied.</exception>
     public async ValueTask<Admission> AdmitAsync(RangeRequest request, CallContext call)
     {
@@ -66,7 +67,7 @@ public sealed class AuthGuard(AuthStore store, LeaseStore leases, ITokenProvider
         return admission;
     }
 
-    /// <summary>As <see cref="AdmitAsync(RangeRequest, CallContext)"/>, for a transaction that only reads.</summary>
+    /// <summary>Like <see cref="AdmitAsync(RangeRequest, CallContext)"/>, for a read-only transaction.</summary>
     /// <exception cref="EtcdException">UserEmpty, InvalidAuthToken, AuthOldRevision, PermissionDenied.</exception>
     public async ValueTask<Admission> AdmitAsync(TxnRequest request, CallContext call)
     {
@@ -76,26 +77,31 @@ public sealed class AuthGuard(AuthStore store, LeaseStore leases, ITokenProvider
     }
 
     /// <summary>
-    /// After a read: whether what it was admitted by still holds. If not, it may have seen what it should not: it has to be admitted and made
-    /// once more. (etcd refuses it with AuthOldRevision, whoever was changed.)
+    /// Checks after a read that its authorization is still valid. If not, the result may contain forbidden data, and
+    /// the caller must authorize and read again. (etcd fails the read with AuthOldRevision after any auth change.)
     /// </summary>
-    /// <param name="admission">What it was admitted by.</param>
-    /// <param name="turn">How often it was made.</param>
-    /// <param name="call">Who waits for it.</param>
-    /// <exception cref="EtcdException">AuthOldRevision: the token is of another revision, or users change all the time.</exception>
-    /// <exception cref="OperationCanceledException">Once more would be for nobody.</exception>
+    /// <param name="admission">The authorization of the read.</param>
+    /// <param name="turn">The number of attempts so far.</param>
+    /// <param name="call">The client's call.</param>
+    /// <exception cref="EtcdException">
+    /// AuthOldRevision: the token is for another auth revision, or the auth state keeps changing.
+    /// </exception>
+    /// <exception cref="OperationCanceledException">A retry is needed, but the call was cancelled.</exception>
     public bool Holds(Admission admission, int turn, CallContext call)
     {
         if (!IsPresent(admission, turn, call))
             return false;
-        // A web token may be of a revision that this member has not reached.
+        // A JWT may carry an auth revision that this member has not reached yet.
         if (admission.Auth.Enabled && !admission.Caller.IsNobody && admission.Caller.Revision != admission.Auth.Revision)
             throw EtcdError.AuthOldRevision.ToException();
         return true;
     }
 
-    /// <summary>Proposes a request in the name of the caller, who must be somebody: what nobody asks for would fill the log only to be refused.</summary>
-    /// <exception cref="EtcdException">UserEmpty, RequestTooLarge, InvalidAuthToken, or what proposals throw.</exception>
+    /// <summary>
+    /// Proposes a request on behalf of the caller. With authentication enabled, anonymous requests are rejected here,
+    /// so that they cannot fill the Raft log.
+    /// </summary>
+    /// <exception cref="EtcdException">UserEmpty, RequestTooLarge, InvalidAuthToken, or a proposal error.</exception>
     public ValueTask<IMessage> ProposeAsync(IProposer proposer, InternalRaftRequest request, CallContext call, CancellationToken cancellation) =>
         IsOn ? ProposeStampedAsync(proposer, request, call, cancellation) : proposer.ProposeAsync(request, call, cancellation);
 
@@ -124,7 +130,8 @@ public sealed class AuthGuard(AuthStore store, LeaseStore leases, ITokenProvider
             if (!admission.Auth.IsAdmin(admission.Caller))
                 Check(admission, access, keys);
         }
-        while (!IsPresent(admission, ++turn, context)); // whose token is of another revision is refused by key; root and leases without keys are not, as in etcd
+        // as in etcd, only the per-key check rejects a stale token, so root and empty leases accept it
+        while (!IsPresent(admission, ++turn, context));
     }
 
     /// <inheritdoc/>
@@ -149,7 +156,7 @@ public sealed class AuthGuard(AuthStore store, LeaseStore leases, ITokenProvider
         (AuthView auth, Caller caller) = await AdmitAsync(call).ConfigureAwait(false);
         if (caller.IsNobody && auth.Enabled)
         {
-            // etcd judges the size when it proposes, and the user when it applies.
+            // etcd checks the size when it proposes and the user when it applies, so the size error takes priority.
             request.Header = new RequestHeader { ID = ulong.MaxValue };
             throw (request.CalculateSize() > proposer.RequestBytesMax ? EtcdError.RequestTooLarge : EtcdError.UserEmpty).ToException();
         }
@@ -169,8 +176,13 @@ public sealed class AuthGuard(AuthStore store, LeaseStore leases, ITokenProvider
         }
     }
 
-    /// <summary>Who calls, and the users as they are then: a token may have to be waited for, and its user be younger than what was known before.</summary>
-    /// <exception cref="EtcdException">InvalidAuthToken; AuthOldRevision when users change all the time.</exception>
+    /// <summary>
+    /// Returns the caller together with a matching auth state. Validating a token may wait for entries to be applied,
+    /// and those entries may create the token's user.
+    /// </summary>
+    /// <exception cref="EtcdException">
+    /// InvalidAuthToken, or AuthOldRevision if the auth state keeps changing.
+    /// </exception>
     private async ValueTask<Admission> AdmitAsync(CallContext call)
     {
         for (int turn = 1; turn <= TurnsMax; turn++)
@@ -191,7 +203,7 @@ public sealed class AuthGuard(AuthStore store, LeaseStore leases, ITokenProvider
         throw EtcdError.AuthOldRevision.ToException();
     }
 
-    /// <summary>False when it has to be judged once more.</summary>
+    /// <summary>Returns false if the auth state has changed, so that authorization must be repeated.</summary>
     private bool IsPresent(Admission admission, int turn, CallContext call)
     {
         if (!IsReplaced(admission.Auth))
@@ -200,7 +212,7 @@ public sealed class AuthGuard(AuthStore store, LeaseStore leases, ITokenProvider
         return turn < TurnsMax ? false : throw EtcdError.AuthOldRevision.ToException();
     }
 
-    // What is asked first matters: see IsBeingReplaced.
+    // The order of the two reads matters: see IsBeingReplaced.
     private bool IsReplaced(AuthView auth)
     {
         if (store.IsBeingReplaced)

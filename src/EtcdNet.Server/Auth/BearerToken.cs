@@ -1,11 +1,14 @@
 namespace EtcdNet.Server.Auth;
 
-/// <summary>The token in an <c>Authorization</c> header. HTTP clients may name the scheme, in letters of any case (etcd from 3.6.12 on: <c>Bearer</c> only).</summary>
+/// <summary>
+/// Extracts the token from an <c>Authorization</c> header. The <c>Bearer</c> prefix is optional and case-insensitive
+/// (etcd 3.6.12 and later accept only that exact spelling).
+/// </summary>
 public static class BearerToken
 {
     private const string Scheme = "Bearer ";
 
-    /// <summary>The token; null when there is none.</summary>
+    /// <summary>Returns the token, or null if there is no header.</summary>
     public static string? Of(string? credentials) =>
         credentials is not null && credentials.StartsWith(Scheme, StringComparison.OrdinalIgnoreCase) ? credentials[Scheme.Length..].TrimStart(' ') : credentials;
 }

@@ -6,13 +6,16 @@ using Microsoft.IdentityModel.Tokens;
 namespace EtcdNet.Server.Auth;
 
 /// <summary>
-/// A key of Ed25519 (RFC 8032), by the system's libcrypto (OpenSSL 3): .NET has no such class. In PEM files as RFC 8410 has it, PKCS #8
-/// or SubjectPublicKeyInfo. Signs and checks web tokens of <c>sign-method=EdDSA</c> (RFC 8037). Any thread.
+/// An Ed25519 key (RFC 8032) that signs and verifies JWTs with <c>sign-method=EdDSA</c> (RFC 8037). It uses the
+/// system's libcrypto (OpenSSL 3), because .NET has no Ed25519 API. Keys are read from PEM files in PKCS #8 or
+/// SubjectPublicKeyInfo format (RFC 8410). Thread-safe.
 /// </summary>
-/// <remarks>NSec.Cryptography would bring a second native library, libsodium; libcrypto is what .NET itself needs on Linux.</remarks>
+/// <remarks>
+/// NSec.Cryptography would add a second native library, libsodium. .NET already needs libcrypto on Linux.
+/// </remarks>
 internal sealed partial class Ed25519Key : SecurityKey, ICryptoProvider
 {
-    /// <summary>Name of the algorithm in tokens.</summary>
+    /// <summary>The algorithm name in JWT headers.</summary>
     public const string Algorithm = "EdDSA";
 
     private const int KeyBytes = 32;
@@ -43,8 +46,8 @@ internal sealed partial class Ed25519Key : SecurityKey, ICryptoProvider
         }
     }
 
-    /// <summary>Reads <c>PRIVATE KEY</c>.</summary>
-    /// <exception cref="CryptographicException">It is no key of this kind, or the library has none.</exception>
+    /// <summary>Parses a <c>PRIVATE KEY</c> PEM block.</summary>
+    /// <exception cref="CryptographicException">It is not an Ed25519 key, or libcrypto lacks Ed25519.</exception>
     public static Ed25519Key OfSecret(string pem)
     {
         byte[] bytes = Read(pem, "PRIVATE KEY", static outer =>
@@ -56,8 +59,8 @@ internal sealed partial class Ed25519Key : SecurityKey, ICryptoProvider
         return new Ed25519Key(Load(() => NewSecret(KindEd25519, 0, bytes, KeyBytes))).Usable();
     }
 
-    /// <summary>Reads <c>PUBLIC KEY</c>.</summary>
-    /// <exception cref="CryptographicException">It is no key of this kind, or the library has none.</exception>
+    /// <summary>Parses a <c>PUBLIC KEY</c> PEM block.</summary>
+    /// <exception cref="CryptographicException">It is not an Ed25519 key, or libcrypto lacks Ed25519.</exception>
     public static Ed25519Key OfPublic(string pem)
     {
         byte[] bytes = Read(pem, "PUBLIC KEY", static outer =>
@@ -80,7 +83,7 @@ internal sealed partial class Ed25519Key : SecurityKey, ICryptoProvider
     /// <inheritdoc/>
     public void Release(object cryptoInstance)
     {
-        // A provider holds nothing of its own.
+        // Providers own no resources.
     }
 
     private byte[] Sign(byte[] message)
@@ -201,7 +204,10 @@ internal sealed partial class Ed25519Key : SecurityKey, ICryptoProvider
     [LibraryImport("libcrypto.so.3", EntryPoint = "EVP_PKEY_free")]
     private static partial void FreeKey(nint key);
 
-    /// <summary>Freed with the last object that uses it: keys are replaced while tokens are checked.</summary>
+    /// <summary>
+    /// A native key that is freed only after its last use, because keys can be reloaded while tokens are being
+    /// verified.
+    /// </summary>
     private sealed class NativeKey() : SafeHandle(0, ownsHandle: true)
     {
         public override bool IsInvalid => handle == 0;
@@ -230,7 +236,7 @@ internal sealed partial class Ed25519Key : SecurityKey, ICryptoProvider
 
         protected override void Dispose(bool disposing)
         {
-            // The key stays.
+            // The provider does not own the key.
         }
     }
 }

@@ -3,13 +3,15 @@ using EtcdNet.StateMachine.Auth;
 
 namespace EtcdNet.Server.Auth;
 
-/// <summary>Who may do what is for administrators but no RPC.</summary>
+/// <summary>Authorizes administrative operations that are not RPCs.</summary>
 public interface IAdministration
 {
-    /// <summary>Requests need a user.</summary>
+    /// <summary>Whether authentication is enabled.</summary>
     bool NeedsUsers { get; }
 
-    /// <summary>Demands a user with the role root, if users are needed, and tells which one it is.</summary>
-    /// <exception cref="StateMachine.Errors.EtcdException">UserEmpty, InvalidAuthToken, UserNotFound, PermissionDenied.</exception>
+    /// <summary>Requires a user with the root role if authentication is enabled, and returns the caller.</summary>
+    /// <exception cref="StateMachine.Errors.EtcdException">
+    /// UserEmpty, InvalidAuthToken, UserNotFound, PermissionDenied.
+    /// </exception>
     ValueTask<Caller> RequireAdminAsync(CallContext call);
 }

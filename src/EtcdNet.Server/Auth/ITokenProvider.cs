@@ -2,19 +2,22 @@ using EtcdNet.StateMachine.Auth;
 
 namespace EtcdNet.Server.Auth;
 
-/// <summary>The kind of tokens that stand for users (<c>--auth-token</c>).</summary>
+/// <summary>Issues and validates authentication tokens of one type (<c>--auth-token</c>).</summary>
 public interface ITokenProvider
 {
-    /// <summary>The random part of the next token, for the entry that makes it known to every member; empty for tokens that carry everything in them.</summary>
+    /// <summary>
+    /// Generates the random part of a token, which the login's log entry replicates to every member. Returns an empty
+    /// string for self-contained tokens.
+    /// </summary>
     string NewPrefix();
 
-    /// <summary>The token that a user gets whose password was right at a revision of the auth store.</summary>
-    /// <param name="user">Name of the user.</param>
-    /// <param name="revision">Revision of the auth store.</param>
-    /// <param name="applied">What the entry made of the prefix.</param>
+    /// <summary>Issues a token to a user whose password was verified.</summary>
+    /// <param name="user">The user name.</param>
+    /// <param name="revision">The auth revision at which the password was verified.</param>
+    /// <param name="applied">The token that applying the login entry derived from the prefix.</param>
     /// <exception cref="StateMachine.Errors.EtcdException">This member can only verify tokens.</exception>
     string Issue(string user, ulong revision, string applied);
 
-    /// <summary>Who a token stands for; null when for nobody (any more).</summary>
+    /// <summary>Returns the user that a token identifies, or null if the token is invalid or expired.</summary>
     ValueTask<Caller?> IdentifyAsync(string token, ulong revision, CancellationToken cancellation);
 }

@@ -7,7 +7,8 @@ using Microsoft.IdentityModel.Tokens;
 namespace EtcdNet.Server.Auth;
 
 /// <summary>
-/// The key that signs web tokens, and those whose tokens are accepted: several while one takes the place of another. Immutable.
+/// The key that signs JWTs and the keys that verify them. Several verification keys exist during a key rotation.
+/// Immutable.
 /// </summary>
 public sealed class JwtKeys
 {
@@ -20,19 +21,22 @@ public sealed class JwtKeys
             ValidAlgorithms = [method],
             ValidateIssuer = false,
             ValidateAudience = false,
-            // The library turns texts into numbers and times; see JwtTokens.Read.
+            // The library accepts strings as numbers and times, so JwtTokens.Read checks the claims instead.
             ValidateLifetime = false,
         };
     }
 
-    /// <summary>Null with public keys alone: tokens come from elsewhere then, and nobody can authenticate here by password.</summary>
+    /// <summary>
+    /// The signing key, or null if only public keys are configured. Tokens must then be issued elsewhere, and password
+    /// logins fail on this member.
+    /// </summary>
     internal SigningCredentials? Signer { get; }
 
-    /// <summary>For checking signatures.</summary>
+    /// <summary>The parameters for signature verification.</summary>
     internal TokenValidationParameters Rules { get; }
 
-    /// <summary>Reads the files; an empty name stands for none.</summary>
-    /// <exception cref="FormatException">Says what is wrong.</exception>
+    /// <summary>Reads the key files. An empty path means that the key is not configured.</summary>
+    /// <exception cref="FormatException">A key is missing, unreadable or invalid.</exception>
     internal static JwtKeys Read(string method, string publicKeyFile, string privateKeyFile)
     {
         byte[]? open = ReadFile(publicKeyFile, "pub-key"), secret = ReadFile(privateKeyFile, "priv-key");
@@ -51,7 +55,10 @@ public sealed class JwtKeys
         return keys;
     }
 
-    /// <summary>A key that cannot do it (a public one, one too short, another curve) is found here and not by the first user.</summary>
+    /// <summary>
+    /// Signs a test token, so that an unusable key (public, too short or on the wrong curve) fails now instead of at
+    /// the first login.
+    /// </summary>
     private void TrySign()
     {
         try
@@ -88,7 +95,10 @@ public sealed class JwtKeys
         return new JwtKeys(method, key, [key]);
     }
 
-    /// <summary>Keys that have a public part. The private one must be among the public ones, or members would refuse what they sign themselves.</summary>
+    /// <summary>
+    /// Loads asymmetric keys. The private key must match one of the public keys, or the member would reject its own
+    /// tokens.
+    /// </summary>
     private static JwtKeys OfPair<T>(
         string method, byte[]? open, byte[]? secret, Func<string, T> readPublic, Func<string, T> readPrivate, Func<T, byte[]> publicPart, Func<T, SecurityKey> use)
         where T : class
@@ -117,8 +127,8 @@ public sealed class JwtKeys
     }
 
     /// <summary>
-    /// Each key of a PEM file, and the first certificate: those after it are of authorities, which are not meant to sign tokens. The whole text
-    /// when there is none, so that whoever reads it says what is wrong.
+    /// Returns every key in a PEM file and its first certificate. Later certificates belong to CAs, which must not sign
+    /// tokens. If nothing is found, returns the entire text, so that the key parser reports the error.
     /// </summary>
     private static string[] PublicKeys(string pem)
     {

@@ -1,9 +1,9 @@
 namespace EtcdNet.Server.Auth;
 
-/// <summary>How JSON web tokens are signed and checked.</summary>
+/// <summary>Settings for signing and verifying JWTs.</summary>
 public sealed record JwtOptions
 {
-    /// <summary>Lifetime without <c>ttl=</c>.</summary>
+    /// <summary>The token lifetime if <c>ttl=</c> is not set.</summary>
     public static readonly TimeSpan LifetimeDefault = TimeSpan.FromMinutes(5);
 
     private static readonly string[] Methods =
@@ -19,7 +19,7 @@ public sealed record JwtOptions
         Keys = () => keys;
     }
 
-    /// <summary>Name of the algorithm (RFC 7518); no other one is accepted.</summary>
+    /// <summary>The signing algorithm (RFC 7518). Tokens that use another algorithm are rejected.</summary>
     public string Method { get; }
 
     /// <summary>How long a token is valid.</summary>
@@ -28,14 +28,17 @@ public sealed record JwtOptions
     /// <summary>The files that hold the keys.</summary>
     public IEnumerable<string> KeyFiles => new[] { _publicKeyFile, _privateKeyFile }.Where(static path => path.Length > 0);
 
-    /// <summary>The keys of the moment, asked for with every token and by any thread: those of the start, unless somebody looks after the files.</summary>
+    /// <summary>
+    /// Returns the current keys. Called for every token, from any thread. By default it returns the keys that were
+    /// loaded at startup; a host that reloads the files replaces it.
+    /// </summary>
     public Func<JwtKeys> Keys { get; init; }
 
-    /// <summary>Reads the files.</summary>
-    /// <exception cref="FormatException">Says what is wrong.</exception>
+    /// <summary>Reads the key files.</summary>
+    /// <exception cref="FormatException">A key is missing, unreadable or invalid.</exception>
     public JwtKeys ReadKeys() => JwtKeys.Read(Method, _publicKeyFile, _privateKeyFile);
 
-    /// <exception cref="FormatException">Says what is wrong.</exception>
+    /// <exception cref="FormatException">An option or a key is invalid.</exception>
     internal static JwtOptions Parse(Dictionary<string, string> options, Func<string, TimeSpan?> duration)
     {
         string[] unknown = [.. options.Keys.Except(["sign-method", "pub-key", "priv-key", "ttl"])];

@@ -7,11 +7,10 @@ using Microsoft.IdentityModel.Tokens;
 namespace EtcdNet.Server.Auth;
 
 /// <summary>
-/// JSON web tokens (RFC 7519) with the claims <c>username</c>, <c>revision</c> and <c>exp</c>. No member has to remember them; one from
-/// before a change of users or permissions is refused as old, and clients ask for another one.
+/// Issues and validates JWTs (RFC 7519) with the claims <c>username</c>, <c>revision</c> and <c>exp</c>. Members keep
+/// no state for them. A token issued before a change to users or permissions is rejected as stale, and the client logs
+/// in again.
 /// </summary>
-/// <param name="options">Keys and lifetime.</param>
-/// <param name="time">Clock.</param>
 public sealed class JwtTokens(JwtOptions options, TimeProvider time) : ITokenProvider
 {
     private const string UserClaim = "username";
@@ -44,7 +43,10 @@ public sealed class JwtTokens(JwtOptions options, TimeProvider time) : ITokenPro
         return result.IsValid && result.SecurityToken is JsonWebToken valid ? Read(valid.EncodedPayload) : null;
     }
 
-    /// <summary>The caller of a signed token. As in etcd, a claim of another type than it should have makes the token worthless.</summary>
+    /// <summary>
+    /// Returns the caller of a token whose signature is valid. As in etcd, a claim of the wrong type invalidates the
+    /// token.
+    /// </summary>
     private Caller? Read(string payload)
     {
         try
@@ -56,7 +58,7 @@ public sealed class JwtTokens(JwtOptions options, TimeProvider time) : ITokenPro
                 return null;
             if (!claims.TryGetProperty(UserClaim, out JsonElement user) || user.ValueKind != JsonValueKind.String || user.GetString() is not { Length: > 0 } name)
                 return null;
-            // A fraction is cut off.
+            // A fractional revision is truncated.
             return claims.TryGetProperty(RevisionClaim, out JsonElement made) && made.ValueKind == JsonValueKind.Number && made.GetDouble() is >= 0 and <= long.MaxValue and var number
                 ? new Caller(name, (ulong)number)
                 : null;
@@ -67,7 +69,9 @@ public sealed class JwtTokens(JwtOptions options, TimeProvider time) : ITokenPro
         }
     }
 
-    /// <summary>Seconds since 1970; null when the claim is absent or zero. False when it is no time.</summary>
+    /// <summary>
+    /// Reads a claim as Unix seconds, or as null if it is absent or zero. Returns false if it is not a valid time.
+    /// </summary>
     private static bool TryReadTime(JsonElement claims, string name, out double? seconds)
     {
         seconds = null;

@@ -12,7 +12,7 @@ namespace EtcdNet.Server.Auth;
 /// </remarks>
 internal static class LoginRetry
 {
-    /// <summary>How often a login is attempted when the leader keeps changing.</summary>
+    /// <summary>Maximum number of login attempts while the leader keeps changing.</summary>
     public const int MaxAttempts = 3;
 
     /// <summary>Runs a login, and repeats it if a leader change interrupts it.</summary>

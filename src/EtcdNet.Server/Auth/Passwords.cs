@@ -3,23 +3,29 @@ using EtcdNet.StateMachine.Errors;
 
 namespace EtcdNet.Server.Auth;
 
-/// <summary>Hashes and checks passwords on few threads, since each takes tens of milliseconds of a processor.</summary>
-/// <param name="cost">Of new hashes.</param>
-/// <param name="threads">Makes the threads; null: the platform.</param>
+/// <summary>
+/// Hashes and verifies passwords with limited concurrency, because each operation takes tens of milliseconds of CPU
+/// time.
+/// </summary>
+/// <param name="cost">The bcrypt cost of new hashes.</param>
+/// <param name="threads">Starts the worker threads; null for the default scheduler.</param>
 internal sealed class Passwords(int cost, TaskScheduler? threads = null) : IDisposable
 {
-    // Some seconds of work at the usual cost; who comes later may as well try again later.
+    // A few seconds of work at the default cost. Further requests are rejected and can be retried.
     private const int WaitingMax = 200;
 
-    // Some seconds of work: more than anybody waits for at a login.
+    // A hash of this cost takes several seconds, which is already too long for a login.
     private const int CostLimitDefault = 16;
 
-    // Whoever guesses passwords must not take the processors from those who have a token.
+    // Password guessing must not starve authenticated clients of CPU.
     private readonly SemaphoreSlim _places = new(Math.Max(1, Environment.ProcessorCount / 2));
     private int _waiting;
 
-    /// <summary>The hash of a new password.</summary>
-    /// <exception cref="EtcdException">It is too long, or holds a zero byte (see <see cref="Bcrypt.Verify"/>); or too many wait.</exception>
+    /// <summary>Hashes a new password.</summary>
+    /// <exception cref="EtcdException">
+    /// The password is too long or contains a zero byte (see <see cref="Bcrypt.Verify"/>), or too many requests are
+    /// waiting.
+    /// </exception>
     public Task<string> HashAsync(string password, CancellationToken cancellation)
     {
         if (System.Text.Encoding.UTF8.GetByteCount(password) > Bcrypt.PasswordBytesMax)
@@ -29,13 +35,13 @@ internal sealed class Passwords(int cost, TaskScheduler? threads = null) : IDisp
         return RunAsync(() => Bcrypt.Hash(password, cost), cancellation);
     }
 
-    /// <summary>The hash of a new password in the form in which it is proposed.</summary>
+    /// <summary>Hashes a new password and encodes the hash in Base64 for a proposal.</summary>
     /// <exception cref="EtcdException">As <see cref="HashAsync"/>.</exception>
     public async Task<string> HashForLogAsync(string password, CancellationToken cancellation) =>
         Convert.ToBase64String(System.Text.Encoding.ASCII.GetBytes(await HashAsync(password, cancellation).ConfigureAwait(false)));
 
-    /// <summary>True when the password is the one of the hash.</summary>
-    /// <exception cref="EtcdException">The hash is too costly, or too many wait.</exception>
+    /// <summary>Returns whether a password matches a hash.</summary>
+    /// <exception cref="EtcdException">The hash's cost is too high, or too many requests are waiting.</exception>
     public Task<bool> VerifyAsync(string password, ReadOnlyMemory<byte> hash, CancellationToken cancellation)
     {
         RefuseCostly(hash.Span);
@@ -43,10 +49,11 @@ internal sealed class Passwords(int cost, TaskScheduler? threads = null) : IDisp
     }
 
     /// <summary>
-    /// Hashes may be set as they are, and one of the highest cost takes hours to check: whoever tries a password of that user, right or
-    /// wrong, would keep all others from logging in meanwhile. Hashes of any cost up to this member's own are checked.
+    /// Rejects a hash that would take too long to verify. Clients can set hashes directly, and at the highest cost any
+    /// login attempt for that user would block other logins for hours. Costs up to this member's own setting are always
+    /// accepted.
     /// </summary>
-    /// <exception cref="EtcdException">The hash is too costly.</exception>
+    /// <exception cref="EtcdException">The hash's cost is too high.</exception>
     public void RefuseCostly(ReadOnlySpan<byte> hash)
     {
         int limit = Math.Max(cost, CostLimitDefault);
@@ -72,8 +79,8 @@ internal sealed class Passwords(int cost, TaskScheduler? threads = null) : IDisp
         {
             Interlocked.Decrement(ref _waiting);
         }
-        // Who gives up need not wait for the hash, but its processor is taken until it is done. It has a thread of its own: the pool has one for
-        // each processor, and those that serve requests would be one less.
+        // A cancelled caller returns at once, but the slot stays occupied until the hash is done. The hash runs on a
+        // dedicated thread, because the pool has only one thread per CPU to serve requests.
         return await Start().WaitAsync(cancellation).ConfigureAwait(false);
 
         Task<T> Start()
@@ -84,7 +91,7 @@ internal sealed class Passwords(int cost, TaskScheduler? threads = null) : IDisp
             }
             catch (TaskSchedulerException)
             {
-                // The system has no thread to give at the moment.
+                // The OS cannot create a thread right now.
                 _places.Release();
                 throw EtcdError.RequestTooManyRequests.ToException();
             }

@@ -1,13 +1,14 @@
 namespace EtcdNet.Server.Auth;
 
-/// <summary>The user with the role root that a fresh cluster begins with (<c>ETCD_ROOT_USER</c>, <c>ETCD_ROOT_PASSWORD</c>). No record: those print what is in them.</summary>
-/// <param name="name">Name of the user.</param>
-/// <param name="password">Its password.</param>
+/// <summary>
+/// The root-role user to create in a new cluster (<c>ETCD_ROOT_USER</c>, <c>ETCD_ROOT_PASSWORD</c>). This is not a
+/// record, because a record's <c>ToString</c> would print the password.
+/// </summary>
 public sealed class RootAccount(string name, string password)
 {
-    /// <summary>Name of the user.</summary>
+    /// <summary>The user name.</summary>
     public string Name => name;
 
-    /// <summary>Its password.</summary>
+    /// <summary>The plain-text password.</summary>
     public string Password => password;
 }

@@ -7,9 +7,10 @@ using Serilog;
 namespace EtcdNet.Server.Auth;
 
 /// <summary>
-/// Gives a fresh cluster its first user and turns authentication on, step by step through the log. Each step raises the revision of the auth store
-/// by one, so the revision tells what comes next: to the other founders, which do the same at the same time, and to a later start after one that was
-/// cut short. Whatever else was done to the cluster leaves another state than these steps, and ends this for good.
+/// Creates the first user of a new cluster and enables authentication, with one proposal per step. Each step increments
+/// the auth revision, so the revision determines the next step. This lets all initial members run the procedure
+/// concurrently, and lets it resume after a restart. If the cluster's state differs from what these steps produce, the
+/// procedure stops permanently.
 /// </summary>
 internal sealed class RootFounding(
     RootAccount account, StateMachine.StateMachine machine, IProposer proposer, IReadIndexGate reads, Passwords passwords, TimeProvider time, ILogger log)
@@ -18,10 +19,15 @@ internal sealed class RootFounding(
 
     private readonly ILogger _log = log.ForContext<RootFounding>();
 
-    /// <summary>Nothing was written yet, and anybody could be the first to do so: clients must not be served before <see cref="RunAsync"/> has ended. Any thread.</summary>
+    /// <summary>
+    /// Whether the cluster is still new and unprotected. If so, do not serve clients until <see cref="RunAsync"/>
+    /// completes. Thread-safe.
+    /// </summary>
     public bool IsDue => IsOpen(machine.Auth.View);
 
-    /// <summary>Completes when authentication is on, or when the cluster is none of those that this is for.</summary>
+    /// <summary>
+    /// Runs the remaining steps. Completes when authentication is enabled or the cluster turns out not to be new.
+    /// </summary>
     /// <exception cref="OperationCanceledException">Cancelled.</exception>
     public async Task RunAsync(CancellationToken cancellation)
     {
@@ -44,16 +50,22 @@ internal sealed class RootFounding(
             }
             catch (EtcdException refused) when (refused.Message != EtcdError.Stopped.Message)
             {
-                // Another founder was faster, or there is no leader at the moment.
+                // Another member performed this step first, or there is currently no leader.
                 await Task.Delay(Pause, time, cancellation).ConfigureAwait(false);
             }
         }
     }
 
-    /// <summary>Users in the order in which they are made: authentication needs one of the name root, whatever the name of the account.</summary>
+    /// <summary>
+    /// The users to create, in order. Enabling authentication requires a user named root, even if the account has
+    /// another name.
+    /// </summary>
     private string[] Users => account.Name == AuthStore.RootName ? [AuthStore.RootName] : [AuthStore.RootName, account.Name];
 
-    /// <summary>The step after those that have led to a revision: the role, then each user and its role, then the switch.</summary>
+    /// <summary>
+    /// Returns the step that follows an auth revision: add the role, add each user and grant it the role, then enable
+    /// authentication.
+    /// </summary>
     private async ValueTask<InternalRaftRequest> StepAsync(ulong revision, CancellationToken cancellation)
     {
         if (revision == 1)
@@ -71,12 +83,12 @@ internal sealed class RootFounding(
     }
 
     /// <summary>
-    /// True when the first step or a later one is next. What is written once there is a user does not matter: a founder that does not know of this
-    /// account may serve clients already, and the cluster would stay open to everybody.
+    /// Returns whether steps remain to be run. Once a user exists, key writes are ignored: a member without this
+    /// account configured may already serve clients, and stopping would leave the cluster unprotected.
     /// </summary>
     private bool IsOpen(AuthView auth) => !auth.Enabled && HasOnlySteps(auth) && (auth.Revision > 2 || machine.Store.CurrentRevision <= 1);
 
-    /// <summary>True when such steps have led to the users and roles.</summary>
+    /// <summary>Returns whether the users and roles are exactly what the steps so far would have created.</summary>
     private bool HasOnlySteps(AuthView auth)
     {
         ulong revision = auth.Revision;
@@ -87,7 +99,7 @@ internal sealed class RootFounding(
             && made.Select((user, place) => auth.UserOf(user)!.IsRoot == revision >= 4 + (2 * (ulong)place)).All(static fits => fits);
     }
 
-    /// <summary>False when the account exists with another password.</summary>
+    /// <summary>Returns false if the account exists with a different password.</summary>
     private async ValueTask<bool> HasPasswordAsync(AuthView auth, CancellationToken cancellation)
     {
         try
@@ -96,7 +108,7 @@ internal sealed class RootFounding(
         }
         catch (EtcdException)
         {
-            return false; // a hash that somebody else has set, and that would take too long to check
+            return false; // a client has set a hash that would take too long to verify
         }
     }
 }

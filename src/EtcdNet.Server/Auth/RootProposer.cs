@@ -5,7 +5,7 @@ using Google.Protobuf;
 
 namespace EtcdNet.Server.Auth;
 
-/// <summary>Proposes what the server does of its own accord, like ending leases, in the name of root.</summary>
+/// <summary>Proposes the server's own requests, such as revoking expired leases, as the root user.</summary>
 internal sealed class RootProposer(IProposer proposer, AuthStore store) : IProposer
 {
     /// <inheritdoc/>

@@ -7,13 +7,16 @@ using EtcdNet.StateMachine.Auth;
 namespace EtcdNet.Server.Auth;
 
 /// <summary>
-/// Tokens of sixteen letters, a dot and the index of the entry before the one that made them (etcd: simple). Each member holds them in memory for a
-/// while after their last use here, also beyond a restart if it has a <see cref="TokenMemory"/>.
+/// Implements etcd's simple tokens: 16 letters, a dot, and the index of the entry before the login entry. Each member
+/// keeps a token in memory until it has been unused on that member for its lifetime. With a <see cref="TokenMemory"/>,
+/// tokens survive restarts.
 /// </summary>
-/// <param name="lifetime">How long an unused token lives (<c>--auth-token-ttl</c>).</param>
-/// <param name="reads">Brings this member up to date when a token comes from the future.</param>
-/// <param name="appliedIndex">Last entry applied here.</param>
-/// <param name="replayedUpTo">Entries up to here were acknowledged before this start; their tokens may have ended since.</param>
+/// <param name="lifetime">How long an unused token stays valid (<c>--auth-token-ttl</c>).</param>
+/// <param name="reads">Waits for this member to catch up if a token's entry is not applied yet.</param>
+/// <param name="appliedIndex">Returns the last applied index.</param>
+/// <param name="replayedUpTo">
+/// The last entry acknowledged before the restart. Tokens up to it may have expired since.
+/// </param>
 /// <param name="time">Clock.</param>
 public sealed class SimpleTokens(
     TimeSpan lifetime, IReadIndexGate reads, Func<ulong> appliedIndex, ulong replayedUpTo, TimeProvider time) : ITokenProvider, IAuthObserver, IDisposable
@@ -26,7 +29,7 @@ public sealed class SimpleTokens(
     private readonly ConcurrentDictionary<string, Token> _tokens = new(StringComparer.Ordinal);
     private readonly Lock _timerGate = new();
 
-    // Held while the file is written, which may take long: never by who applies entries.
+    // Held while the file is written, which can be slow. The applier must never take it.
     private readonly Lock _fileGate = new();
     private TokenMemory? _memory;
     private ITimer? _saving;
@@ -34,16 +37,16 @@ public sealed class SimpleTokens(
     private long _saved = time.GetTimestamp();
     private long _swept = time.GetTimestamp();
 
-    /// <summary>Tokens held, those that have ended but were not swept yet among them.</summary>
+    /// <summary>The number of tokens in memory, including expired tokens that were not swept yet.</summary>
     public int Count => _tokens.Count;
 
-    /// <summary>Goes on with the tokens of before the start; before anything is applied.</summary>
+    /// <summary>Restores the tokens that were saved before the restart. Call it before any entry is applied.</summary>
     internal void Remember(TokenMemory memory)
     {
         _memory = memory;
         foreach ((string text, KeptToken token) in memory.AtCheckpoint())
             Revive(text, token.User, token.LastUse);
-        // Tokens of what is in the log now do not come back, those of what follows do.
+        // Without a file, tokens already in the WAL are lost. Create the file so that later tokens survive.
         if (memory.IsNew)
             _ = Task.Run(SaveFirst);
     }
@@ -59,10 +62,10 @@ public sealed class SimpleTokens(
     {
         if (Find(token) is { } known)
             return new Caller(known.User, revision);
-        // Another member may have answered before this one has applied the entry.
+        // Another member may have responded to the login before this member applied its entry.
         if (IndexOf(token) is not { } index)
             return null;
-        // What was applied since the first look is there at the second.
+        // The entry may have been applied since the first lookup, so look again even without waiting.
         if (index >= appliedIndex())
             await reads.WaitAsync(cancellation).ConfigureAwait(false);
         return Find(token) is { } late ? new Caller(late.User, revision) : null;
@@ -101,7 +104,7 @@ public sealed class SimpleTokens(
         SaveSoon();
     }
 
-    /// <summary>Saves the tokens once more; after the last entry was applied.</summary>
+    /// <summary>Saves the tokens a final time. Call it after the last entry was applied.</summary>
     public void Dispose()
     {
         lock (_timerGate)
@@ -113,7 +116,7 @@ public sealed class SimpleTokens(
             SaveUnderLock();
     }
 
-    /// <summary>The index in a token; null for what is none.</summary>
+    /// <summary>Returns the index in a token, or null if the token is malformed.</summary>
     internal static ulong? IndexOf(string token)
     {
         string[] parts = token.Split('.');
@@ -123,12 +126,12 @@ public sealed class SimpleTokens(
     private void Revive(string text, string user, DateTimeOffset lastUse)
     {
         TimeSpan unused = time.GetUtcNow() - lastUse;
-        // A clock that was set back tells nothing.
+        // If the clock was set back, the token's age is unknown, so drop it.
         if (unused >= TimeSpan.Zero && unused <= lifetime)
             _tokens[text] = new Token(user, time.GetTimestamp() - (long)(unused.TotalSeconds * time.TimestampFrequency));
     }
 
-    /// <summary>At once, or a moment after the last time.</summary>
+    /// <summary>Schedules a save, at least <c>SaveInterval</c> after the previous one.</summary>
     private void SaveSoon()
     {
         if (_memory is null)
@@ -171,7 +174,10 @@ public sealed class SimpleTokens(
         }
     }
 
-    /// <summary>Not before the log is applied again: the file still knows which tokens of its last entries had ended.</summary>
+    /// <summary>
+    /// Saves the tokens unless the WAL is still being replayed. Until then, only the existing file records which
+    /// replayed tokens had expired.
+    /// </summary>
     private void SaveUnderLock()
     {
         ulong index = appliedIndex();
@@ -192,7 +198,7 @@ public sealed class SimpleTokens(
             return null;
         }
         token.Use(time.GetTimestamp());
-        // What the file says of the last use is a tenth of the lifetime old at most.
+        // Keep the saved last-use times accurate to a tenth of the lifetime.
         if (_memory is not null && time.GetElapsedTime(Volatile.Read(ref _saved)) > lifetime / 10)
             SaveSoon();
         return token;

@@ -6,16 +6,16 @@ using EtcdNet.Storage.Disk;
 namespace EtcdNet.Server.Auth;
 
 /// <summary>
-/// The simple tokens of a member as they were at some moment, so that a restart does not end them. Nothing depends on the file: without it
-/// clients authenticate again. It is written beside the member's data and never synced, since a token is not worth a wait for the disk. Where others
-/// may write to the directory it is not read: they could let a token stand for root.
+/// The file that preserves a member's simple tokens across restarts. It is optional: without it, clients log in again.
+/// It is therefore never fsynced. The file is ignored if other users can write to its directory, because they could
+/// forge a root token.
 /// </summary>
-/// <param name="path">Where it is.</param>
-/// <param name="member">Whose it is: the tokens of another cluster must not count.</param>
+/// <param name="path">The file's path.</param>
+/// <param name="member">Identifies the member and its cluster, so that another cluster's tokens are ignored.</param>
 /// <param name="lastSign">See <see cref="LastSign"/>.</param>
 internal sealed class TokenFile(string path, string member, DateTimeOffset lastSign)
 {
-    /// <summary>When the process before this one wrote to its log for the last time.</summary>
+    /// <summary>When the previous process last wrote to the WAL.</summary>
     public DateTimeOffset LastSign => lastSign;
 
     private const UnixFileMode WritableByOthers = UnixFileMode.GroupWrite | UnixFileMode.OtherWrite;
@@ -49,7 +49,7 @@ internal sealed class TokenFile(string path, string member, DateTimeOffset lastS
         return new TokenFile(path, member, lastSign) { Parents = parents };
     }
 
-    /// <summary>What was saved last; null when there is nothing, or nothing that can be used.</summary>
+    /// <summary>Loads the saved tokens. Returns null if the file is missing or unusable.</summary>
     public KeptTokens? Load()
     {
         try
@@ -65,11 +65,11 @@ internal sealed class TokenFile(string path, string member, DateTimeOffset lastS
         }
     }
 
-    /// <summary>Saves; false when that was not possible.</summary>
+    /// <summary>Saves the tokens. Returns false on failure.</summary>
     public bool Save(KeptTokens tokens)
     {
         string next = path + ".new";
-        // One of its own: a disk on which something has failed takes nothing more, and the member's has to go on.
+        // Use a separate disk object: after a failure it rejects all writes, which must not stop the member.
         var disk = FileDisk.Create();
         try
         {
@@ -88,22 +88,20 @@ internal sealed class TokenFile(string path, string member, DateTimeOffset lastS
         !OperatingSystem.IsWindows() && (File.GetUnixFileMode(directory) & WritableByOthers) != 0;
 }
 
-/// <summary>What is in a <see cref="TokenFile"/>.</summary>
-/// <param name="Index">All tokens of entries up to here that had not ended are in it.</param>
-/// <param name="Revision">Revision of the auth store then, or a later one from before the tokens were collected.</param>
-/// <param name="SavedAt">When it was made.</param>
-/// <param name="Tokens">By their text.</param>
+/// <summary>The content of a <see cref="TokenFile"/>.</summary>
+/// <param name="Index">The file has all unexpired tokens of entries up to this index.</param>
+/// <param name="Revision">The auth revision at that index or later, read before the tokens were collected.</param>
+/// <param name="SavedAt">When the file was written.</param>
+/// <param name="Tokens">The tokens, keyed by token string.</param>
 internal sealed record KeptTokens(ulong Index, ulong Revision, DateTimeOffset SavedAt, IReadOnlyDictionary<string, KeptToken> Tokens)
 {
-    /// <summary>Whose tokens they are.</summary>
+    /// <summary>Identifies the member and cluster that own the tokens.</summary>
     public string Member { get; init; } = "";
 }
 
-/// <summary>One token.</summary>
-/// <param name="User">For whom it stands.</param>
-/// <param name="LastUse">When it was used last.</param>
+/// <summary>The user and the last use of a saved token.</summary>
 internal sealed record KeptToken(string User, DateTimeOffset LastUse);
 
-/// <summary>Made by the compiler, so that a native build needs no reflection.</summary>
+/// <summary>A source-generated serializer, so that the native build needs no reflection.</summary>
 [JsonSerializable(typeof(KeptTokens))]
 internal sealed partial class TokenFileJson : JsonSerializerContext;

@@ -1,49 +1,50 @@
 namespace EtcdNet.Server.Auth;
 
 /// <summary>
-/// Lets simple tokens outlive a restart. The log is applied again from the last checkpoint on, and makes and ends the tokens of its entries once
-/// more; what it cannot tell is which of them had been unused for too long, and which there were at the checkpoint. That comes from the file.
+/// Restores simple tokens after a restart. Replaying the WAL from the last checkpoint creates and invalidates the
+/// tokens of the replayed entries. The token file supplies the rest: which tokens existed at the checkpoint, and which
+/// have expired.
 /// </summary>
 /// <remarks>
-/// etcd gives every token whose login it applies again its whole lifetime, and forgets all others: those of before the last write, and all
-/// of them when it is stopped with SIGTERM.
+/// etcd gives a full lifetime to every token whose login it replays, and loses all others: tokens from before the last
+/// write, and all tokens after a SIGTERM.
 /// </remarks>
-/// <param name="file">Where they are kept.</param>
-/// <param name="checkpoint">The entry up to which the state was recovered.</param>
-/// <param name="revision">Revision of the auth store, now that of the recovered state.</param>
+/// <param name="file">The token file.</param>
+/// <param name="checkpoint">The last index in the recovered checkpoint.</param>
+/// <param name="revision">Returns the current auth revision, initially that of the checkpoint.</param>
 internal sealed class TokenMemory(TokenFile file, ulong checkpoint, Func<ulong> revision)
 {
     private readonly KeptTokens? _kept = file.Load();
 
-    /// <summary>There is no file: a release without it has run here, or none.</summary>
+    /// <summary>Whether no token file was found, because the member is new or last ran a release without one.</summary>
     public bool IsNew => _kept is null;
 
-    /// <summary>The tokens of the recovered state, in which the log will end some and make others.</summary>
+    /// <summary>Returns the tokens that existed at the checkpoint.</summary>
     public IEnumerable<KeyValuePair<string, KeptToken>> AtCheckpoint()
     {
-        // Between the file and a later checkpoint users may have lost their tokens, unless nothing about users was changed.
+        // If the checkpoint is newer than the file, an auth change in between may have invalidated tokens.
         if (_kept is null || (_kept.Index < checkpoint && _kept.Revision != revision()))
             return [];
         return _kept.Tokens.Where(token => SimpleTokens.IndexOf(token.Key) < checkpoint);
     }
 
-    /// <summary>When a token was used last whose login is applied again; null when it had ended.</summary>
-    /// <param name="index">Index of the login.</param>
-    /// <param name="token">The token.</param>
+    /// <summary>
+    /// Returns the last use of a token whose login entry is being replayed, or null if the token had expired.
+    /// </summary>
     public DateTimeOffset? LastUse(ulong index, string token)
     {
         if (_kept is null)
             return null;
         if (_kept.Tokens.TryGetValue(token, out KeptToken? known))
             return known.LastUse;
-        // A login is in the file a moment later. This one is not, so it was among the last things that the process did.
+        // Logins are saved within moments, so an unsaved login happened just before the process exited.
         return index > _kept.Index ? file.LastSign : null;
     }
 
-    /// <summary>Saves the tokens that there are.</summary>
-    /// <param name="index">The last entry applied, read before anything else.</param>
-    /// <param name="now">The time.</param>
-    /// <param name="tokens">Collects them.</param>
+    /// <summary>Saves the current tokens.</summary>
+    /// <param name="index">The last applied index, which must be read first.</param>
+    /// <param name="now">The current time.</param>
+    /// <param name="tokens">Collects the tokens.</param>
     public void Save(ulong index, DateTimeOffset now, Func<IReadOnlyDictionary<string, KeptToken>> tokens)
     {
         ulong before = revision();

@@ -4,25 +4,25 @@ using EtcdNet.Server.Consensus;
 namespace EtcdNet.Server.Auth;
 
 /// <summary>
-/// What <c>--auth-token</c> says: <c>simple</c>, or <c>jwt</c> with <c>sign-method=</c>, <c>pub-key=FILE</c>, <c>priv-key=FILE</c> and
-/// <c>ttl=</c> (Go duration), separated by commas.
+/// The parsed value of <c>--auth-token</c>: <c>simple</c>, or <c>jwt</c> followed by the comma-separated options
+/// <c>sign-method=</c>, <c>pub-key=FILE</c>, <c>priv-key=FILE</c> and <c>ttl=</c> (a Go duration).
 /// </summary>
 public sealed record TokenOptions
 {
-    /// <summary>What <c>--auth-token-ttl 0</c> means, as in etcd.</summary>
+    /// <summary>The lifetime for <c>--auth-token-ttl 0</c>, as in etcd.</summary>
     public static readonly TimeSpan LifetimeDefault = TimeSpan.FromSeconds(300);
 
-    /// <summary>Null for simple tokens.</summary>
+    /// <summary>The JWT settings, or null for simple tokens.</summary>
     public JwtOptions? Jwt { get; init; }
 
-    /// <summary>How long an unused simple token lives.</summary>
+    /// <summary>How long an unused simple token stays valid.</summary>
     public TimeSpan SimpleLifetime { get; init; } = LifetimeDefault;
 
-    /// <summary>Reads the text of the flag; the files that it names are read too.</summary>
-    /// <param name="text">The flag.</param>
-    /// <param name="simpleLifetimeSeconds"><c>--auth-token-ttl</c>.</param>
-    /// <param name="duration">Reads a Go duration; null when it is none.</param>
-    /// <exception cref="FormatException">Says what is wrong.</exception>
+    /// <summary>Parses the flag and reads the key files that it names.</summary>
+    /// <param name="text">The value of <c>--auth-token</c>.</param>
+    /// <param name="simpleLifetimeSeconds">The value of <c>--auth-token-ttl</c>.</param>
+    /// <param name="duration">Parses a Go duration, or returns null if it is invalid.</param>
+    /// <exception cref="FormatException">The value or a key is invalid.</exception>
     public static TokenOptions Parse(string text, long simpleLifetimeSeconds, Func<string, TimeSpan?> duration)
     {
         string[] parts = text.Split(',');

@@ -113,7 +113,9 @@ internal sealed class BackupCatalog(BackupOwner owner, IBackupTarget target, Tim
         }
     }
 
-    /// <summary>The backups that count toward the retention. Reads any that no successor vouches for.</summary>
+    /// <summary>
+    /// Returns the backups that count toward the retention. Verifies each backup that has no direct successor.
+    /// </summary>
     public async Task<IReadOnlySet<BackupName>> FindCountedAsync(CancellationToken cancellation)
     {
         ILookup<long, BackupName> bySequence = _backups.Keys.ToLookup(static backup => backup.Sequence);
@@ -178,8 +180,9 @@ internal sealed class BackupCatalog(BackupOwner owner, IBackupTarget target, Tim
     }
 
     /// <summary>
-    /// Log files that were named while a listing lacked the backup carry a lower number, and a restore from that backup
-    /// rejects them. It must not replace the older backup that they continue.
+    /// Returns whether archived log files were named while the listing lacked this backup. Such files carry a lower
+    /// number, and a restore from this backup rejects them. The backup therefore must not replace the older backup that
+    /// they continue.
     /// </summary>
     private bool IsUnknownToLog(BackupName backup)
     {

@@ -3,17 +3,17 @@ using System.Text.RegularExpressions;
 
 namespace EtcdNet.Server.Backups;
 
-/// <summary>Name of a backup: <c>MEMBER_20261220T031500Z_CLUSTER-SEQUENCE_REVISION.db</c>.</summary>
-/// <param name="Member">Name of the member, with what a file name should not have replaced.</param>
-/// <param name="Time">When it was begun; whole seconds. Clocks are set, so it does not tell the order.</param>
-/// <param name="Cluster">Id of the cluster.</param>
-/// <param name="Sequence">Counts the backups of a member in one place, from 1.</param>
-/// <param name="Revision">Newest revision in it.</param>
+/// <summary>The file name of a backup: <c>MEMBER_20261220T031500Z_CLUSTER-SEQUENCE_REVISION.db</c>.</summary>
+/// <param name="Member">The member name, with characters that are unsafe in file names replaced.</param>
+/// <param name="Time">The start time, in whole seconds. Clocks can change, so it does not define the order.</param>
+/// <param name="Cluster">The cluster ID.</param>
+/// <param name="Sequence">Numbers a member's backups at one destination, starting at 1.</param>
+/// <param name="Revision">The latest revision in the backup.</param>
 public sealed partial record BackupName(string Member, DateTimeOffset Time, ulong Cluster, long Sequence, long Revision)
 {
     private const string TimeFormat = "yyyyMMdd'T'HHmmss'Z'";
 
-    /// <summary>Reads a name; null for a file that is something else.</summary>
+    /// <summary>Parses a file name. Returns null if the file is not a backup.</summary>
     public static BackupName? Parse(string fileName)
     {
         Match match = Pattern().Match(fileName);
@@ -23,13 +23,16 @@ public sealed partial record BackupName(string Member, DateTimeOffset Time, ulon
                 : null;
     }
 
-    /// <summary>The backup that a file is, or that its chain began with; null for a file that is something else.</summary>
+    /// <summary>
+    /// Returns the backup that a file is or, for a log file, the backup that started its chain. Returns null for other
+    /// files.
+    /// </summary>
     public static BackupName? OfFile(string fileName) => Parse(fileName) ?? LogName.Parse(fileName)?.Chain;
 
-    /// <summary>The file's name.</summary>
+    /// <summary>Formats the file name.</summary>
     public override string ToString() => string.Create(CultureInfo.InvariantCulture, $"{Member}_{Format(Time)}_{Cluster:x}-{Sequence}_{Revision}.db");
 
-    /// <summary>Whether it is of a member of that name.</summary>
+    /// <summary>Returns whether the backup belongs to a member with the given name.</summary>
     internal bool IsOf(string member) => Member == Clean(member);
 
     internal static DateTimeOffset WholeSeconds(DateTimeOffset time) => new(time.UtcTicks - (time.UtcTicks % TimeSpan.TicksPerSecond), TimeSpan.Zero);

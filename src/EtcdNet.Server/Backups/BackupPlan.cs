@@ -1,11 +1,11 @@
 namespace EtcdNet.Server.Backups;
 
-/// <summary>Backups that a member makes of its own accord.</summary>
-/// <param name="Member">Name of the member, which the files bear.</param>
-/// <param name="Interval">Time from one to the next.</param>
-/// <param name="Retention">Which are kept.</param>
-/// <param name="Targets">Where to; each gets its own.</param>
-/// <param name="WithLog">What is written between two backups goes along, so that any moment can be restored.</param>
+/// <summary>Settings for a member's scheduled backups.</summary>
+/// <param name="Member">The member name, used in file names.</param>
+/// <param name="Interval">The time between backups.</param>
+/// <param name="Retention">Which backups to keep.</param>
+/// <param name="Targets">The destinations. Each gets its own backups.</param>
+/// <param name="WithLog">Also archive the log between backups, for point-in-time restore.</param>
 public sealed record BackupPlan(
     string Member, TimeSpan Interval, BackupRetention Retention, IReadOnlyList<IBackupTarget> Targets,
     bool WithLog = false)

@@ -1,11 +1,12 @@
 namespace EtcdNet.Server.Backups;
 
 /// <summary>
-/// Which backups are kept: a number of them, or those of a span of time. The newest one always stays, and so does one whose revision no later one has
-/// reached: revisions never go back, so the cluster was founded anew behind it, and it may hold all that is left of the one before.
+/// Limits the number or the age of backups. The newest backup is always kept. So is a backup with a higher revision
+/// than every later one: revisions never decrease, so the cluster was bootstrapped again after it, and it may be the
+/// only copy of the earlier cluster's data.
 /// </summary>
-/// <param name="Count">How many; 0: as many as there are.</param>
-/// <param name="Age">For how long; zero: for ever.</param>
+/// <param name="Count">The maximum number, or 0 for no limit.</param>
+/// <param name="Age">The maximum age, or zero for no limit.</param>
 public readonly record struct BackupRetention(int Count, TimeSpan Age)
 {
     /// <summary>The backups that may be deleted, newest first.</summary>

@@ -3,9 +3,10 @@ using EtcdNet.Server.Services;
 
 namespace EtcdNet.Server.Backups;
 
-/// <summary>Takes what a client gets that saves a snapshot, and writes the same file: the database and its SHA-256 behind it.</summary>
-/// <param name="target">Where to.</param>
-/// <param name="name">Of the file.</param>
+/// <summary>
+/// Writes a snapshot stream to a backup file, in the format that a client would save: the database followed by its
+/// SHA-256.
+/// </summary>
 internal sealed class BackupWriter(IBackupTarget target, string name) : IResponseStream<SnapshotResponse>, IAsyncDisposable
 {
     // The database's SHA-256, which is the last message.
@@ -29,7 +30,7 @@ internal sealed class BackupWriter(IBackupTarget target, string name) : IRespons
             Checksum = message.Blob.ToByteArray();
     }
 
-    /// <summary>Everything was written.</summary>
+    /// <summary>Commits the file after the last message.</summary>
     public Task CompleteAsync(CancellationToken cancellation) =>
         _file?.CompleteAsync(cancellation) ?? throw new InvalidOperationException("there is nothing in the snapshot");
 

@@ -3,14 +3,12 @@ using System.Runtime.CompilerServices;
 namespace EtcdNet.Server.Backups;
 
 /// <summary>
-/// A place that may never answer, such as a directory of a dead NFS server. Its calls block threads that nobody needs, and who is cancelled waits for
-/// none of them.
+/// Makes calls to a destination cancellable even if it hangs, as a directory on a dead NFS server does. Calls run on
+/// other threads, and a cancelled caller does not wait for them.
 /// </summary>
-/// <param name="target">The place.</param>
-/// <param name="time">Clock.</param>
 internal sealed class DetachedTarget(IBackupTarget target, TimeProvider time) : IBackupTarget
 {
-    /// <summary>What a stop gives a place that does answer, to remove what is unfinished there.</summary>
+    /// <summary>How long a shutdown waits for the destination to remove incomplete files.</summary>
     public static readonly TimeSpan CleanUpLimit = TimeSpan.FromSeconds(1);
 
     /// <summary>A call that takes longer fails, so that a hung destination is reported as a failed backup.</summary>
@@ -102,7 +100,9 @@ internal sealed class DetachedTarget(IBackupTarget target, TimeProvider time) : 
 
     private IOException NotResponding() => new($"{Location} has not responded for {CallLimit.TotalMinutes} minutes");
 
-    /// <summary>Cleans up behind the last call, whenever that returns. A stop waits a moment for it.</summary>
+    /// <summary>
+    /// Disposes a resource after its last call returns. After cancellation, waits at most <c>CleanUpLimit</c> for that.
+    /// </summary>
     private async Task EndAsync(Task last, Func<ValueTask> dispose, CancellationToken cancellation)
     {
         Task<bool> ended = Task.Run(async () =>

@@ -3,10 +3,11 @@ using EtcdNet.Storage.Disk;
 
 namespace EtcdNet.Server.Backups;
 
-/// <summary>Backups in a directory (<c>--backup-dir</c>).</summary>
-/// <param name="directory">Made when it is missing; the one above it has to be there.</param>
+/// <summary>Stores backups in a directory (<c>--backup-dir</c>).</summary>
+/// <param name="directory">The directory, which is created if necessary. Its parent must exist.</param>
 /// <param name="newDisk">
-/// A failure ends the use of a disk, so each file has one of its own, and never that of the member's data.
+/// Creates a disk object. A failure makes a disk object unusable, so each file gets its own instead of sharing the
+/// member's.
 /// </param>
 public sealed class DirectoryTarget(string directory, Func<IDisk> newDisk) : IBackupTarget
 {
@@ -49,7 +50,7 @@ public sealed class DirectoryTarget(string directory, Func<IDisk> newDisk) : IBa
     public async IAsyncEnumerable<ReadOnlyMemory<byte>> ReadAsync(string name, [EnumeratorCancellation] CancellationToken cancellation)
     {
         using IDiskFile file = newDisk().Open(Path.Combine(directory, name), DiskOpenMode.Read);
-        // What the medium has counts, not what the kernel remembers.
+        // Read from the disk, not from the page cache.
         file.DropCache(0);
         byte[] piece = new byte[PieceBytes];
         long offset = 0;
@@ -58,7 +59,7 @@ public sealed class DirectoryTarget(string directory, Func<IDisk> newDisk) : IBa
             cancellation.ThrowIfCancellationRequested();
             yield return piece.AsMemory(0, read);
             offset += read;
-            // Whoever else waits for this thread comes in between.
+            // Let other work run on this thread.
             await Task.Yield();
         }
     }
@@ -75,10 +76,12 @@ public sealed class DirectoryTarget(string directory, Func<IDisk> newDisk) : IBa
     /// <inheritdoc/>
     public void Dispose()
     {
-        // Nothing is open between two calls.
+        // No handles stay open between calls.
     }
 
-    /// <summary>The same directory, leaving the member's reserves free if it shares their file system.</summary>
+    /// <summary>
+    /// Returns a target for the same directory that leaves the member's disk reserves free if they share a file system.
+    /// </summary>
     internal DirectoryTarget Sparing(IReadOnlyList<DiskReserve> reserves) =>
         new(directory, newDisk) { _reserves = reserves };
 
@@ -89,7 +92,7 @@ public sealed class DirectoryTarget(string directory, Func<IDisk> newDisk) : IBa
     {
         if (!disk.DirectoryExists(directory))
             disk.CreateDirectoryDurably(directory);
-        // Of an attempt that was killed.
+        // Remove partial files that a killed process left.
         foreach (string unfinished in disk.List(directory).Where(file => IsUnfinished(file, name)))
             disk.Delete(Path.Combine(directory, unfinished));
         // A quarter more than the reserve, so that a backup does not bring the member to the brink of NOSPACE.
@@ -104,7 +107,10 @@ public sealed class DirectoryTarget(string directory, Func<IDisk> newDisk) : IBa
             + "add space or lower --backup-retention");
     }
 
-    /// <summary>Compares free space, not devices: overlays, subvolumes and ZFS datasets share it too.</summary>
+    /// <summary>
+    /// Returns whether another directory shares free space with this one. Comparing devices would miss overlays,
+    /// subvolumes and ZFS datasets.
+    /// </summary>
     private bool SharesVolume(IDisk disk, string other)
     {
         (long before, long theirs, long after) =
@@ -113,7 +119,10 @@ public sealed class DirectoryTarget(string directory, Func<IDisk> newDisk) : IBa
             && theirs - Math.Max(before, after) < SameVolumeToleranceBytes;
     }
 
-    /// <summary>Other members may be writing there, also those of another cluster, and this one a file of the other kind.</summary>
+    /// <summary>
+    /// Returns whether a file is a partial file of the same member, cluster and type as <c>name</c>. Other partial
+    /// files may still be in use.
+    /// </summary>
     private static bool IsUnfinished(string file, string name) =>
         file.EndsWith(Path.GetExtension(name) + UnfinishedSuffix, StringComparison.Ordinal)
         && BackupName.OfFile(file[..^UnfinishedSuffix.Length]) is { } unfinished && BackupName.OfFile(name) is { } next
@@ -121,7 +130,7 @@ public sealed class DirectoryTarget(string directory, Func<IDisk> newDisk) : IBa
 
     private sealed class PartFile(IDisk disk, Func<IDisk> newDisk, string path) : IBackupFile
     {
-        // Small enough that the member's log never waits long behind it for the same disk.
+        // Sync often, so that WAL fsyncs on the same disk never wait long.
         private const long BytesPerSync = 8 << 20;
 
         private readonly IDiskFile _file = disk.Open(path + UnfinishedSuffix, DiskOpenMode.Create);

@@ -1,36 +1,37 @@
 namespace EtcdNet.Server.Backups;
 
-/// <summary>A place for backups. Failures are an <see cref="IOException"/> with a reason that an operator understands.</summary>
+/// <summary>
+/// A backup destination. Failures throw an <see cref="IOException"/> whose message is written for operators.
+/// </summary>
 public interface IBackupTarget : IDisposable
 {
-    /// <summary>Where it is, for the log.</summary>
+    /// <summary>The destination's path or URL, for log messages.</summary>
     string Location { get; }
 
-    /// <summary>Value of the label <c>target</c> of metrics.</summary>
+    /// <summary>The value of the <c>target</c> label in metrics.</summary>
     string Kind { get; }
 
-    /// <summary>Names of all files there, unfinished ones left out.</summary>
+    /// <summary>Lists the names of all complete files.</summary>
     Task<IReadOnlyList<string>> ListAsync(CancellationToken cancellation);
 
-    /// <summary>Begins a file.</summary>
-    /// <param name="name">Its name, under which nobody finds it before it is complete.</param>
-    /// <param name="bytes">Its size.</param>
-    /// <param name="cancellation">Ends waiting.</param>
+    /// <summary>
+    /// Creates a file of the given size. The file is not visible under its name until it is complete.
+    /// </summary>
     Task<IBackupFile> CreateAsync(string name, long bytes, CancellationToken cancellation);
 
-    /// <summary>Reads a file in pieces, as it is stored; each is valid until the next one is asked for.</summary>
+    /// <summary>Reads a file from storage in chunks. Each chunk is valid until the next one is requested.</summary>
     IAsyncEnumerable<ReadOnlyMemory<byte>> ReadAsync(string name, CancellationToken cancellation);
 
     /// <summary>Removes a file.</summary>
     Task DeleteAsync(string name, CancellationToken cancellation);
 }
 
-/// <summary>A file that is being written. Disposed before <see cref="CompleteAsync"/> it leaves nothing behind.</summary>
+/// <summary>A backup file that is being written. Disposing it before <see cref="CompleteAsync"/> discards it.</summary>
 public interface IBackupFile : IAsyncDisposable
 {
-    /// <summary>Writes the next bytes; the memory may be used again when the task completes.</summary>
+    /// <summary>Appends bytes. The caller may reuse the memory when the task completes.</summary>
     Task WriteAsync(ReadOnlyMemory<byte> bytes, CancellationToken cancellation);
 
-    /// <summary>The file is whole, durable, and has its name.</summary>
+    /// <summary>Makes the file durable and visible under its final name.</summary>
     Task CompleteAsync(CancellationToken cancellation);
 }

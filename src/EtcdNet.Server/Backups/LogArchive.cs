@@ -207,7 +207,9 @@ internal sealed class LogArchive : IDisposable
         }
     }
 
-    /// <summary>The position after the last intact file. A crash can leave later files that are damaged.</summary>
+    /// <summary>
+    /// Finds the position after the last intact file. A crash can leave later files that are damaged.
+    /// </summary>
     private async Task<LogChain?> FindPositionAsync(IReadOnlyList<LogName> pieces, CancellationToken cancellation)
     {
         IOException? failure = null;
@@ -244,7 +246,10 @@ internal sealed class LogArchive : IDisposable
         return true;
     }
 
-    /// <summary>A failed file is retried under the same name, so that failures do not accumulate files.</summary>
+    /// <summary>
+    /// Returns the next file to write. A failed file is retried under the same name, so that failures do not accumulate
+    /// files.
+    /// </summary>
     private PendingFile? NextFile(ulong applied)
     {
         LogChain? chain;

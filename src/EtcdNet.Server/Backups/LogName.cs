@@ -4,17 +4,17 @@ using System.Text.RegularExpressions;
 namespace EtcdNet.Server.Backups;
 
 /// <summary>
-/// Name of a piece of the log: <c>BACKUP.FIRST-LAST_20261220T031510Z-AFTER.log</c>, with the name of the backup that the chain began with. Pieces of one
-/// chain follow each other without a gap, and are in the order of entries by their names.
+/// The name of an archived log file: <c>BACKUP.FIRST-LAST_20261220T031510Z-AFTER.log</c>, where BACKUP is the backup
+/// that started the chain. The files of a chain are contiguous, and their names sort in index order.
 /// </summary>
-/// <param name="Chain">The backup that the chain began with. Later ones are on the same chain until another begins.</param>
-/// <param name="First">Its first entry.</param>
-/// <param name="Last">Its last entry.</param>
-/// <param name="Time">When it was written; whole seconds, and never before that of the piece before.</param>
-/// <param name="After">Sequence of the newest backup that had begun when it was written.</param>
+/// <param name="Chain">The backup that started the chain. Later backups share the chain until a new one starts.</param>
+/// <param name="First">The index of the first entry.</param>
+/// <param name="Last">The index of the last entry.</param>
+/// <param name="Time">When the file was written, in whole seconds. Never earlier than the previous file.</param>
+/// <param name="After">The sequence number of the newest backup that had started when the file was written.</param>
 public sealed partial record LogName(BackupName Chain, ulong First, ulong Last, DateTimeOffset Time, long After)
 {
-    /// <summary>Reads a name; null for a file that is something else.</summary>
+    /// <summary>Parses a file name. Returns null if the file is not an archived log file.</summary>
     public static LogName? Parse(string fileName)
     {
         Match match = Pattern().Match(fileName);
@@ -41,17 +41,18 @@ public sealed partial record LogName(BackupName Chain, ulong First, ulong Last, 
     }
 
     /// <summary>
-    /// Whether this can go on from a backup. What is not in the backup was copied after it; a piece that was there before is of a cluster of the same
-    /// name, with other entries at the same indexes. Number and time have to agree: the backup may have been put here from another place.
+    /// Returns whether this file can continue a backup. Entries that the backup lacks must have been archived after it
+    /// started; an earlier file with such indexes belongs to another cluster with the same ID. Both the sequence number
+    /// and the time are checked, because the backup may have been copied from another destination.
     /// </summary>
     /// <param name="backup">The backup.</param>
-    /// <param name="index">The last entry in it.</param>
+    /// <param name="index">The last index in the backup.</param>
     public bool IsOf(BackupName backup, ulong index) => Last <= index || (After >= backup.Sequence && Time >= backup.Time);
 
     /// <summary>Whether a restore of the backup can need this file: same chain, and written after it began.</summary>
     internal bool IsNeededBy(BackupName backup) => backup.Sequence >= Chain.Sequence && backup.Sequence <= After;
 
-    /// <summary>The file's name.</summary>
+    /// <summary>Formats the file name.</summary>
     public override string ToString() =>
         string.Create(CultureInfo.InvariantCulture, $"{Chain.ToString()[..^".db".Length]}.{First:d20}-{Last:d20}_{BackupName.Format(Time)}-{After}.log");
 

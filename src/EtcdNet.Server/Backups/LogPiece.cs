@@ -4,10 +4,12 @@ using Google.Protobuf;
 
 namespace EtcdNet.Server.Backups;
 
-/// <summary>Entries as a file holds them: each a raftpb.Entry behind its length, and the SHA-256 of all that at the end.</summary>
+/// <summary>
+/// The format of an archived log file: length-prefixed raftpb.Entry messages, followed by the SHA-256 of those bytes.
+/// </summary>
 public static class LogPiece
 {
-    /// <summary>The file of some entries.</summary>
+    /// <summary>Encodes entries as a file.</summary>
     public static byte[] Write(IReadOnlyList<Entry> entries)
     {
         var bytes = new MemoryStream();
@@ -25,8 +27,8 @@ public static class LogPiece
         return bytes.ToArray();
     }
 
-    /// <summary>Reads them.</summary>
-    /// <exception cref="InvalidDataException">It is not what was written.</exception>
+    /// <summary>Decodes the entries of a file.</summary>
+    /// <exception cref="InvalidDataException">The checksum does not match.</exception>
     public static IReadOnlyList<Entry> Read(ReadOnlyMemory<byte> file)
     {
         int length = file.Length - SHA256.HashSizeInBytes;

@@ -7,17 +7,19 @@ using EtcdNet.Storage.Faster;
 
 namespace EtcdNet.Server.Backups;
 
-/// <summary>Goes on from a backup with the log that was copied behind it (<c>--backup-log</c>), up to a revision.</summary>
-/// <param name="machine">The state of the backup.</param>
+/// <summary>Replays the archived log (<c>--backup-log</c>) on a backup, up to a given revision.</summary>
+/// <param name="machine">The state loaded from the backup.</param>
 internal sealed class LogReplay(StateMachine.StateMachine machine)
 {
-    /// <summary>Brings the state of a backup to a later revision.</summary>
-    /// <param name="file">The backup, under the name that it was given, with the log beside it.</param>
-    /// <param name="state">What is in it besides the keys.</param>
-    /// <param name="newest">Newest revision of its keys.</param>
-    /// <param name="backend">Has the keys, and gets those that follow.</param>
-    /// <param name="revision">Where to.</param>
-    /// <param name="leaseTtlMin">Smallest TTL of a lease, for entries with the one that was asked for: members of etcd write such, and so do those of earlier releases.</param>
+    /// <summary>Advances the state of a backup to a later revision.</summary>
+    /// <param name="file">The backup, with its original name and in the same directory as its log files.</param>
+    /// <param name="state">The backup's state other than the keys.</param>
+    /// <param name="newest">The latest revision of the backup's keys.</param>
+    /// <param name="backend">Holds the backup's keys and receives the replayed writes.</param>
+    /// <param name="revision">The target revision.</param>
+    /// <param name="leaseTtlMin">
+    /// The minimum lease TTL. etcd and earlier releases log the requested TTL instead of the granted one.
+    /// </param>
     /// <exception cref="InvalidDataException">The log does not reach from the backup to the revision.</exception>
     public static (EtcdState State, long Newest) GoOn(string file, EtcdState state, long newest, FasterBackend backend, long revision, long leaseTtlMin)
     {
@@ -53,11 +55,11 @@ internal sealed class LogReplay(StateMachine.StateMachine machine)
     }
 
     /// <summary>
-    /// Applies entries that follow what the state contains, and stops behind the one that brings this revision. Changes of members are left
-    /// out: who restores names them anew.
+    /// Applies entries that the state does not contain yet, until it reaches the revision. Membership changes are
+    /// skipped, because a restore defines new members.
     /// </summary>
-    /// <returns>False when the entries end before the revision.</returns>
-    /// <exception cref="InvalidDataException">An entry is missing or no request.</exception>
+    /// <returns>False if the entries end before the revision.</returns>
+    /// <exception cref="InvalidDataException">An entry is missing or is not a valid request.</exception>
     public bool TryReach(long revision, IEnumerable<Entry> entries)
     {
         bool reached = false;

@@ -7,8 +7,9 @@ using EtcdNet.StateMachine.Errors;
 namespace EtcdNet.Server.Concurrency;
 
 /// <summary>
-/// v3electionpb.Election: candidates stand in a <see cref="LockQueue"/>, the one in front leads, and the value of its key
-/// is what it proclaims. Errors and texts are etcd's; they come as Unknown since etcd raises them in its client library.
+/// Implements v3electionpb.Election. Candidates wait in a <see cref="LockQueue"/>. The first one is the leader, and the
+/// value of its key is its proclaimed value. Error messages match etcd's and have the code Unknown, because etcd raises
+/// them in its client library.
 /// </summary>
 public sealed class ElectionService
 {
@@ -22,18 +23,21 @@ public sealed class ElectionService
     }
 
     /// <summary>
-    /// Stands for election and waits to lead. Who asks again with the same lease keeps its place and only changes its value.
+    /// Joins an election and waits to become the leader. A repeated call with the same lease keeps its position and
+    /// only updates the value.
     /// </summary>
     /// <exception cref="EtcdException">
-    /// Unknown: LeaseNotFound's text, or <c>election: not leader</c> when the candidate's lease ended while it waited (etcd
-    /// would name it the leader all the same).
+    /// Unknown: the LeaseNotFound message, or <c>election: not leader</c> if the lease expired during the wait (etcd
+    /// would report the candidate as the leader anyway).
     /// </exception>
-    /// <exception cref="OperationCanceledException">The caller left or its deadline passed; it stands no more, but if it led before it still does.</exception>
+    /// <exception cref="OperationCanceledException">
+    /// The call was cancelled or timed out. The candidacy is withdrawn, unless the caller was already the leader.
+    /// </exception>
     public async ValueTask<CampaignResponse> CampaignAsync(CampaignRequest request, CallContext call)
     {
         try
         {
-            // An entry that nobody waits at would block everybody behind it for as long as the lease is kept alive.
+            // An abandoned entry would block all later candidates for as long as its lease is kept alive.
             return await _queue
                 .WaitAsync(request.Name, request.Lease, request.Value, call, LeadAsync, entry => entry.Existing is not null && !call.Cancellation.IsCancellationRequested)
                 .ConfigureAwait(false);
@@ -77,7 +81,7 @@ public sealed class ElectionService
         }
     }
 
-    /// <summary>Gives the leadership or the candidacy up. A key that is not the caller's any more is no error.</summary>
+    /// <summary>Gives up leadership or a candidacy. It is not an error if the caller no longer owns the key.</summary>
     /// <exception cref="EtcdException">Unknown: <c>"leader" field must be provided</c>, EmptyKey's text.</exception>
     public async ValueTask<ResignResponse> ResignAsync(ResignRequest request, CallContext call)
     {
@@ -94,7 +98,7 @@ public sealed class ElectionService
         }
     }
 
-    /// <summary>Who leads now.</summary>
+    /// <summary>Returns the current leader.</summary>
     /// <exception cref="EtcdException">Unknown: <c>election: no leader</c>.</exception>
     public async ValueTask<LeaderResponse> LeaderAsync(LeaderRequest request, CallContext call)
     {
@@ -112,10 +116,12 @@ public sealed class ElectionService
     }
 
     /// <summary>
-    /// Tells every leader and every value that a leader proclaims, beginning with the present one if there is one, until the
-    /// caller leaves. A caller that reads slowly may miss values of a leader only where a compaction has taken them.
+    /// Streams the current leader and every later leader and proclaimed value, until the call is cancelled. A slow
+    /// reader misses a leader's values only if they were compacted.
     /// </summary>
-    /// <exception cref="EtcdException">The server stops, there is no leader of the cluster, or the caller may not read the key.</exception>
+    /// <exception cref="EtcdException">
+    /// The server is stopping, the cluster has no leader, or the caller lacks read permission.
+    /// </exception>
     public async Task ObserveAsync(LeaderRequest request, IResponseStream<LeaderResponse> responses, CallContext call)
     {
         try

@@ -2,11 +2,14 @@ using EtcdNet.Server.Services;
 
 namespace EtcdNet.Server.Concurrency;
 
-/// <summary>An entry of a queue that a call has given up.</summary>
-/// <param name="Entry">As that call was told it.</param>
-/// <param name="Caller">In whose name it is deleted.</param>
+/// <summary>A queue entry that a call has abandoned.</summary>
+/// <param name="Entry">The entry as that call saw it.</param>
+/// <param name="Caller">The identity under which the entry is deleted.</param>
 internal sealed record GivenUpEntry(QueueEntry Entry, CallContext Caller)
 {
-    /// <summary>That call had made it. Of an entry that it found it cannot know who else was told of it, on other members too.</summary>
+    /// <summary>
+    /// Whether the abandoning call created the entry. An entry that already existed may be in use by other calls,
+    /// including calls on other members.
+    /// </summary>
     public bool IsByMaker => Entry.Existing is null;
 }

@@ -2,7 +2,9 @@ using EtcdNet.Server.Services;
 
 namespace EtcdNet.Server.Concurrency;
 
-/// <summary>A call that a service makes to another one on behalf of its own caller: same identity, but it ends at a moment of its own.</summary>
+/// <summary>
+/// A call from one service to another, with the identity of the original caller and a separate cancellation token.
+/// </summary>
 internal sealed class InnerCall(CallContext outer, CancellationToken cancellation) : CallContext
 {
     public override CancellationToken Cancellation => cancellation;

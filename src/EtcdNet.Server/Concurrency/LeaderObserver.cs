@@ -6,12 +6,14 @@ using Google.Protobuf;
 
 namespace EtcdNet.Server.Concurrency;
 
-/// <summary>One Observe call: follows the key in front of an election, and the next one when it is gone.</summary>
+/// <summary>
+/// Serves one Observe call: watches the election leader's key, and moves to the next leader when that key is deleted.
+/// </summary>
 internal sealed class LeaderObserver(LockQueue queue, IResponseStream<LeaderResponse> responses, CallContext call)
 {
     private (ByteString Key, long Revision) _told = (ByteString.Empty, 0);
 
-    /// <summary>Runs until the caller leaves or a call underneath fails.</summary>
+    /// <summary>Runs until the call is cancelled or an underlying call fails.</summary>
     public async Task RunAsync(ByteString name)
     {
         while (true)
@@ -29,7 +31,9 @@ internal sealed class LeaderObserver(LockQueue queue, IResponseStream<LeaderResp
         }
     }
 
-    /// <summary>Nobody stands: the first to do so leads. Nothing when a compaction came in between.</summary>
+    /// <summary>
+    /// Waits for the first candidate of an empty election. Returns no leader if a compaction cancels the watch.
+    /// </summary>
     private async ValueTask<(ResponseHeader Header, KeyValue? Leader)> FirstPutAsync(ByteString name, ResponseHeader empty)
     {
         LocalWatch watch = queue.WatchAll(name, empty.Revision + 1, call);
@@ -41,7 +45,7 @@ internal sealed class LeaderObserver(LockQueue queue, IResponseStream<LeaderResp
                 {
                     if (change.Type != Event.Types.EventType.Put)
                         continue;
-                    // Others may have come after it in the same response.
+                    // The response may also contain later events.
                     response.Header.Revision = change.Kv.ModRevision;
                     return (response.Header, change.Kv);
                 }
@@ -50,7 +54,7 @@ internal sealed class LeaderObserver(LockQueue queue, IResponseStream<LeaderResp
         }
     }
 
-    /// <summary>Tells every value of a leader until its key is gone or a compaction has overtaken the watch.</summary>
+    /// <summary>Sends every value of a leader until its key is deleted or a compaction cancels the watch.</summary>
     private async ValueTask FollowAsync(ByteString key, long revision)
     {
         LocalWatch watch = queue.Watch(key, revision, call);

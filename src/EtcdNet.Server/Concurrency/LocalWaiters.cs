@@ -4,17 +4,17 @@ using Google.Protobuf;
 namespace EtcdNet.Server.Concurrency;
 
 /// <summary>
-/// The calls on this member that wait at entries of queues. A client that asks again with its lease waits at one entry twice: the call that
-/// is given up must not delete the entry of the other one, least of all when that one has been told that it holds the lock. When the others
-/// leave without it, the entry goes as well, whoever is the last. Any thread.
+/// Tracks the calls on this member that wait on queue entries. A client that retries with the same lease has two calls
+/// on one entry. The cancelled call must not delete the entry while the other call waits on it or has acquired the
+/// lock. If no call acquires it, the last call to leave deletes it. Thread-safe.
 /// </summary>
-/// <remarks>etcd's calls know nothing of each other; calls on two members do not here either.</remarks>
+/// <remarks>etcd does not coordinate such calls. EtcdNet does not coordinate calls on different members.</remarks>
 internal sealed class LocalWaiters
 {
     private readonly Lock _gate = new();
     private readonly Dictionary<ByteString, Waiters> _byKey = [];
 
-    /// <summary>Keys at which somebody waits, or that are being deleted.</summary>
+    /// <summary>The number of keys that have waiters or are being deleted.</summary>
     public int Count
     {
         get
@@ -25,8 +25,8 @@ internal sealed class LocalWaiters
     }
 
     /// <summary>
-    /// A call is about to ask for its entry; said before it asks, so that nobody deletes the entry in between. Waits until a deletion that is
-    /// under way has ended: the entry would be found and then be gone.
+    /// Registers a call before it creates or reads its entry, so that no other call deletes the entry in between. First
+    /// waits for any deletion in progress, which would remove the entry after the call found it.
     /// </summary>
     public async ValueTask EnterAsync(ByteString key, CancellationToken cancellation)
     {
@@ -34,7 +34,7 @@ internal sealed class LocalWaiters
             await deletion.WaitAsync(cancellation).ConfigureAwait(false);
     }
 
-    /// <summary>It has been told its entry.</summary>
+    /// <summary>Records the create revision of the entry that a registered call received.</summary>
     public void Settle(ByteString key, long revision)
     {
         lock (_gate)
@@ -45,8 +45,10 @@ internal sealed class LocalWaiters
         }
     }
 
-    /// <summary>It ends before it was told.</summary>
-    /// <returns>As for <see cref="Leave"/>: an entry that another call has left to this one.</returns>
+    /// <summary>Unregisters a call that failed before it received its entry.</summary>
+    /// <returns>
+    /// An entry that another call abandoned and that must now be deleted, as for <see cref="Leave"/>.
+    /// </returns>
     public GivenUpEntry? LeaveUnsettled(ByteString key)
     {
         lock (_gate)
@@ -57,14 +59,14 @@ internal sealed class LocalWaiters
         }
     }
 
-    /// <summary>It ends.</summary>
-    /// <param name="entry">Where it waited.</param>
-    /// <param name="caller">Its caller.</param>
-    /// <param name="holds">It is told that it holds the entry.</param>
-    /// <param name="keeps">It leaves the entry where it is, and so do the others, unless the one that made it has given it up.</param>
+    /// <summary>Unregisters a call that received its entry.</summary>
+    /// <param name="entry">The entry.</param>
+    /// <param name="caller">The call's identity.</param>
+    /// <param name="holds">The call acquired the lock or the leadership.</param>
+    /// <param name="keeps">Keep the entry even if other calls abandoned it, unless its creator did.</param>
     /// <returns>
-    /// The entry that is to be deleted: a call has given it up, no other one waits there or may be about to, and none was told that it holds it.
-    /// <see cref="Deleted"/> has to follow then.
+    /// The entry to delete, if a call abandoned it, no call waits on it or is about to, and no call acquired it. The
+    /// caller must then call <see cref="Deleted"/>.
     /// </returns>
     public GivenUpEntry? Leave(QueueEntry entry, CallContext caller, bool holds, bool keeps = false)
     {
@@ -83,7 +85,10 @@ internal sealed class LocalWaiters
         }
     }
 
-    /// <summary>The deletion that <see cref="Leave"/> or <see cref="LeaveUnsettled"/> asked for has ended, well or not.</summary>
+    /// <summary>
+    /// Records that a deletion requested by <see cref="Leave"/> or <see cref="LeaveUnsettled"/> has finished,
+    /// successfully or not.
+    /// </summary>
     public void Deleted(ByteString key)
     {
         lock (_gate)
@@ -97,7 +102,7 @@ internal sealed class LocalWaiters
         }
     }
 
-    /// <summary>Null when the call has entered, else what it has to wait for.</summary>
+    /// <summary>Registers a call and returns null, or returns the pending deletion that it must wait for.</summary>
     private Task? TryEnter(ByteString key)
     {
         lock (_gate)
@@ -128,22 +133,26 @@ internal sealed class LocalWaiters
 
     private sealed class Waiters
     {
-        /// <summary>The youngest entry that a call has given up while others waited or asked; an older one is gone.</summary>
+        /// <summary>
+        /// The newest entry that was abandoned while other calls were registered. Older entries no longer exist.
+        /// </summary>
         private GivenUpEntry? _givenUp;
 
-        /// <summary>Calls that do not know their entry yet.</summary>
+        /// <summary>The number of calls that have not received their entry yet.</summary>
         public int Asking { get; set; }
 
-        /// <summary>Calls by the create revision of their entry; an entry that was lost and made anew is another one.</summary>
+        /// <summary>
+        /// The number of calls per create revision. A key that was deleted and recreated is a different entry.
+        /// </summary>
         public Dictionary<long, int> Calls { get; } = [];
 
-        /// <summary>The entry that a call here was told to hold, while others waited at it; 0 for none.</summary>
+        /// <summary>The create revision of the entry that a local call acquired, or 0.</summary>
         public long HeldRevision { get; set; }
 
-        /// <summary>Deletions that are under way.</summary>
+        /// <summary>The number of deletions in progress.</summary>
         public int Deletions { get; set; }
 
-        /// <summary>Completed when there are none; made when somebody waits.</summary>
+        /// <summary>Completes when all deletions have finished. Created on demand.</summary>
         public TaskCompletionSource? Deletion { get; set; }
 
         public void GiveUp(GivenUpEntry given)
@@ -159,7 +168,7 @@ internal sealed class LocalWaiters
                 _givenUp = null;
         }
 
-        /// <summary>What was given up, if no call waits there or may be about to, and none was told that it holds it.</summary>
+        /// <summary>Takes the abandoned entry, unless a call waits on it, is about to, or has acquired it.</summary>
         public GivenUpEntry? TakeNobodys()
         {
             if (_givenUp is not { } given || Asking > 0 || Calls.ContainsKey(given.Entry.Revision) || HeldRevision == given.Entry.Revision)

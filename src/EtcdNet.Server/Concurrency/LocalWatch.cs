@@ -7,8 +7,8 @@ using EtcdNet.StateMachine.Errors;
 namespace EtcdNet.Server.Concurrency;
 
 /// <summary>
-/// A Watch call of this server to itself, with the rights of the caller it is made for. One reader. It is read as slowly as
-/// its reader likes: what is not read is not buffered, its watchers fall behind and catch up from the history.
+/// An in-process Watch call with the permissions of the original caller. It supports one reader. Unread events are not
+/// buffered: if the reader is slow, the watchers fall behind and catch up from the history.
 /// </summary>
 internal sealed class LocalWatch : IRequestStream<WatchRequest>, IResponseStream<WatchResponse>, IAsyncDisposable
 {
@@ -17,7 +17,7 @@ internal sealed class LocalWatch : IRequestStream<WatchRequest>, IResponseStream
     private readonly CancellationTokenSource _end;
     private readonly Task _running;
 
-    /// <summary>Opens the call with its watchers; all must be of the caller's to see.</summary>
+    /// <summary>Opens the call and creates its watchers. The caller needs read permission for all of them.</summary>
     public LocalWatch(WatchService watch, CallContext call, params ReadOnlySpan<WatchCreateRequest> creates)
     {
         _creates = new Queue<WatchRequest>(creates.Length);
@@ -27,9 +27,9 @@ internal sealed class LocalWatch : IRequestStream<WatchRequest>, IResponseStream
         _running = RunAsync(watch, new InnerCall(call, _end.Token));
     }
 
-    /// <summary>The next response with events; null when a compaction has overtaken one of the watchers.</summary>
-    /// <exception cref="EtcdException">Permission denied, no leader, or the server stops.</exception>
-    /// <exception cref="OperationCanceledException">The caller is gone.</exception>
+    /// <summary>Returns the next response with events, or null if a compaction cancelled a watcher.</summary>
+    /// <exception cref="EtcdException">Permission is denied, there is no leader, or the server is stopping.</exception>
+    /// <exception cref="OperationCanceledException">The call was cancelled.</exception>
     public async ValueTask<WatchResponse?> NextAsync(CancellationToken cancellation)
     {
         while (true)

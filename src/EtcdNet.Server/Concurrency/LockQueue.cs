@@ -10,26 +10,26 @@ using Google.Protobuf;
 namespace EtcdNet.Server.Concurrency;
 
 /// <summary>
-/// The recipe of locks and elections, on the services of this very server: everybody who waits has a key under
-/// the name of the queue, held by a lease; the key that was created first is in front. A waiter watches only the key right
-/// before its own, so the end of one wakes one. The calls carry the caller's identity, so its rights are judged as always.
+/// Implements the queue behind locks and elections on top of this server's own services. Each waiter has a leased key
+/// under the queue's name, and the key with the lowest create revision is first. A waiter watches only its predecessor,
+/// so each deletion wakes one waiter. Calls use the caller's identity and permissions.
 /// </summary>
 /// <remarks>
-/// Safer than etcd in five places: whoever loses its key while it waits hears so at once and never becomes the first;
-/// the key must be the same one at the end (create revision), not only have the same name; a compaction that overtakes the
-/// watch makes the waiter look again instead of failing; a call that is given up leaves the entry to others that wait there with its lease;
-/// and it takes nothing from a session that was in front before it came.
+/// This is safer than etcd in five ways. A waiter that loses its key fails at once and never acquires the lock. The key
+/// must still have the same create revision when the wait ends. A compaction makes the waiter retry instead of fail. A
+/// cancelled call leaves the entry to other calls with the same lease. A cancelled call never releases a lock that its
+/// session already held.
 /// </remarks>
 internal sealed class LockQueue(KvService kv, WatchService watch, LeaseService leases, ILeaseGuard? guard = null)
 {
-    // A session without a lease of its own gets one that nobody keeps alive.
+    // The TTL of the lease for a caller that supplies none. That lease is not renewed.
     private const long SessionSeconds = 60;
 
     private const int DeleteAttempts = 3;
 
     private readonly LocalWaiters _waiters = new();
 
-    /// <summary>The lease of a session: the client's, or a new one.</summary>
+    /// <summary>Returns the client's lease, or grants a new one if the ID is 0.</summary>
     public async ValueTask<long> LeaseAsync(long lease, CallContext call)
     {
         if (lease != 0)
@@ -38,15 +38,22 @@ internal sealed class LockQueue(KvService kv, WatchService watch, LeaseService l
         return granted.ID;
     }
 
-    /// <summary>Takes an entry, or finds the one that the lease has already, and waits there while something is done.</summary>
-    /// <param name="name">The queue.</param>
-    /// <param name="lease">Lease of the caller, or 0.</param>
-    /// <param name="value">Value of the key.</param>
+    /// <summary>Creates the lease's queue entry, or finds the existing one, and runs a wait on it.</summary>
+    /// <param name="name">The queue name.</param>
+    /// <param name="lease">The caller's lease, or 0.</param>
+    /// <param name="value">The value of the key.</param>
     /// <param name="call">The caller.</param>
-    /// <param name="wait">Succeeds when the caller is in front.</param>
-    /// <param name="keeps">When that failed: whether the entry is kept all the same. It is deleted else, unless it may have been held before, or another call here waits at it or was told that it holds it.</param>
-    /// <exception cref="EtcdException">LeaseNotFound, what transactions throw, and what <paramref name="wait"/> does.</exception>
-    /// <exception cref="OperationCanceledException">The caller is gone or its deadline has passed. It hears so at once; its entry is deleted behind its back.</exception>
+    /// <param name="wait">Completes when the entry is first in the queue.</param>
+    /// <param name="keeps">
+    /// Returns whether to keep the entry after a failed wait. The entry is also kept if it may already have been held,
+    /// or if another local call waits on it or has acquired it.
+    /// </param>
+    /// <exception cref="EtcdException">
+    /// LeaseNotFound, a transaction error, or an error from <paramref name="wait"/>.
+    /// </exception>
+    /// <exception cref="OperationCanceledException">
+    /// The call was cancelled or timed out. The entry is deleted in the background.
+    /// </exception>
     public async ValueTask<T> WaitAsync<T>(
         ByteString name, long lease, ByteString value, CallContext call, Func<QueueEntry, ValueTask<T>> wait, Func<QueueEntry, bool> keeps)
     {
@@ -78,9 +85,9 @@ internal sealed class LockQueue(KvService kv, WatchService watch, LeaseService l
         }
     }
 
-    /// <summary>Waits until every key that was created before an entry is gone.</summary>
-    /// <returns>A revision at which the entry was in front; null when it is lost.</returns>
-    /// <exception cref="OperationCanceledException">The caller is gone.</exception>
+    /// <summary>Waits until all keys that were created before an entry are deleted.</summary>
+    /// <returns>A revision at which the entry was first, or null if the entry was deleted.</returns>
+    /// <exception cref="OperationCanceledException">The call was cancelled.</exception>
     public async ValueTask<long?> WaitForTurnAsync(ByteString name, QueueEntry entry, CallContext call)
     {
         RangeRequest before = KeysOf(name);
@@ -91,13 +98,13 @@ internal sealed class LockQueue(KvService kv, WatchService watch, LeaseService l
             RangeResponse answer = await kv.RangeAsync(before, call).ConfigureAwait(false);
             if (answer.Kvs.Count == 0)
             {
-                // It may have waited for long, and have lost the right by which it took its place.
+                // The caller may have lost its write permission while it waited.
                 if (guard is not null)
                     await guard.CheckAsync(call, LeaseAccess.Write, [entry.Key.Memory]).ConfigureAwait(false);
                 return await IsThereAsync(entry, call).ConfigureAwait(false);
             }
             ByteString[] keys = [answer.Kvs[0].Key, entry.Key];
-            // The own key may have gone before this read: what is watched from here on would not tell.
+            // The watch would miss a deletion of the caller's own key before this read.
             if (await IsThereAsync(entry, call).ConfigureAwait(false) is null)
                 return null;
             if (await FirstDeletedAsync(keys, answer.Header.Revision + 1, call).ConfigureAwait(false) == entry.Key)
@@ -105,20 +112,20 @@ internal sealed class LockQueue(KvService kv, WatchService watch, LeaseService l
         }
     }
 
-    /// <summary>The key in front of a queue, as of the answer's revision.</summary>
+    /// <summary>Reads the first key of a queue.</summary>
     public ValueTask<RangeResponse> FirstAsync(ByteString name, CallContext call) => kv.RangeAsync(First(name), call);
 
-    /// <summary>Watches a key from a revision on.</summary>
+    /// <summary>Watches a key, starting at a revision.</summary>
     public LocalWatch Watch(ByteString key, long revision, CallContext call) => new(watch, call, Deletes(key, revision, alsoPuts: true));
 
-    /// <summary>Watches all keys of a queue from a revision on.</summary>
+    /// <summary>Watches all keys of a queue, starting at a revision.</summary>
     public LocalWatch WatchAll(ByteString name, long revision, CallContext call)
     {
         RangeRequest keys = KeysOf(name);
         return new LocalWatch(watch, call, new WatchCreateRequest { Key = keys.Key, RangeEnd = keys.RangeEnd, StartRevision = revision });
     }
 
-    /// <summary>One operation on a key, if it is still the one that was created at a revision.</summary>
+    /// <summary>Runs an operation if a key still has the given create revision.</summary>
     public async ValueTask<TxnResponse> IfCreatedAtAsync(ByteString key, long revision, RequestOp operation, CallContext call)
     {
         var txn = new TxnRequest { Compare = { IsCreatedAt(key, revision) }, Success = { operation } };
@@ -126,13 +133,17 @@ internal sealed class LockQueue(KvService kv, WatchService watch, LeaseService l
     }
 
     /// <summary>
-    /// What a caller is told of an error of the services underneath: the same text as Unknown, since etcd's own client stands
-    /// between its recipe and its store. What passes (no leader, timed out, stopped) keeps its code, so that clients try again, and so does a deadline.
+    /// Converts an error of an underlying service to the code Unknown, as etcd does because it implements locks with
+    /// its client library. Transient errors (no leader, timeout, stopped) keep their code so that clients retry, and so
+    /// does DeadlineExceeded.
     /// </summary>
     public static EtcdException ForCaller(EtcdException error) =>
         error.Code is GrpcStatus.Unavailable or GrpcStatus.Unknown or GrpcStatus.DeadlineExceeded ? error : new EtcdException(GrpcStatus.Unknown, error.Message);
 
-    /// <summary>The caller has given up before it was told its entry. One that was there before is not its to delete: it may hold the lock.</summary>
+    /// <summary>
+    /// Cleans up after a call that was cancelled before it received its entry. An entry that already existed is kept,
+    /// because it may hold the lock.
+    /// </summary>
     private async Task LeaveJoinedAsync(Task<QueueEntry> joining, CallContext caller)
     {
         await ((Task)joining).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -140,7 +151,10 @@ internal sealed class LockQueue(KvService kv, WatchService watch, LeaseService l
             Leave(joining.Result, holds: false, keeps: joining.Result.Existing is not null, caller);
     }
 
-    /// <summary>Nobody waits for the deletion but who asks for the same entry again.</summary>
+    /// <summary>
+    /// Unregisters a call and deletes its entry in the background if necessary. Only a new call for the same entry
+    /// waits for the deletion.
+    /// </summary>
     private void Leave(QueueEntry entry, bool holds, bool keeps, CallContext caller)
     {
         if (_waiters.Leave(entry, caller, holds, keeps) is { } nobodys)
@@ -148,8 +162,9 @@ internal sealed class LockQueue(KvService kv, WatchService watch, LeaseService l
     }
 
     /// <summary>
-    /// Deletes the key of an entry. It succeeds or not: in the end the lease takes the key. Only in the name of who gave it up: when its token has ended,
-    /// another call with the same lease may have been told meanwhile that it holds the entry.
+    /// Deletes an entry's key on a best-effort basis; otherwise the key expires with its lease. The deletion uses only
+    /// the identity of the abandoning call: if that call's token has expired, another call with the same lease may have
+    /// acquired the entry in the meantime.
     /// </summary>
     private async Task DeleteAsync(GivenUpEntry given)
     {
@@ -159,7 +174,7 @@ internal sealed class LockQueue(KvService kv, WatchService watch, LeaseService l
             var delete = new RequestOp { RequestDeleteRange = new DeleteRangeRequest { Key = entry.Key } };
             for (int attempt = 1; !await TryDeleteAsync(entry, delete, given.Caller).ConfigureAwait(false) && attempt < DeleteAttempts; attempt++)
             {
-                // Users or the leader changed while the deletion was on its way. Without it everybody behind waits as long as the lease is kept alive.
+                // Retry after an auth or leader change, or the entry blocks the queue while its lease lives.
             }
         }
         finally
@@ -168,7 +183,7 @@ internal sealed class LockQueue(KvService kv, WatchService watch, LeaseService l
         }
     }
 
-    /// <summary>False when it is worth another attempt.</summary>
+    /// <summary>Attempts the deletion. Returns false if it should be retried.</summary>
     private async ValueTask<bool> TryDeleteAsync(QueueEntry entry, RequestOp delete, CallContext caller)
     {
         try
@@ -178,7 +193,7 @@ internal sealed class LockQueue(KvService kv, WatchService watch, LeaseService l
         }
         catch (EtcdException error)
         {
-            // The caller has heard of the failure that made it leave.
+            // The client has already received its own error, so this one is not reported.
             bool isPassing = error.Code == GrpcStatus.Unavailable && error.Message != EtcdError.Stopped.Message;
             return !isPassing && error.Message != EtcdError.AuthOldRevision.Message;
         }
@@ -254,7 +269,7 @@ internal sealed class LockQueue(KvService kv, WatchService watch, LeaseService l
         return keys;
     }
 
-    /// <summary>One key of everything under the name and a slash; '0' is the byte after '/'.</summary>
+    /// <summary>Builds a request for one key with the prefix <c>name/</c>. '0' is the byte after '/'.</summary>
     private static RangeRequest KeysOf(ByteString name) => new()
     {
         Key = ByteString.CopyFrom([.. name.Span, (byte)'/']),
@@ -263,7 +278,7 @@ internal sealed class LockQueue(KvService kv, WatchService watch, LeaseService l
         Limit = 1,
     };
 
-    /// <summary>As Go prints it: the sign and then the magnitude.</summary>
+    /// <summary>Formats a lease ID in hexadecimal as Go does: the sign, then the magnitude.</summary>
     private static string Hex(long lease) => lease < 0
         ? "-" + unchecked((ulong)-lease).ToString("x", CultureInfo.InvariantCulture)
         : lease.ToString("x", CultureInfo.InvariantCulture);

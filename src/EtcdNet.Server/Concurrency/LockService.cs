@@ -8,8 +8,8 @@ using Google.Protobuf;
 namespace EtcdNet.Server.Concurrency;
 
 /// <summary>
-/// v3lockpb.Lock: a lock is a <see cref="LockQueue"/>, and who is in front holds it for as long as its key exists. A caller
-/// that has its own lease keeps it alive itself; one without gets a lease of 60 seconds.
+/// Implements v3lockpb.Lock. A lock is a <see cref="LockQueue"/> whose first entry holds the lock for as long as its
+/// key exists. A caller that supplies a lease must keep it alive; other callers get a 60-second lease.
 /// </summary>
 public sealed class LockService
 {
@@ -24,12 +24,16 @@ public sealed class LockService
         _queue = queue;
     }
 
-    /// <summary>Waits for the lock; the answer's key is what <see cref="UnlockAsync"/> takes. Who asks again with the same lease holds it already.</summary>
+    /// <summary>
+    /// Acquires the lock and returns the key to pass to <see cref="UnlockAsync"/>. The holder can call again with the
+    /// same lease without blocking.
+    /// </summary>
     /// <exception cref="EtcdException">
-    /// Unknown: the lease does not exist (LeaseNotFound's text), or it ended while waiting (<c>mutex: session is expired</c>).
-    /// However the wait fails, the caller's entry is deleted soon after, unless another call with its lease waits there.
+    /// Unknown: the lease does not exist (the LeaseNotFound message), or it expired during the wait (<c>mutex: session
+    /// is expired</c>). After any failed wait the entry is deleted, unless another call with the same lease waits on
+    /// it.
     /// </exception>
-    /// <exception cref="OperationCanceledException">The caller left or its deadline passed.</exception>
+    /// <exception cref="OperationCanceledException">The call was cancelled or timed out.</exception>
     public async ValueTask<LockResponse> LockAsync(LockRequest request, CallContext call)
     {
         try
@@ -53,8 +57,8 @@ public sealed class LockService
         }
     }
 
-    /// <summary>Gives a lock up, or a place in its queue; a key that does not exist is no error.</summary>
-    /// <exception cref="EtcdException">Unknown with EmptyKey's text, or those of every write.</exception>
+    /// <summary>Releases a lock or leaves its queue. A missing key is not an error.</summary>
+    /// <exception cref="EtcdException">Unknown with the EmptyKey message, or a general write error.</exception>
     public async ValueTask<UnlockResponse> UnlockAsync(UnlockRequest request, CallContext call)
     {
         try
