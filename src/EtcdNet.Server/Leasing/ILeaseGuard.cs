@@ -3,24 +3,27 @@ using EtcdNet.Server.Services;
 
 namespace EtcdNet.Server.Leasing;
 
-/// <summary>What a lease call does to the keys of the lease.</summary>
+/// <summary>The permission that a lease call needs on the lease's keys.</summary>
 public enum LeaseAccess
 {
-    /// <summary>Names them or their lease (time-to-live with keys, list).</summary>
+    /// <summary>The call reveals the keys or their lease (TimeToLive with keys, or listing leases).</summary>
     Read,
 
-    /// <summary>Lets them live longer (keep-alive).</summary>
+    /// <summary>The call extends the keys' lifetime (keep-alive).</summary>
     Write,
 }
 
-/// <summary>Permission for lease calls (etcd-behaviour.md, Permissions).</summary>
+/// <summary>Authorizes lease calls. See docs/internals/etcd-semantics.md.</summary>
 public interface ILeaseGuard
 {
-    /// <summary>Returns when the caller may do this to every one of the keys; without keys, when it is any user. The keys are looked at only if they matter.</summary>
-    /// <exception cref="StateMachine.Errors.EtcdException">It may not.</exception>
+    /// <summary>
+    /// Requires the given access to every key or, without keys, any authenticated user. The keys are enumerated only if
+    /// necessary.
+    /// </summary>
+    /// <exception cref="StateMachine.Errors.EtcdException">The caller is not authorized.</exception>
     ValueTask CheckAsync(CallContext context, LeaseAccess access, IEnumerable<ReadOnlyMemory<byte>> keys);
 
-    /// <summary>Puts the caller into the header of a request that is about to be proposed.</summary>
+    /// <summary>Adds the caller's identity to the header of a request before it is proposed.</summary>
     /// <exception cref="StateMachine.Errors.EtcdException">UserEmpty, or the token is not valid.</exception>
     ValueTask StampAsync(CallContext context, InternalRaftRequest request);
 }

@@ -3,13 +3,13 @@ using EtcdNet.StateMachine.Errors;
 
 namespace EtcdNet.Server.Leasing;
 
-/// <summary>The periodic look: which leases expired, which need a checkpoint.</summary>
+/// <summary>The periodic scan for leases that have expired or need a checkpoint.</summary>
 public sealed partial class LeaseExpirer
 {
-    /// <summary>Leases by the moment of their next checkpoint; as lazy as <see cref="LeaseTimers"/>.</summary>
+    /// <summary>Leases ordered by their next checkpoint. Updated lazily, like <see cref="LeaseTimers"/>.</summary>
     private readonly PriorityQueue<TimedLease, long> _checkpoints = new();
 
-    /// <summary>Revokes that one look may propose.</summary>
+    /// <summary>The maximum number of revocations that one scan proposes.</summary>
     private int RevokesPerScan =>
         Math.Max(1, (int)(_options.RevokesPerSecondMax * _options.ScanInterval.TotalSeconds));
 
@@ -50,7 +50,7 @@ public sealed partial class LeaseExpirer
         return expired;
     }
 
-    /// <summary>Proposes all at once: the proposer puts them into few batches of the log.</summary>
+    /// <summary>Proposes all revocations concurrently, so that the proposer can batch them.</summary>
     private async Task RevokeAllAsync(List<TimedLease> expired, CancellationToken leading)
     {
         try
@@ -73,7 +73,9 @@ public sealed partial class LeaseExpirer
         }
     }
 
-    /// <summary>The term in which this member leads, as a quorum confirms; null when it leads no more.</summary>
+    /// <summary>
+    /// Confirms leadership with a quorum and returns the term, or null if this member is no longer the leader.
+    /// </summary>
     private async ValueTask<ulong?> ConfirmedTermAsync(CancellationToken leading)
     {
         ulong term = _status.Current.Term;
@@ -90,7 +92,7 @@ public sealed partial class LeaseExpirer
             lock (_gate)
             {
                 if (!lease.Alive)
-                    return; // revoked meanwhile; its id may stand for a new lease
+                    return; // already revoked; a new lease may have the same ID
                 ExpiredTotal++;
             }
             await _proposer.ProposeAsLeaderAsync(
@@ -98,7 +100,7 @@ public sealed partial class LeaseExpirer
         }
         catch (Exception failed) when (failed is EtcdException or OperationCanceledException)
         {
-            // Looked at again after the retry interval, unless it is gone. Until the outcome is known nobody may renew it.
+            // The scan retries after the retry interval. The lease cannot be renewed until the outcome is known.
             _log.Debug("revoke of expired lease {LeaseId:x} not done: {Reason}", id, failed.Message);
         }
     }

@@ -7,13 +7,13 @@ using Serilog;
 namespace EtcdNet.Server.Leasing;
 
 /// <summary>
-/// The clock of the leases. Only the leader times them; when one expires the leader proposes its revoke, and the lease is gone
-/// when that entry is applied. A member that stops leading forgets all times. Any thread.
+/// Tracks lease expiry on the leader. When a lease expires, the leader proposes its revocation, and applying that entry
+/// removes the lease. A member that loses leadership discards all expiry times. Thread-safe.
 /// </summary>
 /// <remarks>
-/// A lease never expires early: a new leader starts with the whole TTL (or the remainder of the last checkpoint) plus the
-/// election timeout, and before revokes are proposed it is confirmed with a quorum that this member still leads in the same term,
-/// since the proposal of a member that lost leadership unnoticed would reach the new leader and kill a lease that lives there.
+/// A lease never expires early. A new leader starts with the full TTL (or the remainder from the last checkpoint) plus
+/// the election timeout. Before it proposes revocations, it confirms with a quorum that it still leads in the same
+/// term. Otherwise a deposed leader's proposal could reach the new leader and revoke a lease that was renewed there.
 /// </remarks>
 public sealed partial class LeaseExpirer : ILeaseObserver, IDisposable
 {
@@ -31,7 +31,7 @@ public sealed partial class LeaseExpirer : ILeaseObserver, IDisposable
     private int _revokesInFlight;
     private bool _isShuttingDown;
 
-    /// <summary>Takes the leases that are there and observes the store from now on. Call before anything is applied.</summary>
+    /// <summary>Loads the existing leases and subscribes to the store. Call it before any entry is applied.</summary>
     public LeaseExpirer(
         LeaseStore store, IProposer proposer, IReadIndexGate readIndex, IConsensusStatus status, TimeProvider time,
         LeaseExpirerOptions options, ILogger log)
@@ -49,10 +49,10 @@ public sealed partial class LeaseExpirer : ILeaseObserver, IDisposable
         _scan = time.CreateTimer(_ => Scan(), null, options.ScanInterval, options.ScanInterval);
     }
 
-    /// <summary>The leases as every member holds them.</summary>
+    /// <summary>The replicated lease store.</summary>
     public LeaseStore Store { get; }
 
-    /// <summary>This member times the leases.</summary>
+    /// <summary>Whether this member tracks lease expiry.</summary>
     public bool IsPrimary
     {
         get
@@ -62,19 +62,23 @@ public sealed partial class LeaseExpirer : ILeaseObserver, IDisposable
         }
     }
 
-    /// <summary>Leases granted here (etcd_debugging_lease_granted_total).</summary>
+    /// <summary>The number of leases granted (etcd_debugging_lease_granted_total).</summary>
     public long GrantedTotal { get; private set; }
 
-    /// <summary>Leases gone (etcd_debugging_lease_revoked_total).</summary>
+    /// <summary>The number of leases revoked (etcd_debugging_lease_revoked_total).</summary>
     public long RevokedTotal { get; private set; }
 
-    /// <summary>Keep-alives that renewed (etcd_debugging_lease_renewed_total).</summary>
+    /// <summary>The number of successful keep-alives (etcd_debugging_lease_renewed_total).</summary>
     public long RenewedTotal { get; private set; }
 
-    /// <summary>Leases whose revoke was proposed because they expired (etcd_debugging_server_lease_expired_total).</summary>
+    /// <summary>
+    /// The number of revocations proposed for expired leases (etcd_debugging_server_lease_expired_total).
+    /// </summary>
     public long ExpiredTotal { get; private set; }
 
-    /// <summary>Places in the heap of expiries, stale ones included; bounded by twice the leases and a constant.</summary>
+    /// <summary>
+    /// The size of the expiry heap, including stale items. At most twice the number of leases plus a constant.
+    /// </summary>
     public int TimerPlaces
     {
         get
@@ -85,11 +89,13 @@ public sealed partial class LeaseExpirer : ILeaseObserver, IDisposable
     }
 
     /// <summary>
-    /// Begins to time the leases: this member leads in a term and has applied everything that was committed before it. Every
-    /// lease gets <paramref name="extend"/> (the election timeout) on top, since clients could not renew meanwhile.
+    /// Starts tracking expiry. Call it when this member is the leader and has applied all entries of earlier terms.
+    /// Every lease is extended by <paramref name="extend"/> (the election timeout), because clients could not renew
+    /// during the election.
     /// </summary>
     /// <returns>
-    /// False when it leads in that term no more. <see cref="Demote"/>, which comes from another thread after the status has changed, may be over by then.
+    /// False if this member no longer leads in that term. <see cref="Demote"/> may already have run on another thread
+    /// in that case.
     /// </returns>
     public bool Promote(ulong term, TimeSpan extend)
     {
@@ -113,7 +119,9 @@ public sealed partial class LeaseExpirer : ILeaseObserver, IDisposable
         }
     }
 
-    /// <summary>Stops to time the leases: another member leads, or nobody, and the status says so already.</summary>
+    /// <summary>
+    /// Stops tracking expiry. Call it after the consensus status shows that this member is not the leader.
+    /// </summary>
     public void Demote()
     {
         lock (_gate)
@@ -131,10 +139,11 @@ public sealed partial class LeaseExpirer : ILeaseObserver, IDisposable
     }
 
     /// <summary>
-    /// Gives a lease its whole TTL again. A lease that has expired but is not revoked yet is not renewed: this waits until it is gone.
+    /// Resets a lease to its full TTL. If the lease has expired but is not revoked yet, waits for the revocation
+    /// instead.
     /// </summary>
-    /// <returns>The TTL in seconds; null when there is no such lease.</returns>
-    /// <exception cref="EtcdException">NotLeader; or the checkpoint that a renewal needs could not be replicated.</exception>
+    /// <returns>The TTL in seconds, or null if the lease does not exist.</returns>
+    /// <exception cref="EtcdException">NotLeader, or the renewal's checkpoint could not be replicated.</exception>
     public async ValueTask<long?> RenewAsync(long id, CancellationToken cancellation)
     {
         while (true)
@@ -173,7 +182,7 @@ public sealed partial class LeaseExpirer : ILeaseObserver, IDisposable
         }
     }
 
-    /// <summary>Looks up a lease and the time it still has, not below zero. False when it is unknown.</summary>
+    /// <summary>Gets a lease's remaining time, which is never negative. Returns false for an unknown lease.</summary>
     /// <exception cref="EtcdException">NotLeader.</exception>
     public bool TryGetRemaining(long id, out TimeSpan remaining, out long grantedTtl)
     {
@@ -194,7 +203,7 @@ public sealed partial class LeaseExpirer : ILeaseObserver, IDisposable
         }
     }
 
-    /// <summary>Ids of all leases, the one that expires first in front; in order of ids where nothing is timed.</summary>
+    /// <summary>Returns all lease IDs, earliest expiry first. On a follower they are ordered by ID.</summary>
     public long[] IdsByExpiry()
     {
         (long Expiry, long Id)[] ids;
@@ -237,7 +246,7 @@ public sealed partial class LeaseExpirer : ILeaseObserver, IDisposable
     /// <inheritdoc/>
     public void OnCheckpointed(Lease lease)
     {
-        // The remainder is in the lease and is read at the next promotion; this leader's own clock knows better.
+        // The next promotion reads the remainder from the lease. The current leader's own clock is more accurate.
     }
 
     /// <inheritdoc/>
@@ -256,8 +265,8 @@ public sealed partial class LeaseExpirer : ILeaseObserver, IDisposable
     }
 
     /// <summary>
-    /// Delays expiries, in ascending order, so that no more come due per second than can be revoked with a quarter of the
-    /// rate left over: after a leader change many leases have the same remainder.
+    /// Delays sorted expiry times so that leases expire at no more than three quarters of the maximum revocation rate.
+    /// After a leader change, many leases have the same remaining time.
     /// </summary>
     private void Spread(long[] expiries, long now)
     {
@@ -295,7 +304,7 @@ public sealed partial class LeaseExpirer : ILeaseObserver, IDisposable
             lease.NextLook = TimedLease.Never;
             lease.NextCheckpoint = TimedLease.Never;
             lease.Revoking = false;
-            lease.Gone?.TrySetResult(); // the waiter asks again and hears that another member leads
+            lease.Gone?.TrySetResult(); // the waiting renewal retries and gets NotLeader
             lease.Gone = null;
         }
     }

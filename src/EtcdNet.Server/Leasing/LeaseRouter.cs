@@ -7,52 +7,53 @@ using EtcdNet.StateMachine.Errors;
 namespace EtcdNet.Server.Leasing;
 
 /// <summary>
-/// Brings questions about a lease's time to the one clock that counts: this member's when it leads, else the leader's.
-/// While there is no leader, or this member has just become it, the question waits.
+/// Routes keep-alive and time-to-live requests to the leader, which alone tracks expiry. Requests wait while there is
+/// no leader or a new leader is not ready.
 /// </summary>
-/// <param name="expirer">This member's clock.</param>
-/// <param name="readIndex">Confirms leadership, and that everything acknowledged is applied.</param>
-/// <param name="status">Who leads.</param>
-/// <param name="client">Way to the leader; gives null when there is none: NotLeader then.</param>
-/// <param name="time">Clock of the waiting.</param>
-/// <param name="options">How long to wait.</param>
+/// <param name="expirer">This member's expiry tracker.</param>
+/// <param name="readIndex">Confirms leadership and waits until all acknowledged entries are applied.</param>
+/// <param name="status">Identifies the leader.</param>
+/// <param name="client">Returns the peer client. If it returns null, forwarding fails with NotLeader.</param>
+/// <param name="time">Clock.</param>
+/// <param name="options">The timeouts.</param>
 public sealed class LeaseRouter(
     LeaseExpirer expirer, IReadIndexGate readIndex, IConsensusStatus status, Func<IPeerClient?> client,
     TimeProvider time, LeaseServiceOptions options)
 {
     /// <summary>Renews a lease.</summary>
-    /// <param name="id">The lease.</param>
-    /// <param name="batch">The renewals that it has arrived with.</param>
-    /// <param name="cancellation">Ends the waiting.</param>
-    /// <returns>The TTL in seconds, 0 when there is no such lease.</returns>
-    /// <exception cref="EtcdException">NoLeader, NotLeader, Timeout, or what the batch's guard throws.</exception>
+    /// <param name="id">The lease ID.</param>
+    /// <param name="batch">The renewals that arrived together with this one.</param>
+    /// <param name="cancellation">Cancels the wait.</param>
+    /// <returns>The TTL in seconds, or 0 if the lease does not exist.</returns>
+    /// <exception cref="EtcdException">NoLeader, NotLeader, Timeout, or an authorization error.</exception>
     public ValueTask<long> RenewAsync(long id, RenewalBatch batch, CancellationToken cancellation) =>
         RouteAsync<Renewal, long>(new Renewal(this, id, batch), cancellation);
 
     /// <summary>
-    /// Asks for the time that a lease still has. Null when there is no such lease. Keys only when asked for; this member has then
-    /// applied all that the answer was made from, whoever made it.
+    /// Returns a lease's remaining time, or null if the lease does not exist. If the response includes keys, this
+    /// member's state is at least as recent as those keys.
     /// </summary>
-    /// <param name="request">The question.</param>
-    /// <param name="cancellation">Ends the waiting.</param>
-    /// <exception cref="EtcdException">NoLeader, NotLeader, Timeout, or what linearizable reads throw.</exception>
+    /// <exception cref="EtcdException">NoLeader, NotLeader, Timeout, or a linearizable read error.</exception>
     public ValueTask<LeaseTimeToLiveResponse?> TimeToLiveAsync(LeaseTimeToLiveRequest request, CancellationToken cancellation) =>
         RouteAsync<TimeQuestion, LeaseTimeToLiveResponse?>(new TimeQuestion(this, request), cancellation);
 
-    /// <summary>As <see cref="RenewAsync"/> for another member's client, whom that member has judged; by this member or not at all.</summary>
-    /// <exception cref="EtcdException">NotLeader, or what linearizable reads throw.</exception>
+    /// <summary>
+    /// Like <see cref="RenewAsync"/>, for a request that another member has authorized and forwarded. Never forwards it
+    /// again.
+    /// </summary>
+    /// <exception cref="EtcdException">NotLeader, or a linearizable read error.</exception>
     public async ValueTask<long> RenewHereAsync(long id, CancellationToken cancellation) =>
         await RenewConfirmedAsync(id, await ConfirmAsync(cancellation), cancellation);
 
-    /// <summary>As <see cref="TimeToLiveAsync"/>, by this member or not at all.</summary>
-    /// <exception cref="EtcdException">NotLeader, or what linearizable reads throw.</exception>
+    /// <summary>Like <see cref="TimeToLiveAsync"/>, but never forwards the request.</summary>
+    /// <exception cref="EtcdException">NotLeader, or a linearizable read error.</exception>
     public async ValueTask<LeaseTimeToLiveResponse?> TimeToLiveHereAsync(LeaseTimeToLiveRequest request, CancellationToken cancellation)
     {
         await ConfirmAsync(cancellation);
         return Look(request);
     }
 
-    /// <summary>This member leads, and has applied everything that was acknowledged before.</summary>
+    /// <summary>Confirms that this member is the leader and has applied all acknowledged entries.</summary>
     private async ValueTask<Confirmation> ConfirmAsync(CancellationToken cancellation)
     {
         ConsensusStatus now = status.Current;
@@ -66,8 +67,9 @@ public sealed class LeaseRouter(
     }
 
     /// <summary>
-    /// Renews by this member's clock. A process may stand still at any point here and go on when another member leads, by whose clock nothing was
-    /// renewed; so a renewal that took long counts only when the same leadership is confirmed once more.
+    /// Renews a lease locally. The process may pause at any point and resume after another member has become the
+    /// leader, which has not seen the renewal. A slow renewal therefore succeeds only if leadership in the same term is
+    /// confirmed again.
     /// </summary>
     private async ValueTask<long> RenewConfirmedAsync(long id, Confirmation confirmed, CancellationToken cancellation)
     {
@@ -80,7 +82,9 @@ public sealed class LeaseRouter(
 
     private bool IsRecent(Confirmation confirmed) => time.GetElapsedTime(confirmed.AskedAt) < options.ElectionTimeout;
 
-    /// <summary>The keys of a lease, sorted. Most callers may do everything, and nobody asks for them.</summary>
+    /// <summary>
+    /// Enumerates a lease's keys in sorted order. This is lazy, because most callers need no per-key check.
+    /// </summary>
     private IEnumerable<ReadOnlyMemory<byte>> KeysOf(long id)
     {
         foreach (ReadOnlyMemory<byte> key in expirer.Store.KeysOf(id))
@@ -125,12 +129,12 @@ public sealed class LeaseRouter(
             }
             catch (EtcdException error) when (error.Message == EtcdError.NotLeader.Message)
             {
-                // It leads no more, or not yet. Clients give a lease up when they are told so, but not when they are told to come again.
+                // Leadership is changing. Clients abandon a lease on NotLeader, but retry on Timeout.
                 failure = EtcdError.Timeout.ToException();
             }
             catch (EtcdException error) when (error.Code == GrpcStatus.Unavailable && error.Message != EtcdError.Stopped.Message)
             {
-                // It is gone or does not answer: there will be another one. A renewal may be made twice.
+                // The leader is unreachable, so wait for a new one. Repeating a renewal is safe.
                 failure = error;
             }
             if (time.GetElapsedTime(start) >= options.RequestTimeout)
@@ -143,7 +147,10 @@ public sealed class LeaseRouter(
         where TQuestion : struct, IQuestion<T> =>
         LeaderQuestion.AskAsync(now, asking => question.AskLeaderAsync(link, now.Leader, asking), cancellation);
 
-    /// <summary>What this member answers when it leads, and the leader otherwise. A value: most are answered here and at once, and need no memory then.</summary>
+    /// <summary>
+    /// A request that is handled locally on the leader and forwarded otherwise. Implemented by structs, so that the
+    /// common synchronous local case does not allocate.
+    /// </summary>
     private interface IQuestion<T>
     {
         ValueTask<T> AskHereAsync(ulong term, CancellationToken cancellation);
@@ -177,8 +184,8 @@ public sealed class LeaseRouter(
         public async ValueTask<LeaseTimeToLiveResponse?> AskLeaderAsync(IPeerClient link, ulong leader, CancellationToken cancellation)
         {
             LeaseTimeToLiveResponse? answer = await link.LeaseTimeToLiveAsync(leader, Request, cancellation);
-            // Who may see the keys is judged by this member's state, which must not be older than the keys: a right that was
-            // taken away before the key was attached would still count.
+            // This member authorizes access to the keys, so its state must be at least as recent as they are. Otherwise
+            // a permission revoked before a key was attached would still apply.
             if (answer is { Keys.Count: > 0 })
                 await Router.ConfirmReadAsync(cancellation);
             return answer;

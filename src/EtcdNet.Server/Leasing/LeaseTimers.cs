@@ -1,20 +1,20 @@
 namespace EtcdNet.Server.Leasing;
 
 /// <summary>
-/// The leases of a leader in order of expiry. A renewal only moves the lease's own expiry; the heap finds out when it looks
-/// at the lease at the earlier moment, so keep-alives cost no heap operation. Guarded by the expirer's lock.
+/// A heap of the leader's leases, ordered by expiry. A renewal only updates the lease, which is requeued when its old
+/// heap item comes due, so keep-alives need no heap operation. Guarded by the expirer's lock.
 /// </summary>
 internal sealed class LeaseTimers
 {
-    /// <summary>Stale places that are tolerated before the heap is built anew.</summary>
+    /// <summary>The number of extra stale items that are tolerated before the heap is rebuilt.</summary>
     private const int StaleMax = 1024;
 
     private readonly PriorityQueue<TimedLease, long> _heap = new();
 
-    /// <summary>Places in the heap, stale ones included.</summary>
+    /// <summary>The number of heap items, including stale ones.</summary>
     public int Count => _heap.Count;
 
-    /// <summary>Sets the expiry of a live lease and makes sure that it is looked at by then.</summary>
+    /// <summary>Sets the expiry of a live lease and schedules a check no later than that.</summary>
     public void Set(TimedLease lease, long expiry)
     {
         lease.Expiry = expiry;
@@ -22,14 +22,16 @@ internal sealed class LeaseTimers
             LookAt(lease, expiry);
     }
 
-    /// <summary>Takes the next lease that has expired; it is looked at again at <paramref name="again"/>.</summary>
+    /// <summary>
+    /// Returns the next expired lease, or null, and schedules another check of it at <paramref name="again"/>.
+    /// </summary>
     public TimedLease? TakeExpired(long now, long again)
     {
         while (_heap.TryPeek(out TimedLease? lease, out long look) && look <= now)
         {
             _heap.Dequeue();
             if (!lease.Alive || lease.NextLook != look)
-                continue; // gone, or another place in the heap stands for it
+                continue; // stale: the lease was revoked or has another heap item
             bool expired = lease.Expiry <= now;
             LookAt(lease, expired ? again : lease.Expiry);
             if (expired)
@@ -38,10 +40,9 @@ internal sealed class LeaseTimers
         return null;
     }
 
-    /// <summary>Forgets all.</summary>
     public void Clear() => _heap.Clear();
 
-    /// <summary>Builds the heap anew when revoked leases fill most of it.</summary>
+    /// <summary>Rebuilds the heap if most of its items belong to revoked leases.</summary>
     public void Tidy(Dictionary<long, TimedLease> alive)
     {
         if (_heap.Count <= (2 * alive.Count) + StaleMax)

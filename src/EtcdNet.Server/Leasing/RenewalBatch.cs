@@ -2,13 +2,21 @@ using EtcdNet.Server.Services;
 
 namespace EtcdNet.Server.Leasing;
 
-/// <summary>Renewals of one stream that had all arrived before the first was begun, so that one confirmation of leadership holds for all of them.</summary>
-/// <param name="Guard">Judges the caller, when this member is up to date or, where another one renews, as far as this one is. Null allows it.</param>
+/// <summary>
+/// Renewals on one stream that all arrived before the first was processed, so that one leadership confirmation covers
+/// them all.
+/// </summary>
+/// <param name="Guard">
+/// Authorizes the caller: on the leader against up-to-date state, on a follower against its local state. Null allows
+/// every caller.
+/// </param>
 /// <param name="Context">The caller.</param>
 public sealed record RenewalBatch(ILeaseGuard? Guard, CallContext Context)
 {
     internal Confirmation? Confirmed { get; set; }
 }
 
-/// <summary>A quorum has confirmed the leadership of a term some time after it was asked to.</summary>
+/// <summary>
+/// Records that a quorum confirmed leadership in a term, at some point after the timestamp <c>AskedAt</c>.
+/// </summary>
 internal readonly record struct Confirmation(ulong Term, long AskedAt);

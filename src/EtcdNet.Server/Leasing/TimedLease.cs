@@ -2,35 +2,35 @@ using EtcdNet.StateMachine.Leases;
 
 namespace EtcdNet.Server.Leasing;
 
-/// <summary>A lease and its time on this member. Guarded by the expirer's lock.</summary>
+/// <summary>A lease with its expiry state on this member. Guarded by the expirer's lock.</summary>
 internal sealed class TimedLease(Lease lease)
 {
-    /// <summary>Expiry of a lease that nobody times, because this member does not lead.</summary>
+    /// <summary>The expiry of every lease while this member is not the leader.</summary>
     public const long Never = long.MaxValue;
 
     public Lease Lease { get; } = lease;
 
-    /// <summary>Moment of expiry, in timestamps of the time provider.</summary>
+    /// <summary>The expiry, as a timestamp of the time provider.</summary>
     public long Expiry { get; set; } = Never;
 
     /// <summary>
-    /// Moment at which the heap looks at it next; may be earlier than <see cref="Expiry"/> (it was renewed since), never later,
-    /// but for a wait between two revokes.
+    /// When the heap next checks this lease. This is earlier than <see cref="Expiry"/> after a renewal, and later only
+    /// while a revocation waits for its retry.
     /// </summary>
     public long NextLook { get; set; } = Never;
 
-    /// <summary>Moment of the next checkpoint.</summary>
+    /// <summary>When the next checkpoint is due.</summary>
     public long NextCheckpoint { get; set; } = Never;
 
-    /// <summary>Ends when a checkpoint that may be in the log already is applied or given up; null when there is none.</summary>
+    /// <summary>Completes when the checkpoint in flight is applied or abandoned. Null if there is none.</summary>
     public Task? Checkpointing { get; set; }
 
-    /// <summary>A revoke was proposed and its end is not known.</summary>
+    /// <summary>Whether a revocation was proposed and its outcome is still unknown.</summary>
     public bool Revoking { get; set; }
 
-    /// <summary>False once the lease is gone.</summary>
+    /// <summary>False after the lease was revoked.</summary>
     public bool Alive { get; set; } = true;
 
-    /// <summary>Completed when the lease is gone or this member stops leading; made when somebody waits.</summary>
+    /// <summary>Completes when the lease is revoked or this member loses leadership. Created on demand.</summary>
     public TaskCompletionSource? Gone { get; set; }
 }

@@ -3,12 +3,12 @@ using Prometheus;
 namespace EtcdNet.Server.Metrics;
 
 /// <summary>
-/// Metrics of parts that etcd has and EtcdNet has not: the v2 store, the proxy, the phases of a bbolt commit. The zeros are true,
-/// and a dashboard that adds them up finds the names.
+/// Metrics for etcd components that EtcdNet lacks: the v2 store, the gRPC proxy and the phases of a bbolt commit. They
+/// are always zero and exist so that dashboards find the names.
 /// </summary>
 public static class AbsentMetrics
 {
-    /// <summary>Defines them.</summary>
+    /// <summary>Registers the metrics.</summary>
     public static void Define(IMetricFactory factory)
     {
         factory.CreateHistogram("etcd_debugging_disk_backend_commit_rebalance_duration_seconds",

@@ -6,16 +6,16 @@ using Serilog;
 
 namespace EtcdNet.Server.Metrics;
 
-/// <summary>How long each kind of request takes to apply, and a line in the log, in etcd's words, for one that takes too long.</summary>
+/// <summary>Records the apply duration per request type, and logs etcd's warning for slow requests.</summary>
 internal sealed class ApplyMetrics(ServerMetrics metrics, TimeSpan slow, ILogger log) : IApplyObserver
 {
     private readonly ILogger _log = log.ForContext<ApplyMetrics>();
-    // One thread applies, so the series are found without a lock.
+    // Only the applier uses this cache, so it needs no lock.
     private readonly Dictionary<(string Operation, bool Success), Histogram.Child> _series = [];
     private ((string Operation, bool Success) Key, Histogram.Child Series) _last;
     private long _slowTotal;
 
-    /// <summary>Requests that took too long. Any thread.</summary>
+    /// <summary>The number of slow applies. Thread-safe.</summary>
     public long SlowTotal => Interlocked.Read(ref _slowTotal);
 
     /// <inheritdoc/>

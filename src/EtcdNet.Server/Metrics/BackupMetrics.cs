@@ -3,7 +3,7 @@ using Prometheus;
 
 namespace EtcdNet.Server.Metrics;
 
-/// <summary>Backups that the member makes of its own accord, by target.</summary>
+/// <summary>Metrics of scheduled backups, labelled by destination type.</summary>
 public sealed class BackupMetrics(IMetricFactory factory)
 {
     private static readonly string[] s_labels = ["target"];

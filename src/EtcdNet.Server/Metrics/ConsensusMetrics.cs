@@ -77,7 +77,7 @@ public sealed class ConsensusMetrics(IMetricFactory factory)
     public Counter CatchUpEntries { get; } = factory.CreateCounter("etcdnet_follower_catchup_wal_entries_total",
             "Entries read from the WAL for followers that are catching up after a snapshot.");
 
-    /// <summary>Reads that took too long; etcd counts them among the slow applies, and so do we.</summary>
+    /// <summary>The number of slow reads. As in etcd, they also count as slow applies.</summary>
     public Counter SlowReads { get; } = factory.CreateCounter("etcdnet_slow_reads_total",
             "Reads that took longer than --warning-apply-duration.");
 
@@ -101,11 +101,11 @@ public sealed class ConsensusMetrics(IMetricFactory factory)
     public Counter LearnerPromotions { get; } = factory.CreateCounter("etcd_server_learner_promote_successes",
             "The total number of successful learner promotions while this member is leader.");
 
-    /// <summary>Learners that did not become voters, by the code of the refusal (etcd: by its text).</summary>
+    /// <summary>Failed learner promotions, labelled by error code (etcd uses the error message).</summary>
     public Counter LearnerPromotionFailures { get; } = factory.CreateCounter("etcd_server_learner_promote_failures",
             "The total number of failed learner promotions (likely learner not ready) while this member is leader.", ["Reason"]);
 
-    /// <summary>What the server runs on, where etcd tells its Go version.</summary>
+    /// <summary>The .NET version, in the metric where etcd reports its Go version.</summary>
     public Gauge RuntimeVersion { get; } = factory.CreateGauge("etcd_server_go_version",
             "Which Go version server is running with. 1 for 'server_go_version' label with current version.", ["server_go_version"]);
 

@@ -6,13 +6,14 @@ using Prometheus;
 
 namespace EtcdNet.Server.Metrics;
 
-/// <summary>Connects the metrics of etcd to where this server knows the values. What is read at a scrape costs requests nothing.</summary>
+/// <summary>
+/// Connects etcd's metrics to a running member. Values that are read at scrape time add no cost to requests.
+/// </summary>
 public static class MemberMetrics
 {
-    /// <summary>Binds everything that a member knows.</summary>
-    /// <param name="registry">The registry of <paramref name="metrics"/>.</param>
-    /// <param name="metrics">What is fed.</param>
-    /// <param name="member">Who knows.</param>
+    /// <summary>
+    /// Binds <paramref name="metrics"/>, which must be registered in <paramref name="registry"/>, to a member.
+    /// </summary>
     public static void Bind(CollectorRegistry registry, ServerMetrics metrics, RunningMember member)
     {
         TellWhatStays(metrics.Consensus, member);
@@ -23,7 +24,7 @@ public static class MemberMetrics
         member.Snapshots.Sent = metrics.Disk.BackendSnapshot.Observe;
         foreach (Backups.BackupSchedule backups in member.Backups)
             metrics.Backups.Observe(backups);
-        // What etcd's log calls a snapshot is a checkpoint here; what comes from the leader has series of its own.
+        // Checkpoints are reported as etcd's snapshots. Snapshots received from the leader have separate series.
         member.Checkpointed = result =>
         {
             metrics.Disk.SnapFsync.Observe(result.SyncDuration);
@@ -49,7 +50,7 @@ public static class MemberMetrics
         });
     }
 
-    /// <summary>Feeds the metrics of the write-ahead log.</summary>
+    /// <summary>Creates an observer that updates the WAL metrics.</summary>
     public static IWalObserver WalObserver(DiskMetrics metrics) => new WalMetrics(metrics);
 
     private static void TellWhatStays(ConsensusMetrics metrics, RunningMember member)
@@ -57,7 +58,7 @@ public static class MemberMetrics
         metrics.ServerId.Tell(member.Status.Current.MemberId.ToString("x", CultureInfo.InvariantCulture));
         metrics.ServerVersion.Tell(EtcdVersion.Server);
         metrics.RuntimeVersion.Tell($"dotnet{Environment.Version}");
-        // Most requests of a cluster come from clients of one version, but those of the gateway name none.
+        // Create these series up front: gateway requests carry no client version.
         metrics.ClientRequests.WithLabels("unknown", "unary");
         metrics.ClientRequests.WithLabels("unknown", "stream");
     }
@@ -84,7 +85,7 @@ public static class MemberMetrics
         metrics.ClusterVersion.Tell(ClusterVersion(member.Machine.Members.ClusterVersion));
     }
 
-    // Major and minor, as etcd labels it; nothing before the members have agreed on one.
+    // Major and minor version, as in etcd's label. Empty until the members have agreed on a version.
     private static string ClusterVersion(string agreed) =>
         Version.TryParse(agreed, out Version? version) ? version.ToString(2) : "";
 
@@ -123,7 +124,7 @@ public static class MemberMetrics
         metrics.AuthRevision.Set(member.Machine.Auth.View.Revision);
     }
 
-    /// <summary>Slices of a compaction, on the applier's thread.</summary>
+    /// <summary>Records the slices of a compaction. Runs on the applier thread.</summary>
     private sealed class CompactionMetrics(MvccMetrics metrics)
     {
         private TimeSpan _total;

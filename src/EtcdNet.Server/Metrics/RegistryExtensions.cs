@@ -2,13 +2,15 @@ using Prometheus;
 
 namespace EtcdNet.Server.Metrics;
 
-/// <summary>How a member uses prometheus-net: a registry of its own, so that several members can live in one process.</summary>
+/// <summary>
+/// Helpers for prometheus-net. Each member has its own registry, so that several members can run in one process.
+/// </summary>
 public static class RegistryExtensions
 {
-    // Without a provider. The default one looks for a span at every count, and what is served has no place for it.
+    // Disables exemplars. The default provider looks up a span on every increment, and the output format has none.
     private static readonly ExemplarBehavior s_noExemplars = new();
 
-    /// <summary>Defines metrics in <paramref name="registry"/>.</summary>
+    /// <summary>Returns a factory that creates metrics in <paramref name="registry"/>.</summary>
     public static IMetricFactory Factory(this CollectorRegistry registry)
     {
         MetricFactory factory = Prometheus.Metrics.WithCustomRegistry(registry);
@@ -16,14 +18,16 @@ public static class RegistryExtensions
         return factory;
     }
 
-    /// <summary>A gauge whose value is asked for at each scrape, and never between.</summary>
+    /// <summary>Creates a gauge whose value is read only at scrape time.</summary>
     public static void GaugeFrom(this CollectorRegistry registry, string name, string help, Func<double> read)
     {
         Gauge gauge = registry.Factory().CreateGauge(name, help);
         registry.AddBeforeCollectCallback(() => gauge.Set(read()));
     }
 
-    /// <summary>The same for a counter. It stays where it is if the source falls.</summary>
+    /// <summary>
+    /// Creates a counter whose value is read only at scrape time. It keeps its value if the source decreases.
+    /// </summary>
     public static void CounterFrom(this CollectorRegistry registry, string name, string help, Func<double> read)
     {
         Counter counter = registry.Factory().CreateCounter(name, help);
@@ -34,7 +38,8 @@ public static class RegistryExtensions
     public static void Observe(this IHistogram histogram, TimeSpan duration) => histogram.Observe(duration.TotalSeconds);
 
     /// <summary>
-    /// Shows a fact as the one label of a gauge: 1 for the present one, no series for a former one, none at all while it is empty.
+    /// Sets the only label of an info gauge: the series for this value becomes 1, and other series are removed. An
+    /// empty value removes all series.
     /// </summary>
     public static void Tell(this Gauge gauge, string fact)
     {

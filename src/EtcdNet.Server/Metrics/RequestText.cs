@@ -6,15 +6,15 @@ using Google.Protobuf;
 namespace EtcdNet.Server.Metrics;
 
 /// <summary>
-/// Requests as etcd shows them in its log: what was asked, and of values only their size, since they may be secrets. Bounded, and
-/// nothing in it can begin a line of its own.
+/// Formats requests as etcd logs them. Values may be secret, so only their size is shown. The output is bounded and
+/// contains no line breaks.
 /// </summary>
 public static class RequestText
 {
     private const int KeyBytesMax = 256;
     private const int PartsMax = 16;
 
-    /// <summary>etcd's name of the kind, a label of its metrics.</summary>
+    /// <summary>Returns etcd's name for the request type, which is used as a metric label.</summary>
     public static string Operation(InternalRaftRequest request) => request switch
     {
         { Put: not null } => "Put",
@@ -55,7 +55,7 @@ public static class RequestText
         _ => "unknown",
     };
 
-    /// <summary>A request of the log: <c>header:&lt;ID:1 &gt; put:&lt;key:"a" value_size:1 &gt;</c>.</summary>
+    /// <summary>Formats a Raft request: <c>header:&lt;ID:1 &gt; put:&lt;key:"a" value_size:1 &gt;</c>.</summary>
     public static string Of(InternalRaftRequest request)
     {
         string body = request switch
@@ -67,13 +67,13 @@ public static class RequestText
             { Compaction: { } compaction } => $"compaction:<revision:{compaction.Revision} >",
             { LeaseGrant: { } grant } => $"lease_grant:<ttl:{grant.TTL}-second id:{grant.ID:x16}>",
             { LeaseRevoke: { } revoke } => $"lease_revoke:<id:{revoke.ID:x16}>",
-            // Users and passwords are nobody's business.
+            // Never log user names or passwords.
             _ => $"{Operation(request)}:<size:{request.CalculateSize()} >",
         };
         return request.Header is { ID: not 0 } header ? $"header:<ID:{header.ID} > {body}" : body;
     }
 
-    /// <summary>A read: <c>key:"a" range_end:"b" limit:1</c>.</summary>
+    /// <summary>Formats a range request: <c>key:"a" range_end:"b" limit:1</c>.</summary>
     public static string Of(RangeRequest request)
     {
         var text = new StringBuilder($"key:{Quote(request.Key)}");
@@ -90,7 +90,7 @@ public static class RequestText
         return text.ToString();
     }
 
-    /// <summary>A write of one key.</summary>
+    /// <summary>Formats a put request.</summary>
     public static string Of(PutRequest request)
     {
         var text = new StringBuilder($"key:{Quote(request.Key)} value_size:{request.Value.Length}");
@@ -98,11 +98,11 @@ public static class RequestText
         return text.ToString();
     }
 
-    /// <summary>A deletion.</summary>
+    /// <summary>Formats a delete request.</summary>
     public static string Of(DeleteRangeRequest request) =>
         request.RangeEnd.IsEmpty ? $"key:{Quote(request.Key)}" : $"key:{Quote(request.Key)} range_end:{Quote(request.RangeEnd)}";
 
-    /// <summary>A transaction; the operations inside of it up to a number.</summary>
+    /// <summary>Formats a transaction, with a limited number of comparisons and operations.</summary>
     public static string Of(TxnRequest request)
     {
         var text = new StringBuilder("compare:<");
@@ -151,7 +151,7 @@ public static class RequestText
             text.Append(CultureInfo.InvariantCulture, $" {name}:{value}");
     }
 
-    /// <summary>A key: readable characters as they are, other bytes in octal; cut when it is long.</summary>
+    /// <summary>Formats a key. Unprintable bytes are escaped in octal, and long keys are truncated.</summary>
     public static string Key(ByteString key) => Quote(key)[1..^1];
 
     private static string Quote(ByteString bytes)

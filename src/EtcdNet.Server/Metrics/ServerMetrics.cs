@@ -4,12 +4,13 @@ using Prometheus;
 namespace EtcdNet.Server.Metrics;
 
 /// <summary>
-/// etcd's metrics that the server itself counts, with zeros from the start. Counters and histograms are called where the
-/// thing happens; what somebody knows anyway is best read before each scrape (<see cref="MemberMetrics"/>), which costs nothing between.
+/// The etcd metrics that the server maintains, all exported from startup. Counters and histograms are updated where the
+/// event occurs. Values that a component already tracks are instead read at scrape time (<see cref="MemberMetrics"/>),
+/// which adds no cost to requests.
 /// </summary>
 public sealed class ServerMetrics(IMetricFactory factory)
 {
-    /// <summary>Most values of client-api-version that get a series; clients choose that text.</summary>
+    /// <summary>Limits the number of series, because clients control the client-api-version label.</summary>
     private const int ClientVersionsMax = 64;
 
     private const int ClientVersionLengthMax = 32;
@@ -29,7 +30,7 @@ public sealed class ServerMetrics(IMetricFactory factory)
     /// <summary>Keys, revisions, watches, compaction.</summary>
     public MvccMetrics Mvcc { get; } = new(factory);
 
-    /// <summary>Backups that the member makes of its own accord.</summary>
+    /// <summary>Scheduled backups.</summary>
     public BackupMetrics Backups { get; } = new(factory);
 
     /// <summary>The memory quota.</summary>
@@ -39,18 +40,18 @@ public sealed class ServerMetrics(IMetricFactory factory)
     public LeaseMetrics Lease { get; } = new(factory);
 
     /// <summary>
-    /// Counts one request (<c>unary</c> or <c>stream</c>) of a client that calls itself
-    /// <paramref name="clientApiVersion"/>. Texts beyond the limit count as <c>unknown</c>.
+    /// Counts a unary or streaming request under the label <paramref name="clientApiVersion"/>. Versions that exceed
+    /// the limits count as <c>unknown</c>.
     /// </summary>
     public void CountClientRequest(string clientApiVersion, bool stream)
     {
-        // Nearly all clients of a cluster have one version, so the last one seen spares the dictionary.
+        // Most clients use the same version, so caching the last one avoids a dictionary lookup.
         var last = lastClient;
         if (last is null || last.Version != clientApiVersion) lastClient = last = FindClient(clientApiVersion);
         (stream ? last.Stream : last.Unary).Inc();
     }
 
-    /// <summary>Notes the result of one health check of <c>livez</c> or <c>readyz</c>.</summary>
+    /// <summary>Records the result of one <c>livez</c> or <c>readyz</c> check.</summary>
     public void ObserveHealthCheck(string type, string name, bool success)
     {
         Health.HealthCheck.WithLabels(name, type).Set(success ? 1 : 0);

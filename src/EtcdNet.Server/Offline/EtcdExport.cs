@@ -9,17 +9,17 @@ using EtcdNet.Storage.WriteAhead;
 namespace EtcdNet.Server.Offline;
 
 /// <summary>
-/// Makes a data directory for etcd 3.5 or later out of that of a stopped member. It goes on as the same member of the same cluster: with its
-/// ids, its term and vote, and every entry that it has stored.
+/// Converts the data of a stopped member to a data directory for etcd 3.5 or later. etcd continues as the same member
+/// of the same cluster, with the same IDs, term, vote and log entries.
 /// </summary>
 public static class EtcdExport
 {
-    /// <summary>Makes it.</summary>
-    /// <param name="dataDirectory">The member's.</param>
-    /// <param name="logDirectory">Its log directory (<c>--wal-dir</c>); null: in the data directory.</param>
-    /// <param name="target">The new directory, which does not exist or is empty.</param>
-    /// <returns>What is in it.</returns>
-    /// <exception cref="DataDirectoryException">It cannot be done; no directory was made.</exception>
+    /// <summary>Runs the export.</summary>
+    /// <param name="dataDirectory">The member's data directory.</param>
+    /// <param name="logDirectory">The value of <c>--wal-dir</c>, or null if the WAL is in the data directory.</param>
+    /// <param name="target">The new directory, which must be missing or empty.</param>
+    /// <returns>A summary of the exported member.</returns>
+    /// <exception cref="DataDirectoryException">The export failed, and no directory was created.</exception>
     public static ExportedMember Run(string dataDirectory, string? logDirectory, string target)
     {
         string source = Path.TrimEndingDirectorySeparator(Path.GetFullPath(dataDirectory));
@@ -42,8 +42,8 @@ public static class EtcdExport
     }
 
     /// <summary>
-    /// The entries that the state contains are given to etcd as well, as far as they are there: other members may lag behind, and would otherwise
-    /// need the whole state. They must not tell of members, whom etcd up to 3.5 would take from them once more.
+    /// Builds etcd's WAL. It includes available entries that are already applied, so that lagging members do not need a
+    /// snapshot. It starts after the last applied membership entry, because etcd 3.5 would apply that entry again.
     /// </summary>
     private static EtcdLog LogOf(StoppedMember member, PinnedState state)
     {
@@ -52,7 +52,7 @@ public static class EtcdExport
         int first = entries.Count;
         while (first > 0 && (entries[first - 1].Index > begin.Index || !MembershipEntries.Contains(entries[first - 1].Type, entries[first - 1].Data.Span)))
             first--;
-        // The entry before the first one gives the term.
+        // The entry before the first exported one supplies the snapshot's term.
         if (first == 0 && entries.Count > 0 && entries[0].Index <= begin.Index)
             first++;
         if (first > 0 && entries[first - 1].Index < begin.Index)
@@ -62,10 +62,10 @@ public static class EtcdExport
     }
 }
 
-/// <summary>A member that etcd can go on with.</summary>
-/// <param name="MemberId">Its id.</param>
-/// <param name="ClusterId">Id of its cluster.</param>
-/// <param name="Revision">Newest revision that is known to be committed.</param>
-/// <param name="ClusterVersion">Version of the cluster; empty when none was agreed on.</param>
-/// <param name="Members">How many members the cluster has.</param>
+/// <summary>A summary of an exported member.</summary>
+/// <param name="MemberId">The member ID.</param>
+/// <param name="ClusterId">The cluster ID.</param>
+/// <param name="Revision">The latest revision that is known to be committed.</param>
+/// <param name="ClusterVersion">The cluster version, or empty if none was agreed on.</param>
+/// <param name="Members">The number of members in the cluster.</param>
 public sealed record ExportedMember(ulong MemberId, ulong ClusterId, long Revision, string ClusterVersion, int Members);

@@ -6,7 +6,9 @@ using Serilog;
 
 namespace EtcdNet.Server.Offline;
 
-/// <summary>A stopped member whose cluster has lost its majority for good: what it has, and how it becomes a cluster of its own.</summary>
+/// <summary>
+/// Inspects a stopped member whose cluster has permanently lost quorum, and turns it into a single-member cluster.
+/// </summary>
 public sealed class LostMajority : IDisposable
 {
     private readonly StoppedMember _member;
@@ -15,38 +17,38 @@ public sealed class LostMajority : IDisposable
     {
         _member = member;
         Unconfirmed = member.Files.Wal.LastIndex - Math.Min(member.Committed, member.Files.Wal.LastIndex);
-        // What was not known to be committed may have been acknowledged, and is kept.
+        // Keep entries that are not known to be committed, because they may have been acknowledged.
         member.ApplyUpTo(member.Files.Wal.LastIndex);
     }
 
-    /// <summary>Id of the member.</summary>
+    /// <summary>The member ID.</summary>
     public ulong MemberId => _member.Id;
 
-    /// <summary>Id of its cluster.</summary>
+    /// <summary>The cluster ID.</summary>
     public ulong ClusterId => _member.Files.Wal.Metadata.ClusterId;
 
-    /// <summary>All members that it knows of.</summary>
+    /// <summary>The cluster's members according to this member's log.</summary>
     public IReadOnlyList<Member> Members => _member.Machine.Members.Members;
 
-    /// <summary>The last entry of its log.</summary>
+    /// <summary>The last entry in the WAL.</summary>
     public EntryId LastEntry => new(_member.Machine.ConsistentTerm, _member.Machine.ConsistentIndex);
 
-    /// <summary>Entries at the end of its log of which it does not know whether the majority had them.</summary>
+    /// <summary>The number of entries at the end of the WAL that are not known to be committed.</summary>
     public ulong Unconfirmed { get; }
 
-    /// <summary>Its newest revision.</summary>
+    /// <summary>The latest revision.</summary>
     public long Revision => _member.Machine.Store.CurrentRevision;
 
-    /// <summary>Keys there are.</summary>
+    /// <summary>The number of live keys.</summary>
     public long Keys => _member.Machine.Store.LiveKeys;
 
-    /// <summary>Nobody else votes: there is nothing to be recovered.</summary>
+    /// <summary>Whether this is already the only member, so that no recovery is needed.</summary>
     public bool IsAlone => _member.Configuration is { Learners.Count: 0, VotersOutgoing.Count: 0, Voters: [var only] } && only == MemberId;
 
-    /// <summary>Reads the member's data, and keeps it locked.</summary>
+    /// <summary>Opens and locks the member's data.</summary>
     /// <param name="dataDirectory">The value of --data-dir.</param>
-    /// <param name="logDirectory">The value of --wal-dir; null: the log is in the data directory.</param>
-    /// <exception cref="DataDirectoryException">There is no member, it runs, or its data is damaged.</exception>
+    /// <param name="logDirectory">The value of --wal-dir, or null if the WAL is in the data directory.</param>
+    /// <exception cref="DataDirectoryException">The member is missing or running, or its data is corrupt.</exception>
     public static LostMajority Open(string dataDirectory, string? logDirectory)
     {
         StoppedMember member = StoppedMember.Open(dataDirectory, logDirectory, FileDisk.Create());
@@ -61,8 +63,12 @@ public sealed class LostMajority : IDisposable
         }
     }
 
-    /// <summary>Removes all others from its cluster, in one write: the next start is one of a cluster of one.</summary>
-    /// <exception cref="DataDirectoryException">This member is none any more, or a change of several members is under way.</exception>
+    /// <summary>
+    /// Removes all other members in one write, so that this member restarts as a single-member cluster.
+    /// </summary>
+    /// <exception cref="DataDirectoryException">
+    /// This member was removed, or a joint configuration change is in progress.
+    /// </exception>
     public void MakeAlone(ILogger log)
     {
         MemberOptions options = StoppedMember.OptionsOf(_member.Files.Directory.Root, null) with { PeerUrls = _member.Machine.Members.Find(MemberId)?.PeerUrls ?? [] };

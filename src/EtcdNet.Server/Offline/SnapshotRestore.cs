@@ -16,17 +16,17 @@ using Google.Protobuf;
 namespace EtcdNet.Server.Offline;
 
 /// <summary>
-/// Makes the data directory of a member of a new cluster out of a snapshot, as <c>etcdutl snapshot restore</c> does: the same ids, the same
-/// keys with their past, leases, users and alarms. Each member of the cluster needs one, made of the same file.
+/// Creates a data directory for a member of a new cluster from a snapshot. It produces the same IDs, keys, history,
+/// leases, users and alarms as <c>etcdutl snapshot restore</c>. Every member must be restored from the same file.
 /// </summary>
 public static class SnapshotRestore
 {
-    // As every founder begins.
+    // Every bootstrapped member starts in this term.
     private const ulong FoundingTerm = 1;
 
-    /// <summary>Makes it.</summary>
-    /// <exception cref="DataDirectoryException">There is something in its place, or no room.</exception>
-    /// <exception cref="InvalidDataException">The snapshot is damaged, or none.</exception>
+    /// <summary>Runs the restore.</summary>
+    /// <exception cref="DataDirectoryException">The target is not empty, or disk space is insufficient.</exception>
+    /// <exception cref="InvalidDataException">The file is corrupt or is not a snapshot.</exception>
     /// <exception cref="IOException">The file cannot be read, or the disk fails.</exception>
     public static RestoredMember Run(RestorePlan plan)
     {
@@ -62,7 +62,7 @@ public static class SnapshotRestore
         return directory;
     }
 
-    /// <summary>etcd's tool has all members vote for the first one.</summary>
+    /// <summary>Writes the member's files. As with etcdutl, every member votes for the first member.</summary>
     private static StateImage Make(NewDataDirectory made, MemberFilesOptions files, WalMetadata identity, MemberFilesMaker.StateSource source, ulong vote)
     {
         try
@@ -93,8 +93,9 @@ public static class SnapshotRestore
         Found(state.Small, members);
         if (plan.BumpRevision > 0)
         {
-            // A pair without a key, which nobody can ask for, moves the revision on; everything before it counts as compacted.
-            const long BumpedRevisionMax = (1L << 50) - (1L << 40); // The store's limit, less room for new writes.
+            // A record with an empty key, which clients cannot read, advances the revision. Earlier revisions count as
+            // compacted.
+            const long BumpedRevisionMax = (1L << 50) - (1L << 40); // The store's limit, less headroom for new writes.
             if (plan.BumpRevision > BumpedRevisionMax - newest)
             {
                 throw new InvalidDataException(
@@ -107,7 +108,7 @@ public static class SnapshotRestore
         return state.ToImage(newest, last.Index, last.Term);
     }
 
-    /// <summary>Replaces all that is about members and their agreements.</summary>
+    /// <summary>Replaces the membership, and resets the cluster version and the downgrade state.</summary>
     private static void Found(SmallState state, Member[] members)
     {
         state.Members.Clear();
@@ -122,40 +123,40 @@ public static class SnapshotRestore
         new() { Id = MemberIds.OfMember(peerUrls, token), Name = name, PeerUrls = peerUrls };
 }
 
-/// <summary>What to restore, and for whom.</summary>
+/// <summary>The settings of a snapshot restore.</summary>
 public sealed record RestorePlan
 {
     /// <summary>The snapshot or a copied database, in any form that <see cref="SnapshotInput"/> accepts.</summary>
     public required string File { get; init; }
 
-    /// <summary>Where to; it does not exist, or is empty.</summary>
+    /// <summary>The data directory to create. It must be missing or empty.</summary>
     public required string DataDirectory { get; init; }
 
-    /// <summary>Log directory of its own, which does not exist; null: in the data directory.</summary>
+    /// <summary>A separate WAL directory, which must not exist. Null puts the WAL in the data directory.</summary>
     public string? LogDirectory { get; init; }
 
-    /// <summary>Name of the member; one of <see cref="Cluster"/>.</summary>
+    /// <summary>The member name, which must be in <see cref="Cluster"/>.</summary>
     public required string Name { get; init; }
 
-    /// <summary>Peer URLs of each member by its name.</summary>
+    /// <summary>The peer URLs of each member, by name.</summary>
     public required IReadOnlyDictionary<string, IReadOnlyList<string>> Cluster { get; init; }
 
-    /// <summary>Part of the ids.</summary>
+    /// <summary>The cluster token, from which member and cluster IDs are derived.</summary>
     public required string ClusterToken { get; init; }
 
     /// <summary>Accept a file without a checksum, or with a wrong one.</summary>
     public bool SkipHashCheck { get; init; }
 
-    /// <summary>The revision to go on to, with the log that was copied beside the backup; 0: that of the file.</summary>
+    /// <summary>
+    /// The revision to reach by replaying the archived log in the backup's directory. 0 restores only the file.
+    /// </summary>
     public long ToRevision { get; init; }
 
-    /// <summary>By how much the newest revision is raised; what was before then counts as compacted. 0 for neither.</summary>
+    /// <summary>
+    /// The amount to add to the latest revision. All earlier revisions then count as compacted. 0 disables both.
+    /// </summary>
     public long BumpRevision { get; init; }
 }
 
-/// <summary>A member that can be started.</summary>
-/// <param name="MemberId">Its id.</param>
-/// <param name="ClusterId">Id of its cluster.</param>
-/// <param name="Revision">Its newest revision.</param>
-/// <param name="Records">How many versions of keys it has.</param>
+/// <summary>A summary of a restored member: its IDs, its latest revision and its number of key versions.</summary>
 public sealed record RestoredMember(ulong MemberId, ulong ClusterId, long Revision, long Records);

@@ -9,39 +9,39 @@ using EtcdNet.Storage.Faster;
 namespace EtcdNet.Server.Offline;
 
 /// <summary>
-/// The data of a member that does not run, opened and locked as a start does it. Its entries can be applied to see what is in them; nothing of
-/// that is kept, so that the next start finds everything as the last one left it.
+/// The data of a stopped member, opened and locked as at startup. Entries can be applied for inspection. The results
+/// are not persisted, so the member's next startup is unaffected.
 /// </summary>
 internal sealed class StoppedMember : IDisposable
 {
     private StoppedMember(MemberFiles files, StateMachine.StateMachine machine) =>
         (Files, Machine, Configuration) = (files, machine, ConfStateCodec.Decode(machine.ConfState));
 
-    /// <summary>Its files.</summary>
+    /// <summary>The member's open files.</summary>
     public MemberFiles Files { get; }
 
-    /// <summary>Its state, at the newest checkpoint or behind it.</summary>
+    /// <summary>The state at the latest checkpoint, plus any entries applied since.</summary>
     public StateMachine.StateMachine Machine { get; }
 
-    /// <summary>Who votes there.</summary>
+    /// <summary>The Raft configuration of that state.</summary>
     public ConfState Configuration { get; private set; }
 
-    /// <summary>Id of the member.</summary>
+    /// <summary>The member ID.</summary>
     public ulong Id => Files.Wal.Metadata.MemberId;
 
     /// <summary>
-    /// The last entry that is known to be committed: a member that votes alone needs nobody's consent to what it has stored, and the log of others
-    /// may say less than they knew.
+    /// The last index that is known to be committed. A single voter has committed every entry that it stored. For other
+    /// members, the commit index in the WAL may be stale.
     /// </summary>
     public ulong Committed => Configuration is { VotersOutgoing.Count: 0, Voters: [var only] } && only == Id
         ? Files.Wal.LastIndex
         : Math.Max(Files.Wal.HardState.Commit, Machine.ConsistentIndex);
 
-    /// <summary>Opens it.</summary>
+    /// <summary>Opens and locks the member's data.</summary>
     /// <param name="dataDirectory">The value of --data-dir.</param>
-    /// <param name="logDirectory">The value of --wal-dir; null: the log is in the data directory.</param>
-    /// <param name="disk">Where they are.</param>
-    /// <exception cref="DataDirectoryException">There is no member, it runs, or its data is damaged.</exception>
+    /// <param name="logDirectory">The value of --wal-dir, or null if the WAL is in the data directory.</param>
+    /// <param name="disk">The disk that holds both directories.</param>
+    /// <exception cref="DataDirectoryException">The member is missing or running, or its data is corrupt.</exception>
     public static StoppedMember Open(string dataDirectory, string? logDirectory, IDisk disk)
     {
         if (!DataDirectory.HasMember(disk, dataDirectory))
@@ -67,12 +67,17 @@ internal sealed class StoppedMember : IDisposable
         }
     }
 
-    /// <summary>Settings of a member that nobody connects to. Whoever proposed a learner has counted those there were, by a limit that is not known here.</summary>
+    /// <summary>
+    /// Returns options for offline use. The learner limit is disabled, because the proposing member has already
+    /// enforced its own limit, which is unknown here.
+    /// </summary>
     public static MemberOptions OptionsOf(string dataDirectory, string? logDirectory) =>
         new() { Name = "", DataDirectory = dataDirectory, LogDirectory = logDirectory, PeerUrls = [], ClientUrls = [], MaxLearners = int.MaxValue };
 
-    /// <summary>Applies its log up to an entry.</summary>
-    /// <exception cref="DataDirectoryException">That cannot be done, or the member does not belong to its cluster there.</exception>
+    /// <summary>Applies the WAL up to an index.</summary>
+    /// <exception cref="DataDirectoryException">
+    /// An entry cannot be applied, or the member is not part of the cluster at that index.
+    /// </exception>
     public void ApplyUpTo(ulong index)
     {
         try

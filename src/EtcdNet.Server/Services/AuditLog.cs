@@ -7,8 +7,8 @@ using Serilog;
 namespace EtcdNet.Server.Services;
 
 /// <summary>
-/// One line for each change of users, roles, members and alarms that a client has made: what, whom it concerns, who did it and from where. The member that
-/// the client has asked writes it.
+/// Logs each change that a client makes to users, roles, members or alarms, with its subject, user and client address.
+/// The member that received the request writes the line.
 /// </summary>
 internal sealed class AuditLog(ILogger log)
 {
@@ -17,14 +17,14 @@ internal sealed class AuditLog(ILogger log)
 
     private readonly ILogger _log = log.ForContext<AuditLog>();
 
-    /// <summary>Notes a request that was applied; nothing for one that changes nothing.</summary>
+    /// <summary>Logs an applied request if it is an audited change.</summary>
     public void Note(InternalRaftRequest request, CallContext call)
     {
         if (SubjectOf(request) is { } subject)
             Note(RequestText.Operation(request), subject, request.Header?.Username ?? "", call);
     }
 
-    /// <summary>Waits for a change, and notes it when it ends without anybody knowing whether it happened.</summary>
+    /// <summary>Awaits a change, and logs it if it fails with an unknown outcome.</summary>
     public async ValueTask<T> WatchAsync<T>(ValueTask<T> change, InternalRaftRequest request, CallContext call)
     {
         try
@@ -38,7 +38,7 @@ internal sealed class AuditLog(ILogger log)
         }
     }
 
-    /// <summary>As above, for a change of a member.</summary>
+    /// <summary>Awaits a membership change, and logs it if it fails with an unknown outcome.</summary>
     public async ValueTask WatchAsync(ValueTask change, string name, string subject, Caller caller, CallContext call)
     {
         try
@@ -52,20 +52,20 @@ internal sealed class AuditLog(ILogger log)
         }
     }
 
-    /// <summary>Notes a change of a member.</summary>
+    /// <summary>Logs a membership change.</summary>
     public void Note(string change, string subject, Caller caller, CallContext call) => Note(change, subject, caller.Name, call);
 
-    /// <param name="change">Name of the RPC.</param>
+    /// <param name="change">The RPC name.</param>
     /// <param name="subject">What was changed.</param>
-    /// <param name="user">Who did it; empty while nobody needs a name.</param>
-    /// <param name="call">Its call.</param>
+    /// <param name="user">The user name; empty while authentication is disabled.</param>
+    /// <param name="call">The client's call.</param>
     private void Note(string change, string subject, string user, CallContext call) =>
         _log.ForContext("change", change).ForContext("subject", subject).ForContext("user", user).ForContext("remote", call.Remote).Information("audit");
 
     private void NoteUncertain(string change, string subject, string user, CallContext call) =>
         new AuditLog(_log.ForContext("outcome", "unknown")).Note(change, subject, user, call);
 
-    // Clients that leave, and time that runs out, do not take back what was proposed.
+    // A proposal may still be applied after a cancellation or a timeout.
     private static bool IsUncertain(Exception error) =>
         error is OperationCanceledException || (error is EtcdException refused && s_uncertain.Contains(refused.Message));
 

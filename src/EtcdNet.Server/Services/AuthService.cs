@@ -11,7 +11,10 @@ using Serilog;
 
 namespace EtcdNet.Server.Services;
 
-/// <summary>etcdserverpb.Auth: users, roles, permissions and tokens. Everything goes through the log, reads too.</summary>
+/// <summary>
+/// Implements etcdserverpb.Auth: users, roles, permissions and tokens. All requests, including reads, go through the
+/// Raft log.
+/// </summary>
 public sealed class AuthService
 {
     private const int LoggedNameMax = 128;
@@ -41,20 +44,20 @@ public sealed class AuthService
         _log = log.ForContext<AuthService>();
     }
 
-    /// <summary>From now on requests need a user.</summary>
+    /// <summary>Enables authentication.</summary>
     /// <exception cref="EtcdException">RootUserNotExist, RootRoleNotExist.</exception>
     public ValueTask<AuthEnableResponse> AuthEnableAsync(AuthEnableRequest request, CallContext call) =>
         AskAsync<AuthEnableResponse>(new InternalRaftRequest { AuthEnable = request }, call, static answer => answer.Header);
 
-    /// <summary>Requests need no user any more; all tokens end.</summary>
+    /// <summary>Disables authentication and invalidates all tokens.</summary>
     public ValueTask<AuthDisableResponse> AuthDisableAsync(AuthDisableRequest request, CallContext call) =>
         AskAsync<AuthDisableResponse>(new InternalRaftRequest { AuthDisable = request }, call, static answer => answer.Header);
 
-    /// <summary>Whether requests need a user, and the revision of the auth store.</summary>
+    /// <summary>Returns whether authentication is enabled, and the auth revision.</summary>
     public ValueTask<AuthStatusResponse> AuthStatusAsync(AuthStatusRequest request, CallContext call) =>
         AskAsync<AuthStatusResponse>(new InternalRaftRequest { AuthStatus = request }, call, static answer => answer.Header);
 
-    /// <summary>A token for a name and its password.</summary>
+    /// <summary>Verifies a user's password and issues a token.</summary>
     /// <exception cref="EtcdException">
     /// AuthNotEnabled, AuthFailed; Unknown for a user that has no password; Unavailable for every temporary failure.
     /// </exception>
@@ -69,7 +72,7 @@ public sealed class AuthService
     /// <exception cref="EtcdException">UserEmpty, UserAlreadyExist; InvalidArgument for a name that is too long.</exception>
     public async ValueTask<AuthUserAddResponse> UserAddAsync(AuthUserAddRequest request, CallContext call)
     {
-        await _guard.RequireAdminAsync(call).ConfigureAwait(false); // before a hash is made for anybody
+        await _guard.RequireAdminAsync(call).ConfigureAwait(false); // before the expensive hash
         RequestChecks.CheckName("user", request.Name);
         var add = new AuthUserAddRequest { Name = request.Name, Options = request.Options, HashedPassword = request.HashedPassword };
         if (request.Options is not { NoPassword: true })
@@ -77,26 +80,26 @@ public sealed class AuthService
         return await AskAsync<AuthUserAddResponse>(new InternalRaftRequest { AuthUserAdd = add }, call, static answer => answer.Header).ConfigureAwait(false);
     }
 
-    /// <summary>The roles of a user.</summary>
+    /// <summary>Returns the roles of a user.</summary>
     /// <exception cref="EtcdException">UserNotFound.</exception>
     public async ValueTask<AuthUserGetResponse> UserGetAsync(AuthUserGetRequest request, CallContext call)
     {
-        // Everybody may look at themselves, nobody too; but there is no such user.
+        // Callers may always read their own user. For an anonymous caller, that user does not exist.
         if (request.Name.Length == 0 && (await _guard.IdentifyAsync(call).ConfigureAwait(false)).IsNobody)
             throw EtcdError.UserNotFound.ToException();
         return await AskAsync<AuthUserGetResponse>(new InternalRaftRequest { AuthUserGet = request }, call, static answer => answer.Header).ConfigureAwait(false);
     }
 
-    /// <summary>All users.</summary>
+    /// <summary>Lists all users.</summary>
     public ValueTask<AuthUserListResponse> UserListAsync(AuthUserListRequest request, CallContext call) =>
         AskAsync<AuthUserListResponse>(new InternalRaftRequest { AuthUserList = request }, call, static answer => answer.Header);
 
-    /// <summary>Deletes a user; its tokens end.</summary>
+    /// <summary>Deletes a user and invalidates its tokens.</summary>
     /// <exception cref="EtcdException">UserNotFound, InvalidAuthMgmt.</exception>
     public ValueTask<AuthUserDeleteResponse> UserDeleteAsync(AuthUserDeleteRequest request, CallContext call) =>
         AskAsync<AuthUserDeleteResponse>(new InternalRaftRequest { AuthUserDelete = request }, call, static answer => answer.Header);
 
-    /// <summary>Gives a user another password; its tokens end.</summary>
+    /// <summary>Changes a user's password and invalidates its tokens.</summary>
     /// <exception cref="EtcdException">UserNotFound.</exception>
     public async ValueTask<AuthUserChangePasswordResponse> UserChangePasswordAsync(AuthUserChangePasswordRequest request, CallContext call)
     {
@@ -110,12 +113,12 @@ public sealed class AuthService
             new InternalRaftRequest { AuthUserChangePassword = change }, call, static answer => answer.Header).ConfigureAwait(false);
     }
 
-    /// <summary>Gives a user a role.</summary>
+    /// <summary>Grants a role to a user.</summary>
     /// <exception cref="EtcdException">UserNotFound, RoleNotFound.</exception>
     public ValueTask<AuthUserGrantRoleResponse> UserGrantRoleAsync(AuthUserGrantRoleRequest request, CallContext call) =>
         AskAsync<AuthUserGrantRoleResponse>(new InternalRaftRequest { AuthUserGrantRole = request }, call, static answer => answer.Header);
 
-    /// <summary>Takes a role from a user.</summary>
+    /// <summary>Revokes a role from a user.</summary>
     /// <exception cref="EtcdException">UserNotFound, RoleNotGranted, InvalidAuthMgmt.</exception>
     public ValueTask<AuthUserRevokeRoleResponse> UserRevokeRoleAsync(AuthUserRevokeRoleRequest request, CallContext call) =>
         AskAsync<AuthUserRevokeRoleResponse>(new InternalRaftRequest { AuthUserRevokeRole = request }, call, static answer => answer.Header);
@@ -128,16 +131,16 @@ public sealed class AuthService
         return AskAsync<AuthRoleAddResponse>(new InternalRaftRequest { AuthRoleAdd = request }, call, static answer => answer.Header);
     }
 
-    /// <summary>The permissions of a role.</summary>
+    /// <summary>Returns the permissions of a role.</summary>
     /// <exception cref="EtcdException">RoleNotFound.</exception>
     public ValueTask<AuthRoleGetResponse> RoleGetAsync(AuthRoleGetRequest request, CallContext call) =>
         AskAsync<AuthRoleGetResponse>(new InternalRaftRequest { AuthRoleGet = request }, call, static answer => answer.Header);
 
-    /// <summary>All roles.</summary>
+    /// <summary>Lists all roles.</summary>
     public ValueTask<AuthRoleListResponse> RoleListAsync(AuthRoleListRequest request, CallContext call) =>
         AskAsync<AuthRoleListResponse>(new InternalRaftRequest { AuthRoleList = request }, call, static answer => answer.Header);
 
-    /// <summary>Deletes a role and takes it from all users.</summary>
+    /// <summary>Deletes a role and revokes it from all users.</summary>
     /// <exception cref="EtcdException">RoleNotFound, InvalidAuthMgmt.</exception>
     public ValueTask<AuthRoleDeleteResponse> RoleDeleteAsync(AuthRoleDeleteRequest request, CallContext call) =>
         AskAsync<AuthRoleDeleteResponse>(new InternalRaftRequest { AuthRoleDelete = request }, call, static answer => answer.Header);
@@ -147,7 +150,7 @@ public sealed class AuthService
     public ValueTask<AuthRoleGrantPermissionResponse> RoleGrantPermissionAsync(AuthRoleGrantPermissionRequest request, CallContext call) =>
         AskAsync<AuthRoleGrantPermissionResponse>(new InternalRaftRequest { AuthRoleGrantPermission = request }, call, static answer => answer.Header);
 
-    /// <summary>Takes a permission from a role.</summary>
+    /// <summary>Revokes a permission from a role.</summary>
     /// <exception cref="EtcdException">RoleNotFound, PermissionNotGranted.</exception>
     public ValueTask<AuthRoleRevokePermissionResponse> RoleRevokePermissionAsync(AuthRoleRevokePermissionRequest request, CallContext call) =>
         AskAsync<AuthRoleRevokePermissionResponse>(new InternalRaftRequest { AuthRoleRevokePermission = request }, call, static answer => answer.Header);
@@ -158,12 +161,12 @@ public sealed class AuthService
         while (true)
         {
             ulong revision = await CheckPasswordAsync(request, call).ConfigureAwait(false);
-            // The password stays here: it is in no entry of the log.
+            // The password is never written to the Raft log.
             var proposal = new InternalAuthenticateRequest { Name = request.Name, SimpleToken = _tokens.NewPrefix() };
             var answer = (AuthenticateResponse)await _proposer
                 .ProposeAsync(new InternalRaftRequest { Authenticate = proposal }, call.Cancellation)
                 .ConfigureAwait(false);
-            // If anything has changed since the check, the password may have, too.
+            // If the auth state changed after the check, the password may have changed too.
             if (revision != _store.View.Revision)
                 continue;
             answer.Token = _tokens.Issue(request.Name, revision, answer.Token);
@@ -181,7 +184,7 @@ public sealed class AuthService
         return answer;
     }
 
-    // What is no hash is refused where it is applied.
+    // A malformed hash is rejected later, when the entry is applied.
     private void RefuseCostly(string hash)
     {
         byte[] bytes = new byte[Encoding.UTF8.GetMaxByteCount(hash.Length)];
@@ -189,7 +192,7 @@ public sealed class AuthService
             _passwords.RefuseCostly(bytes.AsSpan(0, length));
     }
 
-    /// <summary>The revision of the auth store at which the password was right.</summary>
+    /// <summary>Verifies the password and returns the auth revision at which it was valid.</summary>
     private async ValueTask<ulong> CheckPasswordAsync(AuthenticateRequest request, CallContext call)
     {
         AuthView auth = _store.View;

@@ -2,12 +2,11 @@ using System.Globalization;
 
 namespace EtcdNet.Server.Services;
 
-/// <summary>Sizes as people read them in etcd's log: <c>37 kB</c>, <c>1.2 GB</c>; powers of 1000.</summary>
+/// <summary>Formats sizes as etcd logs them, in powers of 1000: <c>37 kB</c>, <c>1.2 GB</c>.</summary>
 internal static class ByteSize
 {
     private static readonly string[] s_units = ["B", "kB", "MB", "GB", "TB", "PB", "EB"];
 
-    /// <summary>The text.</summary>
     public static string Text(long bytes)
     {
         double value = bytes;

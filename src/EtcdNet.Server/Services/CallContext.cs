@@ -3,12 +3,12 @@ using EtcdNet.Server.Consensus;
 namespace EtcdNet.Server.Services;
 
 /// <summary>
-/// What a service knows of the call it answers, whatever carried it (gRPC, JSON gateway, a test). A transport may
-/// override the members to find out only when asked.
+/// Describes a client call independently of its transport (gRPC, the JSON gateway or a test). A transport can override
+/// the properties to compute them lazily.
 /// </summary>
 public class CallContext : IProposalClient
 {
-    /// <summary>Cancelled when the client leaves, its deadline passes, or the server stops.</summary>
+    /// <summary>Cancelled when the client disconnects, the deadline passes, or the server stops.</summary>
     public virtual CancellationToken Cancellation { get; init; }
 
     /// <inheritdoc/>
@@ -24,30 +24,41 @@ public class CallContext : IProposalClient
     public virtual string? Token { get; init; }
 
     /// <summary>
-    /// Common name of the client's certificate, which was verified and stands for a user (<c>--client-cert-auth</c>); a token comes first. Null for
-    /// none, and for calls through a gateway, such as the JSON gateway. Empty for a certificate without a common name.
+    /// The common name of the verified client certificate, used as the user name if there is no token
+    /// (<c>--client-cert-auth</c>). Null without a certificate and for calls through a gateway, such as the JSON
+    /// gateway. Empty if the certificate has no common name.
     /// </summary>
     public virtual string? CertificateUser { get; init; }
 
-    /// <summary>The client wants an error rather than a wait when there is no leader (metadata <c>hasleader: true</c>).</summary>
+    /// <summary>
+    /// Whether the call should fail instead of waiting when there is no leader (metadata <c>hasleader: true</c>).
+    /// </summary>
     public virtual bool RequireLeader { get; init; }
 
     /// <summary>Metadata <c>client-api-version</c>; label of etcd_server_client_requests_total.</summary>
     public virtual string ClientApiVersion { get; init; } = "unknown";
 
-    /// <summary>The same caller, for what is done in its name when its call may have ended; no deadline and no cancellation.</summary>
+    /// <summary>
+    /// Returns a context with the same identity but no deadline or cancellation, for work that can outlive the call.
+    /// </summary>
     public CallContext Detach() => new() { Token = Token, CertificateUser = CertificateUser, RequireLeader = RequireLeader, ClientApiVersion = ClientApiVersion, Remote = Remote };
 
-    /// <summary>When the quorum had confirmed a read that had to wait for it, in <see cref="System.Diagnostics.Stopwatch"/> ticks; else 0.</summary>
+    /// <summary>
+    /// When a quorum confirmed the read, in <see cref="System.Diagnostics.Stopwatch"/> ticks. 0 if the read did not
+    /// wait.
+    /// </summary>
     public long ReadConfirmedAt { get; private set; }
 
-    /// <summary>Notes <see cref="ReadConfirmedAt"/>, for the log of slow requests.</summary>
+    /// <summary>Records <see cref="ReadConfirmedAt"/> for the slow-request log.</summary>
     public void ReadConfirmed() => ReadConfirmedAt = System.Diagnostics.Stopwatch.GetTimestamp();
 
-    /// <summary>When a write began to be applied, in <see cref="System.Diagnostics.Stopwatch"/> ticks; 0 before, and for calls that write nothing.</summary>
+    /// <summary>
+    /// When the applier started the write, in <see cref="System.Diagnostics.Stopwatch"/> ticks. 0 until then, and for
+    /// reads.
+    /// </summary>
     public long ApplyStartedAt { get; private set; }
 
-    /// <summary>How long that took.</summary>
+    /// <summary>How long the write took to apply.</summary>
     public TimeSpan ApplyTook { get; private set; }
 
     /// <inheritdoc/>
@@ -57,28 +68,34 @@ public class CallContext : IProposalClient
     public virtual string Remote { get; init; } = "";
 }
 
-/// <summary>Messages that a client streams in.</summary>
+/// <summary>The request messages of a streaming call.</summary>
 public interface IRequestStream<T>
     where T : class
 {
-    /// <summary>The next message, or null when the client has half-closed or left. When it left, the call's cancellation has fired.</summary>
+    /// <summary>
+    /// Reads the next message. Returns null if the client has half-closed or disconnected. After a disconnect, the
+    /// call's cancellation token is already cancelled.
+    /// </summary>
     ValueTask<T?> ReadAsync(CancellationToken cancellation);
 
-    /// <summary>The same. Messages that have already arrived behind it may be added to <paramref name="following"/>.</summary>
+    /// <summary>
+    /// Reads the next message, and may add later messages that have already arrived to <paramref name="following"/>.
+    /// </summary>
     ValueTask<T?> ReadAsync(Queue<T> following, CancellationToken cancellation) => ReadAsync(cancellation);
 }
 
 /// <summary>
-/// Messages streamed out to a client. One writer at a time. A write completes when the transport has taken the message;
-/// it waits while the client's flow-control window is closed, so a slow client costs its writer time and not memory.
+/// The response messages of a streaming call. Supports one writer at a time. A write completes when the transport has
+/// accepted the message. It waits while the flow-control window is closed, so a slow client causes backpressure instead
+/// of buffering.
 /// </summary>
 public interface IResponseStream<T>
     where T : class
 {
-    /// <summary>Writes one message and sends it on its way.</summary>
+    /// <summary>Writes and flushes one message.</summary>
     ValueTask WriteAsync(T message, CancellationToken cancellation);
 
-    /// <summary>Writes small messages, together where the transport can.</summary>
+    /// <summary>Writes several small messages, in one batch if the transport supports it.</summary>
     async ValueTask WriteAsync(IReadOnlyList<T> messages, CancellationToken cancellation)
     {
         foreach (T message in messages)

@@ -8,8 +8,8 @@ using EtcdNet.StateMachine.Cluster;
 namespace EtcdNet.Server.Services;
 
 /// <summary>
-/// etcdserverpb.Cluster: who the members are. Headers carry no revision, like etcd's. With authentication on, changes need a user with
-/// the role root, and the list any user.
+/// Implements etcdserverpb.Cluster. As in etcd, response headers carry no revision. With authentication enabled,
+/// changes require the root role, and listing members requires any user.
 /// </summary>
 public sealed class ClusterService
 {
@@ -31,7 +31,7 @@ public sealed class ClusterService
         _headers = headers;
     }
 
-    /// <summary>Adds a member that has yet to be started.</summary>
+    /// <summary>Adds a member that has not started yet.</summary>
     /// <exception cref="StateMachine.Errors.EtcdException">
     /// MemberBadURLs, MemberNotEnoughStarted, Unhealthy, PeerURLExist, TooManyLearners; or what proposals throw.
     /// </exception>
@@ -48,8 +48,10 @@ public sealed class ClusterService
         return response;
     }
 
-    /// <summary>Removes a member for ever; it stops when it hears of it.</summary>
-    /// <exception cref="StateMachine.Errors.EtcdException">MemberNotFound, MemberNotEnoughStarted, Unhealthy; or what proposals throw.</exception>
+    /// <summary>Removes a member permanently. The member stops when it learns of its removal.</summary>
+    /// <exception cref="StateMachine.Errors.EtcdException">
+    /// MemberNotFound, MemberNotEnoughStarted, Unhealthy; or what proposals throw.
+    /// </exception>
     public async ValueTask<MemberRemoveResponse> MemberRemoveAsync(MemberRemoveRequest request, CallContext call)
     {
         Caller caller = await _guard.RequireAdminAsync(call).ConfigureAwait(false);
@@ -74,8 +76,10 @@ public sealed class ClusterService
         return response;
     }
 
-    /// <summary>Makes a learner a voter.</summary>
-    /// <exception cref="StateMachine.Errors.EtcdException">MemberNotFound, MemberNotLearner, LearnerNotReady, MemberNotEnoughStarted; or what proposals throw.</exception>
+    /// <summary>Promotes a learner to a voter.</summary>
+    /// <exception cref="StateMachine.Errors.EtcdException">
+    /// MemberNotFound, MemberNotLearner, LearnerNotReady, MemberNotEnoughStarted; or what proposals throw.
+    /// </exception>
     public async ValueTask<MemberPromoteResponse> MemberPromoteAsync(MemberPromoteRequest request, CallContext call)
     {
         Caller caller = await _guard.RequireAdminAsync(call).ConfigureAwait(false);
@@ -88,7 +92,7 @@ public sealed class ClusterService
         return response;
     }
 
-    /// <summary>The members in ascending order of id.</summary>
+    /// <summary>Lists the members in ascending order of ID.</summary>
     public async ValueTask<MemberListResponse> MemberListAsync(MemberListRequest request, CallContext call)
     {
         if (request.Linearizable)

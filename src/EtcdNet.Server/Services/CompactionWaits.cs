@@ -2,7 +2,7 @@ using EtcdNet.Server.Consensus;
 
 namespace EtcdNet.Server.Services;
 
-/// <summary>Lets <c>compaction --physical</c> wait until the dead revisions are really released.</summary>
+/// <summary>Lets <c>compaction --physical</c> wait until the compacted revisions are released.</summary>
 internal sealed class CompactionWaits
 {
     private readonly Lock _gate = new();
@@ -25,7 +25,9 @@ internal sealed class CompactionWaits
         }
     }
 
-    /// <summary>Applier's thread: everything up to <paramref name="revision"/> is released.</summary>
+    /// <summary>
+    /// Reports that the compaction at <paramref name="revision"/> has finished. Called on the applier thread.
+    /// </summary>
     public void Finished(long revision)
     {
         lock (_gate)

@@ -6,21 +6,25 @@ using Serilog;
 
 namespace EtcdNet.Server.Services;
 
-/// <summary>The state of this member as a database file, for clients that save it. Any number at a time.</summary>
+/// <summary>
+/// Streams this member's state as an etcd database file. Any number of snapshots can be sent concurrently.
+/// </summary>
 internal sealed class DatabaseSnapshots(
     StateMachine.StateMachine machine, Func<Action, bool> runOnApplier, TimeProvider time, ILogger log,
     CancellationToken stopped = default)
 {
     private readonly ILogger _log = log.ForContext<DatabaseSnapshots>();
 
-    /// <summary>Told how long the state was pinned for each, also for one that was cut; any thread.</summary>
+    /// <summary>
+    /// Called, on any thread, with how long each snapshot pinned the state, even if the transfer failed.
+    /// </summary>
     public Action<TimeSpan> Sent { get; set; } = static _ => { };
 
-    /// <summary>Sends one.</summary>
+    /// <summary>Sends a snapshot.</summary>
     /// <exception cref="EtcdException">Stopped; Compacted when the client is too slow.</exception>
     public Task SendAsync(IResponseStream<SnapshotResponse> responses, CancellationToken cancellation) => SendAsync(_ => responses, cancellation);
 
-    /// <summary>Sends one to who wants to know first which state it is.</summary>
+    /// <summary>Pins the state, passes it to <c>open</c>, and sends the snapshot to the returned stream.</summary>
     /// <exception cref="EtcdException">Stopped; Compacted when the client is too slow.</exception>
     public async Task SendAsync(Func<PinnedState, IResponseStream<SnapshotResponse>> open, CancellationToken cancellation)
     {

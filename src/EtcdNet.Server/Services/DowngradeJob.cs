@@ -10,19 +10,22 @@ using EtcdNet.StateMachine.Errors;
 namespace EtcdNet.Server.Services;
 
 /// <summary>
-/// The downgrade of a cluster by one minor version (etcd 3.6): it is agreed through the log, so that every member knows; only
-/// one goes on at a time.
+/// Manages the downgrade of a cluster by one minor version, as in etcd 3.6. The downgrade state is replicated through
+/// the Raft log. Only one downgrade can be in progress.
 /// </summary>
 internal sealed partial class DowngradeJob(MemberStore members, IProposer proposer, IReadIndexGate reads)
 {
-    /// <summary>What Status tells.</summary>
+    /// <summary>The downgrade state that the Status RPC reports.</summary>
     public DowngradeInfo Info => members.DowngradeTarget is { } target
         ? new DowngradeInfo { Enabled = true, TargetVersion = target }
         : new DowngradeInfo();
 
-    /// <summary>Does what a request asks for.</summary>
+    /// <summary>Validates, enables or cancels a downgrade.</summary>
     /// <returns>The cluster version, major and minor.</returns>
-    /// <exception cref="EtcdException">WrongDowngradeVersionFormat, InvalidDowngradeTargetVersion, DowngradeInProcess, NoInflightDowngrade, ClusterVersionUnavailable.</exception>
+    /// <exception cref="EtcdException">
+    /// WrongDowngradeVersionFormat, InvalidDowngradeTargetVersion, DowngradeInProcess, NoInflightDowngrade,
+    /// ClusterVersionUnavailable.
+    /// </exception>
     public async ValueTask<string> RunAsync(DowngradeRequest request, CancellationToken cancellation)
     {
         switch (request.Action)
@@ -46,13 +49,15 @@ internal sealed partial class DowngradeJob(MemberStore members, IProposer propos
         return ClusterVersion().ToString();
     }
 
-    /// <summary>The target, if the cluster could go there now: exactly one minor version down.</summary>
+    /// <summary>
+    /// Returns the target version if the cluster can downgrade to it now. It must be exactly one minor version lower.
+    /// </summary>
     private async ValueTask<Version> ValidateAsync(string text, CancellationToken cancellation)
     {
         Version target = Parse(text) ?? throw EtcdError.WrongDowngradeVersionFormat.ToException();
         await reads.WaitAsync(cancellation).ConfigureAwait(false);
         Version cluster = ClusterVersion();
-        // A cluster with this release in it cannot go below the oldest one that works beside it.
+        // The target cannot be older than the oldest etcd version that this release can run with.
         if (target.Major != cluster.Major || target.Minor != cluster.Minor - 1 || target < EtcdVersion.Minor(EtcdVersion.OldestPeer))
             throw EtcdError.InvalidDowngradeTargetVersion.ToException();
         if (members.DowngradeTarget is not null)
@@ -65,7 +70,9 @@ internal sealed partial class DowngradeJob(MemberStore members, IProposer propos
     private async ValueTask ProposeAsync(DowngradeInfoSetRequest change, CancellationToken cancellation) =>
         await proposer.ProposeAsync(new InternalRaftRequest { DowngradeInfoSet = change }, cancellation).ConfigureAwait(false);
 
-    /// <summary>Major and minor of X.Y or of a semantic version; null for anything else.</summary>
+    /// <summary>
+    /// Parses the major and minor version from X.Y or a semantic version. Returns null for other input.
+    /// </summary>
     private static Version? Parse(string text)
     {
         Match match = SemanticVersion().Match(text);

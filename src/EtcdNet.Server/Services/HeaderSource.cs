@@ -3,7 +3,7 @@ using EtcdNet.Server.Consensus;
 
 namespace EtcdNet.Server.Services;
 
-/// <summary>Says who answered, and in which term.</summary>
+/// <summary>Fills response headers with the cluster ID, the member ID and the current term.</summary>
 internal sealed class HeaderSource(ConsensusState state) : IHeaderSource
 {
     /// <inheritdoc/>

@@ -8,8 +8,9 @@ using ServingStatus = EtcdNet.Protocol.Health.HealthCheckResponse.Types.ServingS
 namespace EtcdNet.Server.Services;
 
 /// <summary>
-/// grpc.health.v1.Health: the whole server under the empty name, serving from the moment it answers at all until it stops, but for
-/// defragmentations where that is wanted (gate StopGRPCServiceOnDefrag). Thread-safe.
+/// Implements grpc.health.v1.Health for the empty service name, which stands for the entire server. The status is
+/// SERVING from startup to shutdown, except during defragmentation with the feature gate StopGRPCServiceOnDefrag.
+/// Thread-safe.
 /// </summary>
 public sealed class HealthService
 {
@@ -19,15 +20,15 @@ public sealed class HealthService
     private int _defragmentations;
     private TaskCompletionSource _changed = New();
 
-    /// <param name="stopsForDefragmentation">Whether clients are told to go elsewhere while the store is defragmented.</param>
-    /// <param name="log">Log of the process.</param>
+    /// <param name="stopsForDefragmentation">Whether to report NOT_SERVING during defragmentation.</param>
+    /// <param name="log">The process log.</param>
     public HealthService(bool stopsForDefragmentation, ILogger log)
     {
         _stopsForDefragmentation = stopsForDefragmentation;
         _log = log.ForContext<HealthService>();
     }
 
-    /// <summary>One status.</summary>
+    /// <summary>Returns the server's status.</summary>
     /// <exception cref="EtcdException">NotFound for any other service name.</exception>
     public ValueTask<HealthCheckResponse> CheckAsync(HealthCheckRequest request, CallContext call)
     {
@@ -36,7 +37,7 @@ public sealed class HealthService
         return new(new HealthCheckResponse { Status = Now().Status });
     }
 
-    /// <summary>All statuses.</summary>
+    /// <summary>Lists the status of every service name.</summary>
     public ValueTask<HealthListResponse> ListAsync(HealthListRequest request, CallContext call)
     {
         var response = new HealthListResponse();
@@ -44,7 +45,7 @@ public sealed class HealthService
         return new(response);
     }
 
-    /// <summary>The status now and at every change.</summary>
+    /// <summary>Streams the current status and every change.</summary>
     public async Task WatchAsync(HealthCheckRequest request, IResponseStream<HealthCheckResponse> responses, CallContext call)
     {
         if (request.Service.Length != 0)
@@ -63,10 +64,12 @@ public sealed class HealthService
         }
     }
 
-    /// <summary>A defragmentation begins; call <see cref="DefragmentationEnds"/> whatever becomes of it.</summary>
+    /// <summary>
+    /// Reports that a defragmentation has started. Always call <see cref="DefragmentationEnds"/> afterwards.
+    /// </summary>
     internal void DefragmentationBegins() => Change(1);
 
-    /// <summary>It is over.</summary>
+    /// <summary>Reports that a defragmentation has finished or failed.</summary>
     internal void DefragmentationEnds() => Change(-1);
 
     private static TaskCompletionSource New() => new(TaskCreationOptions.RunContinuationsAsynchronously);

@@ -3,15 +3,19 @@ using System.Buffers;
 namespace EtcdNet.Server.Services;
 
 /// <summary>
-/// A unary answer that is not in memory: its size is known, its bytes are made while they are sent. A transport writes
-/// pieces until there are no more, waits between them while the client's window is closed, and disposes it whatever happens.
+/// A unary response of known size that is encoded while it is sent, instead of being held in memory. The transport
+/// writes it chunk by chunk, waits while the flow-control window is closed, and must always dispose it.
 /// </summary>
 public interface IEncodedAnswer : IDisposable
 {
-    /// <summary>Bytes of the marshalled message.</summary>
+    /// <summary>The size of the serialized message, in bytes.</summary>
     long Size { get; }
 
-    /// <summary>Appends the next piece, some tens of kilobytes. False when everything was written.</summary>
-    /// <exception cref="Exception">The rest cannot be made; the call must be cut, since its beginning was sent.</exception>
+    /// <summary>
+    /// Appends the next chunk of a few tens of kilobytes. Returns false when the message is complete.
+    /// </summary>
+    /// <exception cref="Exception">
+    /// The rest cannot be encoded. The call must be aborted, because part of the message was sent.
+    /// </exception>
     bool WriteNext(IBufferWriter<byte> destination);
 }

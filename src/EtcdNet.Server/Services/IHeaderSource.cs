@@ -2,13 +2,15 @@ using EtcdNet.Protocol.Etcdserverpb;
 
 namespace EtcdNet.Server.Services;
 
-/// <summary>Makes the header of answers: cluster, member and term of this moment with a given revision.</summary>
+/// <summary>Creates response headers with the cluster ID, the member ID and the current term.</summary>
 public interface IHeaderSource
 {
-    /// <summary>A header that the caller owns. Any thread, cheap.</summary>
-    /// <param name="revision">Revision to put in; 0 leaves the field out.</param>
+    /// <summary>Creates a header that the caller owns. Thread-safe and cheap.</summary>
+    /// <param name="revision">The revision; 0 omits the field.</param>
     ResponseHeader Header(long revision);
 
-    /// <summary>Puts cluster, member and term of this moment into a header that the caller owns. Any thread, cheap.</summary>
+    /// <summary>
+    /// Sets the cluster ID, member ID and current term in a header that the caller owns. Thread-safe and cheap.
+    /// </summary>
     void Complete(ResponseHeader header);
 }

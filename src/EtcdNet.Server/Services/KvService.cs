@@ -11,25 +11,25 @@ using Google.Protobuf;
 namespace EtcdNet.Server.Services;
 
 /// <summary>
-/// etcdserverpb.KV. Checks come first, in etcd's order and words; writes go through the log; reads are made
-/// linearizable by <see cref="IReadIndexGate"/> unless the client asked for the local state.
+/// Implements etcdserverpb.KV. Requests are validated in the same order and with the same errors as in etcd. Writes go
+/// through the Raft log. Reads are made linearizable by <see cref="IReadIndexGate"/> unless they are serializable.
 /// </summary>
 public sealed class KvService
 {
-    // A write that was proposed cannot be taken back, and the proposer ends its wait at the client's deadline or its own limit; not
-    // listening to the client saves a token and a registration per request.
+    // A proposal cannot be withdrawn, and the proposer enforces the client's deadline and its own timeout. Ignoring
+    // cancellation saves a token and a registration per request.
     private static readonly CancellationToken NotCancelled = CancellationToken.None;
 
-    // Few pairs are cheaper as messages, and bounded: a pair is no larger than a request.
+    // Small results are cheaper as messages. Their size is bounded, because no pair exceeds the request limit.
     private const int PairsInMessageMax = 32;
 
-    // Larger ones are sent out of memory that is used again: the garbage collector goes through the whole heap for a few of them.
+    // Larger values are sent from pooled buffers, because a few such allocations trigger a full GC.
     private const int ValueInMessageMax = 64 << 10;
 
-    // About a millisecond.
+    // Reading this many keys takes about a millisecond.
     private const int KeysAtOnceMax = 1000;
 
-    // Half a megabyte, then others get their turn on the thread.
+    // Yield the thread after about half a megabyte.
     private const int SlicesPerTurn = 16;
 
     private readonly MvccStore _store;
@@ -43,18 +43,9 @@ public sealed class KvService
     private readonly CompactionWaits _compactions;
     private readonly int _txnOpsMax;
     private readonly TimeProvider _time;
-    // Most stores have none, and need not look.
+    // Most stores have no large values and can skip the size lookup.
     private volatile bool _hasLargeValues;
 
-    /// <param name="machine">What is read.</param>
-    /// <param name="proposer">Where writes go.</param>
-    /// <param name="reads">Makes reads linearizable.</param>
-    /// <param name="guard">Knows who may.</param>
-    /// <param name="headers">Fills in who answered.</param>
-    /// <param name="quota">Refuses writes before the store is full.</param>
-    /// <param name="compactions">Tells when a compaction has given its space back.</param>
-    /// <param name="txnOpsMax">Most compares, and most operations of a branch (<c>--max-txn-ops</c>).</param>
-    /// <param name="time">Clock of the limits of long reads.</param>
     internal KvService(
         StateMachine.StateMachine machine, Proposer proposer, IReadIndexGate reads, AuthGuard guard, HeaderSource headers, QuotaGuard quota,
         CompactionWaits compactions, int txnOpsMax, TimeProvider time)
@@ -74,7 +65,8 @@ public sealed class KvService
 
     /// <summary>Reads one key or a range.</summary>
     /// <exception cref="EtcdException">
-    /// EmptyKey, InvalidSortOption, Compacted, FutureRev; no leader or time-out when linearizable; the caller may not.
+    /// EmptyKey, InvalidSortOption, Compacted, FutureRev or an authorization error. A linearizable read can also time
+    /// out or find no leader.
     /// </exception>
     public ValueTask<RangeResponse> RangeAsync(RangeRequest request, CallContext call)
     {
@@ -88,7 +80,7 @@ public sealed class KvService
         {
             await wait.ConfigureAwait(false);
             NoteConfirmed(range, context);
-            // Whoever handed the call over, the reader of its connection for one, must not wait for it.
+            // Do not run a long read on the calling thread, which may be the connection's reader.
             if (KeysNow(range) > KeysAtOnceMax)
                 await Task.Yield();
             return await ReadAdmittedAsync(range, context).ConfigureAwait(false);
@@ -96,8 +88,9 @@ public sealed class KvService
     }
 
     /// <summary>
-    /// As <see cref="RangeAsync"/>, for transports that can send an answer while it is made: a range of many keys comes as
-    /// <see cref="IEncodedAnswer"/> and never is in memory, anything else as a message. Ranges that are sorted by value are messages.
+    /// Like <see cref="RangeAsync"/>, for transports that can send a response while it is encoded. A large range is
+    /// returned as an <see cref="IEncodedAnswer"/> and is never held in memory. Small ranges and ranges sorted by value
+    /// are returned as messages.
     /// </summary>
     /// <exception cref="EtcdException">As <see cref="RangeAsync"/>.</exception>
     public ValueTask<(RangeResponse? Message, IEncodedAnswer? Encoded)> AnswerRangeAsync(RangeRequest request, CallContext call)
@@ -124,8 +117,10 @@ public sealed class KvService
         }
     }
 
-    /// <summary>A range in as many messages as it takes (etcd 3.7), all read at one revision.</summary>
-    /// <exception cref="EtcdException">As <see cref="RangeAsync"/>; Unimplemented for sort orders and revision filters.</exception>
+    /// <summary>Streams a range in several messages, all read at one revision (etcd 3.7).</summary>
+    /// <exception cref="EtcdException">
+    /// As <see cref="RangeAsync"/>; Unimplemented for sort orders and revision filters.
+    /// </exception>
     public async Task RangeStreamAsync(RangeRequest request, IResponseStream<RangeStreamResponse> responses, CallContext call)
     {
         RequestChecks.Check(request);
@@ -144,7 +139,9 @@ public sealed class KvService
     }
 
     /// <summary>Writes one key.</summary>
-    /// <exception cref="EtcdException">EmptyKey, ValueProvided, LeaseProvided, KeyNotFound, LeaseNotFound, NoSpace and those of every write.</exception>
+    /// <exception cref="EtcdException">
+    /// EmptyKey, ValueProvided, LeaseProvided, KeyNotFound, LeaseNotFound, NoSpace, or a general write error.
+    /// </exception>
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     public async ValueTask<PutResponse> PutAsync(PutRequest request, CallContext call)
     {
@@ -158,7 +155,9 @@ public sealed class KvService
     }
 
     /// <summary>Deletes one key or a range.</summary>
-    /// <exception cref="EtcdException">EmptyKey, ResourceExhausted for too many previous pairs, and those of every write.</exception>
+    /// <exception cref="EtcdException">
+    /// EmptyKey, ResourceExhausted for too many previous pairs, or a general write error.
+    /// </exception>
     public async ValueTask<DeleteRangeResponse> DeleteRangeAsync(DeleteRangeRequest request, CallContext call)
     {
         RequestChecks.Check(request);
@@ -171,9 +170,10 @@ public sealed class KvService
         return response;
     }
 
-    /// <summary>Compares, then one of two lists of operations, all in one revision.</summary>
+    /// <summary>Evaluates the comparisons and runs the success or failure operations, all in one revision.</summary>
     /// <exception cref="EtcdException">
-    /// TooManyOps, DuplicateKey, EmptyKey, KeyNotFound, …: surface section 1.3; ResourceExhausted for an answer that takes too much memory.
+    /// TooManyOps, DuplicateKey, an error of one of the operations, or ResourceExhausted if the response needs too much
+    /// memory.
     /// </exception>
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     public async ValueTask<TxnResponse> TxnAsync(TxnRequest request, CallContext call)
@@ -187,7 +187,7 @@ public sealed class KvService
                 await _reads.WaitAsync(call.Cancellation).ConfigureAwait(false);
                 call.ReadConfirmed();
             }
-            // It may go over any number of keys, and nobody who handed it over shall wait for that.
+            // The transaction may read any number of keys, so do not run it on the calling thread.
             await Task.Yield();
             Admission admission;
             int turn = 0;
@@ -209,8 +209,8 @@ public sealed class KvService
         return response;
     }
 
-    /// <summary>Forgets the history before a revision.</summary>
-    /// <exception cref="EtcdException">Compacted, FutureRev and those of every write.</exception>
+    /// <summary>Discards the history before a revision.</summary>
+    /// <exception cref="EtcdException">Compacted, FutureRev, or a general write error.</exception>
     public async ValueTask<CompactionResponse> CompactAsync(CompactionRequest request, CallContext call)
     {
         await _guard.RequireAdminAsync(call).ConfigureAwait(false);
@@ -225,19 +225,20 @@ public sealed class KvService
     }
 
     /// <summary>
-    /// Refuses before the proposal what cannot be refused well after it: an answer that is too large for this member could only be regretted, and
-    /// a revision that is not there is no reason for members of etcd up to 3.6 not to write.
+    /// Rejects transactions that cannot be rejected safely after they are proposed. If the response is too large for
+    /// this member, the writes would be applied anyway. If a read names an unavailable revision, members that run etcd
+    /// 3.6 or earlier would still apply the writes.
     /// </summary>
     private async ValueTask CheckBeforeProposingAsync(TxnRequest request, CallContext call)
     {
-        // Alarms come first, and refuse it everywhere.
+        // Alarms take priority: every member rejects the transaction when it applies it.
         bool isRefused = _alarms.HasCorrupt || (_alarms.HasNoSpace && RequestChecks.HasPut(request));
         bool namesRevision = !isRefused && RequestChecks.NamesRevision(request), isLarge = _txns.NeedsAnswerCheck(request, _proposer.RequestBytesMax);
         if (!namesRevision && !isLarge)
             return;
         if (namesRevision)
             await _reads.WaitAsync(call.Cancellation).ConfigureAwait(false);
-        // What there is concerns only those who may read it.
+        // These errors reveal stored data, so only authorized callers may see them.
         if (_guard.IsOn && !await IsAdmittedAsync(request, call).ConfigureAwait(false))
             return;
         if (namesRevision)
@@ -246,7 +247,10 @@ public sealed class KvService
             _txns.CheckAnswer(request);
     }
 
-    /// <summary>A refusal is no verdict on a write: this member may not have heard yet of rights that the caller was just given.</summary>
+    /// <summary>
+    /// Returns whether the local auth state permits a transaction. False must not reject a write, because this member
+    /// may not have applied a recent grant yet.
+    /// </summary>
     private async ValueTask<bool> IsAdmittedAsync(TxnRequest request, CallContext call)
     {
         try
@@ -269,10 +273,14 @@ public sealed class KvService
         return request.Limit is <= 0 or > PairsInMessageMax && (request.Revision > 0 || keys > PairsInMessageMax);
     }
 
-    /// <summary>Over how many keys an answer goes, as far as that can be many.</summary>
+    /// <summary>
+    /// Returns the number of keys that a response may cover, or 1 for single-key and count-only requests.
+    /// </summary>
     private long KeysNow(RangeRequest request) => request.RangeEnd.IsEmpty || request.CountOnly ? 1 : _store.CountNow(request);
 
-    /// <summary>The short way while authentication is off, before and after the read; else null.</summary>
+    /// <summary>
+    /// Reads without authorization. Returns null unless authentication is disabled both before and after the read.
+    /// </summary>
     private RangeResponse? TryReadUnguarded(RangeRequest request)
     {
         if (_guard.IsOn)

@@ -7,20 +7,19 @@ using Google.Protobuf;
 namespace EtcdNet.Server.Services;
 
 /// <summary>
-/// Reads a put whose value is large: the value is copied once, to where its log entry will stand. Anything unusual is left to the
-/// generated parser, which knows the texts of all errors. So is a field that comes twice: each would cost room of its own, and a message of
-/// two megabytes holds half a million empty ones.
+/// Parses a put request with a large value, copying the value only once, into the buffer of its future log entry.
+/// Unusual input is left to the generated parser, which produces the right error messages. That includes duplicate
+/// fields: each would need its own buffer, and a 2 MB message can hold half a million empty fields.
 /// </summary>
 public static class LargePut
 {
-    // Below, two arrays more cost less than a second parser that is cold.
+    // Below this size, two extra arrays cost less than running a second, cold parser.
     private const int BytesMin = 32 << 10;
 
     // Largest tag of a field number below 16.
     private const ulong FieldsMax = 127;
 
-    /// <summary>The request; null when the generated parser is to read it.</summary>
-    /// <param name="message">A marshalled PutRequest.</param>
+    /// <summary>Parses a serialized PutRequest. Returns null if the generated parser should be used instead.</summary>
     public static PutRequest? TryRead(in ReadOnlySequence<byte> message)
     {
         if (message.Length < BytesMin)
@@ -47,7 +46,7 @@ public static class LargePut
         switch (tag)
         {
             case (PutRequest.KeyFieldNumber << 3) | 2 when TryTake(ref reader, number, out ReadOnlySequence<byte> key):
-                // Small, and kept by the index for longer than the value.
+                // Copy the key separately: it is small, and the index keeps it longer than the value.
                 request.Key = UnsafeByteOperations.UnsafeWrap(key.ToArray());
                 return true;
             case (PutRequest.ValueFieldNumber << 3) | 2 when number < BytesMin && TryTake(ref reader, number, out ReadOnlySequence<byte> value):

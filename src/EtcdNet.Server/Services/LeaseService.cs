@@ -9,27 +9,34 @@ using Google.Protobuf;
 
 namespace EtcdNet.Server.Services;
 
-/// <summary>The Lease service: grants and revokes go through the log, times are the leader's.</summary>
-/// <param name="proposer">The log.</param>
-/// <param name="readIndex">Makes the list of leases linearizable.</param>
-/// <param name="expirer">The leases of this member.</param>
-/// <param name="router">Way to the clock that counts.</param>
-/// <param name="history">Revision for headers.</param>
-/// <param name="headers">Headers of the answers.</param>
-/// <param name="leader">Ends streams that require a leader.</param>
-/// <param name="guard">Permission; null allows everything.</param>
+/// <summary>
+/// Implements etcdserverpb.Lease. Grants and revocations go through the Raft log; the leader tracks expiry.
+/// </summary>
+/// <param name="proposer">Proposes grants and revocations.</param>
+/// <param name="readIndex">Makes listing leases linearizable.</param>
+/// <param name="expirer">This member's leases.</param>
+/// <param name="router">Routes requests to the leader.</param>
+/// <param name="history">Supplies the revision for headers.</param>
+/// <param name="headers">Creates response headers.</param>
+/// <param name="leader">Closes streams that require a leader when there is none.</param>
+/// <param name="guard">Checks permissions; null allows everything.</param>
 /// <param name="stopping">Cancelled when the server stops.</param>
 public sealed class LeaseService(
     IProposer proposer, IReadIndexGate readIndex, LeaseExpirer expirer, LeaseRouter router, IHistory history,
     IHeaderSource headers, LeaderMonitor leader, ILeaseGuard? guard, CancellationToken stopping)
 {
-    /// <summary>Asked before a lease is proposed; throws NoSpace when there is no room for another one.</summary>
+    /// <summary>Called before a grant is proposed. Throws NoSpace if a quota is exhausted.</summary>
     internal Func<CallContext, ValueTask> CheckQuota { get; init; } = static _ => ValueTask.CompletedTask;
 
-    /// <summary>Smallest TTL granted, seconds. The log has what is granted, not what was asked for: who applies it elsewhere may have another minimum.</summary>
+    /// <summary>
+    /// The minimum TTL, in seconds. The log entry holds the granted TTL instead of the requested one, because other
+    /// members may have a different minimum.
+    /// </summary>
     internal long TtlMin { get; init; }
 
-    /// <summary>Makes a lease. Id 0: the server picks a positive one. A TTL below the minimum is raised.</summary>
+    /// <summary>
+    /// Grants a lease. If the ID is 0, the server picks a positive ID. A TTL below the minimum is raised.
+    /// </summary>
     /// <exception cref="EtcdException">LeaseExist, LeaseTTLTooLarge, NoSpace, or what proposals throw.</exception>
     public async ValueTask<LeaseGrantResponse> LeaseGrantAsync(LeaseGrantRequest request, CallContext context)
     {
@@ -46,12 +53,12 @@ public sealed class LeaseService(
             }
             catch (EtcdException taken) when (request.ID == 0 && taken.Message == EtcdError.LeaseExist.Message)
             {
-                // Somebody got the same random id first.
+                // The random ID is already in use, so pick another.
             }
         }
     }
 
-    /// <summary>Ends a lease and deletes its keys, in one revision.</summary>
+    /// <summary>Revokes a lease and deletes its keys in one revision.</summary>
     /// <exception cref="EtcdException">LeaseNotFound, PermissionDenied, or what proposals throw.</exception>
     public async ValueTask<LeaseRevokeResponse> LeaseRevokeAsync(LeaseRevokeRequest request, CallContext context)
     {
@@ -62,7 +69,7 @@ public sealed class LeaseService(
     }
 
     /// <summary>
-    /// Renews leases one after the other, in the order asked, until the client half-closes. An unknown lease is answered with TTL 0.
+    /// Renews leases in request order until the client half-closes. The response for an unknown lease has TTL 0.
     /// </summary>
     /// <exception cref="EtcdException">NotLeader, NoLeader, Timeout, Stopped, PermissionDenied.</exception>
     public async Task LeaseKeepAliveAsync(
@@ -70,7 +77,7 @@ public sealed class LeaseService(
     {
         if (context.RequireLeader && !leader.HasLeader)
             throw EtcdError.NoLeader.ToException();
-        var lost = new CancellationTokenSource(); // not disposed: the monitor may be calling at the moment the stream ends
+        var lost = new CancellationTokenSource(); // not disposed: the monitor may cancel it while the stream ends
         using var ended = CancellationTokenSource.CreateLinkedTokenSource(context.Cancellation, stopping, lost.Token);
         using IDisposable? registration = context.RequireLeader ? leader.Register(lost.Cancel) : null;
         try
@@ -82,10 +89,11 @@ public sealed class LeaseService(
                 var batch = new RenewalBatch(guard, context);
                 do
                 {
-                    // The header is made first: a client must not see a live lease together with a revision at which it was revoked.
+                    // Create the header first: a client must not see a live lease with a revision at which it was
+                    // revoked.
                     ResponseHeader header = headers.Header(history.CurrentRevision);
                     ValueTask<long> renewal = router.RenewAsync(request.ID, batch, ended.Token);
-                    // A renewal that waits or fails holds back no earlier answer.
+                    // A renewal that waits or fails must not delay earlier responses.
                     if (!renewal.IsCompletedSuccessfully)
                         await SendAsync(answers, responses, ended.Token);
                     answers.Add(new LeaseKeepAliveResponse { Header = header, ID = request.ID, TTL = await renewal });
@@ -108,7 +116,7 @@ public sealed class LeaseService(
         }
     }
 
-    /// <summary>Tells the time a lease still has, rounded down to seconds; −1 when it is gone.</summary>
+    /// <summary>Returns a lease's remaining time, rounded down to seconds, or -1 if the lease does not exist.</summary>
     /// <exception cref="EtcdException">NotLeader, NoLeader, Timeout, PermissionDenied.</exception>
     public async ValueTask<LeaseTimeToLiveResponse> LeaseTimeToLiveAsync(LeaseTimeToLiveRequest request, CallContext context)
     {
@@ -123,8 +131,8 @@ public sealed class LeaseService(
         return answer;
     }
 
-    /// <summary>Lists all leases, the one that expires first in front.</summary>
-    /// <exception cref="EtcdException">What linearizable reads throw, PermissionDenied.</exception>
+    /// <summary>Lists all leases, earliest expiry first.</summary>
+    /// <exception cref="EtcdException">PermissionDenied, or a linearizable read error.</exception>
     public async ValueTask<LeaseLeasesResponse> LeaseLeasesAsync(LeaseLeasesRequest request, CallContext context)
     {
         ArgumentNullException.ThrowIfNull(request);
@@ -144,7 +152,7 @@ public sealed class LeaseService(
         return await proposer.ProposeAsync(proposal, context.Cancellation);
     }
 
-    /// <summary>Completes the state machine's header, which knows at most the revision.</summary>
+    /// <summary>Creates a full header from the state machine's header, which contains at most the revision.</summary>
     private ResponseHeader Header(ResponseHeader? applied) =>
         headers.Header(applied is { Revision: > 0 } ? applied.Revision : history.CurrentRevision);
 
@@ -153,7 +161,7 @@ public sealed class LeaseService(
         Span<byte> random = stackalloc byte[16];
         while (true)
         {
-            // From the system's own generator, which needs no OpenSSL. All but six bits are random.
+            // Guid uses the OS random generator and needs no OpenSSL. All but six of its bits are random.
             Guid.NewGuid().TryWriteBytes(random);
             long id = BinaryPrimitives.ReadInt64LittleEndian(random[8..]) & long.MaxValue;
             if (id != 0 && !expirer.Store.Contains(id))

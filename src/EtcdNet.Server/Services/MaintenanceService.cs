@@ -9,10 +9,13 @@ using EtcdNet.StateMachine.Mvcc;
 
 namespace EtcdNet.Server.Services;
 
-/// <summary>etcdserverpb.Maintenance: the state of this member, alarms, hashes.</summary>
+/// <summary>
+/// Implements etcdserverpb.Maintenance: status, alarms, hashes, defragmentation, snapshots, downgrades and leadership
+/// transfer.
+/// </summary>
 public sealed class MaintenanceService
 {
-    // A size of zero is left out of JSON, and tools take that for an answer without a size. etcd's empty database has some pages, too.
+    // JSON omits a size of zero, which tools treat as missing. etcd's empty database also has a few pages.
     private const long SizeOfNothing = 4096;
 
     private readonly StateMachine.StateMachine _machine;
@@ -55,7 +58,7 @@ public sealed class MaintenanceService
         _downgrade = new DowngradeJob(machine.Members, proposer, reads);
     }
 
-    /// <summary>The state of the answering member, without asking anybody else.</summary>
+    /// <summary>Returns this member's status without contacting other members.</summary>
     public async ValueTask<StatusResponse> StatusAsync(StatusRequest request, CallContext call)
     {
         await _guard.RequireUserAsync(call).ConfigureAwait(false);
@@ -82,7 +85,7 @@ public sealed class MaintenanceService
         return response;
     }
 
-    /// <summary>Lists, raises or lowers alarms. Every user may list them.</summary>
+    /// <summary>Lists, activates or deactivates alarms. Any user may list them.</summary>
     public async ValueTask<AlarmResponse> AlarmAsync(AlarmRequest request, CallContext call)
     {
         if (request.Action == AlarmRequest.Types.AlarmAction.Get)
@@ -98,7 +101,7 @@ public sealed class MaintenanceService
         return response;
     }
 
-    /// <summary>Hash over the whole state of this member as it is when the call arrives. Writes go on while it is computed.</summary>
+    /// <summary>Hashes this member's entire state at the time of the call, without blocking writes.</summary>
     /// <exception cref="EtcdException">Stopped.</exception>
     public async ValueTask<HashResponse> HashAsync(HashRequest request, CallContext call)
     {
@@ -111,13 +114,15 @@ public sealed class MaintenanceService
         }
     }
 
-    /// <summary>Hash over the keys at a revision; equal on all members, and equal to etcd's for the same history.</summary>
+    /// <summary>
+    /// Hashes the keys at a revision. The result is equal on all members, and equal to etcd's for the same history.
+    /// </summary>
     /// <exception cref="EtcdException">Compacted, FutureRev.</exception>
     public async ValueTask<HashKVResponse> HashKvAsync(HashKVRequest request, CallContext call)
     {
         await _guard.RequireAdminAsync(call).ConfigureAwait(false);
         await _reads.WaitAsync(call.Cancellation).ConfigureAwait(false);
-        // It goes over all keys: nobody who handed the call over shall wait for that.
+        // Hashing reads all keys, so do not run it on the calling thread.
         await Task.Yield();
         KvHashResult hash = _machine.HashKv(request.Revision, call.Cancellation);
         return new HashKVResponse
@@ -130,8 +135,8 @@ public sealed class MaintenanceService
     }
 
     /// <summary>
-    /// Takes back all dead space of this member while reads and writes go on, and answers when that is done (without a
-    /// header, like etcd). It happens by itself as well when there is enough to gain.
+    /// Reclaims all unused space on this member without blocking reads or writes, and responds when it is done. As in
+    /// etcd, the response has no header. Space is also reclaimed automatically when enough is unused.
     /// </summary>
     public async ValueTask<DefragmentResponse> DefragmentAsync(DefragmentRequest request, CallContext call)
     {
@@ -146,7 +151,9 @@ public sealed class MaintenanceService
     private Task<PinnedHash> PinHashAsync(CancellationToken cancellation) =>
         StageCall.RunAsync(_runOnApplier, _machine.PinHash, static hash => hash.Dispose(), _stopped, cancellation);
 
-    /// <summary>It goes on when the client that wanted it has left.</summary>
+    /// <summary>
+    /// Updates the health status for the duration of a defragmentation, which continues even if the client disconnects.
+    /// </summary>
     private async Task HealthyWhenDoneAsync(Task defragmentation)
     {
         _health.DefragmentationBegins();
@@ -161,18 +168,24 @@ public sealed class MaintenanceService
     }
 
     /// <summary>
-    /// Sends the state of this member, as it is when the call arrives, as a database file of etcd, and its SHA-256. Needs no leader.
+    /// Sends this member's state at the time of the call as an etcd database file, followed by its SHA-256. Needs no
+    /// leader.
     /// </summary>
-    /// <exception cref="EtcdException">Stopped; Compacted when the client takes so long that it would hold compactions up.</exception>
+    /// <exception cref="EtcdException">
+    /// Stopped, or Compacted if the client is so slow that it would block compactions.
+    /// </exception>
     public async Task SnapshotAsync(SnapshotRequest request, IResponseStream<SnapshotResponse> responses, CallContext call)
     {
         await _guard.RequireAdminAsync(call).ConfigureAwait(false);
         await _snapshots.SendAsync(responses, call.Cancellation).ConfigureAwait(false);
     }
 
-    /// <summary>Asks whether members of the release before may join, allows it, or takes that back.</summary>
+    /// <summary>
+    /// Validates, enables or cancels a downgrade, which allows members of the previous minor version to join.
+    /// </summary>
     /// <exception cref="EtcdException">
-    /// WrongDowngradeVersionFormat, InvalidDowngradeTargetVersion, DowngradeInProcess, NoInflightDowngrade, ClusterVersionUnavailable.
+    /// WrongDowngradeVersionFormat, InvalidDowngradeTargetVersion, DowngradeInProcess, NoInflightDowngrade,
+    /// ClusterVersionUnavailable.
     /// </exception>
     public async ValueTask<DowngradeResponse> DowngradeAsync(DowngradeRequest request, CallContext call)
     {
@@ -181,7 +194,9 @@ public sealed class MaintenanceService
         return new DowngradeResponse { Header = _headers.Header(_machine.Store.CurrentRevision), Version = version };
     }
 
-    /// <summary>Hands the leadership over; answers when the other member leads (without a header, like etcd).</summary>
+    /// <summary>
+    /// Transfers leadership and responds when the target is the leader. As in etcd, the response has no header.
+    /// </summary>
     /// <exception cref="EtcdException">NotLeader, BadLeaderTransferee, TimeoutLeaderTransfer.</exception>
     public async ValueTask<MoveLeaderResponse> MoveLeaderAsync(MoveLeaderRequest request, CallContext call)
     {

@@ -6,13 +6,15 @@ using Serilog;
 
 namespace EtcdNet.Server.Services;
 
-/// <summary>Raises the alarm of a full store or disk for this member: one proposal at a time, and none while it is raised already.</summary>
+/// <summary>
+/// Raises this member's NOSPACE alarm. At most one proposal is in flight, and none is made while the alarm is active.
+/// </summary>
 internal sealed class NoSpaceAlarm(ulong memberId, AlarmStore alarms, IProposer proposer, ILogger log, CancellationToken stopping)
 {
     private readonly ILogger _log = log.ForContext<NoSpaceAlarm>();
     private int _asked;
 
-    /// <summary>Returns at once. Any thread.</summary>
+    /// <summary>Proposes the alarm in the background. Thread-safe.</summary>
     public void Raise(string reason)
     {
         bool isRaised = alarms.Get(AlarmType.Nospace).Any(alarm => alarm.MemberID == memberId);

@@ -3,7 +3,9 @@ using EtcdNet.StateMachine;
 
 namespace EtcdNet.Server.Services;
 
-/// <summary>Bytes in rented pieces, so that an answer of some hundred kilobytes leaves no garbage. Not thread-safe.</summary>
+/// <summary>
+/// A buffer of pooled chunks, so that a response of several hundred kilobytes creates no garbage. Not thread-safe.
+/// </summary>
 internal sealed class PooledChunks : IPooledBufferWriter, IDisposable
 {
     private const int ChunkBytes = 64 << 10;
@@ -12,7 +14,7 @@ internal sealed class PooledChunks : IPooledBufferWriter, IDisposable
     private byte[]? _current;
     private int _written;
     private int _piece;
-    private int _copied; // of that piece
+    private int _copied; // bytes already copied from that chunk
 
     /// <summary>Bytes written.</summary>
     public long Length { get; private set; }
@@ -50,8 +52,10 @@ internal sealed class PooledChunks : IPooledBufferWriter, IDisposable
         Length += count;
     }
 
-    /// <summary>Copies the next bytes out, at most so many; nothing is written any more.</summary>
-    /// <returns>How many; 0 at the end.</returns>
+    /// <summary>
+    /// Copies up to <c>bytesMax</c> further bytes to a destination. Do not write to this buffer after the first call.
+    /// </summary>
+    /// <returns>The number of bytes copied, or 0 at the end.</returns>
     public int CopyNext(IBufferWriter<byte> destination, int bytesMax)
     {
         while (_piece <= _full.Count)
@@ -69,7 +73,7 @@ internal sealed class PooledChunks : IPooledBufferWriter, IDisposable
         return 0;
     }
 
-    /// <summary>Forgets everything, and keeps one piece.</summary>
+    /// <summary>Empties the buffer and keeps one chunk for reuse.</summary>
     public void Clear()
     {
         foreach ((byte[] bytes, _) in _full)

@@ -14,11 +14,11 @@ namespace EtcdNet.Server.Services;
 [SuppressMessage("Design", "CA1001", Justification = "A SemaphoreSlim whose wait handle is never asked for holds nothing.")]
 internal sealed class QuotaGuard
 {
-    // etcd's estimate of what a key costs besides its bytes, and of a lease.
+    // etcd's estimates of the overhead of a key and the size of a lease.
     private const int KeyOverheadBytes = 256;
     private const int LeaseBytes = 64;
 
-    // Every byte goes to the log and to the store.
+    // Every byte is written to both the WAL and the store.
     private const int WritesPerByte = 2;
 
     // Records are released some time after their compaction was acknowledged. Until then, writes may exceed a quota
@@ -26,7 +26,7 @@ internal sealed class QuotaGuard
     private const double WaitForCompactionAbove = 1 + (1.0 / 16);
     private const double AlarmDuringCompactionAbove = 1 + (1.0 / 8);
 
-    // Well below the time that a write may take. A checkpoint of a small volume, where this matters, takes a tenth of a second.
+    // Well below the write timeout. A checkpoint on a small volume, where this matters, takes about 0.1 s.
     private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(3);
     private static readonly TimeSpan s_interval = TimeSpan.FromMilliseconds(10);
 
@@ -36,7 +36,7 @@ internal sealed class QuotaGuard
     private readonly Action<string> _raiseAlarm;
     private readonly TimeProvider _time;
 
-    // Who has it asks for room; the others wait behind in their order.
+    // The holder checks for free space; other writers wait in FIFO order.
     private readonly SemaphoreSlim _turn = new(1, 1);
     private long _passedBytes;
     private long _passedAt;
@@ -59,15 +59,15 @@ internal sealed class QuotaGuard
         _time = time;
     }
 
-    /// <summary>Bytes the store may take; negative for no limit.</summary>
+    /// <summary>The store's quota in bytes; negative for no limit.</summary>
     public long QuotaBytes => _size.Bytes;
 
     /// <summary>The quota for memory.</summary>
     public MemoryQuota Memory { get; }
 
     /// <summary>
-    /// Room on the disk is about to be given back without anybody's help. Writes wait for it a while rather than be refused: under load the log
-    /// can grow faster than checkpoints let go of it, which is no full disk.
+    /// Returns whether disk space is about to be reclaimed automatically. Writes then wait briefly instead of failing:
+    /// under load the WAL can grow faster than checkpoints release it, although the disk is not really full.
     /// </summary>
     public Func<bool> IsRoomComing { get; set; } = static () => false;
 
@@ -114,10 +114,10 @@ internal sealed class QuotaGuard
     }
 
     /// <summary>
-    /// Log or store grew, maybe by writes through another member, whose disk and quota may be larger: raises the alarm when there is no
-    /// room here.
+    /// Raises the alarm if this member is out of space after the WAL or the store grew. The writes may have come
+    /// through a member with a larger disk or quota.
     /// </summary>
-    /// <param name="unappliedBytes">What the log holds and the store has yet to take.</param>
+    /// <param name="unappliedBytes">The size of the WAL entries that are not in the store yet.</param>
     public void CheckGrowth(long unappliedBytes)
     {
         Memory.WarnWhenNearlyFull();
@@ -146,7 +146,7 @@ internal sealed class QuotaGuard
             bool shouldWait;
             while ((shouldWait = ShouldWait(cost)) && _time.GetElapsedTime(began) < s_patience)
                 await Task.Delay(s_interval, _time, cancellation).ConfigureAwait(false);
-            // Space that is slow to come is not missing: the client may retry, and no alarm has to be disarmed.
+            // Space is still being reclaimed, so return a retryable error instead of raising the alarm.
             if (shouldWait && MustWaitForCompaction(cost))
                 throw EtcdError.RequestTooManyRequests.ToException();
             ThrowIfQuotaIsUsedUp(cost);
@@ -166,7 +166,7 @@ internal sealed class QuotaGuard
         || (IsTight(JustPassed() + cost) && IsRoomComing())
         || (FindShortage(cost) is not null && _space.FindShortage(WritesPerByte * cost) is null);
 
-    /// <summary>What was let through a moment ago and may not be among the pending bytes yet.</summary>
+    /// <summary>Returns the bytes of recently admitted writes, which may not count as pending yet.</summary>
     private long JustPassed() => _time.GetElapsedTime(_passedAt) < s_interval ? _passedBytes : 0;
 
     private EtcdException Refuse(string reason)
@@ -192,10 +192,11 @@ internal sealed class QuotaGuard
             : null;
     }
 
-    // Neither log nor store may ever meet a full disk, so its reserve counts like the quota.
+    // Neither the WAL nor the store may ever hit a full disk, so the disk reserve is enforced like the quota.
     private string? FindShortage(long cost) => _space.FindShortage(UnderWay(cost))?.ToString();
 
-    // Waiting begins before the reserve is touched, because what is let through may still find it so when it comes to the log (CheckGrowth).
+    // Writes start waiting before the reserve is reached, because an admitted write is checked again when it reaches
+    // the WAL (CheckGrowth).
     private bool IsTight(long cost) => _space.IsTight(UnderWay(cost));
 
     private long UnderWay(long cost) => WritesPerByte * (_pendingBytes() + cost);

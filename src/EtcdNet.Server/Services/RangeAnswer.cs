@@ -6,13 +6,15 @@ using Google.Protobuf;
 namespace EtcdNet.Server.Services;
 
 /// <summary>
-/// The answer to a large range, in two passes: the first one tells the size, the second one sends. What is no larger than two megabytes, as any single value is, is
-/// read and kept by the first pass; of what is larger, or will be by the look of its first pairs, it asks the index, which knows the size of all but large records. The second pass gives the same bytes, since the state is pinned; a client
-/// that takes longer than <see cref="PinLimit"/> to read them may be cut when a compaction passes its revision.
+/// Encodes a large range response in two passes: the first computes the size and the second sends. The first pass
+/// buffers responses up to 2 MiB, which covers any single value. For responses that are larger, or projected to be, it
+/// takes the sizes from the index, which knows the size of all but large records. The state is pinned, so both passes
+/// see the same data. If a client takes longer than <see cref="PinLimit"/>, a compaction of its revision may abort the
+/// call.
 /// </summary>
 internal sealed class RangeAnswer : IEncodedAnswer
 {
-    /// <summary>How long the compactor waits for one answer.</summary>
+    /// <summary>How long one response can delay a compaction.</summary>
     public static readonly TimeSpan PinLimit = TimeSpan.FromSeconds(60);
 
     private const int PieceBytes = 32 << 10;
@@ -31,13 +33,13 @@ internal sealed class RangeAnswer : IEncodedAnswer
     private bool _headWritten;
     private bool _tailWritten;
 
-    /// <param name="range">What is answered; disposed here.</param>
-    /// <param name="header">Header of the answer.</param>
-    /// <param name="time">Clock of the pin.</param>
+    /// <param name="range">The range to send. This object disposes it.</param>
+    /// <param name="header">The response header.</param>
+    /// <param name="time">The clock for the pin limit.</param>
     public RangeAnswer(PinnedRange range, ResponseHeader header, TimeProvider time)
     {
         _range = range;
-        // Fields in ascending order, as one marshalled message would have them.
+        // Fields are in ascending order, as in a normally serialized message.
         _head = new RangeResponse { Header = header }.ToByteArray();
         _tail = new RangeResponse { More = range.More, Count = range.Count }.ToByteArray();
         _pinTimer = time.CreateTimer(static state => ((PinnedRange)state!).Unpin(), range, PinLimit, Timeout.InfiniteTimeSpan);
@@ -46,12 +48,12 @@ internal sealed class RangeAnswer : IEncodedAnswer
     /// <inheritdoc/>
     public long Size => _head.Length + _pairBytes + _tail.Length;
 
-    /// <summary>A slice of the first pass. False when it is done.</summary>
+    /// <summary>Runs one slice of the first pass. Returns false when the pass is complete.</summary>
     public bool MeasureNext()
     {
         long bytes = _isKept ? _range.ReadNext(_kept, int.MaxValue, PieceBytes) : _range.MeasureNext(PairsPerMeasure);
         _pairBytes += bytes;
-        // What will become too much by the look of its first pairs is not read in vain.
+        // Stop buffering early if the first pairs show that the response will be too large.
         if (_isKept && (_kept.Length > KeptBytesMax || _pairBytes * _range.Pairs > KeptBytesMax * Math.Max(_range.PairsRead, 1)))
         {
             _isKept = false;
@@ -60,7 +62,7 @@ internal sealed class RangeAnswer : IEncodedAnswer
         return bytes > 0;
     }
 
-    /// <summary>The second pass begins.</summary>
+    /// <summary>Starts the second pass.</summary>
     public void Measured()
     {
         if (_isKept)

@@ -12,8 +12,9 @@ using SortTarget = EtcdNet.Protocol.Etcdserverpb.RangeRequest.Types.SortTarget;
 namespace EtcdNet.Server.Services;
 
 /// <summary>
-/// One KV/RangeStream call (etcd 3.7): a range in messages of its own size, all of one revision. Only the last message has
-/// header, count and more. The state is pinned for the whole call, up to the limit that <see cref="RangeAnswer"/> has.
+/// Serves one KV/RangeStream call (etcd 3.7): sends a range at one revision in messages of bounded size. Only the last
+/// message has the <c>header</c>, <c>count</c> and <c>more</c> fields. The state is pinned during the call, with the
+/// same time limit as in <see cref="RangeAnswer"/>.
 /// </summary>
 internal sealed class RangeStreamer
 {
@@ -69,11 +70,6 @@ internal sealed class RangeStreamer
     }
 
     /// <summary>Sends a range that is not <c>count_only</c>.</summary>
-    /// <param name="range">What is read.</param>
-    /// <param name="headers">Fills in who answered.</param>
-    /// <param name="time">Clock of the pin.</param>
-    /// <param name="responses">Where the messages go.</param>
-    /// <param name="call">Ends the stream.</param>
     public static async Task RunAsync(PinnedRange range, HeaderSource headers, TimeProvider time, IResponseStream<RangeStreamResponse> responses, CallContext call)
     {
         using ITimer pinTimer = time.CreateTimer(
@@ -112,7 +108,9 @@ internal sealed class RangeStreamer
         await _responses.WriteAsync(RangeStreamResponse.Parser.ParseFrom(whole), cancellation).ConfigureAwait(false);
     }
 
-    /// <summary>Tag and length of the one field of the message, and what stands before the pairs in it.</summary>
+    /// <summary>
+    /// Writes the tag and length of the message's only field, followed by the bytes that precede the pairs.
+    /// </summary>
     private void WriteHead(ReadOnlySpan<byte> first, int size)
     {
         _head.ResetWrittenCount();

@@ -8,16 +8,16 @@ using Serilog;
 namespace EtcdNet.Server.Services;
 
 /// <summary>
-/// One Maintenance/Snapshot call: the state of one moment as a database file of etcd, made while it is sent, and its SHA-256 as the
-/// last message. Compactions wait for it, as long as the client takes <see cref="BytesPerSecondMin"/> on average; a slower one is cut
-/// when a compaction passes, and never gets anything else than that moment.
+/// Serves one Maintenance/Snapshot call: generates an etcd database file from a pinned state while sending it, then
+/// sends its SHA-256. Compactions wait as long as the client averages <see cref="BytesPerSecondMin"/>. A compaction
+/// aborts the transfer to a slower client, so a snapshot is never inconsistent.
 /// </summary>
 internal sealed class SnapshotStreamer : IDisposable
 {
-    /// <summary>What a client must take for the past to wait for it: 2 Mbit/s.</summary>
+    /// <summary>The minimum transfer rate for which compactions wait: 2 Mbit/s.</summary>
     public const int BytesPerSecondMin = 256 << 10;
 
-    // As etcd sends it; what it warns about and what it takes for usual as well.
+    // The chunk size, the expected rate and the warning threshold match etcd's.
     private const int ChunkBytes = 32 << 10;
     private const int UsualBytesPerSecond = 100 << 20;
     private static readonly TimeSpan s_warningMin = TimeSpan.FromSeconds(30);
@@ -35,10 +35,7 @@ internal sealed class SnapshotStreamer : IDisposable
     private ITimer? _watchdog;
     private long _sent;
 
-    /// <param name="state">What is sent; disposed here.</param>
-    /// <param name="responses">Where to.</param>
-    /// <param name="time">Clock of the pin and of the log.</param>
-    /// <param name="log">Log of the process.</param>
+    /// <summary>Takes ownership of <paramref name="state"/>.</summary>
     public SnapshotStreamer(PinnedState state, IResponseStream<SnapshotResponse> responses, TimeProvider time, ILogger log)
     {
         (_state, _responses, _time, _log) = (state, responses, time, log);
@@ -47,10 +44,10 @@ internal sealed class SnapshotStreamer : IDisposable
         _started = time.GetTimestamp();
     }
 
-    /// <summary>Sends everything.</summary>
-    /// <exception cref="OperationCanceledException">The client is gone.</exception>
+    /// <summary>Sends the database and its checksum.</summary>
+    /// <exception cref="OperationCanceledException">The call was cancelled.</exception>
     /// <exception cref="StateMachine.Errors.EtcdException">Compacted: the client was too slow.</exception>
-    /// <exception cref="BackendDamagedException">A record is damaged.</exception>
+    /// <exception cref="BackendDamagedException">A record is corrupt.</exception>
     public async Task RunAsync(CancellationToken cancellation)
     {
         while (_file.MeasureNext(ChunkBytes))
@@ -117,7 +114,7 @@ internal sealed class SnapshotStreamer : IDisposable
 
     private ValueTask WriteAsync(ReadOnlyMemory<byte> blob, CancellationToken cancellation)
     {
-        // The transport has taken the message when the task completes, so its bytes need not be copied.
+        // The transport has consumed the message when the task completes, so its bytes need not be copied.
         var message = new SnapshotResponse
         {
             RemainingBytes = (ulong)(_file.Size - _sent),

@@ -5,29 +5,34 @@ using EtcdNet.StateMachine.Mvcc;
 
 namespace EtcdNet.Server.Services;
 
-/// <summary>The Watch service: many watchers on one stream, events in revision order without gap or repeat.</summary>
-/// <param name="hub">Where events come from.</param>
-/// <param name="history">Where previous pairs are read; the hub's history.</param>
-/// <param name="headers">Headers of the answers.</param>
-/// <param name="leader">Ends streams that require a leader.</param>
-/// <param name="time">Clock of the progress notifications.</param>
-/// <param name="guard">Permission to watch; null allows everything.</param>
-/// <param name="stopping">Cancelled when the server stops; streams then end with Unavailable.</param>
+/// <summary>
+/// Implements etcdserverpb.Watch. A stream carries many watchers, and each gets its events in revision order without
+/// gaps or duplicates.
+/// </summary>
+/// <param name="hub">The source of events.</param>
+/// <param name="history">The hub's history, from which previous pairs are read.</param>
+/// <param name="headers">Creates response headers.</param>
+/// <param name="leader">Closes streams that require a leader when there is none.</param>
+/// <param name="time">The clock for progress notifications.</param>
+/// <param name="guard">Checks permissions; null allows everything.</param>
+/// <param name="stopping">Cancelled when the server stops. Streams then fail with Unavailable.</param>
 public sealed class WatchService(
     WatchHub hub, IHistory history, IHeaderSource headers, LeaderMonitor leader, TimeProvider time,
     IWatchGuard? guard, CancellationToken stopping)
 {
     /// <summary>
-    /// Serves one stream. If <paramref name="responses"/> is an <see cref="IRawResponseStream"/> too, shared bytes are
-    /// written. Returns when the client has left.
+    /// Serves one stream until the client disconnects. If <paramref name="responses"/> is also an
+    /// <see cref="IRawResponseStream"/>, serialized events are shared between watchers.
     /// </summary>
-    /// <exception cref="EtcdException">Stopped, NoLeader for a client that requires one, or WatchCanceled when the client left during a write.</exception>
+    /// <exception cref="EtcdException">
+    /// Stopped, NoLeader if the client requires a leader, or WatchCanceled if the client disconnected during a write.
+    /// </exception>
     public async Task WatchAsync(
         IRequestStream<WatchRequest> requests, IResponseStream<WatchResponse> responses, CallContext context)
     {
         if (context.RequireLeader && !leader.HasLeader)
             throw EtcdError.NoLeader.ToException();
-        var lost = new CancellationTokenSource(); // not disposed: the monitor may be calling at the moment the stream ends
+        var lost = new CancellationTokenSource(); // not disposed: the monitor may cancel it while the stream ends
         using var ended = CancellationTokenSource.CreateLinkedTokenSource(context.Cancellation, stopping, lost.Token);
         using IDisposable? registration = context.RequireLeader ? leader.Register(lost.Cancel) : null;
         using var session = new WatchSession(hub, headers, guard, time, context);

@@ -17,9 +17,9 @@ using Entry = EtcdNet.Raft.Entry;
 namespace EtcdNet.Server.Takeover;
 
 /// <summary>
-/// Who belongs to the cluster at the last entry of an etcd's database: those that the newest snapshot file names, and what the entries up to
-/// there have made of them. The database does not count: up to etcd 3.5 it may miss changes, and after a <c>snapshot restore</c> by one of
-/// those releases it has the members or voters of the former cluster.
+/// Computes the cluster membership at the last entry of an etcd database, from the newest snapshot file and the entries
+/// after it. The database's own membership is unreliable: up to etcd 3.5 it may miss changes, and after a <c>snapshot
+/// restore</c> by those releases it lists the members or voters of the previous cluster.
 /// </summary>
 internal sealed class EtcdMembers
 {
@@ -53,8 +53,8 @@ internal sealed class EtcdMembers
         return isAccepted;
     }
 
-    /// <summary>Replaces the members that the database names with the current ones.</summary>
-    /// <param name="database">What was in the database; its cluster version counts from etcd 3.6 on.</param>
+    /// <summary>Replaces the members in the database's state with the computed ones.</summary>
+    /// <param name="database">The database's state. Its cluster version is trusted only from etcd 3.6 on.</param>
     public void CopyTo(EtcdState database)
     {
         SmallState known = SmallState.Parser.ParseFrom(_machine.Capture().SmallState.Span);

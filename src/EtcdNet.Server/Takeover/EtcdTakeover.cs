@@ -11,8 +11,9 @@ using Serilog;
 namespace EtcdNet.Server.Takeover;
 
 /// <summary>
-/// The first start on what an etcd or its tool <c>snapshot restore</c> has left: reads and checks it, makes a member of EtcdNet out of it, and
-/// puts that in its place. The member keeps its id, term, vote and log, so that it goes on in its cluster as if it had been restarted.
+/// Imports a data directory written by etcd or its <c>snapshot restore</c> command at first startup: validates it,
+/// converts it, and swaps in the result. The member keeps its ID, term, vote and log, so the cluster sees an ordinary
+/// restart.
 /// </summary>
 public sealed class EtcdTakeover
 {
@@ -36,14 +37,14 @@ public sealed class EtcdTakeover
         _started = _reported = time.GetTimestamp();
     }
 
-    /// <summary>Takes over the files of an etcd, if there are any. Before a member is opened on the directories.</summary>
-    /// <param name="options">Settings of the member.</param>
-    /// <param name="newDisk">Where they are; a failure ends the use of one.</param>
+    /// <summary>Imports etcd's files if the directories contain any. Call it before the member is opened.</summary>
+    /// <param name="options">The member's settings.</param>
+    /// <param name="newDisk">Creates a disk object. A failure makes a disk object unusable.</param>
     /// <param name="time">Clock.</param>
-    /// <param name="log">Log of the process.</param>
-    /// <param name="cancellation">The process is to end: the next start begins again.</param>
-    /// <exception cref="DataDirectoryException">The files cannot be taken over; nothing was changed.</exception>
-    /// <exception cref="WalDamagedException">The log of the etcd is damaged; nothing was changed.</exception>
+    /// <param name="log">The process log.</param>
+    /// <param name="cancellation">Aborts the import, which starts over at the next startup.</param>
+    /// <exception cref="DataDirectoryException">The files cannot be imported. Nothing was changed.</exception>
+    /// <exception cref="WalDamagedException">etcd's WAL is corrupt. Nothing was changed.</exception>
     public static void RunIfDue(MemberOptions options, Func<IDisk> newDisk, TimeProvider time, ILogger log, CancellationToken cancellation)
     {
         using EtcdHandover? handover = EtcdHandover.Begin(newDisk(), options.DataDirectory, options.LogDirectory);
@@ -51,7 +52,7 @@ public sealed class EtcdTakeover
             return;
         IDisk disk = newDisk();
         var takeover = new EtcdTakeover(VolumeFit.Fit(options, disk), handover, disk, time, log, cancellation);
-        // Locked until they have another name: an etcd that is started meanwhile waits for its database.
+        // The files stay locked until they are renamed, so an etcd that starts meanwhile blocks on its database.
         using EtcdMemberFiles files = takeover.Make();
         // Windows cannot rename a directory with open files, and so also rejects the rename if etcd has opened them.
         if (OperatingSystem.IsWindows())
@@ -86,7 +87,7 @@ public sealed class EtcdTakeover
             .ForContext("revision", keys.Revision).ForContext("index", last.Index).ForContext("database-bytes", files.DatabaseBytes)
             .Information("taking over the data of an etcd; {Records} records, {Entries} entries to apply", keys.Count, entries.Count);
         HardState known = files.Log.HardState;
-        // Term and commit index stand behind the entries that they came with, so that both of these may be ahead of them.
+        // etcd writes the hard state after the entries, so the entries and the database may both be ahead of it.
         ulong term = entries.Count > 0 ? entries[^1].Term : last.Term;
         var hardState = new HardState(Math.Max(known.Term, term), known.Term < term ? 0 : known.Vote, Math.Max(known.Commit, last.Index));
         var made = new MemberFilesOptions
@@ -133,7 +134,10 @@ public sealed class EtcdTakeover
         }
     }
 
-    /// <summary>The entry that the database ends with, and those behind it. Puts the members there in the place of those that the database names.</summary>
+    /// <summary>
+    /// Returns the last entry in the database and the entries after it. Also replaces the database's members with those
+    /// computed from the WAL.
+    /// </summary>
     private (EntryId Last, IReadOnlyList<Entry> Behind) ReadLog(EtcdMemberFiles files)
     {
         EtcdSnapFile? snapshot = files.FindSnapshot();
@@ -150,8 +154,9 @@ public sealed class EtcdTakeover
     }
 
     /// <summary>
-    /// What a database says of the last entry and of the members is not what the log has. Until somebody serves, it may be that of the former
-    /// cluster, which tools leave when they restore a snapshot; and etcd up to 3.4 does not write the term.
+    /// Returns whether the database's last term or members contradict the WAL. A restored database that has never
+    /// served may still describe the previous cluster, and etcd 3.4 and earlier do not record the term, so those cases
+    /// are accepted.
     /// </summary>
     private static bool IsOfAnother(EtcdState state, EntryId last, ulong[] named)
     {
@@ -162,7 +167,9 @@ public sealed class EtcdTakeover
             || (state.Term != 0 && state.Term != last.Term && EtcdVersion.Minor(state.Small.ClusterVersion) >= s_termWritten);
     }
 
-    /// <summary>Reads all keys once, so that a damaged database and a disk that is too small show before anything is written.</summary>
+    /// <summary>
+    /// Reads all keys once, to detect a corrupt database or insufficient disk space before anything is written.
+    /// </summary>
     private EtcdKeys Measure(EtcdMemberFiles files)
     {
         EtcdKeys keys = files.Database.MeasureKeys(_ => _cancellation.ThrowIfCancellationRequested());

@@ -6,10 +6,12 @@ using Google.Protobuf;
 
 namespace EtcdNet.Server.Takeover;
 
-/// <summary>Finds the entries of a log that tell who is in the cluster, without parsing the others.</summary>
+/// <summary>Identifies the log entries that affect cluster membership, without fully parsing other entries.</summary>
 internal static class MembershipEntries
 {
-    /// <summary>True for changes of the configuration, names and URLs of members, and the version of the cluster.</summary>
+    /// <summary>
+    /// Returns whether an entry changes the configuration, a member's name or URLs, or the cluster version.
+    /// </summary>
     public static bool Contains(EntryType type, ReadOnlySpan<byte> data)
     {
         if (type != EntryType.Normal || V2Entry.IsV2(data))
