@@ -3,8 +3,8 @@ using System.Threading.Tasks.Sources;
 namespace EtcdNet.Server.Watching;
 
 /// <summary>
-/// Wakes one waiter. Signals that come while nobody waits are remembered as one. The waiter always goes on on the thread
-/// pool, never on the signalling thread, which may be the applier's.
+/// An asynchronous auto-reset event for one waiter. Signals that arrive without a waiter are coalesced. The waiter
+/// always resumes on the thread pool, because the signalling thread may be the applier.
 /// </summary>
 internal sealed class AsyncSignal : IValueTaskSource
 {
@@ -13,7 +13,7 @@ internal sealed class AsyncSignal : IValueTaskSource
     private bool _set;
     private bool _waiting;
 
-    /// <summary>Wakes the waiter, or the next one.</summary>
+    /// <summary>Wakes the current waiter, or lets the next wait complete immediately.</summary>
     public void Set()
     {
         lock (_gate)
@@ -24,7 +24,7 @@ internal sealed class AsyncSignal : IValueTaskSource
                 return;
             }
             _waiting = false;
-            // Inside the lock, so that a waiter that is quick to wait again cannot reset the core half-way through this call.
+            // Inside the lock, so that a waiter that waits again cannot reset the core during this call.
             _core.SetResult(true);
         }
     }

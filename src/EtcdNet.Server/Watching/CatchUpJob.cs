@@ -1,16 +1,17 @@
 namespace EtcdNet.Server.Watching;
 
 /// <summary>
-/// Watchers of one stream with the same range that need the same past. Owned by the writer of the stream.
+/// A group of watchers on one stream that have the same range and catch up from the same revision. Owned by the
+/// stream's writer.
 /// </summary>
 internal sealed class CatchUpJob : IDisposable
 {
-    /// <summary>Events asked for with the first read, before anything is known of their size.</summary>
+    /// <summary>The number of events in the first read, when their size is still unknown.</summary>
     private const int FirstRead = 16;
 
     private readonly SharedHistoryCache _past;
 
-    /// <summary>Begins to catch up from a revision on.</summary>
+    /// <summary>Starts catching up from a revision.</summary>
     public CatchUpJob(WatchRange range, long next, SharedHistoryCache past, WatchOptions options)
     {
         (Range, Next, _past) = (range, next, past);
@@ -18,25 +19,27 @@ internal sealed class CatchUpJob : IDisposable
         past.Enter();
     }
 
-    /// <summary>The keys looked at.</summary>
+    /// <summary>The watched keys.</summary>
     public WatchRange Range { get; }
 
-    /// <summary>What has been read and is not sent yet.</summary>
+    /// <summary>The events that were read but not sent yet.</summary>
     public HistoryResponse Response { get; }
 
     /// <summary>The first revision not yet read.</summary>
     public long Next { get; set; }
 
-    /// <summary>Who waits; cancelled ones are dropped between two reads.</summary>
+    /// <summary>The job's watchers. Cancelled watchers are removed between reads.</summary>
     public List<HubWatcher> Watchers { get; } = [];
 
-    /// <summary>Revision for the headers of what was just read: the newest one when it was read. Never goes back.</summary>
+    /// <summary>The revision for response headers: the store's revision at the last read. Never decreases.</summary>
     public long HeaderRevision { get; set; }
 
-    /// <summary>Events to ask for next, adapted to their size so that a read stays near a number of bytes.</summary>
+    /// <summary>
+    /// The number of events in the next read, adjusted so that a read stays near the target size in bytes.
+    /// </summary>
     public int ReadSize { get; private set; } = FirstRead;
 
-    /// <summary>Learns from a piece how many events to ask for.</summary>
+    /// <summary>Adjusts the read size to the average event size in a chunk.</summary>
     public void Adapt(HistoryChunk piece, WatchOptions options)
     {
         if (piece.Count == 0)
@@ -45,7 +48,7 @@ internal sealed class CatchUpJob : IDisposable
         ReadSize = (int)Math.Clamp(fitting, 1, options.CatchUpEventsMax);
     }
 
-    /// <summary>Nothing more is needed. Once.</summary>
+    /// <summary>Releases the job's chunks and its use of the cache. Call it only once.</summary>
     public void Dispose()
     {
         Response.Clear();

@@ -3,19 +3,19 @@ using System.Diagnostics.CodeAnalysis;
 namespace EtcdNet.Server.Watching;
 
 /// <summary>
-/// Lets only so many streams take a step of catching up at a time. When a hundred of them read and write as fast as they can, everybody else's
-/// requests queue behind them for a thread; so these wait here, where they hold none. A client that is slow to take what was written loses
-/// its turn but not its step.
+/// Limits how many streams run a catch-up step concurrently. Without a limit, many streams catching up would occupy the
+/// thread pool and delay all other requests. Waiting here holds no thread. A step that blocks on a slow client releases
+/// its slot and continues.
 /// </summary>
 [SuppressMessage("Design", "CA1001", Justification = "A SemaphoreSlim whose wait handle is never asked for holds nothing.")]
 internal sealed class CatchUpTurns(int turns)
 {
-    /// <summary>After this time a step does not count any more: it waits for its client.</summary>
+    /// <summary>A step that takes longer is assumed to be waiting for its client, and releases its slot.</summary>
     private static readonly TimeSpan _longest = TimeSpan.FromMilliseconds(10);
 
     private readonly SemaphoreSlim _free = new(turns);
 
-    /// <summary>Takes a step in its turn, and waits for its end.</summary>
+    /// <summary>Waits for a free slot, then runs a step to completion.</summary>
     public async ValueTask TakeAsync(Func<ValueTask> step, CancellationToken cancellation)
     {
         await _free.WaitAsync(cancellation);

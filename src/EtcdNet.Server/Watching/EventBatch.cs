@@ -3,14 +3,16 @@ using EtcdNet.StateMachine.Mvcc;
 
 namespace EtcdNet.Server.Watching;
 
-/// <summary>All events of one main revision, made once and shared by every watcher. Immutable. Any thread.</summary>
+/// <summary>
+/// All events of one main revision, created once and shared by every watcher. Immutable and thread-safe.
+/// </summary>
 public sealed class EventBatch
 {
     private readonly WatchEvent[] _events;
     private readonly StoreEvent[] _source;
 
-    /// <summary>Copies the list; keeps the events.</summary>
-    /// <exception cref="ArgumentException">No event, or an event of another revision.</exception>
+    /// <summary>Copies the list, but not the events in it.</summary>
+    /// <exception cref="ArgumentException">The list is empty or has an event of another revision.</exception>
     public EventBatch(long revision, IReadOnlyList<StoreEvent> events)
     {
         if (events.Count == 0)
@@ -31,18 +33,18 @@ public sealed class EventBatch
     /// <summary>Main revision of the events.</summary>
     public long Revision { get; }
 
-    /// <summary>Memory that the batch keeps alive, roughly, in bytes.</summary>
+    /// <summary>The approximate memory that the batch retains, in bytes.</summary>
     public long ApproximateSize { get; }
 
-    /// <summary>The events as they were told.</summary>
+    /// <summary>The events as the store reported them.</summary>
     public IReadOnlyList<StoreEvent> Source => _source;
 
     /// <summary>Every event.</summary>
     public EventSlice All { get; }
 
-    /// <summary>The events at the given places, ascending.</summary>
-    /// <param name="places">Which ones.</param>
-    /// <param name="isForOne">No other watcher gets any of them now.</param>
+    /// <summary>Returns a slice with some of the events.</summary>
+    /// <param name="places">The indexes of the events, in ascending order.</param>
+    /// <param name="isForOne">Whether only one watcher receives these events.</param>
     public EventSlice Select(List<int> places, bool isForOne = false)
     {
         if (places.Count == _events.Length)

@@ -3,8 +3,8 @@ using EtcdNet.StateMachine.Mvcc;
 namespace EtcdNet.Server.Watching;
 
 /// <summary>
-/// The events that a set of equal watchers get in one response, in order. Immutable; its bytes are made once and shared.
-/// Any thread.
+/// The ordered events that a group of equivalent watchers receives in one response. They are serialized once, and the
+/// bytes are shared. Immutable and thread-safe.
 /// </summary>
 public sealed class EventSlice
 {
@@ -13,9 +13,11 @@ public sealed class EventSlice
     private byte[]? _plain;
     private byte[]? _withPrevious;
 
-    /// <summary>Takes over <paramref name="events"/>, which must not be empty.</summary>
-    /// <param name="events">The events.</param>
-    /// <param name="keepsSingleBytes">Other slices may hold some of the events, so each of them keeps its bytes for these.</param>
+    /// <summary>Takes ownership of <paramref name="events"/>.</summary>
+    /// <param name="events">The events; must not be empty.</param>
+    /// <param name="keepsSingleBytes">
+    /// Whether each event caches its own bytes, because other slices may contain it.
+    /// </param>
     public EventSlice(WatchEvent[] events, bool keepsSingleBytes = true)
     {
         ArgumentOutOfRangeException.ThrowIfZero(events.Length);
@@ -23,7 +25,7 @@ public sealed class EventSlice
         _keepsSingleBytes = keepsSingleBytes;
     }
 
-    /// <summary>One watcher gets them, so that there is no use in keeping their bytes.</summary>
+    /// <summary>Whether only one watcher receives the slice, so that caching its bytes is pointless.</summary>
     public bool IsForOne { get; init; }
 
     /// <summary>Number of events, at least 1.</summary>
@@ -32,7 +34,9 @@ public sealed class EventSlice
     /// <summary>The events.</summary>
     public ReadOnlySpan<WatchEvent> Events => _events;
 
-    /// <summary>The events as fields of a WatchResponse, one after the other. See <see cref="WatchEvent.Encode"/>.</summary>
+    /// <summary>
+    /// Serializes the events as consecutive fields of a WatchResponse. See <see cref="WatchEvent.Encode"/>.
+    /// </summary>
     public ReadOnlyMemory<byte> Encode(IHistory? previousFrom)
     {
         if (_events.Length == 1)
@@ -45,7 +49,7 @@ public sealed class EventSlice
         return Interlocked.CompareExchange(ref cached, bytes, null) ?? bytes;
     }
 
-    /// <summary>Length of what <see cref="Encode"/> gives, without making it.</summary>
+    /// <summary>Returns the length of the result of <see cref="Encode"/> without building it.</summary>
     public long EncodedSize(IHistory? previousFrom)
     {
         if (Volatile.Read(ref previousFrom is null ? ref _plain : ref _withPrevious) is { } bytes)
@@ -56,7 +60,9 @@ public sealed class EventSlice
         return size;
     }
 
-    /// <summary>What <see cref="Encode"/> gives, in parts and without a copy of bytes that the events keep.</summary>
+    /// <summary>
+    /// Returns the same bytes as <see cref="Encode"/> in parts, without copying bytes that the events have cached.
+    /// </summary>
     public IEnumerable<ReadOnlyMemory<byte>> EncodeInParts(IHistory? previousFrom)
     {
         if (!_keepsSingleBytes)
@@ -68,10 +74,10 @@ public sealed class EventSlice
             yield return one.Encode(previousFrom);
     }
 
-    /// <summary>Some neighbouring events as a slice of their own.</summary>
+    /// <summary>Returns a slice of consecutive events.</summary>
     public EventSlice Part(int first, int count) => new(_events.AsSpan(first, count).ToArray());
 
-    /// <summary>Several slices as one.</summary>
+    /// <summary>Concatenates slices.</summary>
     public static EventSlice Join(IReadOnlyList<EventSlice> slices) => new([.. slices.SelectMany(static slice => slice._events)]);
 
     private int EncodedSize(WatchEvent one, IHistory? previousFrom) =>

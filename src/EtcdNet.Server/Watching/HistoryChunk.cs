@@ -3,22 +3,23 @@ using EtcdNet.StateMachine.Mvcc;
 namespace EtcdNet.Server.Watching;
 
 /// <summary>
-/// The events of a range from one revision to another, both included, as all watchers that need them get them: what is sent is made once. Any thread.
+/// The events of a key range between two revisions, inclusive. Watchers that catch up share a chunk, so its events are
+/// serialized only once. Thread-safe.
 /// </summary>
 internal sealed class HistoryChunk
 {
     private readonly WatchEvent[] _events;
     private readonly bool _isOwner;
     private int _holders;
-    // By filters: what they leave over of the whole piece.
+    // The cached slice of the entire chunk for each combination of filters.
     private readonly EventSlice?[] _slices = new EventSlice?[(int)(WatchFilters.NoPut | WatchFilters.NoDelete) + 1];
 
-    /// <param name="range">The keys.</param>
-    /// <param name="from">First revision looked at.</param>
-    /// <param name="to">Last revision looked at; there may be no event of it.</param>
-    /// <param name="headerRevision">Newest revision that was known when this was read.</param>
-    /// <param name="events">Every event in between; kept.</param>
-    /// <param name="isOwner">The events are in no other piece or batch.</param>
+    /// <param name="range">The key range.</param>
+    /// <param name="from">The first revision covered.</param>
+    /// <param name="to">The last revision covered, which may have no event.</param>
+    /// <param name="headerRevision">The store's revision when the chunk was read.</param>
+    /// <param name="events">All events in the interval. The array is not copied.</param>
+    /// <param name="isOwner">Whether no other chunk or batch contains the events.</param>
     public HistoryChunk(WatchRange range, long from, long to, long headerRevision, WatchEvent[] events, bool isOwner)
     {
         (Range, From, To, HeaderRevision) = (range, from, to, headerRevision);
@@ -27,41 +28,43 @@ internal sealed class HistoryChunk
             Bytes += one.ApproximateSize;
     }
 
-    /// <summary>The keys.</summary>
+    /// <summary>The key range.</summary>
     public WatchRange Range { get; }
 
-    /// <summary>First revision looked at.</summary>
+    /// <summary>The first revision covered.</summary>
     public long From { get; }
 
-    /// <summary>Last revision looked at.</summary>
+    /// <summary>The last revision covered.</summary>
     public long To { get; }
 
-    /// <summary>For the headers of the responses.</summary>
+    /// <summary>The revision for response headers.</summary>
     public long HeaderRevision { get; }
 
     /// <summary>Number of events.</summary>
     public int Count => _events.Length;
 
-    /// <summary>Memory that the events keep alive, roughly.</summary>
+    /// <summary>The approximate memory that the events retain, in bytes.</summary>
     public long Bytes { get; }
 
-    /// <summary>Memory that is free when nobody holds this piece; the events of others are kept by them.</summary>
+    /// <summary>The memory that releasing this chunk frees; 0 if its events are shared.</summary>
     public long OwnBytes => _isOwner ? Bytes : 0;
 
-    /// <summary>A stream keeps it for a response. True for the first one.</summary>
+    /// <summary>Adds a reference for a pending response. Returns true for the first reference.</summary>
     public bool Hold() => Interlocked.Increment(ref _holders) == 1;
 
-    /// <summary>The response is written. True for the last one.</summary>
+    /// <summary>Removes a reference. Returns true for the last reference.</summary>
     public bool Release() => Interlocked.Decrement(ref _holders) == 0;
 
-    /// <summary>A watcher of this range that needs everything from <paramref name="next"/> on finds the beginning of it here.</summary>
+    /// <summary>
+    /// Returns whether the chunk has exactly this range and covers the revision <paramref name="next"/>.
+    /// </summary>
     public bool Serves(WatchRange range, long next) => From <= next && next <= To && Range == range;
 
-    /// <summary>Finds the end of a number of revisions that have events.</summary>
-    /// <param name="from">First revision looked at.</param>
-    /// <param name="revisionsMax">How many are wanted.</param>
-    /// <param name="to">The last of them, or the end of the piece when it has no more.</param>
-    /// <returns>How many there are.</returns>
+    /// <summary>Counts revisions that have events, up to a limit.</summary>
+    /// <param name="from">The first revision to consider.</param>
+    /// <param name="revisionsMax">The limit.</param>
+    /// <param name="to">The last counted revision, or the end of the chunk if no events follow.</param>
+    /// <returns>The number of revisions.</returns>
     public int CountRevisions(long from, int revisionsMax, out long to)
     {
         int count = 0;
@@ -82,7 +85,9 @@ internal sealed class HistoryChunk
         return count;
     }
 
-    /// <summary>What watchers with these filters get of some revisions, both ends included; null for nothing.</summary>
+    /// <summary>
+    /// Returns the events between two revisions, inclusive, that pass the filters. Returns null if there are none.
+    /// </summary>
     public EventSlice? Slice(WatchFilters filters, long from, long to)
     {
         if (from > From || to < To)

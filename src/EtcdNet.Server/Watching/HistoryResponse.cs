@@ -1,19 +1,20 @@
 namespace EtcdNet.Server.Watching;
 
 /// <summary>
-/// What has been read for the next response of watchers that catch up: whole revisions out of as many reads as it takes. It is complete with as many
-/// revisions as a response may have, or earlier when all streams together hold too much. Owned by the writer of a stream.
+/// Collects complete revisions from one or more history reads for the next response to watchers that are catching up.
+/// The response is complete at the revision limit, or earlier if all streams together hold too much memory. Owned by
+/// the stream's writer.
 /// </summary>
 internal sealed class HistoryResponse(SharedHistoryCache past, WatchOptions options)
 {
     private readonly List<(HistoryChunk Piece, long From, long To)> _parts = [];
     private int _revisions;
 
-    /// <summary>It is to be written before more is read.</summary>
+    /// <summary>Whether the response must be written before more is read.</summary>
     public bool IsComplete => _revisions >= options.ResponseRevisionsMax || (_revisions > 0 && past.IsCrowded);
 
-    /// <summary>Takes what has room of a piece, from a revision on.</summary>
-    /// <returns>The first revision that is left; behind the end of the piece when nothing is.</returns>
+    /// <summary>Adds as many revisions of a chunk as fit, starting at <c>from</c>.</summary>
+    /// <returns>The first revision that was not added; past the chunk's end if all were added.</returns>
     public long Add(HistoryChunk piece, long from)
     {
         int count = piece.CountRevisions(from, options.ResponseRevisionsMax - _revisions, out long to);
@@ -26,7 +27,7 @@ internal sealed class HistoryResponse(SharedHistoryCache past, WatchOptions opti
         return to + 1;
     }
 
-    /// <summary>What watchers with these filters get; may be nothing.</summary>
+    /// <summary>Returns the collected events that pass the filters. The list may be empty.</summary>
     public List<EventSlice> Events(WatchFilters filters)
     {
         var slices = new List<EventSlice>(_parts.Count);
@@ -38,7 +39,7 @@ internal sealed class HistoryResponse(SharedHistoryCache past, WatchOptions opti
         return slices;
     }
 
-    /// <summary>Begins anew.</summary>
+    /// <summary>Releases the chunks and empties the response.</summary>
     public void Clear()
     {
         foreach ((HistoryChunk piece, _, _) in _parts)

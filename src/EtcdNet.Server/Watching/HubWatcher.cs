@@ -1,19 +1,19 @@
 namespace EtcdNet.Server.Watching;
 
-/// <summary>Where a watcher stands.</summary>
+/// <summary>The delivery state of a watcher.</summary>
 internal enum WatcherState
 {
-    /// <summary>Gets events from the applier.</summary>
+    /// <summary>Receives live events from the applier.</summary>
     Synced,
 
-    /// <summary>Behind; the writer of its stream reads the past for it.</summary>
+    /// <summary>Has fallen behind. The stream's writer reads its events from the history.</summary>
     Unsynced,
 
-    /// <summary>Cancelled; gets nothing more.</summary>
+    /// <summary>Was cancelled and receives no more events.</summary>
     Closed,
 }
 
-/// <summary>What a client asked for when it created a watcher.</summary>
+/// <summary>The parameters of a client's request to create a watcher.</summary>
 internal readonly record struct WatchRequested(WatchRange Range)
 {
     public WatchFilters Filters { get; init; }
@@ -29,7 +29,7 @@ internal readonly record struct WatchRequested(WatchRange Range)
     public bool ProgressNotify { get; init; }
 }
 
-/// <summary>A watcher of a stream. Its changing fields are guarded by the hub's lock.</summary>
+/// <summary>A watcher on a client stream. Its mutable properties are guarded by the hub's lock.</summary>
 internal sealed class HubWatcher(WatchStream stream, long id, WatchRequested requested)
     : Watcher(requested.Range, requested.Filters)
 {
@@ -47,11 +47,11 @@ internal sealed class HubWatcher(WatchStream stream, long id, WatchRequested req
     public WatcherState State { get; set; }
 
     /// <summary>
-    /// Unsynced: the first revision that was not sent. Synced: no event before it is wanted (it was sent from the history,
-    /// or lies before the start that the client asked for).
+    /// For an unsynced watcher, the first revision that was not sent. A synced watcher skips earlier events, which were
+    /// either sent from the history or precede its start revision.
     /// </summary>
     public long NextRevision { get; set; }
 
-    /// <summary>An event was queued or written since the last look of the progress timer.</summary>
+    /// <summary>Whether an event was queued or written since the last tick of the progress timer.</summary>
     public bool Active { get; set; }
 }

@@ -4,17 +4,22 @@ using EtcdNet.Server.Services;
 namespace EtcdNet.Server.Watching;
 
 /// <summary>
-/// Decides whether a caller may watch a range. A token that expires later does not stop the watcher; what its user loses does
+/// Authorizes watchers. A watcher continues when its token expires, but is cancelled when its user loses the permission
 /// (<see cref="WatchRights"/>).
 /// </summary>
 public interface IWatchGuard
 {
-    /// <summary>Returns when the caller may read every key of the range, those that do not exist yet included.</summary>
-    /// <exception cref="StateMachine.Errors.EtcdException">It may not; the watcher is refused with this error as its reason.</exception>
+    /// <summary>Requires read permission for the entire range, including keys that do not exist yet.</summary>
+    /// <exception cref="StateMachine.Errors.EtcdException">
+    /// The caller is not authorized. The error becomes the watcher's cancel reason.
+    /// </exception>
     ValueTask CheckAsync(CallContext context, WatchRange range);
 
-    /// <summary>As <see cref="CheckAsync"/>, and tells by what the watcher is admitted; null: for ever.</summary>
-    /// <exception cref="StateMachine.Errors.EtcdException">See there.</exception>
+    /// <summary>
+    /// Like <see cref="CheckAsync"/>, and returns the authorization for later rechecks. Null means that the watcher is
+    /// never rechecked.
+    /// </summary>
+    /// <exception cref="StateMachine.Errors.EtcdException">The caller is not authorized.</exception>
     async ValueTask<Admission?> AdmitAsync(CallContext context, WatchRange range)
     {
         await CheckAsync(context, range).ConfigureAwait(false);

@@ -1,8 +1,8 @@
 namespace EtcdNet.Server.Watching;
 
 /// <summary>
-/// Ranges of keys with a value each, for the question "which ranges contain this key". An AVL tree ordered by first key
-/// whose nodes know the greatest end below them, so subtrees that end before the key are skipped.
+/// Maps key ranges to values and finds all ranges that contain a key. It is an AVL tree ordered by start key. Each node
+/// stores the greatest end in its subtree, so a search skips subtrees that end before the key.
 /// </summary>
 internal sealed class IntervalTree<TValue>
     where TValue : class
@@ -15,7 +15,7 @@ internal sealed class IntervalTree<TValue>
     /// <summary>Height of the tree; at most 1.44 log2(<see cref="Count"/>).</summary>
     public int Height => HeightOf(_root);
 
-    /// <summary>The value of exactly this range.</summary>
+    /// <summary>Returns the value of exactly this range, or null.</summary>
     public TValue? Find(WatchRange range)
     {
         Node? node = _root;
@@ -29,14 +29,14 @@ internal sealed class IntervalTree<TValue>
         return null;
     }
 
-    /// <summary>Adds a range that is not there yet.</summary>
+    /// <summary>Adds a range, which must not be in the tree.</summary>
     public void Add(WatchRange range, TValue value)
     {
         _root = Insert(_root, range, value);
         Count++;
     }
 
-    /// <summary>Removes a range that is there.</summary>
+    /// <summary>Removes a range, which must be in the tree.</summary>
     public void Remove(WatchRange range)
     {
         _root = Delete(_root, range);
@@ -52,7 +52,7 @@ internal sealed class IntervalTree<TValue>
         {
             Stab(node.Left, key, found);
             if (node.Range.Key.Span.SequenceCompareTo(key) > 0)
-                return; // every range to the right begins later still
+                return; // all ranges to the right also start after the key
             if (EndsAfter(node.Range, key))
                 found.Add(node.Value);
             node = node.Right;

@@ -3,12 +3,12 @@ using EtcdNet.Server.Consensus;
 namespace EtcdNet.Server.Watching;
 
 /// <summary>
-/// Ends the streams of clients that require a leader (metadata hasleader) when there has been none for three election
-/// timeouts. One timer for all streams; it runs only while there are any.
+/// Closes the streams of clients that require a leader (metadata hasleader) after three election timeouts without one.
+/// All streams share one timer, which runs only while a stream is registered.
 /// </summary>
 public sealed class LeaderMonitor : IDisposable
 {
-    /// <summary>Looks in a row without a leader after which streams end.</summary>
+    /// <summary>The number of consecutive checks without a leader after which streams are closed.</summary>
     private const int LooksMax = 3;
 
     private readonly Lock _gate = new();
@@ -18,7 +18,7 @@ public sealed class LeaderMonitor : IDisposable
     private readonly TimeSpan _period;
     private int _looksWithout;
 
-    /// <summary>Looks once per <paramref name="electionTimeout"/>.</summary>
+    /// <summary>Creates a monitor that checks once per <paramref name="electionTimeout"/>.</summary>
     public LeaderMonitor(IConsensusStatus status, TimeProvider time, TimeSpan electionTimeout)
     {
         _status = status;

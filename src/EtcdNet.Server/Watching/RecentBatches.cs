@@ -1,12 +1,12 @@
 namespace EtcdNet.Server.Watching;
 
 /// <summary>
-/// The newest revisions without a gap, limited in number and bytes. A watcher that is behind by no more than this joins the
-/// synced ones in one step, whatever the write rate, and shares the bytes that others made. Guarded by the hub's lock.
+/// A cache of the latest consecutive revisions, bounded in count and bytes. A watcher whose missing revisions are all
+/// cached becomes synced in one step at any write rate, and reuses their serialized bytes. Guarded by the hub's lock.
 /// </summary>
 internal sealed class RecentBatches(int revisionsMax, long bytesMax)
 {
-    // While nobody is behind, only a new watcher could use them; and what is kept here outlives collections of young objects.
+    // While all watchers are synced, only new watchers use the cache, and cached batches survive gen0 collections.
     private const int RevisionsMaxWhileSynced = 128;
 
     private readonly Queue<EventBatch> _batches = new();
@@ -15,7 +15,7 @@ internal sealed class RecentBatches(int revisionsMax, long bytesMax)
     /// <summary>Number of revisions.</summary>
     public int Count => _batches.Count;
 
-    /// <summary>Adds the next revision; the oldest ones make room, but the newest always stays.</summary>
+    /// <summary>Adds the next revision and evicts the oldest ones as needed. The newest is never evicted.</summary>
     public void Add(EventBatch batch, bool isAnyoneBehind)
     {
         int countMax = isAnyoneBehind ? revisionsMax : Math.Min(revisionsMax, RevisionsMaxWhileSynced);
@@ -25,17 +25,17 @@ internal sealed class RecentBatches(int revisionsMax, long bytesMax)
             _bytes -= _batches.Dequeue().ApproximateSize;
     }
 
-    /// <summary>Forgets everything: revisions follow that are not told, or nobody watches.</summary>
+    /// <summary>Empties the cache. Called when revisions are skipped or there are no watchers.</summary>
     public void Clear()
     {
         _batches.Clear();
         _bytes = 0;
     }
 
-    /// <summary>True when every revision from <paramref name="from"/> to the newest is here.</summary>
+    /// <summary>Returns whether every revision from <paramref name="from"/> to the newest is cached.</summary>
     public bool Covers(long from) => _batches.TryPeek(out EventBatch? oldest) && oldest.Revision <= from;
 
-    /// <summary>The revisions from <paramref name="from"/> on.</summary>
+    /// <summary>Returns the cached revisions, starting at <paramref name="from"/>.</summary>
     public EventBatch[] From(long from)
     {
         int skip = checked((int)(from - _batches.Peek().Revision));

@@ -2,23 +2,26 @@ using System.Buffers;
 
 namespace EtcdNet.Server.Watching;
 
-/// <summary>
-/// One thing to be written: a ready answer, or events for a watcher.
-/// </summary>
-/// <param name="Target">The answer (<see cref="WatchResponse"/>), or who gets the events (<see cref="HubWatcher"/>).</param>
-/// <param name="Slice">Events of one revision; null with an answer.</param>
+/// <summary>A queued control response, or queued events for a watcher.</summary>
+/// <param name="Target">
+/// The control response (<see cref="WatchResponse"/>) or the receiving watcher (<see cref="HubWatcher"/>).
+/// </param>
+/// <param name="Slice">The events of one revision; null for a control response.</param>
 internal readonly record struct QueuedResponse(object Target, EventSlice? Slice);
 
-/// <summary>Responses in order. Thousands of streams have one each, so all but the least memory is shared with the others as soon as it is empty.</summary>
+/// <summary>
+/// An ordered list of pending responses. There can be thousands of streams, so large arrays return to a shared pool
+/// when the list is cleared.
+/// </summary>
 internal sealed class ResponseQueue
 {
-    // Most streams never have more waiting.
+    // Most streams never have more pending responses than this.
     private const int FirstCapacity = 2;
     private const int CapacityMin = 16;
 
     private QueuedResponse[] _items = [];
 
-    /// <summary>Responses that wait.</summary>
+    /// <summary>The number of pending responses.</summary>
     public int Count { get; private set; }
 
     public QueuedResponse this[int index] => _items[index];
@@ -30,7 +33,7 @@ internal sealed class ResponseQueue
         _items[Count++] = response;
     }
 
-    /// <summary>Forgets them all.</summary>
+    /// <summary>Removes all responses.</summary>
     public void Clear()
     {
         if (_items.Length > CapacityMin)

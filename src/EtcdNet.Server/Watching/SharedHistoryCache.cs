@@ -4,34 +4,37 @@ using EtcdNet.StateMachine.Mvcc;
 namespace EtcdNet.Server.Watching;
 
 /// <summary>
-/// Reads the past for all streams together. What one watcher has read is kept for a while for the others that look at the same range, wherever
-/// they began: a hundred that come back after a break cost the store one read, and the memory of one. Only so many reads run at a time, and
-/// one piece is read by one only; whoever waits for it does not hold a thread. Any thread.
+/// Reads the history on behalf of all streams and caches the chunks. Watchers with the same range share chunks even if
+/// they start at different revisions, so a hundred reconnecting clients cost one read and one copy. Concurrent reads
+/// are limited, each chunk is read by only one caller, and waiting holds no thread. Thread-safe.
 /// </summary>
 [SuppressMessage("Design", "CA1001", Justification = "A SemaphoreSlim whose wait handle is never asked for holds nothing.")]
 internal sealed class SharedHistoryCache(IHistory history, WatchOptions options)
 {
-    /// <summary>Walks through the history that wait for somebody to go on with them; each may hold some megabytes.</summary>
+    /// <summary>The maximum number of idle cursors kept for reuse. Each can hold several megabytes.</summary>
     private const int RestingCursorsMax = 4;
 
     private readonly Lock _gate = new();
     private readonly SemaphoreSlim _readers = new(options.HistoryReadersMax);
-    private readonly LinkedList<HistoryChunk> _pieces = []; // last used first
-    private readonly List<WatchHistoryCursor> _resting = []; // last used last
+    private readonly LinkedList<HistoryChunk> _pieces = []; // most recently used first
+    private readonly List<WatchHistoryCursor> _resting = []; // most recently used last
     private readonly Dictionary<(WatchRange Range, long Next), TaskCompletionSource> _reading = [];
     private long _bytes;
     private long _heldBytes;
     private int _users;
     private int _generation;
 
-    /// <summary>Somebody begins to catch up; what is read while there are several is kept until the last one <see cref="Leave"/>s.</summary>
+    /// <summary>
+    /// Registers a catch-up job. Chunks are cached while there are several jobs, until the last one calls
+    /// <see cref="Leave"/>.
+    /// </summary>
     public void Enter()
     {
         lock (_gate)
             _users++;
     }
 
-    /// <summary>Somebody has caught up, or given up.</summary>
+    /// <summary>Unregisters a job that has finished or was cancelled.</summary>
     public void Leave()
     {
         lock (_gate)
@@ -41,24 +44,28 @@ internal sealed class SharedHistoryCache(IHistory history, WatchOptions options)
         }
     }
 
-    /// <summary>The streams hold as much for their next responses as they may; they should write what they have.</summary>
+    /// <summary>
+    /// Whether pending responses have reached the memory limit, so that streams should write what they have.
+    /// </summary>
     public bool IsCrowded => Volatile.Read(ref _heldBytes) >= options.GatheredBytesMax;
 
-    /// <summary>A stream keeps a piece for its next response. However many do, its memory counts once.</summary>
+    /// <summary>
+    /// Counts a chunk as held by a pending response. Its memory counts once, however many responses hold it.
+    /// </summary>
     public void Hold(HistoryChunk piece)
     {
         if (piece.Hold())
             Interlocked.Add(ref _heldBytes, piece.OwnBytes);
     }
 
-    /// <summary>It has been written, or is for nobody any more.</summary>
+    /// <summary>Releases a chunk after its response was written or discarded.</summary>
     public void Release(HistoryChunk piece)
     {
         if (piece.Release())
             Interlocked.Add(ref _heldBytes, -piece.OwnBytes);
     }
 
-    /// <summary>Forgets everything: the history was replaced.</summary>
+    /// <summary>Empties the cache after the history was replaced.</summary>
     public void Clear()
     {
         lock (_gate)
@@ -103,7 +110,10 @@ internal sealed class SharedHistoryCache(IHistory history, WatchOptions options)
         }
     }
 
-    /// <summary>True with a piece, or without one when the caller is to read it; false when another one is reading it.</summary>
+    /// <summary>
+    /// Returns true with a cached chunk, true with null if the caller must read it, or false if another caller is
+    /// reading it.
+    /// </summary>
     private bool TryBegin(WatchRange range, long next, out HistoryChunk? piece, out TaskCompletionSource reading)
     {
         lock (_gate)
@@ -146,7 +156,7 @@ internal sealed class SharedHistoryCache(IHistory history, WatchOptions options)
             lock (_gate)
             {
                 goesOn &= generation == _generation && _users > 0;
-                // Who is alone has nobody to keep it for: it would only grow old and be collected late.
+                // With a single job, a cached chunk would never be reused and would only be promoted by the GC.
                 if (generation == _generation && _users > 1)
                     KeepUnderLock(piece);
                 if (goesOn)

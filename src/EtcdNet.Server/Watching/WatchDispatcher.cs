@@ -4,34 +4,35 @@ using EtcdNet.StateMachine.Mvcc;
 
 namespace EtcdNet.Server.Watching;
 
-/// <summary>What one step of catching up brought.</summary>
+/// <summary>The outcome of one catch-up step.</summary>
 internal enum CatchUpOutcome
 {
     /// <summary>There is more to read.</summary>
     Behind,
 
-    /// <summary>The watchers are synced as soon as the events of this step are written.</summary>
+    /// <summary>The watchers are synced once the events of this step are written.</summary>
     Joined,
 
-    /// <summary>The past is gone.</summary>
+    /// <summary>The required revisions were compacted.</summary>
     Compacted,
 }
 
 /// <summary>
-/// Brings unsynced watchers up to date, a bounded step at a time, away from the applier's thread. The steps are driven by the
-/// writers of the streams: a client that does not read costs no reads of the history.
+/// Brings unsynced watchers up to date in bounded steps, off the applier thread. Each stream's writer drives its own
+/// steps, so a client that does not read causes no history reads.
 /// </summary>
 internal sealed class WatchDispatcher(WatchHub hub, IHistory history, WatchOptions options)
 {
-    /// <summary>What has been read of the history for all streams.</summary>
+    /// <summary>The history cache that all streams share.</summary>
     public SharedHistoryCache Past { get; } = new(history, options);
 
-    /// <summary>Whose turn it is to take a step.</summary>
+    /// <summary>Limits the number of concurrent steps.</summary>
     public CatchUpTurns Turns { get; } = new(options.CatchUpTurnsMax);
 
     /// <summary>
-    /// One step. The piece belongs to every watcher of the job, from the revision on that was the job's next one, and when they have joined it has
-    /// to be written before anything that the stream has queued; it is null when the past is gone.
+    /// Runs one catch-up step. The returned chunk applies to every watcher of the job, starting at the job's previous
+    /// <c>Next</c> revision, and is null if that revision was compacted. If the watchers became synced, the chunk must
+    /// be written before anything in the stream's queue.
     /// </summary>
     public async ValueTask<(CatchUpOutcome Outcome, HistoryChunk? Piece)> StepAsync(CatchUpJob job, CancellationToken cancellation)
     {

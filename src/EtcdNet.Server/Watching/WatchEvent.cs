@@ -7,8 +7,8 @@ using Google.Protobuf;
 namespace EtcdNet.Server.Watching;
 
 /// <summary>
-/// A <see cref="StoreEvent"/> on its way to watchers. Its bytes are made when the first watcher is written and then shared
-/// by all of them; there is one form without and one with the previous pair. Any thread.
+/// Wraps a <see cref="StoreEvent"/> for delivery to watchers. It is serialized on first use, separately with and
+/// without the previous pair, and all watchers share the bytes. Thread-safe.
 /// </summary>
 public sealed class WatchEvent(StoreEvent source)
 {
@@ -17,18 +17,18 @@ public sealed class WatchEvent(StoreEvent source)
     private Event? _plainMessage;
     private Event? _withPreviousMessage;
 
-    /// <summary>What happened.</summary>
+    /// <summary>The underlying store event.</summary>
     public StoreEvent Source { get; } = source;
 
     /// <summary>Main revision of the event.</summary>
     public long Revision => Source.Revision.Main;
 
-    /// <summary>Memory that the event keeps alive, roughly, in bytes.</summary>
+    /// <summary>The approximate memory that the event retains, in bytes.</summary>
     public int ApproximateSize => Source.KeyValue.Key.Length + Source.KeyValue.Value.Length + 96;
 
     /// <summary>
-    /// The event as a field of a WatchResponse: tag, length and bytes. With <paramref name="previousFrom"/> the pair before
-    /// the event is read from there and included, if it still exists.
+    /// Serializes the event as a field of a WatchResponse, including tag and length. If <paramref name="previousFrom"/>
+    /// is set, the previous pair is read from it and included if it still exists.
     /// </summary>
     public ReadOnlyMemory<byte> Encode(IHistory? previousFrom)
     {
@@ -36,12 +36,12 @@ public sealed class WatchEvent(StoreEvent source)
         byte[]? bytes = Volatile.Read(ref cached);
         if (bytes is not null)
             return bytes;
-        // Two threads may both get here; the first result stays. A lock would be held across a read of the store.
+        // Two threads may race here, and the first result wins. A lock would be held across a store read.
         bytes = Marshal(ToMessage(previousFrom));
         return Interlocked.CompareExchange(ref cached, bytes, null) ?? bytes;
     }
 
-    /// <summary>The event as a message, not to be changed. See <see cref="Encode"/>.</summary>
+    /// <summary>Returns the event as a shared message that must not be modified. See <see cref="Encode"/>.</summary>
     public Event ToMessage(IHistory? previousFrom)
     {
         ref Event? cached = ref previousFrom is null || Source.Previous is null ? ref _plainMessage : ref _withPreviousMessage;
@@ -52,7 +52,7 @@ public sealed class WatchEvent(StoreEvent source)
         return Interlocked.CompareExchange(ref cached, message, null) ?? message;
     }
 
-    /// <summary>The same, for one use: nothing of it is kept.</summary>
+    /// <summary>Returns the event as a new message that is not cached.</summary>
     public Event NewMessage(IHistory? previousFrom)
     {
         var message = new Event { Type = Source.Type, Kv = Source.KeyValue };
@@ -61,15 +61,15 @@ public sealed class WatchEvent(StoreEvent source)
         return message;
     }
 
-    /// <summary>Length of what <see cref="EncodeTo"/> writes.</summary>
+    /// <summary>Returns the number of bytes that <see cref="EncodeTo"/> writes.</summary>
     public int EncodedSize(IHistory? previousFrom)
     {
         int size = ToMessage(previousFrom).CalculateSize();
         return NestedField.PrefixSize(size) + size;
     }
 
-    /// <summary>Writes what <see cref="Encode"/> gives, without keeping it.</summary>
-    /// <returns>Its length.</returns>
+    /// <summary>Writes the same bytes as <see cref="Encode"/> without caching them.</summary>
+    /// <returns>The number of bytes written.</returns>
     public int EncodeTo(Span<byte> destination, IHistory? previousFrom)
     {
         byte[]? cached = Volatile.Read(ref previousFrom is null || Source.Previous is null ? ref _plain : ref _withPrevious);
@@ -87,8 +87,10 @@ public sealed class WatchEvent(StoreEvent source)
         return bytes;
     }
 
-    /// <summary>Writes a message as <see cref="Encode"/> gives it.</summary>
-    /// <returns>Its length, at most <see cref="NestedField.PrefixBytesMax"/> more than the message's.</returns>
+    /// <summary>Writes a message in the format of <see cref="Encode"/>.</summary>
+    /// <returns>
+    /// The number of bytes written: the message size plus at most <see cref="NestedField.PrefixBytesMax"/>.
+    /// </returns>
     public static int Marshal(Event message, Span<byte> destination)
     {
         int size = message.CalculateSize();

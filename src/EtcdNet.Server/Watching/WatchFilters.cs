@@ -1,10 +1,10 @@
 namespace EtcdNet.Server.Watching;
 
-/// <summary>Kinds of events a watcher does not want (WatchCreateRequest.FilterType as flags).</summary>
+/// <summary>The event types that a watcher excludes (WatchCreateRequest.FilterType as flags).</summary>
 [Flags]
 public enum WatchFilters
 {
-    /// <summary>Everything is wanted.</summary>
+    /// <summary>Excludes nothing.</summary>
     None = 0,
 
     /// <summary>NOPUT: puts are left out.</summary>

@@ -2,13 +2,16 @@ using EtcdNet.StateMachine.Mvcc;
 
 namespace EtcdNet.Server.Watching;
 
-/// <summary>A walk through the past of a range up to the revision that was the newest when it began. Not for several threads at once.</summary>
+/// <summary>
+/// Iterates over the history of a range, up to the revision that was current when the cursor was created. Not
+/// thread-safe.
+/// </summary>
 internal sealed class WatchHistoryCursor : IDisposable
 {
     private readonly IHistoryCursor _cursor;
     private readonly long _end;
 
-    /// <exception cref="InvalidOperationException">The revision is not in the past.</exception>
+    /// <exception cref="InvalidOperationException">The revision is in the future.</exception>
     /// <exception cref="StateMachine.Errors.EtcdException">Compacted.</exception>
     public WatchHistoryCursor(IHistory history, WatchRange range, long next)
     {
@@ -18,16 +21,16 @@ internal sealed class WatchHistoryCursor : IDisposable
         _cursor = history.Open(range.Key, range.RangeEnd, next, _end);
     }
 
-    /// <summary>The keys.</summary>
+    /// <summary>The key range.</summary>
     public WatchRange Range { get; }
 
     /// <summary>First revision that was not read.</summary>
     public long Next { get; private set; }
 
-    /// <summary>Nothing is left.</summary>
+    /// <summary>Whether all revisions were read.</summary>
     public bool IsAtEnd => Next > _end;
 
-    /// <summary>Reads on: whole revisions, about so many events.</summary>
+    /// <summary>Reads the next complete revisions, with approximately the given number of events.</summary>
     /// <exception cref="StateMachine.Errors.EtcdException">Compacted, when compaction overtook the cursor.</exception>
     public HistoryChunk Read(int events)
     {

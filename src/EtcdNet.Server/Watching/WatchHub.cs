@@ -7,14 +7,14 @@ using EtcdNet.StateMachine.Mvcc;
 namespace EtcdNet.Server.Watching;
 
 /// <summary>
-/// Where the applier's events meet the watchers. The applier only leaves a revision in the inbox; on the thread pool it is
-/// matched and handed to the streams of the synced watchers. A watcher whose stream has no room, or that starts in the past, is
-/// unsynced and catches up on the thread of its stream's writer (<see cref="WatchDispatcher"/>).
+/// Delivers the applier's events to watchers. The applier only adds each revision to the inbox. A thread-pool task
+/// matches it and queues it on the streams of synced watchers. A watcher that starts in the past or whose stream is
+/// full is unsynced, and its stream's writer catches it up (<see cref="WatchDispatcher"/>).
 /// </summary>
 /// <remarks>
-/// No gap and no repeat: a watcher is moved to the synced ones only under the lock under which revisions are matched, and
-/// only when every revision up to the newest matched one was read for it, from the history or from the recent revisions.
-/// Revisions after that moment are matched for it, revisions before its <c>NextRevision</c> are not.
+/// Events are never skipped or repeated. A watcher becomes synced only under the lock that matching holds, and only
+/// after all matched revisions were read for it from the history or the recent batches. From then on it receives every
+/// matched revision from its <c>NextRevision</c> on.
 /// </remarks>
 public sealed class WatchHub : IWatchSink
 {
@@ -26,7 +26,7 @@ public sealed class WatchHub : IWatchSink
     private readonly HashSet<WatchStream> _streams = [];
     private readonly WatchInbox _inbox;
     private List<EventBatch> _arrived = [];
-    private long _revision; // newest one that was matched
+    private long _revision; // the latest matched revision
     private int _unsynced;
     private int _watchers;
     private int _scheduled;
@@ -34,7 +34,9 @@ public sealed class WatchHub : IWatchSink
     private AuthStore? _auth;
     private AuthView _judgedBy = AuthView.Initial;
 
-    /// <summary>Starts at the history's current revision; every later one has to be told, or skipped.</summary>
+    /// <summary>
+    /// Starts at the history's current revision. Every later revision must be reported, with events or as skipped.
+    /// </summary>
     public WatchHub(IHistory history, WatchOptions options)
     {
         _history = history;
@@ -74,7 +76,7 @@ public sealed class WatchHub : IWatchSink
     /// <summary>Events written to clients so far (etcd_debugging_mvcc_events_total).</summary>
     public long EventsTotal => Volatile.Read(ref _eventsSent);
 
-    /// <summary>Event responses that wait to be written (etcd_debugging_mvcc_pending_events_total).</summary>
+    /// <summary>Queued event responses (etcd_debugging_mvcc_pending_events_total).</summary>
     public long PendingEventsTotal
     {
         get
@@ -101,25 +103,25 @@ public sealed class WatchHub : IWatchSink
     public bool WantsEvents => Volatile.Read(ref _watchers) != 0;
 
     /// <inheritdoc/>
-    /// <exception cref="InvalidOperationException">The revision was told before.</exception>
+    /// <exception cref="InvalidOperationException">The revision was already reported.</exception>
     public void OnEvents(long revision, IReadOnlyList<StoreEvent> events) => Tell(revision, WantsEvents ? new EventBatch(revision, events) : null);
 
     /// <inheritdoc/>
-    /// <exception cref="InvalidOperationException">The revision was told before.</exception>
+    /// <exception cref="InvalidOperationException">The revision was already reported.</exception>
     public void OnSkipped(long revision) => Tell(revision, null);
 
     private void Tell(long revision, EventBatch? batch)
     {
-        // While nobody watches no batch is made. A watcher that is created meanwhile counts itself before it looks into the
-        // inbox, so either it finds the revision there or it is seen by the look here, and reads the history.
+        // Without watchers, no batch is created. A new watcher increments the count before it drains the inbox, so
+        // either it finds this revision or the check below sees it. It then reads the history.
         _inbox.Add(revision, batch);
         if (WantsEvents && Interlocked.Exchange(ref _scheduled, 1) == 0)
             ThreadPool.UnsafeQueueUserWorkItem(static hub => hub.Deliver(), this, preferLocal: false);
     }
 
     /// <summary>
-    /// The whole state was replaced, by a leader's snapshot for instance: every watcher catches up from the new history.
-    /// Called on the applier's thread when the history has its new revision.
+    /// Makes every watcher catch up from the new history after the state was replaced, for example by a leader's
+    /// snapshot. Called on the applier thread once the history has its new revision.
     /// </summary>
     public void OnRestored()
     {
@@ -133,7 +135,9 @@ public sealed class WatchHub : IWatchSink
         }
     }
 
-    /// <summary>From now on watchers end when their users lose the right to them. Before anything is applied.</summary>
+    /// <summary>
+    /// Subscribes to auth changes, to cancel watchers that lose their permission. Call it before any entry is applied.
+    /// </summary>
     public void Obey(AuthStore auth)
     {
         (_auth, _judgedBy) = (auth, auth.View);
@@ -162,23 +166,23 @@ public sealed class WatchHub : IWatchSink
         stream.Wake();
     }
 
-    /// <summary>Makes a watcher and queues the answer, before which none of its events can be queued.</summary>
-    /// <returns>Null, or why the watcher cannot be made.</returns>
-    /// <exception cref="EtcdException">The right to it was lost since it was admitted.</exception>
+    /// <summary>Creates a watcher and queues its response, which precedes all of its events.</summary>
+    /// <returns>Null on success, or the reason for the rejection.</returns>
+    /// <exception cref="EtcdException">The permission was revoked after the watcher was authorized.</exception>
     internal string? Create(WatchStream stream, WatchRequested requested, Func<HubWatcher, long, WatchResponse> answer, Admission? admission = null)
     {
         lock (_gate)
         {
             ObjectDisposedException.ThrowIf(stream.Closed, stream);
-            // Who was admitted by the new users must not be judged as one of those who were admitted by the old ones.
+            // Recheck existing watchers first, so that this one is not rechecked against an older auth state.
             JudgeUnderLock();
-            // A change that comes after this look is told here afterwards, and finds the watcher.
+            // A change after this check is reported to the hub later, and then finds the watcher.
             if (admission is { } by && _auth?.View is { } now && !ReferenceEquals(by.Auth, now) && WatchRights.Refusal(by.Auth, now, by.Caller.Name, requested.Range) is { } refusal)
                 throw refusal;
             stream.User = admission?.Caller.Name;
-            Interlocked.Increment(ref _watchers); // before the look into the inbox, see Tell
+            Interlocked.Increment(ref _watchers); // before draining the inbox; see Tell
             DeliverUnderLock();
-            // Readers may see a revision a moment before it is told here; "from now on" means after what they saw.
+            // Readers can see a revision before the hub does. A watch from "now" must start after it.
             long current = Math.Max(_history.CurrentRevision, _revision);
             long id = requested.Id;
             if (id == 0)
@@ -207,7 +211,7 @@ public sealed class WatchHub : IWatchSink
         }
     }
 
-    /// <summary>Ends a watcher and queues the answer; false for an unknown id.</summary>
+    /// <summary>Cancels a watcher and queues the response. Returns false for an unknown ID.</summary>
     internal bool Cancel(WatchStream stream, long id, Func<long, WatchResponse> answer)
     {
         lock (_gate)
@@ -222,7 +226,7 @@ public sealed class WatchHub : IWatchSink
         }
     }
 
-    /// <summary>Ends a watcher whose next revision is compacted; false when it has ended already.</summary>
+    /// <summary>Cancels a watcher whose next revision was compacted. Returns false if it is already closed.</summary>
     internal bool Retire(HubWatcher watcher)
     {
         lock (_gate)
@@ -235,8 +239,8 @@ public sealed class WatchHub : IWatchSink
     }
 
     /// <summary>
-    /// Queues the answer to a progress request when every watcher of the stream has been queued everything up to the told
-    /// revision; else nothing is answered, as etcd does.
+    /// Queues the response to a progress request if all events up to the latest matched revision are queued for every
+    /// watcher of the stream. Otherwise the request gets no response, as in etcd.
     /// </summary>
     internal void Progress(WatchStream stream, Func<long, WatchResponse> answer)
     {
@@ -254,7 +258,9 @@ public sealed class WatchHub : IWatchSink
         }
     }
 
-    /// <summary>Tells the watchers that asked for it, and had no event since the last call, how far the stream is.</summary>
+    /// <summary>
+    /// Queues a progress notification for each watcher that requested them and has had no event since the last call.
+    /// </summary>
     internal void IdleProgress(WatchStream stream, Func<HubWatcher, long, WatchResponse> answer)
     {
         lock (_gate)
@@ -272,12 +278,12 @@ public sealed class WatchHub : IWatchSink
     }
 
     /// <summary>
-    /// Drops the watchers that were cancelled. To be called between reading the history and sending what was read: it may be younger than the
-    /// loss of a right.
+    /// Removes cancelled watchers from a list. Call it between reading the history and sending the events, which may
+    /// have been written after a permission was revoked.
     /// </summary>
     internal void DropClosed(List<HubWatcher> watchers)
     {
-        // The keys of another state are there a moment before its users.
+        // During a snapshot install, the new keys are visible slightly before the new auth state.
         if (_auth is { IsBeingReplaced: true })
             SpinWait.SpinUntil(() => !_auth.IsBeingReplaced);
         lock (_gate)
@@ -285,8 +291,8 @@ public sealed class WatchHub : IWatchSink
     }
 
     /// <summary>
-    /// Moves watchers that need everything from <paramref name="next"/> on to the synced ones, if what is missing is in
-    /// memory: <paramref name="missing"/> has to be written to them before anything that is queued from now on.
+    /// Marks watchers that need revision <paramref name="next"/> as synced if their missing revisions are in memory.
+    /// The caller must write <paramref name="missing"/> to them before anything that is queued later.
     /// </summary>
     internal bool TryJoin(List<HubWatcher> watchers, long next, out EventBatch[] missing, out long revision)
     {
@@ -313,7 +319,7 @@ public sealed class WatchHub : IWatchSink
         }
     }
 
-    /// <summary>Notes that a watcher behind has been sent everything before <paramref name="next"/>.</summary>
+    /// <summary>Records that unsynced watchers were sent all revisions before <paramref name="next"/>.</summary>
     internal void Advance(List<HubWatcher> watchers, long next)
     {
         lock (_gate)
@@ -323,7 +329,7 @@ public sealed class WatchHub : IWatchSink
         }
     }
 
-    /// <summary>Notes that a watcher was sent events, so that it counts as not idle.</summary>
+    /// <summary>Records that a watcher was sent events, so that it does not count as idle.</summary>
     internal void MarkActive(HubWatcher watcher)
     {
         lock (_gate)
@@ -333,8 +339,9 @@ public sealed class WatchHub : IWatchSink
     internal void CountEvents(int sent) => Interlocked.Add(ref _eventsSent, sent);
 
     /// <summary>
-    /// Ends the watchers whose users may not have them any more. What was written before belongs to them still, and has been told; what is written
-    /// from now on is told later. Applier's thread, which waits here for the lock: a change of users is rare.
+    /// Cancels watchers that lost their permission. They still receive earlier writes, which were already reported to
+    /// the hub, but no later ones. This blocks the applier on the hub's lock, which is acceptable because auth changes
+    /// are rare.
     /// </summary>
     private void OnRightsChanged()
     {
@@ -366,7 +373,7 @@ public sealed class WatchHub : IWatchSink
         }
     }
 
-    /// <summary>Ends a watcher that its client has not cancelled.</summary>
+    /// <summary>Cancels a watcher on the server's initiative.</summary>
     private void EndUnderLock(HubWatcher watcher)
     {
         watcher.Stream.Watchers.Remove(watcher.Id);
@@ -382,8 +389,8 @@ public sealed class WatchHub : IWatchSink
     }
 
     /// <summary>
-    /// Matches what the applier has told since the last time. Everybody who changes or asks for the state of watchers does
-    /// this first, so to them it looks as if the applier had done it.
+    /// Matches the revisions in the inbox. Operations that read or change watcher state call this first, so matching
+    /// appears to be synchronous with the applier.
     /// </summary>
     private void DeliverUnderLock()
     {
@@ -407,7 +414,7 @@ public sealed class WatchHub : IWatchSink
         _arrived.Clear();
         if (told == _revision)
             return;
-        FallBehindUnderLock(); // revisions without a batch: nobody watched, or they were too many
+        FallBehindUnderLock(); // revisions without a batch: there were no watchers, or the inbox overflowed
         _revision = told;
     }
 
@@ -428,7 +435,9 @@ public sealed class WatchHub : IWatchSink
         }
     }
 
-    /// <summary>Revisions after the newest matched one are only in the history: every synced watcher has to look there.</summary>
+    /// <summary>
+    /// Marks all synced watchers as unsynced, because the next revisions are available only from the history.
+    /// </summary>
     private void FallBehindUnderLock()
     {
         _recent.Clear();
@@ -463,8 +472,8 @@ public sealed class WatchHub : IWatchSink
     }
 
     /// <summary>
-    /// A watcher that waits for a later start has nothing to say: a client that goes on from the revision of the
-    /// notification after a reconnect would begin too early.
+    /// Returns whether a watcher may get a progress notification. A watcher with a future start revision may not: a
+    /// client that reconnects would resume too early, from the notified revision.
     /// </summary>
     private bool IsUpToDateUnderLock(HubWatcher watcher) =>
         watcher.State == WatcherState.Synced && watcher.NextRevision <= _revision + 1;

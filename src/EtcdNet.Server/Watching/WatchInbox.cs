@@ -1,8 +1,9 @@
 namespace EtcdNet.Server.Watching;
 
 /// <summary>
-/// Revisions that the applier has told and nobody has matched yet. All that the applier waits for is this lock, which is held
-/// for the copy of a reference. Bounded: when matching cannot keep up, batches are dropped and the history stands in for them.
+/// Holds revisions that the applier has reported and the hub has not matched yet. The applier waits only for this lock,
+/// which is held just long enough to copy a reference. If matching falls behind the limits, batches are dropped and
+/// watchers read them from the history.
 /// </summary>
 internal sealed class WatchInbox(long revision, int revisionsMax, long bytesMax)
 {
@@ -11,8 +12,8 @@ internal sealed class WatchInbox(long revision, int revisionsMax, long bytesMax)
     private long _told = revision;
     private long _bytes;
 
-    /// <summary>Notes a revision; a null batch was of interest to nobody.</summary>
-    /// <exception cref="InvalidOperationException">The revision was told before.</exception>
+    /// <summary>Adds a revision. The batch is null if there were no watchers.</summary>
+    /// <exception cref="InvalidOperationException">The revision was already reported.</exception>
     public void Add(long revision, EventBatch? batch)
     {
         lock (_gate)
@@ -32,8 +33,10 @@ internal sealed class WatchInbox(long revision, int revisionsMax, long bytesMax)
         }
     }
 
-    /// <summary>Hands over what has arrived, in order, maybe with gaps. <paramref name="batches"/> must be empty.</summary>
-    /// <returns>The newest revision that was told.</returns>
+    /// <summary>
+    /// Takes all batches in order, possibly with gaps, by swapping lists. <paramref name="batches"/> must be empty.
+    /// </summary>
+    /// <returns>The latest reported revision.</returns>
     public long TakeAll(ref List<EventBatch> batches)
     {
         lock (_gate)
@@ -44,7 +47,7 @@ internal sealed class WatchInbox(long revision, int revisionsMax, long bytesMax)
         }
     }
 
-    /// <summary>Goes on from another revision.</summary>
+    /// <summary>Discards all batches and continues from the given revision.</summary>
     public void Restart(long revision)
     {
         lock (_gate)

@@ -1,19 +1,20 @@
 namespace EtcdNet.Server.Watching;
 
-/// <summary>Limits and timers of watching; the defaults are etcd's where it has the same limit.</summary>
+/// <summary>Limits and intervals for watches. Where etcd has the same limit, the default matches it.</summary>
 public sealed class WatchOptions
 {
     /// <summary>Shortest progress interval.</summary>
     public static readonly TimeSpan ProgressIntervalMin = TimeSpan.FromMilliseconds(100);
 
-    /// <summary>Longest progress interval: a timer runs for 49 days at most, and some chance is added.</summary>
+    /// <summary>The longest progress interval. A timer supports at most 49 days, and jitter is added.</summary>
     public static readonly TimeSpan ProgressIntervalMax = TimeSpan.FromDays(40);
 
     private readonly TimeSpan _progressInterval = TimeSpan.FromMinutes(10);
 
     /// <summary>
-    /// An idle watcher with progress_notify is told the revision this often (--watch-progress-notify-interval); up to 10 %
-    /// are added at random per stream. Never outside of <see cref="ProgressIntervalMin"/> and <see cref="ProgressIntervalMax"/>. Default 10 minutes.
+    /// How often an idle watcher with progress_notify is notified (--watch-progress-notify-interval), plus up to 10%
+    /// jitter per stream. Clamped between <see cref="ProgressIntervalMin"/> and <see cref="ProgressIntervalMax"/>.
+    /// Default 10 minutes.
     /// </summary>
     public TimeSpan ProgressInterval
     {
@@ -22,21 +23,27 @@ public sealed class WatchOptions
     }
 
     /// <summary>
-    /// A response with several events that is larger is split when the watcher asked for fragments, in bytes:
+    /// The size in bytes at which a response with several events is split, if the watcher requested fragments:
     /// --max-request-bytes + 512 KiB. Default 2 MiB.
     /// </summary>
     public int FragmentBytes { get; init; } = 2 * 1024 * 1024;
 
     /// <summary>
-    /// Event responses that may wait for one client before its watchers count as slow; never less than two for each watcher
-    /// of the stream. A waiting response costs 16 bytes, its events are shared. Default 128, as etcd.
+    /// The number of event responses that a stream can queue before its watchers become unsynced. The effective limit
+    /// is at least two per watcher. A queued response costs 16 bytes, because events are shared. Default 128, as in
+    /// etcd.
     /// </summary>
     public int QueuedResponsesMax { get; init; } = 128;
 
-    /// <summary>Bytes of events that may wait for one client before its watchers count as slow. Default 8 MiB.</summary>
+    /// <summary>
+    /// The bytes of events that a stream can queue before its watchers become unsynced. Default 8 MiB.
+    /// </summary>
     public long QueuedBytesMax { get; init; } = 8 * 1024 * 1024;
 
-    /// <summary>Answers to creates, cancels and progress requests that may wait before requests are read no further. Default 4096.</summary>
+    /// <summary>
+    /// The number of create, cancel and progress responses that a stream can queue before it stops reading requests.
+    /// Default 4096.
+    /// </summary>
     public int QueuedControlMax { get; init; } = 4096;
 
     /// <summary>Revisions kept in memory while watchers are behind. Default 1024.</summary>
@@ -51,33 +58,37 @@ public sealed class WatchOptions
     /// <summary>Bytes of events that may wait to be matched before all watchers have to read the history. Default 16 MiB.</summary>
     public long InboxBytesMax { get; init; } = 16 * 1024 * 1024;
 
-    /// <summary>Revisions of the past per response. Default 1000, as etcd.</summary>
+    /// <summary>The maximum number of historical revisions per response. Default 1000, as in etcd.</summary>
     public int ResponseRevisionsMax { get; init; } = 1000;
 
     /// <summary>
-    /// Bytes of the past that all streams together hold for responses that are not complete yet. Beyond it they send what they have, in whole
-    /// revisions. Default 32 MiB.
+    /// The total bytes of history that all streams can hold for incomplete responses. Above this limit, they send the
+    /// revisions that they have. Default 32 MiB.
     /// </summary>
     public long GatheredBytesMax { get; init; } = 32 * 1024 * 1024;
 
-    /// <summary>Events per read of the history, exceeded only to keep a revision whole. Default 1000.</summary>
+    /// <summary>The number of events per history read, exceeded only to complete a revision. Default 1000.</summary>
     public int CatchUpEventsMax { get; init; } = 1000;
 
     /// <summary>
-    /// Bytes of events aimed at per read of the history. Default 64 KiB: a larger piece occupies a thread for longer, and when a hundred streams
-    /// catch up, everybody else's requests wait behind them.
+    /// The target size of a history read, in bytes. Larger reads occupy threads for longer and delay other requests
+    /// when many streams catch up. Default 64 KiB.
     /// </summary>
     public int CatchUpBytesMax { get; init; } = 64 * 1024;
 
     /// <summary>
-    /// Bytes of the past that are kept while several catch up, for those who follow close behind; their encoded form comes on top. Default 8 MiB.
+    /// The bytes of history that are cached while several jobs catch up, excluding the serialized form. Default 8 MiB.
     /// </summary>
     public long PastBytesMax { get; init; } = 8 * 1024 * 1024;
 
-    /// <summary>Pieces of the past, each of one read of the history, that are kept likewise. Default 64: 4 MiB of small events.</summary>
+    /// <summary>
+    /// The maximum number of cached history chunks, each from one read. Default 64, which is 4 MiB of small events.
+    /// </summary>
     public int HistoryChunksMax { get; init; } = 64;
 
-    /// <summary>Streams that may catch up at the same moment; the others wait for their turn. Default: number of processors, at least 2.</summary>
+    /// <summary>
+    /// The maximum number of streams that run a catch-up step concurrently. Default: the CPU count, at least 2.
+    /// </summary>
     public int CatchUpTurnsMax { get; init; } = Math.Max(2, Environment.ProcessorCount);
 
     /// <summary>Reads of the history that may run at a time. Default: number of processors, at least 2.</summary>

@@ -4,14 +4,15 @@ using EtcdNet.StateMachine.Mvcc;
 namespace EtcdNet.Server.Watching;
 
 /// <summary>
-/// The keys a watcher looks at, with the conventions of <see cref="IHistory.Open"/>: an empty <see cref="RangeEnd"/> means
-/// the one key, a single zero byte means every key from <see cref="Key"/> on, else the range is half open.
+/// The key range of a watcher, with the conventions of <see cref="IHistory.Open"/>. An empty <see cref="RangeEnd"/>
+/// means a single key, and a single zero byte means all keys from <see cref="Key"/> on. Otherwise the range is
+/// half-open.
 /// </summary>
 public readonly record struct WatchRange
 {
     private static readonly byte[] _zero = [0];
 
-    /// <summary>Makes a range of a request's fields; an empty key stands for the smallest key.</summary>
+    /// <summary>Creates a range from a request's fields. An empty key means the smallest key.</summary>
     public WatchRange(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> rangeEnd)
     {
         Key = key.IsEmpty ? _zero : key;
@@ -21,7 +22,7 @@ public readonly record struct WatchRange
     /// <summary>First key.</summary>
     public ReadOnlyMemory<byte> Key { get; }
 
-    /// <summary>See the type.</summary>
+    /// <summary>The exclusive end: empty for a single key, or a zero byte for no upper bound.</summary>
     public ReadOnlyMemory<byte> RangeEnd { get; }
 
     /// <summary>Exactly one key.</summary>
@@ -30,7 +31,7 @@ public readonly record struct WatchRange
     /// <summary>No upper end.</summary>
     public bool IsOpenEnded => RangeEnd.Length == 1 && RangeEnd.Span[0] == 0;
 
-    /// <summary>No key can be in it; etcd refuses such a watcher.</summary>
+    /// <summary>Whether the range can contain no key. etcd rejects such a watcher.</summary>
     public bool IsEmpty => !IsSingle && !IsOpenEnded && Key.Span.SequenceCompareTo(RangeEnd.Span) >= 0;
 
     /// <summary>True when <paramref name="key"/> lies in the range.</summary>
@@ -49,7 +50,7 @@ public readonly record struct WatchRange
     public override int GetHashCode() =>
         HashCode.Combine(KeyComparer.Instance.GetHashCode(Key), KeyComparer.Instance.GetHashCode(RangeEnd));
 
-    /// <summary>Order of the interval tree: by first key, then by end, open ends last.</summary>
+    /// <summary>Orders ranges for the interval tree: by start key, then by end, with open ends last.</summary>
     internal int CompareTo(WatchRange other)
     {
         int byKey = Key.Span.SequenceCompareTo(other.Key.Span);

@@ -9,8 +9,8 @@ using Google.Protobuf;
 namespace EtcdNet.Server.Watching;
 
 /// <summary>
-/// Turns answers and events into responses of one stream. Where the transport takes bytes, only the few bytes before the
-/// events are made for each watcher. Not for several threads at once.
+/// Writes control responses and events to one stream. If the transport accepts raw bytes, only the short prefix before
+/// the events is serialized per watcher. Not thread-safe.
 /// </summary>
 internal sealed class WatchResponseWriter(
     IResponseStream<WatchResponse> output, IHeaderSource headers, IHistory history, WatchHub hub)
@@ -20,7 +20,7 @@ internal sealed class WatchResponseWriter(
     private byte[] _buffer = new byte[128];
     private bool _dirty;
 
-    /// <summary>Writes a ready answer.</summary>
+    /// <summary>Writes a control response.</summary>
     public ValueTask WriteControlAsync(WatchResponse answer, CancellationToken cancellation) =>
         _raw is null
             ? output.WriteAsync(answer, cancellation)
@@ -49,8 +49,8 @@ internal sealed class WatchResponseWriter(
     }
 
     /// <summary>
-    /// Writes events of the past for a watcher in one response. Its bytes are made and sent part by part, so that it is never held whole; or in
-    /// fragments when the watcher asked for them.
+    /// Writes historical events for a watcher as one response, which is serialized and sent in parts to limit memory.
+    /// Uses fragments instead if the watcher requested them.
     /// </summary>
     public async ValueTask WriteEventsAsync(HubWatcher watcher, IReadOnlyList<EventSlice> slices, long revision, CancellationToken cancellation)
     {
@@ -86,7 +86,9 @@ internal sealed class WatchResponseWriter(
         return size;
     }
 
-    /// <summary>Events from <paramref name="first"/> on that stay below the limit together, at least one.</summary>
+    /// <summary>
+    /// Counts the events from <paramref name="first"/> on that together stay below the limit. Returns at least 1.
+    /// </summary>
     private static int CountFitting(EventSlice slice, int first, int limit, IHistory? previousFrom)
     {
         long size = 0;
@@ -114,7 +116,7 @@ internal sealed class WatchResponseWriter(
         return output.WriteAsync(response, cancellation);
     }
 
-    /// <summary>Writes an event that nobody else gets, and leaves nothing of it in memory.</summary>
+    /// <summary>Writes an event that only one watcher receives, without caching its bytes.</summary>
     private async ValueTask WriteOnceAsync(ReadOnlyMemory<byte> head, Event message, CancellationToken cancellation)
     {
         byte[] bytes = ArrayPool<byte>.Shared.Rent(message.CalculateSize() + NestedField.PrefixBytesMax);
@@ -128,10 +130,10 @@ internal sealed class WatchResponseWriter(
         }
     }
 
-    /// <summary>What stands before the events of a response.</summary>
+    /// <summary>Serializes the fields that precede the events of a response.</summary>
     private ReadOnlyMemory<byte> HeadOf(long id, long revision, bool fragment)
     {
-        // Each time: the client may have held up the last one while the term changed.
+        // Refresh the header each time: the term may have changed while a slow client blocked the last write.
         headers.Complete(_head.Header);
         _head.Header.Revision = revision;
         _head.WatchId = id;
@@ -139,7 +141,7 @@ internal sealed class WatchResponseWriter(
         return Marshal(_head);
     }
 
-    /// <summary>The bytes of a response without events, until the next one.</summary>
+    /// <summary>Serializes a response without events. The bytes are valid until the next call.</summary>
     private ReadOnlyMemory<byte> Marshal(WatchResponse head)
     {
         int size = head.CalculateSize();

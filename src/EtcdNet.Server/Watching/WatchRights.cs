@@ -3,19 +3,21 @@ using EtcdNet.StateMachine.Errors;
 
 namespace EtcdNet.Server.Watching;
 
-/// <summary>Whether a watcher may go on when users, roles or permissions have changed. etcd never asks again.</summary>
+/// <summary>
+/// Rechecks a watcher's permission after users, roles or permissions change. etcd checks only at creation.
+/// </summary>
 internal static class WatchRights
 {
-    /// <summary>Null when it may.</summary>
-    /// <param name="then">The users when this was decided last.</param>
-    /// <param name="now">The users as they are.</param>
-    /// <param name="user">Whose watcher it is; empty for nobody.</param>
-    /// <param name="range">What it watches.</param>
+    /// <summary>Returns the error with which to cancel a watcher, or null if it may continue.</summary>
+    /// <param name="then">The auth state at the last check.</param>
+    /// <param name="now">The current auth state.</param>
+    /// <param name="user">The watcher's user; empty if it is anonymous.</param>
+    /// <param name="range">The watched keys.</param>
     public static EtcdException? Refusal(AuthView then, AuthView now, string user, WatchRange range)
     {
         if (!now.Enabled)
             return null;
-        // While nobody needed rights nobody was asked for a name, and all tokens of before have ended.
+        // Authentication was just enabled, so the watcher has no authenticated user or valid token.
         if (!then.Enabled)
             return EtcdError.UserEmpty.ToException();
         if (now.UserOf(user) is not { } account || then.UserOf(user) is not { } known || !account.PasswordHash.Span.SequenceEqual(known.PasswordHash.Span))

@@ -6,13 +6,13 @@ using EtcdNet.StateMachine.Errors;
 namespace EtcdNet.Server.Watching;
 
 /// <summary>
-/// One Watch call: reads requests and turns them into calls of the hub, while a <see cref="WatchSessionWriter"/> writes what
-/// comes out. The two never wait for each other, except that requests are read no further while thousands of answers wait.
+/// Serves one Watch call: passes its requests to the hub while a <see cref="WatchSessionWriter"/> writes the responses.
+/// The two run independently, except that reading pauses while thousands of control responses are queued.
 /// </summary>
 internal sealed class WatchSession(
     WatchHub hub, IHeaderSource headers, IWatchGuard? guard, TimeProvider time, CallContext context) : IDisposable
 {
-    /// <summary>What an answer that belongs to no watcher carries as its id.</summary>
+    /// <summary>The watch ID of a response that does not belong to a watcher.</summary>
     private const long NoWatcher = -1;
 
     private readonly WatchStream _stream = hub.OpenStream((id, revision, refusal) => new WatchResponse
@@ -23,7 +23,10 @@ internal sealed class WatchSession(
     private ITimer? _progressTimer;
     private Func<HubWatcher, long, WatchResponse>? _created;
 
-    /// <summary>Runs until cancelled, which is no failure, or until one of the two directions fails. The client's half-close is no end.</summary>
+    /// <summary>
+    /// Runs until it is cancelled, which is not an error, or until reading or writing fails. A half-close by the client
+    /// does not end the session.
+    /// </summary>
     public async Task RunAsync(
         IRequestStream<WatchRequest> requests, WatchResponseWriter output, CancellationTokenSource ended)
     {
@@ -31,9 +34,9 @@ internal sealed class WatchSession(
         Task writing = EndWhenFailed(new WatchSessionWriter(hub, _stream, headers, output).RunAsync(ended.Token), ended);
         Task reading = EndWhenFailed(ReadAsync(requests, ended.Token), ended);
         Task first = await Task.WhenAny(writing, reading);
-        // Also after a half-close both have to end: events go on.
+        // Wait for both tasks: events continue after a half-close.
         await Task.WhenAll(writing, reading).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        // Of two failures the first is the reason. Who was only cancelled for the other's, or by the call, has none.
+        // Report the first failure. A task that was only cancelled has not failed.
         Task reason = first.IsFaulted ? first : first == writing ? reading : writing;
         if (reason.IsFaulted)
             await reason;
@@ -80,7 +83,7 @@ internal sealed class WatchSession(
                     hub.Progress(_stream, Progress);
                     break;
                 case WatchRequest.RequestUnionOneofCase.None:
-                    break; // nothing asked, nothing answered, as etcd
+                    break; // as in etcd, an empty request gets no response
             }
         }
     }
@@ -102,7 +105,9 @@ internal sealed class WatchSession(
         }
     }
 
-    /// <summary>Null, or why the watcher cannot be; the reasons in etcd's order.</summary>
+    /// <summary>
+    /// Creates a watcher and returns null, or returns the cancel reason. The checks are in etcd's order.
+    /// </summary>
     private async ValueTask<string?> TryCreateAsync(WatchRequested wanted)
     {
         if (wanted.StartRevision < 0)
@@ -118,7 +123,7 @@ internal sealed class WatchSession(
         }
     }
 
-    /// <summary>A Go status error as text.</summary>
+    /// <summary>Formats a cancel reason as Go prints a gRPC status error.</summary>
     private static string ReasonOf(EtcdException refused)
     {
         if (refused.Message != EtcdError.InvalidAuthToken.Message && refused.Message != EtcdError.AuthOldRevision.Message && refused.Message != EtcdError.UserEmpty.Message)
@@ -165,7 +170,7 @@ internal sealed class WatchSession(
         {
             if (_progressTimer is not null)
                 return;
-            // The share of chance keeps thousands of streams that were opened together from being told together.
+            // Jitter keeps streams that were opened together from being notified together.
             TimeSpan period = hub.Options.ProgressInterval * (1 + 0.1 * Random.Shared.NextDouble());
             _progressTimer = time.CreateTimer(_ => hub.IdleProgress(_stream, IdleProgress), null, period, period);
         }

@@ -4,15 +4,18 @@ using EtcdNet.Server.Services;
 namespace EtcdNet.Server.Watching;
 
 /// <summary>
-/// The one writer of a stream: writes what is queued, then lets its unsynced watchers catch up by some steps, and so on.
-/// Events read from the past are written before anything queued after the watcher joined, so each watcher sees revision order.
+/// The only writer of a stream. It alternates between writing queued responses and running catch-up steps for unsynced
+/// watchers. Historical events are written before anything that was queued after the watcher became synced, so each
+/// watcher sees revisions in order.
 /// </summary>
 internal sealed class WatchSessionWriter(WatchHub hub, WatchStream stream, IHeaderSource headers, WatchResponseWriter output)
 {
-    /// <summary>Steps of catching up between two looks at the queue, so that neither starves the other.</summary>
+    /// <summary>
+    /// The number of catch-up steps between two checks of the queue, so that neither starves the other.
+    /// </summary>
     private const int StepsPerRound = 8;
 
-    /// <summary>Watchers that the list of those behind keeps room for between two rounds.</summary>
+    /// <summary>The maximum capacity that the list of unsynced watchers keeps between rounds.</summary>
     private const int KeptCapacityMax = 64;
 
     private readonly Queue<CatchUpJob> _jobs = new();
@@ -46,7 +49,7 @@ internal sealed class WatchSessionWriter(WatchHub hub, WatchStream stream, IHead
         }
     }
 
-    /// <summary>A list that was long once does not stay large in each of thousands of streams.</summary>
+    /// <summary>Clears a list, or replaces it if it has grown large, to limit the memory per stream.</summary>
     private static List<HubWatcher> Emptied(List<HubWatcher> list)
     {
         if (list.Capacity > KeptCapacityMax)

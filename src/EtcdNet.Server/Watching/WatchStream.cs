@@ -4,9 +4,8 @@ using EtcdNet.StateMachine.Errors;
 namespace EtcdNet.Server.Watching;
 
 /// <summary>
-/// The watchers of one client stream and the responses that wait to be written, in order. The queue is bounded: events that
-/// do not fit are not taken and their watcher has to catch up from the history. The lock is taken inside the hub's lock,
-/// never the other way round.
+/// The watchers of one client stream and its ordered queue of pending responses. The queue is bounded: if events do not
+/// fit, their watcher must catch up from the history. Lock order: the hub's lock first, then the stream's.
 /// </summary>
 internal sealed class WatchStream(WatchOptions options)
 {
@@ -24,26 +23,33 @@ internal sealed class WatchStream(WatchOptions options)
     public Dictionary<long, HubWatcher> Watchers { get; } = [];
 
     /// <summary>
-    /// Ids of watchers that a compaction has ended. As in etcd they stay taken until the client cancels them, which is answered. Guarded by the hub's lock.
+    /// The IDs of watchers that the server has cancelled, for example after a compaction. As in etcd, an ID stays
+    /// reserved until the client cancels it and gets a response. Guarded by the hub's lock.
     /// </summary>
     public HashSet<long> Ended { get; } = [];
 
     /// <summary>Next id to try when the server chooses. Guarded by the hub's lock.</summary>
     public long NextId { get; set; }
 
-    /// <summary>Whose watchers they are; null while they need no rights. Guarded by the hub's lock.</summary>
+    /// <summary>
+    /// The user that owns the watchers, or null if they are not subject to authorization. Guarded by the hub's lock.
+    /// </summary>
     public string? User { get; set; }
 
-    /// <summary>Makes the last answer to a watcher that may not go on, of its id, the revision and the reason.</summary>
+    /// <summary>
+    /// Creates the cancel response for a watcher that lost its permission, from its ID, the revision and the error.
+    /// </summary>
     public Func<long, long, EtcdException, WatchResponse>? Refused { get; init; }
 
     /// <summary>Set when the stream has ended. Guarded by the hub's lock.</summary>
     public bool Closed { get; set; }
 
-    /// <summary>Event responses that wait.</summary>
+    /// <summary>The number of queued event responses.</summary>
     public int PendingEvents => Volatile.Read(ref _events);
 
-    /// <summary>Takes events for a synced watcher; false when there is no room. Called under the hub's lock.</summary>
+    /// <summary>
+    /// Queues events for a synced watcher. Returns false if the queue is full. Called under the hub's lock.
+    /// </summary>
     public bool TryEnqueue(HubWatcher watcher, EventSlice slice, EventBatch batch)
     {
         lock (_gate)
@@ -64,7 +70,9 @@ internal sealed class WatchStream(WatchOptions options)
         return true;
     }
 
-    /// <summary>Adds an answer. The reader of the stream keeps their number bounded with <see cref="WaitForRoomAsync"/>.</summary>
+    /// <summary>
+    /// Queues a control response. The request reader bounds their number with <see cref="WaitForRoomAsync"/>.
+    /// </summary>
     public void Enqueue(WatchResponse control)
     {
         lock (_gate)
@@ -84,8 +92,9 @@ internal sealed class WatchStream(WatchOptions options)
     }
 
     /// <summary>
-    /// Hands everything that waits to the writer, whose own must be empty. What a watcher of <paramref name="behind"/> was
-    /// sent before it fell behind is in <paramref name="queue"/> or was taken earlier.
+    /// Swaps all pending work with the writer's collections, which must be empty. For each watcher in
+    /// <paramref name="behind"/>, the events from before it fell behind are in <paramref name="queue"/> or were taken
+    /// earlier.
     /// </summary>
     public void TakeAll(ref ResponseQueue queue, ref List<HubWatcher> behind)
     {
@@ -101,10 +110,10 @@ internal sealed class WatchStream(WatchOptions options)
         _room.Set();
     }
 
-    /// <summary>Waits until something is to be done. For the writer.</summary>
+    /// <summary>Waits until the writer has work.</summary>
     public ValueTask WaitForWorkAsync() => _work.WaitAsync();
 
-    /// <summary>Waits until another answer may be added. For the reader of the stream.</summary>
+    /// <summary>Waits until the request reader may queue another control response.</summary>
     public async ValueTask WaitForRoomAsync(CancellationToken cancellation)
     {
         while (true)

@@ -1,10 +1,9 @@
 namespace EtcdNet.Server.Watching;
 
 /// <summary>
-/// The watchers of a group with equal range and equal filters. They always match the same events, so matching and
-/// encoding are done once for all of them.
+/// The watchers of a group that have the same range and filters. They always match the same events, so matching and
+/// serialization run once for all of them.
 /// </summary>
-/// <param name="filters">Of its watchers.</param>
 public sealed class WatcherBucket<T>(WatchFilters filters)
     where T : Watcher
 {
@@ -16,7 +15,9 @@ public sealed class WatcherBucket<T>(WatchFilters filters)
     /// <summary>Number of watchers.</summary>
     public int Count { get; private set; }
 
-    /// <summary>Places of the matched events, ascending; valid until the next <see cref="WatcherGroup{T}.Match"/>.</summary>
+    /// <summary>
+    /// The indexes of the matched events, in ascending order. Valid until the next <see cref="WatcherGroup{T}.Match"/>.
+    /// </summary>
     public List<int> Matched => field ??= [];
 
     internal WatchFilters Filters => filters;
@@ -28,15 +29,17 @@ public sealed class WatcherBucket<T>(WatchFilters filters)
     internal bool IsChainEmpty => Count == 0 && Next?.IsChainEmpty != false;
 
     /// <summary>
-    /// A watcher by place. Removing the watcher at a place moves the last one there, so a walk from the last place down
-    /// may remove watchers from the group on its way.
+    /// The watcher at an index. Removing a watcher moves the last one into its slot, so iterate backwards to remove
+    /// watchers safely.
     /// </summary>
     public T this[int place] => place == 0 ? _first! : _others![place - 1];
 
-    /// <summary>The bucket of this chain for some filters; it is appended if there is none.</summary>
+    /// <summary>Returns the bucket in this chain with the given filters, appending one if necessary.</summary>
     internal WatcherBucket<T> For(WatchFilters wanted) => wanted == filters ? this : (Next ??= new WatcherBucket<T>(wanted)).For(wanted);
 
-    /// <summary>Forgets the matches of an older round; true when this is the bucket's first match of the round.</summary>
+    /// <summary>
+    /// Clears the matches of an earlier round. Returns true for the bucket's first match in this round.
+    /// </summary>
     internal bool StartRound(long round)
     {
         if (_round == round)

@@ -6,8 +6,8 @@ using EtcdNet.StateMachine.Mvcc;
 namespace EtcdNet.Server.Watching;
 
 /// <summary>
-/// Finds the watchers of an event: a dictionary for single keys, an interval tree for ranges, so the cost of an event
-/// grows with the number of its matches and the logarithm of the number of distinct ranges. Not for several threads at once.
+/// Finds the watchers that match an event, using a dictionary for single keys and an interval tree for ranges. The cost
+/// per event is linear in the matches and logarithmic in the number of distinct ranges. Not thread-safe.
 /// </summary>
 public sealed class WatcherGroup<T>
     where T : Watcher
@@ -50,8 +50,8 @@ public sealed class WatcherGroup<T>
     }
 
     /// <summary>
-    /// Appends to <paramref name="hits"/> every bucket that matches an event, once, with the places of its events in
-    /// <see cref="WatcherBucket{T}.Matched"/>. Order of the buckets is not defined.
+    /// Appends each bucket that matches any event to <paramref name="hits"/> once, in no defined order. The indexes of
+    /// its events are in <see cref="WatcherBucket{T}.Matched"/>.
     /// </summary>
     public void Match(IReadOnlyList<StoreEvent> events, List<WatcherBucket<T>> hits)
     {
