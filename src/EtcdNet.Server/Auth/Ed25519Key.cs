@@ -152,9 +152,9 @@ internal sealed partial class Ed25519Key : SecurityKey, ICryptoProvider
         {
             PemFields fields = PemEncoding.Find(pem);
             if (!pem.AsSpan()[fields.Label].SequenceEqual(label))
-                throw new CryptographicException($"the file has \"{pem[fields.Label]}\" where \"{label}\" is wanted");
+                throw new CryptographicException($"the file has \"{pem[fields.Label]}\" instead of \"{label}\"");
             byte[] key = read(new AsnReader(Convert.FromBase64String(pem[fields.Base64Data]), AsnEncodingRules.DER).ReadSequence());
-            return key.Length == KeyBytes ? key : throw new CryptographicException("a key of Ed25519 has 32 bytes");
+            return key.Length == KeyBytes ? key : throw new CryptographicException("an Ed25519 key must be 32 bytes");
         }
         catch (Exception error) when (error is ArgumentException or AsnContentException or FormatException)
         {
@@ -165,13 +165,13 @@ internal sealed partial class Ed25519Key : SecurityKey, ICryptoProvider
     private static void RequireKind(AsnReader outer)
     {
         if (outer.ReadSequence().ReadObjectIdentifier() is var kind && kind != Oid)
-            throw new CryptographicException($"the key is of another kind ({kind}) than Ed25519");
+            throw new CryptographicException($"not an Ed25519 key (algorithm {kind})");
     }
 
     private static void Check(bool done)
     {
         if (!done)
-            throw new CryptographicException("libcrypto refused an operation of Ed25519");
+            throw new CryptographicException("an Ed25519 operation failed in libcrypto");
     }
 
     [LibraryImport("libcrypto.so.3", EntryPoint = "EVP_PKEY_new_raw_private_key")]

@@ -108,7 +108,7 @@ public sealed class JwtKeys
         if (signing is null && accepted.Length == 0)
             throw new FormatException("JWT pub-key or priv-key is missing");
         if (signing is not null && accepted.Length > 0 && !accepted.Any(key => publicPart(key).AsSpan().SequenceEqual(publicPart(signing))))
-            throw new FormatException("JWT pub-key and priv-key do not belong together");
+            throw new FormatException("JWT pub-key and priv-key do not match");
         return new JwtKeys(method, signing is null ? null : use(signing), (accepted.Length > 0 ? accepted : [signing!]).Select(use));
     }
 
@@ -152,7 +152,7 @@ public sealed class JwtKeys
         if (ofCertificate is not null && pem.StartsWith("-----BEGIN CERTIFICATE", StringComparison.Ordinal))
         {
             using X509Certificate2 certificate = X509Certificate2.CreateFromPem(pem);
-            return ofCertificate(certificate) ?? throw new CryptographicException("the certificate has no key of this kind");
+            return ofCertificate(certificate) ?? throw new CryptographicException("wrong key type in the certificate");
         }
         T key = create();
         key.ImportFromPem(pem);

@@ -49,7 +49,7 @@ public sealed record JwtOptions
             throw new FormatException($"JWT sign-method \"{method}\" is not one of {string.Join(", ", Methods)}");
         TimeSpan lifetime = LifetimeDefault;
         if (options.GetValueOrDefault("ttl", "") is { Length: > 0 } ttl)
-            lifetime = duration(ttl) is { } given && given > TimeSpan.Zero ? given : throw new FormatException($"JWT ttl \"{ttl}\" is no positive duration");
+            lifetime = duration(ttl) is { } given && given > TimeSpan.Zero ? given : throw new FormatException($"JWT ttl \"{ttl}\" is not a positive duration");
         return new JwtOptions(method, lifetime, options.GetValueOrDefault("pub-key", ""), options.GetValueOrDefault("priv-key", ""));
     }
 }

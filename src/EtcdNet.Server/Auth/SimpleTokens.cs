@@ -81,7 +81,7 @@ public sealed class SimpleTokens(
             return;
         }
         if (!_tokens.TryAdd(token, new Token(user, time.GetTimestamp())))
-            throw new InvalidOperationException("a token was made twice");
+            throw new InvalidOperationException("duplicate token");
         Sweep();
         SaveSoon();
     }

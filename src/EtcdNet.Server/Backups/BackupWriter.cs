@@ -32,7 +32,7 @@ internal sealed class BackupWriter(IBackupTarget target, string name) : IRespons
 
     /// <summary>Commits the file after the last message.</summary>
     public Task CompleteAsync(CancellationToken cancellation) =>
-        _file?.CompleteAsync(cancellation) ?? throw new InvalidOperationException("there is nothing in the snapshot");
+        _file?.CompleteAsync(cancellation) ?? throw new InvalidOperationException("the snapshot is empty");
 
     /// <inheritdoc/>
     public ValueTask DisposeAsync() => _file?.DisposeAsync() ?? ValueTask.CompletedTask;

@@ -33,7 +33,7 @@ public static class LogPiece
     {
         int length = file.Length - SHA256.HashSizeInBytes;
         if (length < 0 || !SHA256.HashData(file.Span[..length]).AsSpan().SequenceEqual(file.Span[length..]))
-            throw new InvalidDataException("it is damaged: its checksum does not match");
+            throw new InvalidDataException("the file is corrupt: its checksum does not match");
         var entries = new List<Entry>();
         using var bytes = new MemoryStream(file[..length].ToArray(), writable: false);
         while (bytes.Position < bytes.Length)

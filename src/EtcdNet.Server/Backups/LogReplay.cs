@@ -24,16 +24,22 @@ internal sealed class LogReplay(StateMachine.StateMachine machine)
     public static (EtcdState State, long Newest) GoOn(string file, EtcdState state, long newest, FasterBackend backend, long revision, long leaseTtlMin)
     {
         BackupName backup = BackupName.Parse(Path.GetFileName(file))
-            ?? throw new InvalidDataException($"--to-revision needs a backup under the name that the member gave it, MEMBER_TIME_CLUSTER-NUMBER_REVISION.db, with the files *.log beside it; this is {Path.GetFileName(file)}");
+            ?? throw new InvalidDataException(
+                "--to-revision requires a backup with its original name (MEMBER_TIME_CLUSTER-NUMBER_REVISION.db) "
+                + $"and its *.log files in the same directory; got {Path.GetFileName(file)}");
         var machine = new StateMachine.StateMachine(backend, leaseTtlMin, maxLearners: int.MaxValue);
         machine.Import(state.ToImage(newest, state.Index, state.Term), backend);
         if (machine.Store.CurrentRevision > revision)
-            throw new InvalidDataException($"the backup is of revision {machine.Store.CurrentRevision} already: take an earlier one for revision {revision}");
+        {
+            throw new InvalidDataException(
+                $"the backup is already at revision {machine.Store.CurrentRevision}; use an earlier backup for "
+                + $"revision {revision}");
+        }
         if (machine.Store.CurrentRevision < revision
             && !new LogReplay(machine).TryReach(revision, EntriesAfter(file, backup, machine.ConsistentIndex)))
         {
             throw new InvalidDataException(
-                $"the log beside the backup ends at revision {machine.Store.CurrentRevision}, "
+                $"the archived log ends at revision {machine.Store.CurrentRevision}, "
                 + $"before revision {revision}");
         }
         StateImage image = machine.Capture();
@@ -72,7 +78,11 @@ internal sealed class LogReplay(StateMachine.StateMachine machine)
         foreach (Entry entry in entries)
         {
             if (entry.Index == machine.ConsistentIndex ? entry.Term != machine.ConsistentTerm : entry.Index > machine.ConsistentIndex && entry.Term < machine.ConsistentTerm)
-                throw new InvalidDataException($"entry {entry.Index} of the log is of term {entry.Term}, and does not fit the backup, which is of term {machine.ConsistentTerm}: it is the log of another cluster");
+            {
+                throw new InvalidDataException(
+                    $"log entry {entry.Index} has term {entry.Term}, which conflicts with the backup's term "
+                    + $"{machine.ConsistentTerm}: the log belongs to another cluster");
+            }
             if (entry.Index <= machine.ConsistentIndex)
                 continue;
             if (machine.Store.CurrentRevision == revision)
@@ -93,9 +103,17 @@ internal sealed class LogReplay(StateMachine.StateMachine machine)
     private static void RefuseForeign(BackupName backup, ulong index, IReadOnlyList<LogName> pieces, string[] files)
     {
         if (pieces.FirstOrDefault(piece => !piece.IsOf(backup, index)) is { } older)
-            throw new InvalidDataException($"there is no log that goes on from the backup: {older} is older, and of another cluster of the same name");
+        {
+            throw new InvalidDataException(
+                $"no archived log continues the backup: {older} is older and belongs to another cluster with the "
+                + "same ID");
+        }
         if (pieces.Count == 0 && files.Select(LogName.Parse).FirstOrDefault(piece => piece?.Chain.Member == backup.Member && piece.Chain.Cluster != backup.Cluster) is { } foreign)
-            throw new InvalidDataException($"there is no log that goes on from the backup: it is of cluster {backup.Cluster:x}, and {foreign} of cluster {foreign.Chain.Cluster:x}");
+        {
+            throw new InvalidDataException(
+                $"no archived log continues the backup: the backup belongs to cluster {backup.Cluster:x}, but "
+                + $"{foreign} belongs to cluster {foreign.Chain.Cluster:x}");
+        }
     }
 
     /// <summary>

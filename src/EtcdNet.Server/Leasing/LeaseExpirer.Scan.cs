@@ -60,7 +60,7 @@ public sealed partial class LeaseExpirer
         }
         catch (Exception failed) when (failed is EtcdException or OperationCanceledException)
         {
-            _log.Debug(failed, "leadership not confirmed, {Count} expired leases stay for the next look", expired.Count);
+            _log.Debug(failed, "leadership not confirmed, {Count} expired leases will be retried", expired.Count);
         }
         catch (Exception failed)
         {
@@ -101,7 +101,7 @@ public sealed partial class LeaseExpirer
         catch (Exception failed) when (failed is EtcdException or OperationCanceledException)
         {
             // The scan retries after the retry interval. The lease cannot be renewed until the outcome is known.
-            _log.Debug("revoke of expired lease {LeaseId:x} not done: {Reason}", id, failed.Message);
+            _log.Debug("failed to revoke expired lease {LeaseId:x}: {Reason}", id, failed.Message);
         }
     }
 
@@ -136,7 +136,7 @@ public sealed partial class LeaseExpirer
         }
         catch (Exception failed) when (failed is EtcdException or OperationCanceledException)
         {
-            _log.Debug("checkpoint of {Count} leases not done: {Reason}", due.Count, failed.Message);
+            _log.Debug("failed to checkpoint {Count} leases: {Reason}", due.Count, failed.Message);
         }
         catch (Exception failed)
         {

@@ -24,7 +24,10 @@ public static class EtcdExport
     {
         string source = Path.TrimEndingDirectorySeparator(Path.GetFullPath(dataDirectory));
         if (Paths.IsWithin(Path.GetFullPath(target), source))
-            throw new DataDirectoryException($"{target} is inside of the data directory {dataDirectory}; name a directory elsewhere");
+        {
+            throw new DataDirectoryException(
+                $"{target} is inside the data directory {dataDirectory}; choose another location");
+        }
         using StoppedMember member = StoppedMember.Open(dataDirectory, logDirectory, FileDisk.Create());
         using NewDataDirectory made = NewDataDirectory.Begin(FileDisk.Create, target, null, isForEtcd: true);
         member.ApplyUpTo(member.Committed);
@@ -38,7 +41,11 @@ public static class EtcdExport
     private static void RefuseJointChanges(StoppedMember member)
     {
         if (member.Configuration.VotersOutgoing.Count > 0 || member.Files.Contents.Entries.Any(static entry => entry.Type == EntryType.ConfChangeV2))
-            throw new DataDirectoryException($"a change of several members is in the log in {member.Files.Directory.Root}, which etcd does not know: start the member once more and stop it when the change is done");
+        {
+            throw new DataDirectoryException(
+                $"the WAL in {member.Files.Directory.Root} contains a joint configuration change, which etcd does "
+                + "not support: start the member, and stop it after the change has completed");
+        }
     }
 
     /// <summary>

@@ -45,7 +45,7 @@ internal sealed class StoppedMember : IDisposable
     public static StoppedMember Open(string dataDirectory, string? logDirectory, IDisk disk)
     {
         if (!DataDirectory.HasMember(disk, dataDirectory))
-            throw new DataDirectoryException($"{dataDirectory} holds no data of a member of EtcdNet");
+            throw new DataDirectoryException($"{dataDirectory} does not contain an EtcdNet member's data");
         MemberOptions options = VolumeFit.Fit(OptionsOf(dataDirectory, logDirectory), disk);
         var files = MemberFiles.Open(disk, options.DataDirectory, new MemberFilesOptions
         {
@@ -93,9 +93,15 @@ internal sealed class StoppedMember : IDisposable
             throw new DataDirectoryException($"the log in {Files.Directory.Wal} cannot be applied: {failure.Message}", failure);
         }
         if (Machine.ConsistentIndex == 0)
-            throw new DataDirectoryException($"the member in {Files.Directory.Root} has not got anything from its cluster yet");
+        {
+            throw new DataDirectoryException(
+                $"the member in {Files.Directory.Root} has not received any data from its cluster yet");
+        }
         if (Machine.Members.Removed.Contains(Id))
-            throw new DataDirectoryException($"member {Id:x} in {Files.Directory.Root} was removed from its cluster for good");
+        {
+            throw new DataDirectoryException(
+                $"member {Id:x} in {Files.Directory.Root} was permanently removed from its cluster");
+        }
     }
 
     /// <inheritdoc/>

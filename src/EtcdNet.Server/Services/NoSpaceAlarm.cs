@@ -29,11 +29,12 @@ internal sealed class NoSpaceAlarm(ulong memberId, AlarmStore alarms, IProposer 
             var alarm = new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Activate, MemberID = memberId, Alarm = AlarmType.Nospace };
             await proposer.ProposeAsync(new InternalRaftRequest { Alarm = alarm }, stopping).ConfigureAwait(false);
             _log.Warning(
-                "database space exceeded: {Reason:l}. Alarm NOSPACE is raised and writes are refused; free space or compact, defragment, then disarm the alarm", reason);
+                "database space exceeded: {Reason:l}. Alarm NOSPACE is raised and writes are rejected; "
+                + "free space or compact, defragment, then disarm the alarm", reason);
         }
         catch (Exception error) when (error is EtcdException or OperationCanceledException)
         {
-            _log.Warning(error, "alarm NOSPACE could not be raised; the next refused write tries again");
+            _log.Warning(error, "alarm NOSPACE could not be raised; the next rejected write tries again");
         }
         finally
         {

@@ -88,7 +88,10 @@ internal sealed class RangeAnswer : IEncodedAnswer
         if (_tailWritten)
             return false;
         if (_written != Size - _tail.Length)
-            throw new InvalidOperationException($"a range of {Size - _tail.Length} bytes became one of {_written}");
+        {
+            throw new InvalidOperationException(
+                $"the range was measured as {Size - _tail.Length} bytes but encoded as {_written}");
+        }
         _tailWritten = true;
         destination.Write(_tail);
         return true;

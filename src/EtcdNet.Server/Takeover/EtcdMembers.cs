@@ -76,7 +76,8 @@ internal sealed class EtcdMembers
             return machine;
         var known = new SmallState { CompactRevision = -1, ConfState = snapshot.ConfState.ToByteString() };
         EtcdMembership membership = EtcdV2Store.Read(snapshot.Store)
-            ?? throw new DataDirectoryException($"the snapshot file of the etcd at entry {snapshot.Mark.Index} names no members. {DamageAdvice.Text}");
+            ?? throw new DataDirectoryException(
+                $"etcd's snapshot file at index {snapshot.Mark.Index} lists no members. {DamageAdvice.Text}");
         known.ClusterVersion = membership.ClusterVersion;
         known.Members.Add(membership.Members.Select(MemberCodec.Write));
         known.RemovedMembers.Add(membership.Removed);

@@ -85,7 +85,7 @@ public sealed class EtcdTakeover
         EtcdKeys keys = Measure(files);
         _log.ForContext("etcd-release", Release(state)).ForContext("local-member-id", $"{files.Log.Metadata.MemberId:x}").ForContext("cluster-id", $"{files.Log.Metadata.ClusterId:x}")
             .ForContext("revision", keys.Revision).ForContext("index", last.Index).ForContext("database-bytes", files.DatabaseBytes)
-            .Information("taking over the data of an etcd; {Records} records, {Entries} entries to apply", keys.Count, entries.Count);
+            .Information("importing etcd data; {Records} records, {Entries} entries to apply", keys.Count, entries.Count);
         HardState known = files.Log.HardState;
         // etcd writes the hard state after the entries, so the entries and the database may both be ahead of it.
         ulong term = entries.Count > 0 ? entries[^1].Term : last.Term;
@@ -109,7 +109,7 @@ public sealed class EtcdTakeover
     private void Finish()
     {
         string kept = _handover.Complete();
-        _log.Information("took over the data of the etcd in {Took}; its own files are in {Kept} and may be removed", _time.GetElapsedTime(_started), kept);
+        _log.Information("imported etcd data in {Took}; the original files are in {Kept} and can be deleted", _time.GetElapsedTime(_started), kept);
     }
 
     private EtcdMemberFiles Open()
@@ -119,7 +119,8 @@ public sealed class EtcdTakeover
             return EtcdMemberFiles.Open(_disk, _handover.Member, log);
         string database = Path.Combine(_handover.Member, "snap", "db");
         throw new DataDirectoryException(
-            $"{_handover.Member} holds files of etcd, but its log (*.wal) is not in {log}. If it ran with --wal-dir, give the same here. A database that was copied alone "
+            $"{_handover.Member} contains etcd files, but its log (*.wal) is not in {log}. "
+            + "If etcd ran with --wal-dir, pass the same value. A database without its log "
             + $"can start a new cluster: etcdnet snapshot restore --skip-hash-check {database} --data-dir "
             + $"NEW-DIRECTORY. To stay in an existing cluster instead, {DamageAdvice.ReplaceMember}. "
             + $"If no etcd has ever served here, remove {_handover.Member}. Nothing was changed");
@@ -130,7 +131,8 @@ public sealed class EtcdTakeover
         if (EtcdVersion.FindLater(state) is { } later)
         {
             throw new DataDirectoryException(
-                $"the data is of an etcd {later}; up to {EtcdVersion.Cluster} it can be taken over: downgrade its cluster first (etcdctl downgrade). Nothing was changed");
+                $"the data was written by etcd {later}, but only versions up to {EtcdVersion.Cluster} can be "
+                + "imported: downgrade its cluster first (etcdctl downgrade). Nothing was changed");
         }
     }
 
@@ -148,7 +150,11 @@ public sealed class EtcdTakeover
         v2.Replay(before);
         members.CopyTo(files.State);
         if (IsOfAnother(files.State, last, named))
-            throw new DataDirectoryException($"the log in {_handover.EtcdLog} and the database in {_handover.Member} are not of the same cluster. Nothing was changed");
+        {
+            throw new DataDirectoryException(
+                $"the WAL in {_handover.EtcdLog} and the database in {_handover.Member} belong to different "
+                + "clusters. Nothing was changed");
+        }
         v2.ThrowIfDataRemains(behind, files.Log.HardState.Commit, _time.GetUtcNow());
         return (last, behind);
     }
@@ -174,13 +180,20 @@ public sealed class EtcdTakeover
     {
         EtcdKeys keys = files.Database.MeasureKeys(_ => _cancellation.ThrowIfCancellationRequested());
         if (files.State.Index == 0 && keys.Count > 0)
-            throw new DataDirectoryException($"the database in {_handover.Member} does not say which entry of the log it ends with. Nothing was changed");
+        {
+            throw new DataDirectoryException(
+                $"the database in {_handover.Member} does not record its last applied index. Nothing was changed");
+        }
         foreach (DiskReserve reserve in VolumeFit.Reserves(_options))
         {
             long needed = reserve.Bytes + (reserve.Directory == _options.DataDirectory ? keys.StoredBytes : 0);
             long free = _disk.FreeBytes(reserve.Directory == _options.DataDirectory ? _handover.Staging : _handover.EtcdLog);
             if (free < needed)
-                throw new DataDirectoryException($"{reserve.Directory} has {free} bytes free, but {needed} are needed to take over the data of the etcd there, whose own files are kept: free some space. Nothing was changed");
+            {
+                throw new DataDirectoryException(
+                    $"{reserve.Directory} has {free} bytes free, but {needed} are needed to import etcd's data "
+                    + "while keeping the original files: free some space. Nothing was changed");
+            }
         }
         return keys;
     }
@@ -191,7 +204,7 @@ public sealed class EtcdTakeover
         if (_time.GetElapsedTime(_reported) < s_reportInterval)
             return;
         _reported = _time.GetTimestamp();
-        _log.Information("taking over the data of an etcd; {Percent} % are copied", copied * 100 / all);
+        _log.Information("importing etcd data; {Percent}% copied", copied * 100 / all);
     }
 
     private static string Release(EtcdState state) => state switch

@@ -35,7 +35,7 @@ internal sealed class AsyncSignal : IValueTaskSource
         lock (_gate)
         {
             if (_waiting)
-                throw new InvalidOperationException("somebody waits already");
+                throw new InvalidOperationException("the signal already has a waiter");
             if (_set)
             {
                 _set = false;

@@ -72,11 +72,11 @@ internal sealed class SharedHistoryCache(IHistory history, WatchOptions options)
             ClearUnderLock();
     }
 
-    /// <summary>A piece of the past of a range that begins at or before a revision, which is in the past, and does not end before it.</summary>
-    /// <param name="range">The keys.</param>
-    /// <param name="next">The revision.</param>
-    /// <param name="events">About how many events to read, if something has to be read.</param>
-    /// <param name="cancellation">Gives up.</param>
+    /// <summary>Returns a chunk of a range's history that covers a revision.</summary>
+    /// <param name="range">The key range.</param>
+    /// <param name="next">The revision, which must not be in the future.</param>
+    /// <param name="events">The approximate number of events to read on a cache miss.</param>
+    /// <param name="cancellation">Cancels the wait.</param>
     /// <exception cref="StateMachine.Errors.EtcdException">Compacted.</exception>
     public async ValueTask<HistoryChunk> GetAsync(WatchRange range, long next, int events, CancellationToken cancellation)
     {

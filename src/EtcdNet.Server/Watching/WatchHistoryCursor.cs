@@ -17,7 +17,7 @@ internal sealed class WatchHistoryCursor : IDisposable
     {
         (Range, Next, _end) = (range, next, history.CurrentRevision);
         if (_end < next)
-            throw new InvalidOperationException($"revision {next} was told but the history ends at {_end}");
+            throw new InvalidOperationException($"revision {next} was reported but the history ends at {_end}");
         _cursor = history.Open(range.Key, range.RangeEnd, next, _end);
     }
 
@@ -42,7 +42,7 @@ internal sealed class WatchHistoryCursor : IDisposable
         for (int i = 0; i < shared.Length; i++)
         {
             if (read[i].Revision.Main < Next || read[i].Revision.Main > last)
-                throw new InvalidOperationException($"a read of revisions {Next} to {last} brought {read[i].Revision}");
+                throw new InvalidOperationException($"a read of revisions {Next} to {last} returned {read[i].Revision}");
             shared[i] = new WatchEvent(read[i]);
         }
         var piece = new HistoryChunk(Range, Next, last, _end, shared, isOwner: true);
