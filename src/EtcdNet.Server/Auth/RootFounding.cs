@@ -41,12 +41,17 @@ internal sealed class RootFounding(
                     return;
                 if (!IsOpen(auth) || !await HasPasswordAsync(auth, cancellation).ConfigureAwait(false))
                 {
-                    _log.Warning("ETCD_ROOT_PASSWORD is ignored: the cluster already has data or users. Authentication is off");
+                    _log.Warning(
+                        "ETCD_ROOT_PASSWORD is ignored: the cluster already has data or users. Authentication is off");
                     return;
                 }
                 await proposer.ProposeAsync(await StepAsync(auth.Revision, cancellation).ConfigureAwait(false), cancellation).ConfigureAwait(false);
                 if (machine.Auth.View.Enabled)
-                    _log.Information("created user {User} with the root role and enabled authentication (ETCD_ROOT_PASSWORD)", account.Name);
+                {
+                    _log.Information(
+                        "created user {User} with the root role and enabled authentication (ETCD_ROOT_PASSWORD)",
+                        account.Name);
+                }
             }
             catch (EtcdException refused) when (refused.Message != EtcdError.Stopped.Message)
             {

@@ -85,7 +85,8 @@ public sealed class EtcdTakeover
         EtcdKeys keys = Measure(files);
         _log.ForContext("etcd-release", Release(state)).ForContext("local-member-id", $"{files.Log.Metadata.MemberId:x}").ForContext("cluster-id", $"{files.Log.Metadata.ClusterId:x}")
             .ForContext("revision", keys.Revision).ForContext("index", last.Index).ForContext("database-bytes", files.DatabaseBytes)
-            .Information("importing etcd data; {Records} records, {Entries} entries to apply", keys.Count, entries.Count);
+            .Information(
+                "importing etcd data; {Records} records, {Entries} entries to apply", keys.Count, entries.Count);
         HardState known = files.Log.HardState;
         // etcd writes the hard state after the entries, so the entries and the database may both be ahead of it.
         ulong term = entries.Count > 0 ? entries[^1].Term : last.Term;
@@ -109,7 +110,9 @@ public sealed class EtcdTakeover
     private void Finish()
     {
         string kept = _handover.Complete();
-        _log.Information("imported etcd data in {Took}; the original files are in {Kept} and can be deleted", _time.GetElapsedTime(_started), kept);
+        _log.Information(
+            "imported etcd data in {Took}; the original files are in {Kept} and can be deleted",
+            _time.GetElapsedTime(_started), kept);
     }
 
     private EtcdMemberFiles Open()

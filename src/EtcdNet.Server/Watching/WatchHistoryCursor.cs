@@ -42,7 +42,7 @@ internal sealed class WatchHistoryCursor : IDisposable
         for (int i = 0; i < shared.Length; i++)
         {
             if (read[i].Revision.Main < Next || read[i].Revision.Main > last)
-                throw new InvalidOperationException($"a read of revisions {Next} to {last} returned {read[i].Revision}");
+                throw new InvalidOperationException($"reading revisions {Next}-{last} returned {read[i].Revision}");
             shared[i] = new WatchEvent(read[i]);
         }
         var piece = new HistoryChunk(Range, Next, last, _end, shared, isOwner: true);
