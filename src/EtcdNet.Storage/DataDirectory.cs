@@ -29,7 +29,7 @@ public sealed class DataDirectory : IDisposable
     private const string LockName = "lock";
     private static readonly string[] s_subdirectories = ["wal", "store", "checkpoint"];
 
-    // Names that others may put beside member/: certificates made by --auto-tls, file systems' own.
+    // Names allowed next to member/, such as the certificates of --auto-tls and file system directories.
     private static readonly string[] s_neighbours = ["member", DirectoryLayout.FixturesName, "lost+found"];
 
     private readonly IDisk _disk;
@@ -48,7 +48,7 @@ public sealed class DataDirectory : IDisposable
     /// <summary>The value of --data-dir as a full path.</summary>
     public string Root { get; }
 
-    /// <summary>Directory of everything that belongs to the member.</summary>
+    /// <summary>The directory that holds all of the member's data.</summary>
     public string Member { get; }
 
     /// <summary>Directory of the write-ahead log.</summary>
@@ -60,10 +60,12 @@ public sealed class DataDirectory : IDisposable
     /// <summary>Directory of the checkpoint manifests.</summary>
     public string Checkpoint { get; }
 
-    /// <summary>True until <see cref="CompleteInitialisation"/>: no member has ever run here.</summary>
+    /// <summary>Whether no member has ever run here. <see cref="CompleteInitialisation"/> clears it.</summary>
     public bool IsNew { get; private set; }
 
-    /// <summary>True when a member's data is there, or that of an etcd, judged without locking or changing anything.</summary>
+    /// <summary>
+    /// Returns whether the directory holds an EtcdNet or etcd member. Does not lock or modify anything.
+    /// </summary>
     public static bool HasMember(IDisk disk, string path)
     {
         string marker = Path.Combine(Path.GetFullPath(path), "member", MarkerName);
@@ -88,11 +90,13 @@ public sealed class DataDirectory : IDisposable
             && (!disk.DirectoryExists(member) || disk.List(member).Count == 0);
     }
 
-    /// <summary>Opens and locks a directory, and makes what is missing when it is new.</summary>
-    /// <param name="disk">Where it is.</param>
+    /// <summary>Opens and locks a data directory, and creates the missing parts of a new one.</summary>
+    /// <param name="disk">The file system.</param>
     /// <param name="path">The value of --data-dir.</param>
-    /// <param name="logDirectory">The value of --wal-dir; null: the log is in the data directory.</param>
-    /// <exception cref="DataDirectoryException">It belongs to somebody else, is in use, damaged or not accessible.</exception>
+    /// <param name="logDirectory">The value of --wal-dir, or null if the WAL is in the data directory.</param>
+    /// <exception cref="DataDirectoryException">
+    /// The directory holds foreign files, or is in use, corrupt or inaccessible.
+    /// </exception>
     public static DataDirectory Open(IDisk disk, string path, string? logDirectory = null)
     {
         string root = Path.GetFullPath(path);
@@ -106,8 +110,10 @@ public sealed class DataDirectory : IDisposable
         }
     }
 
-    /// <summary>Refuses what <see cref="Open"/> would refuse to found a member in, and makes nothing.</summary>
-    /// <exception cref="DataDirectoryException">It belongs to somebody else, or is not accessible.</exception>
+    /// <summary>
+    /// Throws if <see cref="Open"/> would reject the directory for a new member. Does not create anything.
+    /// </summary>
+    /// <exception cref="DataDirectoryException">The directory holds foreign files or is inaccessible.</exception>
     public static void RefuseUnfit(IDisk disk, string path)
     {
         string root = Path.GetFullPath(path);
@@ -123,14 +129,17 @@ public sealed class DataDirectory : IDisposable
         }
     }
 
-    /// <summary>Call when the first log is on the disk. From then on a missing log is damage.</summary>
+    /// <summary>
+    /// Marks the directory as ready. Call it when the initial WAL is durable. From then on, a missing WAL counts as
+    /// corruption.
+    /// </summary>
     public void CompleteInitialisation()
     {
         DataDirectoryMarker.Write(_disk, Path.Combine(Member, MarkerName), DataDirectoryMarker.State.Ready);
         IsNew = false;
     }
 
-    /// <summary>Gives up the locks.</summary>
+    /// <summary>Releases the locks.</summary>
     public void Dispose()
     {
         _log.Dispose();
@@ -151,7 +160,7 @@ public sealed class DataDirectory : IDisposable
         try
         {
             directory = new DataDirectory(disk, root, logDirectory, @lock);
-            // Again: the log's directory may have been made in here, by another name of this one.
+            // Check again: --wal-dir may have been created inside this directory through another path.
             RefuseForeign(disk, root, member);
             directory.Prepare();
             return directory;
@@ -165,7 +174,7 @@ public sealed class DataDirectory : IDisposable
 
     internal static void RefuseNeighbours(IDisk disk, string root)
     {
-        // A command that was killed when it had made the member has left its empty workplace.
+        // A command that was killed after it created the member leaves an empty staging directory.
         bool hasMember = disk.DirectoryExists(Path.Combine(root, "member"));
         foreach (string name in disk.List(root))
         {
@@ -208,7 +217,7 @@ public sealed class DataDirectory : IDisposable
     private void Prepare()
     {
         string marker = Path.Combine(Member, MarkerName);
-        // A start that was killed may have left names that are not on the disk yet. What is read now is built upon.
+        // A killed process may have left directory entries that are not durable. Recovery is about to rely on them.
         _disk.SyncDirectory(Root);
         _disk.SyncDirectory(Member);
         DataDirectoryMarker.State state = DataDirectoryMarker.Read(_disk, marker);
@@ -233,12 +242,14 @@ public sealed class DataDirectory : IDisposable
         BeginAnew();
     }
 
-    /// <summary>Forgets what was founded here; only for an <see cref="UnusedFounding"/>, or what a first start left that did not finish.</summary>
+    /// <summary>
+    /// Erases the member. Use it only for an <see cref="UnusedFounding"/> or after an interrupted first startup.
+    /// </summary>
     internal void BeginAnew()
     {
         IsNew = true;
         DataDirectoryMarker.Write(_disk, Path.Combine(Member, MarkerName), DataDirectoryMarker.State.BeingMade);
-        // Nothing in it was ever acknowledged. The log last: as long as it is there it shows that nothing else was promised.
+        // None of this data was acknowledged. Remove the WAL last: it is the evidence that the member is unused.
         foreach (string path in Parts.Reverse())
             _disk.RemoveContents(path);
     }
@@ -254,8 +265,9 @@ public sealed class DataDirectory : IDisposable
         }
     }
 
-    // The marker says "ready" before the first entry is written. Whoever finds entries under the other one looks at an old
-    // copy of it; to begin anew would throw away a member's data. An unused founding that was being replaced is none.
+    // The marker becomes Ready before the first entry is written. Entries under a BeingMade marker therefore mean that
+    // the marker is a stale copy, and starting again would destroy data. The exception is an incomplete bootstrap that
+    // was being replaced.
     private void RefuseDataUnderYoungMarker(string marker)
     {
         if (UnusedFounding.Read(_disk, Checkpoint, Wal) is not null)

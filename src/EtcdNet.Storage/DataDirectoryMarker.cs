@@ -4,7 +4,10 @@ using EtcdNet.Storage.Disk;
 
 namespace EtcdNet.Storage;
 
-/// <summary>The file that says "this is a data directory of EtcdNet, in this format": a line for humans, then version, state and CRC-32C.</summary>
+/// <summary>
+/// Reads and writes the file that identifies an EtcdNet data directory. It holds a human-readable line, the format
+/// version, the state and a CRC-32C.
+/// </summary>
 internal static class DataDirectoryMarker
 {
     private const uint Version = 1;

@@ -1,9 +1,11 @@
 namespace EtcdNet.Storage.Bolt;
 
-/// <summary>A pair of a bucket; the memory need be valid only until the next pair is asked for.</summary>
+/// <summary>A key-value pair of a bucket. Its memory only has to stay valid until the enumerator advances.</summary>
 public readonly record struct BoltPair(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value);
 
-/// <summary>A bucket of a bbolt file.</summary>
-/// <param name="Name">Its name.</param>
-/// <param name="Pairs">Its pairs by key, ascending. Enumerated twice, and the same both times.</param>
+/// <summary>A bucket to write to a bbolt file.</summary>
+/// <param name="Name">The bucket's name.</param>
+/// <param name="Pairs">
+/// The pairs in ascending key order. They are enumerated twice and must be the same both times.
+/// </param>
 public sealed record BoltBucket(string Name, IEnumerable<BoltPair> Pairs);

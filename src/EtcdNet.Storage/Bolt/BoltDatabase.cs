@@ -5,9 +5,9 @@ using EtcdNet.Storage.Disk;
 namespace EtcdNet.Storage.Bolt;
 
 /// <summary>
-/// A bbolt file that others wrote, read bucket by bucket in the order of keys. Nothing of it is believed: numbers of pages, places of
-/// elements and the order of keys are checked on the way, and one node of each level is in memory, whatever the size. bbolt itself has no
-/// checksums besides those of its meta pages, so a changed value is for the reader of the pairs to find. One thread at a time.
+/// Reads an untrusted bbolt file, one bucket at a time in key order. It validates page numbers, element positions and
+/// key order, and keeps only one node per tree level in memory. bbolt checksums only its meta pages, so the caller has
+/// to detect corrupted values. Not thread-safe.
 /// </summary>
 public sealed class BoltDatabase
 {
@@ -18,10 +18,10 @@ public sealed class BoltDatabase
     private readonly Action<ulong, uint>? _pageRead;
     private readonly SortedDictionary<string, byte[]> _buckets = new(StringComparer.Ordinal);
 
-    /// <summary>Reads which buckets there are.</summary>
-    /// <param name="file">Has to stay open, and must not change.</param>
-    /// <param name="pageRead">Told of each node that is read: its page, and how many pages behind that belong to it.</param>
-    /// <exception cref="InvalidDataException">It is no bbolt file, it is cut off, or damaged.</exception>
+    /// <summary>Opens a database and reads its list of buckets.</summary>
+    /// <param name="file">The file. It must stay open and unchanged.</param>
+    /// <param name="pageRead">Called for each node that is read, with its page number and overflow page count.</param>
+    /// <exception cref="InvalidDataException">The file is truncated, corrupt or not a bbolt file.</exception>
     public BoltDatabase(IDiskFile file, Action<ulong, uint>? pageRead = null)
     {
         (_file, _meta, _pageRead) = (file, BoltMeta.Read(file), pageRead);
@@ -34,17 +34,16 @@ public sealed class BoltDatabase
         }
     }
 
-    /// <summary>Names of the buckets.</summary>
     public IReadOnlyCollection<string> Buckets => _buckets.Keys;
 
-    /// <summary>Bytes that the newest transaction counts; the file may be longer.</summary>
+    /// <summary>The database size in bytes as of the latest transaction. The file may be longer.</summary>
     public long Size => checked((long)_meta.Pages * _meta.PageBytes);
 
-    /// <summary>Pages that the newest transaction counts.</summary>
+    /// <summary>The page count as of the latest transaction.</summary>
     public ulong Pages => _meta.Pages;
 
-    /// <summary>Reads the list of pages that are free, and where it is; null when the file has none, as most files of etcd.</summary>
-    /// <exception cref="InvalidDataException">It is damaged.</exception>
+    /// <summary>Reads the freelist. Returns null if the file has no freelist, which is usual for etcd.</summary>
+    /// <exception cref="InvalidDataException">The freelist is corrupt.</exception>
     public BoltFreelist? ReadFreelist()
     {
         if (_meta.Freelist == BoltFreelist.None)
@@ -53,8 +52,10 @@ public sealed class BoltDatabase
         return BoltFreelist.Parse(_meta.Freelist, ReadBytes(_meta.Freelist, page, out uint overflow), overflow);
     }
 
-    /// <summary>The pairs of a bucket by key; of one that is not there none. Each is valid until the next one is asked for.</summary>
-    /// <exception cref="InvalidDataException">While it is enumerated: the file is damaged.</exception>
+    /// <summary>
+    /// Enumerates a bucket in key order. A missing bucket is empty. Each pair is valid until the enumerator advances.
+    /// </summary>
+    /// <exception cref="InvalidDataException">Thrown during enumeration if the file is corrupt.</exception>
     public IEnumerable<BoltPair> Pairs(string bucket)
     {
         if (!_buckets.TryGetValue(bucket, out byte[]? header))
@@ -73,7 +74,7 @@ public sealed class BoltDatabase
         return header;
     }
 
-    /// <summary>All elements of the leaves of a bucket, in order.</summary>
+    /// <summary>Enumerates the leaf elements of a bucket in key order.</summary>
     private IEnumerable<(BoltPage Page, int Index)> Elements(byte[] header)
     {
         var levels = new List<BoltPage>();
@@ -94,7 +95,7 @@ public sealed class BoltDatabase
             if (!page.IsLeaf)
             {
                 Read(page.Child(index), Level(++depth));
-                // Without this a small file could name one empty node more often than anybody can wait for.
+                // Otherwise a small file could refer to one empty leaf so often that enumeration would never finish.
                 if (levels[depth] is { IsLeaf: true, Count: 0 } empty)
                     throw empty.Damaged("it is empty");
                 continue;
@@ -123,7 +124,7 @@ public sealed class BoltDatabase
         }
     }
 
-    /// <summary>The root of a bucket; that of a small one stands behind its header.</summary>
+    /// <summary>Loads the root node of a bucket. A small bucket stores its root inline, after its header.</summary>
     private void Open(byte[] header, BoltPage page)
     {
         if (header.Length < BoltFormat.BucketBytes)

@@ -4,13 +4,13 @@ using System.Text;
 namespace EtcdNet.Storage.Bolt;
 
 /// <summary>
-/// A bbolt file that is made while it is sent, and is never whole anywhere, neither in memory nor on a disk. The meta pages stand
-/// first and name pages that come last; therefore two passes over the buckets, which give the same pages in the same order: the
-/// first one counts (<see cref="MeasureNext"/>), the second one writes (<see cref="WriteNext"/>). Not thread-safe.
+/// Generates a bbolt file as a stream, without holding the complete file in memory or on disk. The meta pages come
+/// first but refer to the last pages, so the buckets are traversed twice: <see cref="MeasureNext"/> counts the pages,
+/// and <see cref="WriteNext"/> writes the same pages in the same order. Not thread-safe.
 /// </summary>
 public sealed class BoltFile : IDisposable
 {
-    // bbolt opens the meta page with the higher transaction, and page 0 has the even ones.
+    // bbolt uses the meta page with the higher transaction ID, and page 0 holds the even IDs.
     private const ulong Transaction = 2;
 
     private readonly BoltBucket[] _buckets;
@@ -21,18 +21,20 @@ public sealed class BoltFile : IDisposable
     private ulong _root;
     private long _pairBytes;
 
-    /// <param name="buckets">What is in the file, in any order.</param>
+    /// <summary>Prepares a file that contains the given buckets, which may be in any order.</summary>
     public BoltFile(IEnumerable<BoltBucket> buckets)
     {
         _buckets = [.. buckets.OrderBy(static bucket => bucket.Name, StringComparer.Ordinal)];
         _pass = Pass(_measured).GetEnumerator();
     }
 
-    /// <summary>Bytes of the file, when the first pass is over.</summary>
+    /// <summary>The file size in bytes. Available after the first pass.</summary>
     public long Size { get; private set; }
 
-    /// <summary>A slice of the first pass, of about so many bytes. False when it is over.</summary>
-    /// <exception cref="InvalidOperationException">A bucket is not in order, or a key cannot be stored.</exception>
+    /// <summary>
+    /// Advances the first pass by about the given number of bytes. Returns false when the pass is complete.
+    /// </summary>
+    /// <exception cref="InvalidOperationException">A bucket is not sorted, or a key cannot be stored.</exception>
     public bool MeasureNext(int bytesEnough)
     {
         if (Advance(_measured, bytesEnough))
@@ -41,8 +43,11 @@ public sealed class BoltFile : IDisposable
         return false;
     }
 
-    /// <summary>The next bytes of the file, about so many, valid until the next call; empty at its end.</summary>
-    /// <exception cref="InvalidOperationException">The buckets are not what they were in the first pass.</exception>
+    /// <summary>
+    /// Returns the next chunk of the file, of about the given size, or an empty chunk at the end. The chunk is valid
+    /// until the next call.
+    /// </summary>
+    /// <exception cref="InvalidOperationException">The buckets have changed since the first pass.</exception>
     public ReadOnlyMemory<byte> WriteNext(int bytesEnough)
     {
         _piece.ResetWrittenCount();
@@ -77,7 +82,7 @@ public sealed class BoltFile : IDisposable
         return true;
     }
 
-    /// <summary>One pass; an item is a step of it.</summary>
+    /// <summary>Runs one pass over the buckets and yields after each pair.</summary>
     private IEnumerable<int> Pass(BoltPages pages)
     {
         (ulong root, ulong count, long expectedBytes) = (_root, _measured.Count, _pairBytes);

@@ -32,10 +32,10 @@ internal static class BoltFormat
     /// <summary>Flag of a leaf element whose value is a bucket.</summary>
     public const uint BucketElement = 0x01;
 
-    /// <summary>First page behind the two meta pages.</summary>
+    /// <summary>The first page after the two meta pages.</summary>
     public const ulong FreelistId = 2;
 
-    /// <summary>First page of the trees.</summary>
+    /// <summary>The first page that can hold a tree node.</summary>
     public const ulong FirstNodeId = 3;
 
     public static void WritePageHeader(Span<byte> page, ulong id, ushort flags, int count, int overflow)
@@ -61,12 +61,12 @@ internal static class BoltFormat
         BinaryPrimitives.WriteUInt64LittleEndian(element[8..], child);
     }
 
-    /// <summary>A whole meta page.</summary>
-    /// <param name="page">The page, zeroed.</param>
-    /// <param name="id">0 or 1.</param>
-    /// <param name="transaction">The higher of the two counts when the file is opened.</param>
-    /// <param name="root">Page of the bucket of buckets.</param>
-    /// <param name="pages">Pages in the file.</param>
+    /// <summary>Writes a meta page.</summary>
+    /// <param name="page">The zeroed destination page.</param>
+    /// <param name="id">The page number, 0 or 1.</param>
+    /// <param name="transaction">The transaction ID. bbolt uses the meta page with the higher ID.</param>
+    /// <param name="root">The page of the root bucket, which lists all other buckets.</param>
+    /// <param name="pages">The number of pages in the file.</param>
     public static void WriteMeta(Span<byte> page, ulong id, ulong transaction, ulong root, ulong pages)
     {
         WritePageHeader(page, id, MetaPage, 0, 0);
@@ -87,7 +87,7 @@ internal static class BoltFormat
         BinaryPrimitives.WriteUInt64LittleEndian(bucket[8..], 0);
     }
 
-    /// <summary>FNV-1a, 64 bits.</summary>
+    /// <summary>Computes the 64-bit FNV-1a hash.</summary>
     public static ulong Fnv1A(ReadOnlySpan<byte> bytes)
     {
         ulong hash = 14_695_981_039_346_656_037;

@@ -2,16 +2,16 @@ using System.Buffers.Binary;
 
 namespace EtcdNet.Storage.Bolt;
 
-/// <summary>The pages of a bbolt file that no tree uses.</summary>
-/// <param name="Page">Where the list is.</param>
-/// <param name="Overflow">Pages behind it that belong to it.</param>
-/// <param name="Free">The free pages.</param>
+/// <summary>The list of unused pages in a bbolt file.</summary>
+/// <param name="Page">The page on which the list starts.</param>
+/// <param name="Overflow">The number of additional pages that the list occupies.</param>
+/// <param name="Free">The numbers of the free pages.</param>
 public sealed record BoltFreelist(ulong Page, uint Overflow, IReadOnlyList<ulong> Free)
 {
-    /// <summary>In the place of its page: the file has no list, and whoever writes to it looks for free pages.</summary>
+    /// <summary>The page number that means the file has no freelist. bbolt then scans for free pages.</summary>
     internal const ulong None = ulong.MaxValue;
 
-    // In the page's header: the number is in the first entry.
+    // This count in the page header means that the first entry holds the real count.
     private const int CountIsInside = ushort.MaxValue;
 
     internal static BoltFreelist Parse(ulong id, ReadOnlySpan<byte> page, uint overflow)

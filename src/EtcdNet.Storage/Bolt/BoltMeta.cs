@@ -3,14 +3,14 @@ using EtcdNet.Storage.Disk;
 
 namespace EtcdNet.Storage.Bolt;
 
-/// <summary>A meta page: where the newest transaction of a bbolt file left its trees.</summary>
+/// <summary>A bbolt meta page, which locates the root bucket and the freelist of a transaction.</summary>
 internal readonly record struct BoltMeta(int PageBytes, ulong Root, ulong Freelist, ulong Pages, ulong Transaction)
 {
     private const int PageBytesMin = 1 << 10;
     private const int PageBytesMax = 1 << 25;
 
-    /// <summary>The newer one of the two that is whole: a transaction that was torn while it ended does not count, as in bbolt.</summary>
-    /// <exception cref="InvalidDataException">There is none.</exception>
+    /// <summary>Reads the newer valid meta page. As in bbolt, a transaction whose commit was torn is ignored.</summary>
+    /// <exception cref="InvalidDataException">Neither meta page is valid.</exception>
     public static BoltMeta Read(IDiskFile file)
     {
         BoltMeta? first = TryRead(file, 0);
@@ -24,7 +24,7 @@ internal readonly record struct BoltMeta(int PageBytes, ulong Root, ulong Freeli
         };
     }
 
-    /// <summary>Without the first one the size of a page is not known, so the second one may stand behind each that is possible.</summary>
+    /// <summary>Finds the second meta page when the first is invalid, by trying every possible page size.</summary>
     private static BoltMeta? FindSecond(IDiskFile file)
     {
         for (int pageBytes = PageBytesMin; pageBytes <= PageBytesMax; pageBytes *= 2)
@@ -36,7 +36,7 @@ internal readonly record struct BoltMeta(int PageBytes, ulong Root, ulong Freeli
     }
 
     /// <summary>
-    /// The size of the database according to the meta pages in the first bytes of a file; null if none is valid.
+    /// Returns the database size that the meta pages at the start of a file declare, or null if neither page is valid.
     /// </summary>
     public static double? DeclaredBytes(ReadOnlySpan<byte> head)
     {

@@ -2,16 +2,15 @@ using System.Buffers;
 
 namespace EtcdNet.Storage.Bolt;
 
-/// <summary>A node of a tree while it is filled: its elements, and their keys and values one behind the other.</summary>
+/// <summary>Accumulates the elements, keys and values of a B+tree node until it is written.</summary>
 internal sealed class BoltNode(bool isLeaf)
 {
     private readonly List<Element> _elements = [];
     private readonly ArrayBufferWriter<byte> _data = new(BoltFormat.PageBytes);
 
-    /// <summary>Elements.</summary>
     public int Count => _elements.Count;
 
-    /// <summary>Bytes with the header of the page.</summary>
+    /// <summary>The encoded size of the node, including the page header.</summary>
     public int Bytes => checked(BoltFormat.PageHeaderBytes + (BoltFormat.ElementBytes * Count) + _data.WrittenCount);
 
     /// <summary>The lowest key.</summary>
@@ -27,10 +26,10 @@ internal sealed class BoltNode(bool isLeaf)
         }
     }
 
-    /// <summary>The child of the last element of a branch.</summary>
+    /// <summary>The child page of the last element. Valid only for a branch.</summary>
     public ulong LastChild => _elements[^1].Child;
 
-    /// <summary>There is room for another element in the first page.</summary>
+    /// <summary>Returns whether another element fits without an overflow page.</summary>
     public bool Fits(int keyBytes, int valueBytes) =>
         (long)Bytes + BoltFormat.ElementBytes + keyBytes + valueBytes <= BoltFormat.PageBytes;
 
@@ -49,15 +48,14 @@ internal sealed class BoltNode(bool isLeaf)
         _data.Write(key);
     }
 
-    /// <summary>Empties it.</summary>
     public void Clear()
     {
         _elements.Clear();
         _data.ResetWrittenCount();
     }
 
-    /// <summary>Writes the node, or all of it but its last element.</summary>
-    /// <returns>Its page.</returns>
+    /// <summary>Writes the node, optionally without its last element.</summary>
+    /// <returns>The node's page number.</returns>
     public ulong Write(BoltPages pages, bool withoutLast = false)
     {
         int count = withoutLast ? Count - 1 : Count;

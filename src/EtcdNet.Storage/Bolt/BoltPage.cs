@@ -2,22 +2,24 @@ using System.Buffers.Binary;
 
 namespace EtcdNet.Storage.Bolt;
 
-/// <summary>A node of a bbolt file as it was read: page header, elements, keys and values. Positions are checked when they are used.</summary>
+/// <summary>A B+tree node that was read from a bbolt file. Element positions are validated on access.</summary>
 internal sealed class BoltPage
 {
     private byte[] _buffer = [];
     private int _length;
 
-    /// <summary>Its number, for messages; 0 for one that stands in the value of its bucket.</summary>
+    /// <summary>The page number, for error messages. It is 0 for an inline bucket.</summary>
     public ulong Id { get; private set; }
 
-    /// <summary>Elements.</summary>
+    /// <summary>The number of elements in the node.</summary>
     public int Count { get; private set; }
 
-    /// <summary>It has pairs, not children.</summary>
+    /// <summary>Whether the node holds key-value pairs rather than child pages.</summary>
     public bool IsLeaf { get; private set; }
 
-    /// <summary>Room for so many bytes; what was read before is kept as far as it fits.</summary>
+    /// <summary>
+    /// Returns a buffer of the given size for the node's bytes. Growing the buffer preserves its contents.
+    /// </summary>
     public Span<byte> Room(int bytes)
     {
         if (_buffer.Length < bytes)
@@ -25,10 +27,10 @@ internal sealed class BoltPage
         return _buffer.AsSpan(0, bytes);
     }
 
-    /// <summary>Takes what <see cref="Room"/> was filled with.</summary>
-    /// <param name="id">Its number.</param>
-    /// <param name="length">Bytes with its overflow.</param>
-    /// <exception cref="InvalidDataException">It is no node.</exception>
+    /// <summary>Parses and validates the node that was read into <see cref="Room"/>.</summary>
+    /// <param name="id">The expected page number.</param>
+    /// <param name="length">The size in bytes, including overflow pages.</param>
+    /// <exception cref="InvalidDataException">The bytes are not a valid node.</exception>
     public void Accept(ulong id, int length)
     {
         (Id, _length) = (id, length);
@@ -44,7 +46,7 @@ internal sealed class BoltPage
         CheckLayout();
     }
 
-    /// <summary>Key of an element.</summary>
+    /// <summary>Returns the key of an element.</summary>
     public ReadOnlyMemory<byte> Key(int index)
     {
         int element = Element(index);
@@ -53,7 +55,7 @@ internal sealed class BoltPage
             : Slice(element, I32(element), I32(element + 4));
     }
 
-    /// <summary>Value of a leaf's element.</summary>
+    /// <summary>Returns the value of a leaf element.</summary>
     public ReadOnlyMemory<byte> Value(int index)
     {
         int element = Element(index);
@@ -61,16 +63,19 @@ internal sealed class BoltPage
         return Slice(element, (long)I32(element + 4) + keyBytes, I32(element + 12));
     }
 
-    /// <summary>The value of a leaf's element is a bucket.</summary>
+    /// <summary>Returns whether the value of a leaf element is a bucket.</summary>
     public bool IsBucket(int index) => (I32(Element(index)) & BoltFormat.BucketElement) != 0;
 
-    /// <summary>Child of a branch's element.</summary>
+    /// <summary>Returns the child page of a branch element.</summary>
     public ulong Child(int index) => BinaryPrimitives.ReadUInt64LittleEndian(_buffer.AsSpan(Element(index) + 8));
 
-    /// <summary>An error that names the place.</summary>
+    /// <summary>Creates a corruption error that names this page.</summary>
     public InvalidDataException Damaged(string what) => new($"the database is damaged: page {Id}: {what}");
 
-    /// <summary>bbolt packs keys and values behind the elements without a gap, so that a wrong number of elements or a wrong size shows.</summary>
+    /// <summary>
+    /// Detects a wrong element count or size. bbolt packs keys and values after the elements without gaps, so each
+    /// position is predictable.
+    /// </summary>
     private void CheckLayout()
     {
         long expected = Element(Count);

@@ -2,20 +2,22 @@ using System.Collections;
 
 namespace EtcdNet.Storage.Bolt;
 
-/// <summary>Which pages of a bbolt file are in use: each belongs to one node at most, and the free ones to none.</summary>
+/// <summary>
+/// Checks the page usage of a bbolt file: each page must either belong to exactly one node or be free.
+/// </summary>
 internal sealed class BoltPageMap
 {
     private readonly Dictionary<ulong, uint> _nodes = [];
     private readonly List<ulong> _twice = [];
 
-    /// <summary>Notes a node. Each has to be read once.</summary>
+    /// <summary>Records the pages of a node. The caller must report each node exactly once.</summary>
     public void Add(ulong page, uint overflow)
     {
         if (!_nodes.TryAdd(page, overflow))
             _twice.Add(page);
     }
 
-    /// <summary>What is wrong, one line each.</summary>
+    /// <summary>Returns one message for each inconsistency.</summary>
     public IEnumerable<string> FindProblems(BoltDatabase database, BoltFreelist? freelist)
     {
         var used = new BitArray(checked((int)database.Pages));

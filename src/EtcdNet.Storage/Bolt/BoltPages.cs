@@ -2,21 +2,21 @@ using System.Buffers;
 
 namespace EtcdNet.Storage.Bolt;
 
-/// <summary>Hands out pages in the order of their numbers, and writes them, or only counts them.</summary>
-/// <param name="destination">Where the bytes go; null: nowhere.</param>
+/// <summary>Allocates consecutive bbolt pages and optionally writes them.</summary>
+/// <param name="destination">Receives the pages. If it is null, the pages are only counted.</param>
 internal sealed class BoltPages(IBufferWriter<byte>? destination)
 {
-    /// <summary>Fills zeroed bytes of one or more whole pages, the first of which has this number.</summary>
+    /// <summary>Fills one or more zeroed pages. The ID is the number of the first page.</summary>
     public delegate void Filler<TState>(Span<byte> pages, ulong id, TState state);
 
-    /// <summary>Pages so far; the number of the next one.</summary>
+    /// <summary>The number of allocated pages, which is also the number of the next page.</summary>
     public ulong Count { get; private set; }
 
-    /// <summary>Bytes so far.</summary>
+    /// <summary>The total size of the allocated pages.</summary>
     public long Bytes => checked((long)Count * BoltFormat.PageBytes);
 
-    /// <summary>Takes the pages that so many bytes need.</summary>
-    /// <returns>Number of the first one.</returns>
+    /// <summary>Allocates and fills enough pages for the given number of bytes.</summary>
+    /// <returns>The number of the first page.</returns>
     public ulong Write<TState>(int bytes, TState state, Filler<TState> fill)
     {
         int pages = PagesOf(bytes);
@@ -32,6 +32,6 @@ internal sealed class BoltPages(IBufferWriter<byte>? destination)
         return id;
     }
 
-    /// <summary>Pages that so many bytes need.</summary>
+    /// <summary>Returns how many pages the given number of bytes occupies.</summary>
     public static int PagesOf(int bytes) => (bytes + BoltFormat.PageBytes - 1) / BoltFormat.PageBytes;
 }

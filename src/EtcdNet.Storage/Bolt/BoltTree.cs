@@ -1,8 +1,8 @@
 namespace EtcdNet.Storage.Bolt;
 
 /// <summary>
-/// One B+tree, made from its bottom out of pairs in ascending order: a full leaf is written and named to the branch above, and so
-/// on upwards, so that no more than one node of each level is in memory. All leaves are equally deep.
+/// Builds a B+tree bottom-up from pairs in ascending key order. A full node is written and added to its parent, so only
+/// one node per level is in memory. All leaves have the same depth.
 /// </summary>
 internal sealed class BoltTree(BoltPages pages)
 {
@@ -11,8 +11,10 @@ internal sealed class BoltTree(BoltPages pages)
     private byte[] _lastKey = [];
     private int _lastKeyBytes;
 
-    /// <summary>Adds a pair.</summary>
-    /// <exception cref="InvalidOperationException">The key is empty, too long or not above the one before.</exception>
+    /// <summary>Adds a key-value pair.</summary>
+    /// <exception cref="InvalidOperationException">
+    /// The key is empty, too long or not greater than the previous key.
+    /// </exception>
     public void Add(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, uint flags = 0)
     {
         Check(key);
@@ -21,8 +23,8 @@ internal sealed class BoltTree(BoltPages pages)
         _leaf.Add(flags, key, value);
     }
 
-    /// <summary>Writes what is left.</summary>
-    /// <returns>The page of the root; of an empty tree that is an empty leaf.</returns>
+    /// <summary>Writes the remaining nodes.</summary>
+    /// <returns>The root page. The root of an empty tree is an empty leaf.</returns>
     public ulong Finish()
     {
         if (_branches.Count == 0)
@@ -62,14 +64,17 @@ internal sealed class BoltTree(BoltPages pages)
         if (level == _branches.Count)
             _branches.Add(new BoltNode(isLeaf: false));
         BoltNode node = _branches[level];
-        // Two children at least, however long their keys are: otherwise a level would be as wide as the one below. So three
-        // before it is written, since one goes on with the next branch.
+        // A branch needs at least two children, however long the keys are, or the tree would never narrow. It is
+        // written only when it has three, because its last child moves to the next branch.
         if (node.Count >= 3 && !node.Fits(key.Length, 0))
             WriteBranch(level, node);
         node.Add(key, child);
     }
 
-    /// <summary>Its last child goes with the next branch, so that the last one of a level has two as well.</summary>
+    /// <summary>
+    /// Writes a branch without its last child. That child starts the next branch, so that the final branch of a level
+    /// also has two children.
+    /// </summary>
     private void WriteBranch(int level, BoltNode node)
     {
         ulong page = node.Write(pages, withoutLast: true);

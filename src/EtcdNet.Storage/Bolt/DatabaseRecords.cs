@@ -4,7 +4,7 @@ using EtcdNet.StateMachine.Mvcc;
 
 namespace EtcdNet.Storage.Bolt;
 
-/// <summary>The records of a database where they are, for a state machine that is filled only to see whether that can be done.</summary>
+/// <summary>A read-only backend over the records of an etcd database, for a trial import that validates them.</summary>
 internal sealed class DatabaseRecords(BoltDatabase database) : IBackend, IRecordSource
 {
     /// <inheritdoc/>

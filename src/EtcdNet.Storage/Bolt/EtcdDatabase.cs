@@ -10,12 +10,15 @@ using Google.Protobuf;
 namespace EtcdNet.Storage.Bolt;
 
 /// <summary>
-/// A member's state as the database of an etcd 3.6 member (its file <c>member/snap/db</c>), which etcd's tools and servers from 3.5
-/// on open. Names and forms of the values are etcd's; the keys are read from the pinned state while the file is made.
+/// Exports a member's state as an etcd 3.6 database (<c>member/snap/db</c>), which etcd 3.5 and later and their tools
+/// can open. Bucket names and value encodings are etcd's. Keys are read from the pinned state while the file is
+/// generated.
 /// </summary>
 public static class EtcdDatabase
 {
-    /// <summary>Schema that the files follow (<c>storageVersion</c>); the fields that 3.5 does not know are passed over by it.</summary>
+    /// <summary>
+    /// The schema version of the files (<c>storageVersion</c>). etcd 3.5 ignores fields that it does not know.
+    /// </summary>
     public const string StorageVersion = "3.6.0";
 
     private const string DowngradedVersion = "3.5.0";
@@ -32,7 +35,7 @@ public static class EtcdDatabase
         return SchemaVersion(state.ClusterVersion) == DowngradedVersion && isRecognizable ? "" : StorageVersion;
     }
 
-    /// <summary>The database of a state, which has to stay pinned for as long as the file is read.</summary>
+    /// <summary>Creates the database for a state. The state must stay pinned while the file is read.</summary>
     public static BoltFile Of(PinnedState state) => new(
     [
         new BoltBucket("alarm", Sorted(state.Alarms.Select(static alarm => (alarm.ToByteArray(), Array.Empty<byte>())))),
@@ -47,11 +50,11 @@ public static class EtcdDatabase
         new BoltBucket("meta", Meta(state)),
     ]);
 
-    /// <summary>Whether requests need a user, and the revision of users and roles.</summary>
+    /// <summary>Builds the rows that hold the auth-enabled flag and the auth revision.</summary>
     private static BoltPair[] Auth(AuthView auth) =>
         Sorted([(Name("authEnabled"), [auth.Enabled ? (byte)1 : (byte)0]), (Name("authRevision"), KeyRows.BigEndian(auth.Revision))]);
 
-    /// <summary>Users (authpb.User) or roles (authpb.Role) by their names.</summary>
+    /// <summary>Builds the rows for users (authpb.User) or roles (authpb.Role), keyed by name.</summary>
     private static BoltPair[] Named(IEnumerable<(ByteString Name, IMessage Value)> items) =>
         Sorted(items.Select(static item => (item.Name.ToArray(), item.Value.ToByteArray())));
 
@@ -78,7 +81,7 @@ public static class EtcdDatabase
             rows.Add((Name("confState"), EtcdJson.ConfState(Protocol.Raftpb.ConfState.Parser.ParseFrom(state.ConfState.Span))));
         if (state.History.CompactRevision >= 0)
         {
-            // The rows are those of a compaction that is over, whatever this member's compactor has still to do.
+            // The exported rows look as if compaction had finished, even if the local compactor is still running.
             byte[] compacted = KeyRows.Name(new(state.History.CompactRevision, 0), isTombstone: false);
             rows.Add((Name("scheduledCompactRev"), compacted));
             rows.Add((Name("finishedCompactRev"), compacted));
@@ -88,7 +91,7 @@ public static class EtcdDatabase
 
     private static IEnumerable<BoltPair> Leases(IReadOnlyList<Lease> leases)
     {
-        // Ids are signed numbers to clients and unsigned ones to etcd's order.
+        // Lease IDs are signed in the API, but etcd sorts them as unsigned.
         Lease[] ordered = [.. leases.OrderBy(static lease => (ulong)lease.ID)];
         foreach (Lease lease in ordered)
             yield return new BoltPair(KeyRows.BigEndian((ulong)lease.ID), lease.ToByteArray());

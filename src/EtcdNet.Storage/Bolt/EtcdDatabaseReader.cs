@@ -14,14 +14,13 @@ using Google.Protobuf;
 
 namespace EtcdNet.Storage.Bolt;
 
-/// <summary>Reads what <see cref="EtcdDatabase"/> writes: the database of an etcd from 3.4 on.</summary>
-/// <param name="database">Its file.</param>
+/// <summary>Reads the database of etcd 3.4 or later. It is the counterpart of <see cref="EtcdDatabase"/>.</summary>
 public sealed class EtcdDatabaseReader(BoltDatabase database)
 {
     private const long BytesPerReport = 1 << 20;
 
-    /// <summary>Everything besides the keys.</summary>
-    /// <exception cref="InvalidDataException">It is damaged, or no database of an etcd.</exception>
+    /// <summary>Reads everything except the keys.</summary>
+    /// <exception cref="InvalidDataException">The file is corrupt or is not an etcd database.</exception>
     public EtcdState ReadState()
     {
         if (!database.Buckets.Contains("key") || !database.Buckets.Contains("meta"))
@@ -46,11 +45,11 @@ public sealed class EtcdDatabaseReader(BoltDatabase database)
         return new EtcdKeys(count, bytes, newest, stored);
     }
 
-    /// <summary>Copies the keys with their past into an empty backend.</summary>
-    /// <param name="backend">Where to.</param>
-    /// <param name="copied">Told about every mebibyte how many bytes there are so far; may throw to end it.</param>
-    /// <returns>The newest revision among them; 0 when there are none.</returns>
-    /// <exception cref="InvalidDataException">The database is damaged.</exception>
+    /// <summary>Copies all revisions of all keys into a backend.</summary>
+    /// <param name="backend">An empty backend.</param>
+    /// <param name="copied">Receives the total bytes copied, about once per MiB. It may throw to cancel.</param>
+    /// <returns>The highest revision, or 0 if there are no keys.</returns>
+    /// <exception cref="InvalidDataException">The database is corrupt.</exception>
     public long CopyKeys(IBackend backend, Action<long>? copied = null) =>
         Visit((revision, isTombstone, value) => backend.Put(revision, isTombstone, value), copied).Newest;
 
@@ -61,7 +60,7 @@ public sealed class EtcdDatabaseReader(BoltDatabase database)
         foreach (BoltPair row in database.Pairs("key"))
         {
             Revision revision = KeyRows.Parse(row.Key.Span, out bool isTombstone);
-            // A put and a tombstone of one revision have different keys, so the order of keys does not exclude this.
+            // A put and a tombstone of the same revision have different row keys, so the order check misses this.
             if (revision == newest)
                 throw new InvalidDataException($"the database is damaged: revision {revision} occurs twice");
             visit(revision, isTombstone, row.Value.Span);
@@ -133,7 +132,7 @@ public sealed class EtcdDatabaseReader(BoltDatabase database)
     private AuthState ReadAuth()
     {
         Dictionary<string, byte[]> rows = Rows("auth");
-        // etcd's first start makes the revision 1; a database without one has not seen it yet.
+        // etcd sets the auth revision to 1 at its first startup. A database without it has never been started.
         var auth = new AuthState { Enabled = rows.GetValueOrDefault("authEnabled") is [1], Revision = Math.Max(1, Number(rows, "authRevision")) };
         auth.Users.AddRange(ReadNamed("authUsers", User.Parser, static user => user.Name));
         auth.Roles.AddRange(ReadNamed("authRoles", Role.Parser, static role => role.Name));
@@ -148,14 +147,16 @@ public sealed class EtcdDatabaseReader(BoltDatabase database)
 
     private static string Text(Dictionary<string, byte[]> rows, string name) => Encoding.UTF8.GetString(rows.GetValueOrDefault(name) ?? []);
 
-    /// <summary>-1 when there is none: 0 is a compaction of a fresh store.</summary>
+    /// <summary>
+    /// Returns a stored compaction revision, or -1 if it is absent. 0 is a valid value for a new store.
+    /// </summary>
     private static long Revision(Dictionary<string, byte[]> rows, string name) =>
         rows.TryGetValue(name, out byte[]? value) ? BinaryPrimitives.ReadInt64BigEndian(value) : -1;
 }
 
-/// <summary>The keys of an etcd with their past.</summary>
-/// <param name="Count">Records.</param>
-/// <param name="Bytes">Bytes of them in the database.</param>
-/// <param name="Revision">The newest; 0 when there are none.</param>
-/// <param name="StoredBytes">What they take in the store of a member of EtcdNet.</param>
+/// <summary>Totals for the key revisions in an etcd database.</summary>
+/// <param name="Count">The number of records.</param>
+/// <param name="Bytes">The size of the records in etcd's database.</param>
+/// <param name="Revision">The highest revision, or 0 if there are no records.</param>
+/// <param name="StoredBytes">The size that the records would have in EtcdNet's store.</param>
 public sealed record EtcdKeys(long Count, long Bytes, long Revision, long StoredBytes);

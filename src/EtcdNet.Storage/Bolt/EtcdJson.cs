@@ -7,15 +7,15 @@ using Google.Protobuf.Collections;
 
 namespace EtcdNet.Storage.Bolt;
 
-/// <summary>The values of the database that are JSON.</summary>
+/// <summary>Encodes and decodes the JSON values in etcd's database.</summary>
 internal static class EtcdJson
 {
     private static readonly JsonWriterOptions s_options = new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping };
 
-    /// <summary>A member of the cluster.</summary>
+    /// <summary>Encodes a cluster member.</summary>
     public static byte[] Member(Member member) => Write(json => MemberJson.Write(json, member));
 
-    /// <summary>Who votes and who does not.</summary>
+    /// <summary>Encodes a Raft configuration.</summary>
     public static byte[] ConfState(ConfState state) => Write(json =>
     {
         json.WriteStartObject();
@@ -27,8 +27,8 @@ internal static class EtcdJson
         json.WriteEndObject();
     });
 
-    /// <summary>Reads who votes and who does not.</summary>
-    /// <exception cref="JsonException">It is none.</exception>
+    /// <summary>Decodes a Raft configuration.</summary>
+    /// <exception cref="JsonException">The JSON is malformed.</exception>
     public static ConfState ReadConfState(ReadOnlyMemory<byte> json)
     {
         using JsonDocument document = JsonDocument.Parse(json);
@@ -41,8 +41,8 @@ internal static class EtcdJson
         return state;
     }
 
-    /// <summary>Reads the target of a downgrade; null when none goes on.</summary>
-    /// <exception cref="JsonException">It is none.</exception>
+    /// <summary>Returns the target version of a downgrade, or null if no downgrade is in progress.</summary>
+    /// <exception cref="JsonException">The JSON is malformed.</exception>
     public static string? ReadDowngrade(ReadOnlyMemory<byte> json)
     {
         using JsonDocument document = JsonDocument.Parse(json);
@@ -50,7 +50,7 @@ internal static class EtcdJson
         return enabled && document.RootElement.TryGetProperty("target-version", out JsonElement target) ? target.GetString() : null;
     }
 
-    /// <summary>A downgrade that goes on.</summary>
+    /// <summary>Encodes a downgrade that is in progress.</summary>
     public static byte[] Downgrade(string target) => Write(json =>
     {
         json.WriteStartObject();
@@ -72,7 +72,7 @@ internal static class EtcdJson
         json.WriteEndArray();
     }
 
-    /// <summary>A text of its own.</summary>
+    /// <summary>Runs a callback that writes one JSON document, and returns the document's bytes.</summary>
     public static byte[] Write(Action<Utf8JsonWriter> write)
     {
         var bytes = new ArrayBufferWriter<byte>();

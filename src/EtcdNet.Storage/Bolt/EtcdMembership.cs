@@ -2,8 +2,8 @@ using EtcdNet.StateMachine.Cluster;
 
 namespace EtcdNet.Storage.Bolt;
 
-/// <summary>Who belongs to a cluster of etcd.</summary>
-/// <param name="Members">Its members.</param>
-/// <param name="Removed">Ids of former ones.</param>
-/// <param name="ClusterVersion">Agreed version; empty while none is.</param>
+/// <summary>The membership of an etcd cluster.</summary>
+/// <param name="Members">The current members.</param>
+/// <param name="Removed">The IDs of removed members.</param>
+/// <param name="ClusterVersion">The cluster version. It is empty until the members have agreed on one.</param>
 public sealed record EtcdMembership(IReadOnlyList<Member> Members, IReadOnlyList<ulong> Removed, string ClusterVersion);

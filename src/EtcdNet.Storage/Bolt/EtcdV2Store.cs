@@ -6,18 +6,18 @@ using EtcdNet.StateMachine.Cluster;
 namespace EtcdNet.Storage.Bolt;
 
 /// <summary>
-/// The store of the v2 API in the form in which etcd up to 3.6 wants it with a snapshot. Of the state it has the members, those that
-/// were removed, and the cluster version; what users of the v2 API had stored is only on members of etcd.
+/// Encodes and decodes the v2 store that etcd up to 3.6 expects in a snapshot. EtcdNet writes only the members, the
+/// removed members and the cluster version. It does not keep user data of the v2 API.
 /// </summary>
 public static class EtcdV2Store
 {
     // Each directory level of a key takes two levels of JSON.
     private const int DepthMax = 1000;
 
-    /// <summary>The JSON text.</summary>
+    /// <summary>Encodes the v2 store of a state as JSON.</summary>
     public static byte[] Of(PinnedState state) => Of(state, state.ClusterVersion);
 
-    /// <summary>The JSON text, with another cluster version; empty for none.</summary>
+    /// <summary>Encodes the v2 store with the given cluster version. An empty version is omitted.</summary>
     public static byte[] Of(PinnedState state, string clusterVersion) => EtcdJson.Write(json =>
     {
         json.WriteStartObject();
@@ -34,9 +34,12 @@ public static class EtcdV2Store
         json.WriteEndObject();
     });
 
-    /// <summary>Reads the same out of a store that an etcd wrote. Up to 3.5 it counts, whatever the database says of members.</summary>
-    /// <returns>Null when nothing is said of members: from 3.6 on the store may be empty.</returns>
-    /// <exception cref="InvalidDataException">It is none.</exception>
+    /// <summary>
+    /// Reads the membership from a v2 store that etcd wrote. Up to etcd 3.5, it takes precedence over the membership in
+    /// the database.
+    /// </summary>
+    /// <returns>Null if the store has no membership, which is possible since etcd 3.6.</returns>
+    /// <exception cref="InvalidDataException">The store is corrupt.</exception>
     public static EtcdMembership? Read(ReadOnlyMemory<byte> json) =>
         Read(json, static store => ReadMembership(store.GetProperty("Root")));
 
@@ -66,7 +69,7 @@ public static class EtcdV2Store
     private static Member ReadMember(string id, JsonElement node)
     {
         Member member = MemberJson.Read(Text(Child(node, "raftAttributes"))) with { Id = ParseId(id) };
-        // A member without them has not started.
+        // A member without attributes has not started yet.
         if (Text(Child(node, "attributes")) is not { Length: > 0 } attributes)
             return member;
         Member named = MemberJson.Read(attributes);
@@ -107,7 +110,7 @@ public static class EtcdV2Store
     private static void WriteMember(Utf8JsonWriter json, string path, Member member) => WriteDirectory(json, path, () =>
     {
         WriteValue(json, path, "raftAttributes", MemberJson.WriteRaftAttributes(member));
-        // A member without them has not started.
+        // A member that has not started yet has no attributes.
         if (member.Name.Length > 0 || member.ClientUrls.Count > 0)
             WriteValue(json, path, "attributes", MemberJson.WriteAttributes(member.Name, member.ClientUrls));
     });

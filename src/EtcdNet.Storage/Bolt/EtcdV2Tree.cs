@@ -217,7 +217,7 @@ public sealed class EtcdV2Tree
 
         public string Path() => string.Concat(SelfAndAncestors().Reverse().Select(static node => "/" + node.Name));
 
-        /// <summary>Excludes the root.</summary>
+        /// <summary>Enumerates this node and its ancestors, except the root.</summary>
         private IEnumerable<Node> SelfAndAncestors()
         {
             for (Node node = this; node.Parent is not null; node = node.Parent)

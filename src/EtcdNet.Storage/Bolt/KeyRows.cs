@@ -4,8 +4,8 @@ using EtcdNet.StateMachine.Mvcc;
 namespace EtcdNet.Storage.Bolt;
 
 /// <summary>
-/// The rows of the bucket <c>key</c>. A row's key is its revision, main (8 bytes, big-endian) <c>_</c> sub (8), with <c>t</c> behind it
-/// for a tombstone; its value is the marshalled KeyValue as it is stored.
+/// Encodes the rows of etcd's <c>key</c> bucket. A row's key is the main revision (8 bytes, big-endian), <c>_</c>, the
+/// sub revision (8 bytes), and <c>t</c> for a tombstone. Its value is the serialized KeyValue, exactly as stored.
 /// </summary>
 internal static class KeyRows
 {
@@ -13,7 +13,9 @@ internal static class KeyRows
     private const byte Separator = (byte)'_';
     private const byte TombstoneMark = (byte)'t';
 
-    /// <summary>All rows, from the oldest; from the beginning in each enumeration, of which there may be one at a time.</summary>
+    /// <summary>
+    /// Enumerates all rows, oldest first. Each enumeration rewinds the history, so only one may run at a time.
+    /// </summary>
     public static IEnumerable<BoltPair> Of(PinnedHistory history)
     {
         history.Rewind();
@@ -22,7 +24,7 @@ internal static class KeyRows
             yield return new BoltPair(name.AsMemory(0, Write(name, revision, isTombstone)), history.Record);
     }
 
-    /// <summary>Key of a row.</summary>
+    /// <summary>Encodes a revision as a row key.</summary>
     public static byte[] Name(Revision revision, bool isTombstone)
     {
         byte[] name = new byte[NameBytes + (isTombstone ? 1 : 0)];
@@ -30,8 +32,8 @@ internal static class KeyRows
         return name;
     }
 
-    /// <summary>Reads a row's key.</summary>
-    /// <exception cref="InvalidDataException">It is none.</exception>
+    /// <summary>Decodes a row key.</summary>
+    /// <exception cref="InvalidDataException">The key is not a valid revision.</exception>
     public static Revision Parse(ReadOnlySpan<byte> name, out bool isTombstone)
     {
         isTombstone = name.Length == NameBytes + 1 && name[NameBytes] == TombstoneMark;
@@ -42,7 +44,7 @@ internal static class KeyRows
             : throw new InvalidDataException($"the database is damaged: {Convert.ToHexStringLower(name)} is no revision");
     }
 
-    /// <summary>A number as etcd's keys have it.</summary>
+    /// <summary>Encodes a number as 8 big-endian bytes, as etcd does.</summary>
     public static byte[] BigEndian(ulong number)
     {
         byte[] bytes = new byte[sizeof(ulong)];

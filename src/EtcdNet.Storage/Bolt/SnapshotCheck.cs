@@ -2,15 +2,17 @@ using EtcdNet.StateMachine;
 
 namespace EtcdNet.Storage.Bolt;
 
-/// <summary>Looks at everything in a snapshot file: its checksum, each page, each record. What passes can be restored.</summary>
+/// <summary>
+/// Validates the checksum, every page and every record of a snapshot file. A file that passes can be restored.
+/// </summary>
 public static class SnapshotCheck
 {
     private const int PageProblemsMax = 10;
 
-    /// <summary>Reads the file.</summary>
-    /// <param name="file">The file.</param>
-    /// <param name="needsChecksum">Whether it is wrong that there is no checksum.</param>
-    /// <returns>What is wrong and where, one line each; none when the file is whole.</returns>
+    /// <summary>Validates a snapshot file.</summary>
+    /// <param name="file">The snapshot.</param>
+    /// <param name="needsChecksum">Whether a missing checksum is an error.</param>
+    /// <returns>One message per problem, with its location. The list is empty if the file is valid.</returns>
     public static IReadOnlyList<string> Run(SnapshotFile file, bool needsChecksum)
     {
         var problems = new List<string>();
@@ -18,7 +20,7 @@ public static class SnapshotCheck
             Try(problems, file.VerifyChecksum);
         int before = problems.Count;
         Try(problems, () => CheckPages(file, problems));
-        // Records on damaged pages would only be reported again.
+        // Checking the records on corrupt pages would only repeat the errors.
         if (problems.Count == before)
             Try(problems, () => CheckRecords(file.OpenDatabase()));
         return problems;
@@ -38,7 +40,7 @@ public static class SnapshotCheck
                 }
             }, $"bucket {bucket}: ");
         }
-        // Which pages are in use is only known when all could be read.
+        // Page usage is known only if every page was readable.
         if (problems.Count == before)
             problems.AddRange(map.FindProblems(database, database.ReadFreelist()).Take(PageProblemsMax));
     }

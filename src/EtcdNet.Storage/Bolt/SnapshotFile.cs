@@ -3,10 +3,12 @@ using EtcdNet.Storage.Disk;
 
 namespace EtcdNet.Storage.Bolt;
 
-/// <summary>A database of etcd that was saved, with its SHA-256 behind it, or one that was copied, without.</summary>
+/// <summary>
+/// An etcd database file: either a saved snapshot with a SHA-256 trailer, or a plain copy without one.
+/// </summary>
 public sealed class SnapshotFile : IDisposable
 {
-    // Pages are multiples of it: what is left over is the checksum.
+    // Page sizes are multiples of this, so the remainder of the file length reveals a trailer.
     private const int SectorBytes = 512;
     private const int PieceBytes = 1 << 20;
 
@@ -15,27 +17,27 @@ public sealed class SnapshotFile : IDisposable
 
     private SnapshotFile(IDiskFile file, IDisposable @lock) => (_file, _lock) = (file, @lock);
 
-    /// <summary>Whether there is a checksum behind it.</summary>
+    /// <summary>Whether the file ends with a SHA-256 trailer.</summary>
     public bool HasChecksum => _file.Length % SectorBytes == SHA256.HashSizeInBytes;
 
     /// <summary>Whether the file ends at a page boundary, like a database copied from a data directory.</summary>
     public bool IsPlainDatabase => _file.Length % SectorBytes == 0;
 
-    /// <summary>Opens an uncompressed regular file for reading, locked against an etcd that would change it.</summary>
-    /// <exception cref="IOException">There is none, it must not be read, or an etcd has it open.</exception>
+    /// <summary>Opens an uncompressed regular file for reading, and locks it so that etcd cannot modify it.</summary>
+    /// <exception cref="IOException">The file is missing, unreadable or in use by etcd.</exception>
     public static SnapshotFile Open(string path) => Of(OpenLocked(path), path);
 
     /// <summary>Takes ownership of a seekable stream.</summary>
     internal static SnapshotFile Of(FileStream stream, string name) =>
         new(new PortableDiskFile(new PortableDisk(), name, stream, leaveOpen: true), stream);
 
-    /// <summary>Its database.</summary>
-    /// <param name="pageRead">Told of each page that is read (<see cref="BoltDatabase"/>).</param>
-    /// <exception cref="InvalidDataException">It is none, or damaged.</exception>
+    /// <summary>Opens the database in the file.</summary>
+    /// <param name="pageRead">Called for each node that is read. See <see cref="BoltDatabase"/>.</param>
+    /// <exception cref="InvalidDataException">The file is corrupt or is not a bbolt database.</exception>
     public BoltDatabase OpenDatabase(Action<ulong, uint>? pageRead = null) => new(_file, pageRead);
 
-    /// <summary>Reads everything and compares it with the checksum.</summary>
-    /// <exception cref="InvalidDataException">There is none, or another content.</exception>
+    /// <summary>Hashes the database and compares the result with the SHA-256 trailer.</summary>
+    /// <exception cref="InvalidDataException">The trailer is missing or does not match.</exception>
     public void VerifyChecksum()
     {
         if (IsPlainDatabase)
@@ -73,7 +75,9 @@ public sealed class SnapshotFile : IDisposable
         _lock.Dispose();
     }
 
-    /// <summary>The runtime takes a shared lock for it (flock), which an etcd that writes does not admit.</summary>
+    /// <summary>
+    /// Opens a file for reading. .NET takes a shared flock, which conflicts with the exclusive lock of a running etcd.
+    /// </summary>
     internal static FileStream OpenLocked(string path)
     {
         if (path.Length == 0)

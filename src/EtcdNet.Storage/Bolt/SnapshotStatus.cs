@@ -4,14 +4,14 @@ using EtcdNet.StateMachine.Mvcc;
 
 namespace EtcdNet.Storage.Bolt;
 
-/// <summary>What etcd's tools tell of a database (<c>snapshot status</c>).</summary>
-/// <param name="Hash">CRC-32C of the names of all buckets and of all their rows.</param>
-/// <param name="Revision">The newest one among the keys; 0 without keys.</param>
-/// <param name="TotalKeys">Rows in all buckets, as releases up to 3.5 count them.</param>
-/// <param name="TotalSize">Bytes of the database.</param>
+/// <summary>The figures that etcd's <c>snapshot status</c> command reports for a database.</summary>
+/// <param name="Hash">The CRC-32C of all bucket names and rows.</param>
+/// <param name="Revision">The highest key revision, or 0 if there are no keys.</param>
+/// <param name="TotalKeys">The number of rows in all buckets, as etcd 3.5 and earlier count them.</param>
+/// <param name="TotalSize">The database size in bytes.</param>
 public sealed record SnapshotStatus(uint Hash, long Revision, int TotalKeys, long TotalSize)
 {
-    /// <summary>Reads everything.</summary>
+    /// <summary>Computes the status by reading every bucket.</summary>
     /// <exception cref="InvalidDataException">The database is damaged.</exception>
     public static SnapshotStatus Of(BoltDatabase database)
     {

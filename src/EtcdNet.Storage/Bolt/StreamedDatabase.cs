@@ -4,8 +4,8 @@ using EtcdNet.Storage.Disk;
 namespace EtcdNet.Storage.Bolt;
 
 /// <summary>
-/// The database of an etcd that comes as a stream. bbolt's trees can only be read at random, so it is in a temporary file until this object is
-/// disposed. After a crash the file goes with the directory that it is in.
+/// An etcd database that was received as a stream. Reading bbolt needs random access, so the data is kept in a
+/// temporary file until disposal. After a crash, the file is removed together with its directory.
 /// </summary>
 public sealed class StreamedDatabase : IDisposable
 {
@@ -21,18 +21,18 @@ public sealed class StreamedDatabase : IDisposable
         _file = disk.Open(Path.Combine(directory, "received.db" + DiskExtensions.TemporarySuffix), DiskOpenMode.Create);
     }
 
-    /// <summary>Whether a stream that begins so is a bbolt file: page 0 is a meta page.</summary>
-    /// <param name="opening">Its first bytes, 10 at least.</param>
+    /// <summary>Returns whether a stream starts with a bbolt meta page.</summary>
+    /// <param name="opening">At least the first 10 bytes of the stream.</param>
     public static bool IsBegunBy(ReadOnlySpan<byte> opening) =>
         BinaryPrimitives.ReadUInt64LittleEndian(opening) == 0 && BinaryPrimitives.ReadUInt16LittleEndian(opening[8..]) == BoltFormat.MetaPage;
 
-    /// <summary>Takes all of a stream.</summary>
-    /// <param name="disk">Where to keep it.</param>
-    /// <param name="directory">Directory for the temporary file, which is removed as a whole if the process ends before this object is disposed.</param>
-    /// <param name="opening">What was read of the stream already.</param>
-    /// <param name="rest">What follows, to its end.</param>
-    /// <param name="more">Called before about every mebibyte; may throw to end it.</param>
-    /// <exception cref="IOException">The stream broke.</exception>
+    /// <summary>Copies a stream to a temporary file.</summary>
+    /// <param name="disk">The file system.</param>
+    /// <param name="directory">The directory for the file. The caller must remove it after a crash.</param>
+    /// <param name="opening">The bytes that were already read from the stream.</param>
+    /// <param name="rest">The remainder of the stream.</param>
+    /// <param name="more">Called about once per MiB, before the data is written. It may throw to cancel.</param>
+    /// <exception cref="IOException">Reading the stream failed.</exception>
     public static StreamedDatabase Receive(IDisk disk, string directory, ReadOnlySpan<byte> opening, Stream rest, Action more)
     {
         var database = new StreamedDatabase(disk, directory);
@@ -48,11 +48,11 @@ public sealed class StreamedDatabase : IDisposable
         }
     }
 
-    /// <summary>Reads it.</summary>
-    /// <exception cref="InvalidDataException">It is damaged.</exception>
+    /// <summary>Opens the received database for reading.</summary>
+    /// <exception cref="InvalidDataException">The database is corrupt.</exception>
     public EtcdDatabaseReader Open() => new(new BoltDatabase(_file));
 
-    /// <summary>Removes the file, also for a reader after a power cut.</summary>
+    /// <summary>Durably deletes the temporary file.</summary>
     public void Dispose()
     {
         _file.Dispose();

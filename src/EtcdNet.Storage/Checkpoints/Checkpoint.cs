@@ -2,25 +2,29 @@ using EtcdNet.StateMachine;
 
 namespace EtcdNet.Storage.Checkpoints;
 
-/// <summary>A point to start from: the state machine's image and the part of the revision store that belongs to it.</summary>
+/// <summary>
+/// A recovery point: an image of the state machine and the matching address range of the revision store.
+/// </summary>
 public sealed record Checkpoint
 {
-    /// <summary>Grows by one with each checkpoint of a data directory; 0 until it is stored.</summary>
+    /// <summary>
+    /// The checkpoint's number, which increases by one within a data directory. It is 0 until the checkpoint is stored.
+    /// </summary>
     public ulong Sequence { get; init; }
 
-    /// <summary>Number of the store's directory; a snapshot from the leader begins a new one.</summary>
+    /// <summary>The number of the store's directory. Installing a snapshot starts a new generation.</summary>
     public required ulong Generation { get; init; }
 
-    /// <summary>Where that directory is.</summary>
+    /// <summary>The path of the store's directory.</summary>
     public required string StoreDirectory { get; init; }
 
-    /// <summary>What the state machine has to remember.</summary>
+    /// <summary>The state of the state machine, apart from the records.</summary>
     public required StateImage Image { get; init; }
 
-    /// <summary>First log address that is still part of the store.</summary>
+    /// <summary>The first hybrid log address that belongs to the store.</summary>
     public required long BeginAddress { get; init; }
 
-    /// <summary>Log address behind the last record.</summary>
+    /// <summary>The hybrid log address after the last record.</summary>
     public required long TailAddress { get; init; }
 
     /// <summary>log2 of the store's page size.</summary>
@@ -29,15 +33,18 @@ public sealed record Checkpoint
     /// <summary>log2 of the store's file size.</summary>
     public required int SegmentBits { get; init; }
 
-    /// <summary>Bytes of records that were not released.</summary>
+    /// <summary>The size of the records that have not been released.</summary>
     public required long LiveBytes { get; init; }
 
     /// <summary>
-    /// It came from the leader: it is durable before the log says that it starts anew behind it, and may therefore be ahead
-    /// of a log whose member was stopped in between. Any other checkpoint ahead of the log means that the log has lost something.
+    /// Whether the checkpoint is a snapshot from the leader. Such a checkpoint becomes durable before the WAL is reset
+    /// to it, so after a crash it may be ahead of the WAL. Any other checkpoint that is ahead of the WAL means that the
+    /// WAL has lost data.
     /// </summary>
     public bool IsInstall { get; init; }
 
-    /// <summary>CRC-32C register of every page from the one of <see cref="BeginAddress"/> to the one of <see cref="TailAddress"/>.</summary>
+    /// <summary>
+    /// The raw CRC-32C register for each page from <see cref="BeginAddress"/> through <see cref="TailAddress"/>.
+    /// </summary>
     public required IReadOnlyList<uint> PageChecksums { get; init; }
 }

@@ -4,7 +4,10 @@ using EtcdNet.StateMachine;
 
 namespace EtcdNet.Storage.Checkpoints;
 
-/// <summary>The file of a checkpoint. Little endian: magic, version, fields in order, page checksums, small state, CRC-32C over all before it.</summary>
+/// <summary>
+/// Encodes and decodes a checkpoint's manifest file. The layout is little-endian: magic, version, fixed fields, page
+/// checksums, small state, and a CRC-32C of all preceding bytes.
+/// </summary>
 internal static class CheckpointManifest
 {
     internal const string Suffix = ".manifest";
@@ -53,7 +56,10 @@ internal static class CheckpointManifest
         return bytes;
     }
 
-    /// <summary>Null when the bytes are no manifest of this version or changed; then <paramref name="problem"/> says which.</summary>
+    /// <summary>
+    /// Decodes a manifest. Returns null and sets <paramref name="problem"/> if the bytes are corrupt or are not a
+    /// manifest of this version.
+    /// </summary>
     internal static Checkpoint? Decode(ReadOnlySpan<byte> bytes, string storeRoot, out string problem)
     {
         problem = "";

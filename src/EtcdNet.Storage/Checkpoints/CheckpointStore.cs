@@ -27,7 +27,9 @@ public sealed class CheckpointStore
     private ulong _lastGeneration;
     private bool _isClosed;
 
-    /// <summary>Reads what is there; a manifest that cannot be used is listed in <see cref="Problems"/> and left alone.</summary>
+    /// <summary>
+    /// Loads the existing manifests. An unusable manifest is reported in <see cref="Problems"/> and left in place.
+    /// </summary>
     public CheckpointStore(IDisk disk, string checkpointDirectory, string storeRoot)
     {
         (_disk, _directory, _storeRoot) = (disk, checkpointDirectory, storeRoot);
@@ -42,7 +44,7 @@ public sealed class CheckpointStore
         _checkpoints.Sort((a, b) => b.Sequence.CompareTo(a.Sequence));
     }
 
-    /// <summary>Checkpoints to start from, newest first.</summary>
+    /// <summary>The checkpoints that recovery can try, newest first.</summary>
     public IReadOnlyList<Checkpoint> Candidates
     {
         get
@@ -52,19 +54,19 @@ public sealed class CheckpointStore
         }
     }
 
-    /// <summary>Manifests that could not be read, each a sentence that names the file.</summary>
+    /// <summary>One message for each unreadable manifest. Each message names the file.</summary>
     public IReadOnlyList<string> Problems => _problems;
 
     /// <summary>
-    /// Lowest index the write-ahead log has to keep: the one after the older kept checkpoint, or 1 while there are fewer
-    /// than two.
+    /// The lowest index that the WAL must keep: the entry after the older checkpoint, or 1 while there are fewer than
+    /// two checkpoints.
     /// </summary>
     public ulong LowestNeededIndex =>
         Candidates is { Count: >= Kept } kept ? kept.Min(static known => known.Image.AppliedIndex) + 1 : 1;
 
     /// <summary>
-    /// A recovered checkpoint was found good and writing begins on top of it: newer ones are removed before their files
-    /// change, and so are store directories that no checkpoint needs.
+    /// Makes a verified checkpoint the base for new writes. Removes newer checkpoints before their files are
+    /// overwritten, and removes store directories that no checkpoint needs.
     /// </summary>
     public void Accept(Checkpoint checkpoint)
     {
@@ -76,7 +78,7 @@ public sealed class CheckpointStore
         }
     }
 
-    /// <summary>The member starts from its log alone, from the first entry on: every manifest is removed.</summary>
+    /// <summary>Removes every manifest, because the member replays the WAL from its first entry.</summary>
     public void AcceptNone()
     {
         // Sequences begin at 1.

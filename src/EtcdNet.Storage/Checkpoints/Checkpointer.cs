@@ -6,12 +6,13 @@ using EtcdNet.Storage.Faster;
 namespace EtcdNet.Storage.Checkpoints;
 
 /// <summary>
-/// Makes checkpoints while the member works. <see cref="Begin"/> only notes where the store's log ends; flushing, syncing,
-/// reading back and the manifest are done on a background thread.
+/// Creates checkpoints while the member runs. <see cref="Begin"/> only records the store's tail address, and a
+/// background thread does the I/O.
 /// </summary>
 /// <remarks>
-/// Order: records on the disk and read back → manifest on the disk and read back → the oldest checkpoint removed → files of
-/// the store that no checkpoint needs removed. A crash at any point leaves at least one good checkpoint.
+/// The thread syncs and verifies the records, writes and verifies the manifest, removes the oldest checkpoint, and
+/// finally removes store files that no checkpoint needs. In this order, a crash at any point leaves at least one valid
+/// checkpoint.
 /// </remarks>
 public sealed class Checkpointer : IDisposable
 {
@@ -22,41 +23,41 @@ public sealed class Checkpointer : IDisposable
     private bool _isInstall;
     private Task _running = Task.CompletedTask;
 
-    /// <summary>Serves one open store.</summary>
-    /// <param name="checkpoints">Where manifests are kept.</param>
-    /// <param name="backend">The store.</param>
-    /// <param name="generation">Number of the store's directory.</param>
-    /// <param name="isInstall">The first checkpoint is one that came from the leader.</param>
+    /// <summary>Creates the checkpointer for an open store.</summary>
+    /// <param name="checkpoints">Stores the manifests.</param>
+    /// <param name="backend">The revision store.</param>
+    /// <param name="generation">The number of the store's directory.</param>
+    /// <param name="isInstall">Whether the first checkpoint is a snapshot from the leader.</param>
     public Checkpointer(CheckpointStore checkpoints, FasterBackend backend, ulong generation, bool isInstall = false)
     {
         (_checkpoints, _backend, _generation, _isInstall) = (checkpoints, backend, generation, isInstall);
         _verifier = backend.TakeVerifier();
     }
 
-    /// <summary>True while a checkpoint is being made.</summary>
+    /// <summary>Whether a checkpoint is in progress.</summary>
     public bool IsRunning => !Volatile.Read(ref _running).IsCompleted;
 
-    /// <summary>Somebody waits for the checkpoint: it is made without pauses for others. Any thread.</summary>
+    /// <summary>Whether a caller is waiting for the checkpoint, which disables throttling. Any thread.</summary>
     public bool IsUrgent
     {
         get => _backend.Device.IsUrgent;
         set => _backend.Device.IsUrgent = value;
     }
 
-    /// <summary>Lowest index that the write-ahead log has to keep, after the last finished checkpoint.</summary>
+    /// <summary>The lowest index that the WAL must keep, as of the last finished checkpoint.</summary>
     public ulong LowestNeededIndex => _checkpoints.LowestNeededIndex;
 
     /// <summary>Number of the store's directory.</summary>
     internal ulong Generation => _generation;
 
     /// <summary>
-    /// Begins a checkpoint on the applier's thread, between two entries, when none is running. Microseconds. The entries up
-    /// to the image's applied index must be on this member's disk.
+    /// Starts a checkpoint and returns within microseconds. Call it on the applier thread, between two entries, when no
+    /// checkpoint is running. All entries up to the image's applied index must be durable in the local WAL.
     /// </summary>
-    /// <param name="image">The state machine at this moment.</param>
+    /// <param name="image">The current state of the state machine.</param>
     /// <returns>
-    /// Finishes when the checkpoint is durable. Fails with <see cref="DiskFailedException"/> or
-    /// <see cref="StoreDamagedException"/>; the member has to stop then.
+    /// A task that completes when the checkpoint is durable. If it fails with <see cref="DiskFailedException"/> or
+    /// <see cref="StoreDamagedException"/>, the member must stop.
     /// </returns>
     public Task<CheckpointResult> Begin(StateImage image)
     {
@@ -72,7 +73,9 @@ public sealed class Checkpointer : IDisposable
         return task;
     }
 
-    /// <summary>Waits for a checkpoint that is running; its failure was reported to the one who began it.</summary>
+    /// <summary>
+    /// Waits for a running checkpoint. A failure is reported only through the task that <c>Begin</c> returned.
+    /// </summary>
     public void Dispose() => ((IAsyncResult)_running).AsyncWaitHandle.WaitOne();
 
     private CheckpointResult Finish(StateImage image, long begin, long tail, long live, long started)
@@ -133,11 +136,11 @@ public sealed class Checkpointer : IDisposable
     }
 }
 
-/// <summary>A checkpoint that is durable.</summary>
-/// <param name="Checkpoint">It.</param>
-/// <param name="LowestNeededIndex">For <see cref="WriteAhead.Wal.ReleaseBefore"/>.</param>
-/// <param name="SyncDuration">Of it, for making the records durable.</param>
-/// <param name="Duration">From <see cref="Checkpointer.Begin"/> on, in the background.</param>
+/// <summary>The result of a finished checkpoint.</summary>
+/// <param name="Checkpoint">The durable checkpoint.</param>
+/// <param name="LowestNeededIndex">The index to pass to <see cref="WriteAhead.Wal.ReleaseBefore"/>.</param>
+/// <param name="SyncDuration">The time spent syncing the records.</param>
+/// <param name="Duration">The total time since <see cref="Checkpointer.Begin"/>.</param>
 public sealed record CheckpointResult(
     Checkpoint Checkpoint, ulong LowestNeededIndex, TimeSpan SyncDuration, TimeSpan Duration)
 {

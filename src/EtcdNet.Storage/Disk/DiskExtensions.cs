@@ -2,23 +2,24 @@ using System.Diagnostics;
 
 namespace EtcdNet.Storage.Disk;
 
-/// <summary>Steps made of several disk operations.</summary>
+/// <summary>Compound operations built on <see cref="IDisk"/>.</summary>
 public static class DiskExtensions
 {
-    /// <summary>Suffix of files that are being made. Such a file is never read and may be deleted at any start.</summary>
+    /// <summary>
+    /// The suffix of incomplete files. They are never recovered from and may be deleted at any startup.
+    /// </summary>
     public const string TemporarySuffix = ".tmp";
 
     private const int DeleteStepBytes = 1 << 20;
     private const int SyncStepBytes = 256 << 10;
 
-    // More than that may be written meanwhile than is synced.
+    // Bounds the duration of a sync, during which new writes could otherwise outpace it.
     private const int SyncStepsMax = 1000;
     private static readonly TimeSpan s_pause = TimeSpan.FromMilliseconds(1);
     private static readonly TimeSpan s_idle = TimeSpan.FromMicroseconds(50);
 
     /// <summary>
-    /// Puts a whole file in place so that a crash leaves the old one or the new one: temporary name, write, sync, rename,
-    /// directory sync.
+    /// Atomically and durably replaces a file: writes a temporary file, syncs it, renames it and syncs the directory.
     /// </summary>
     public static void Replace(this IDisk disk, string path, ReadOnlySpan<byte> bytes)
     {
@@ -33,8 +34,8 @@ public static class DiskExtensions
         disk.SyncDirectory(Path.GetDirectoryName(path)!);
     }
 
-    /// <summary>Reads a whole file of at most <paramref name="limit"/> bytes.</summary>
-    /// <exception cref="InvalidDataException">The file is larger than that.</exception>
+    /// <summary>Reads an entire file of at most <paramref name="limit"/> bytes.</summary>
+    /// <exception cref="InvalidDataException">The file exceeds the limit.</exception>
     public static byte[] ReadAll(this IDisk disk, string path, int limit)
     {
         using IDiskFile file = disk.Open(path, DiskOpenMode.Read);
@@ -47,13 +48,13 @@ public static class DiskExtensions
     }
 
     /// <summary>
-    /// Syncs a file of which much may have been written, a little at a time. On the same disk the sync of another file, like that of the log,
-    /// takes as long as everything that was begun before it.
+    /// Writes back a dirty range in small steps and then syncs the file. One large sync would delay WAL syncs, which
+    /// wait for all I/O queued before them on the same disk.
     /// </summary>
-    /// <param name="file">The file.</param>
-    /// <param name="from">Where what was written begins.</param>
-    /// <param name="to">Where it ends.</param>
-    /// <param name="isUrgent">Somebody waits for this one: go on without pauses.</param>
+    /// <param name="file">The file to sync.</param>
+    /// <param name="from">The start of the dirty range.</param>
+    /// <param name="to">The end of the dirty range.</param>
+    /// <param name="isUrgent">Returns true to finish without pauses.</param>
     public static void SyncInSteps(this IDiskFile file, long from, long to, Func<bool> isUrgent)
     {
         long step = Math.Max(SyncStepBytes, (to - from) / SyncStepsMax);
@@ -61,7 +62,7 @@ public static class DiskExtensions
         {
             long started = Stopwatch.GetTimestamp();
             file.WriteOut(at, Math.Min(step, to - at));
-            // There was something to write.
+            // Pause only if the step had data to write.
             if (Stopwatch.GetElapsedTime(started) > s_idle)
                 Thread.Sleep(s_pause);
         }
@@ -70,12 +71,12 @@ public static class DiskExtensions
     }
 
     /// <summary>
-    /// Deletes a file that may be large, from its end on: while a file system takes back the blocks of 64 MiB, the syncs of other files wait
-    /// for 100 ms. No error when there is none.
+    /// Truncates a file in small steps and then deletes it. Freeing 64 MiB at once can stall the syncs of other files
+    /// for 100 ms. Does nothing if the file does not exist.
     /// </summary>
-    /// <param name="disk">Where it is.</param>
-    /// <param name="path">The file, which nobody may need after a crash either: some of it may be left then.</param>
-    /// <param name="isUrgent">Somebody waits for this: go on without pauses.</param>
+    /// <param name="disk">The file system.</param>
+    /// <param name="path">The file. Recovery must not need it, because a crash can leave it truncated.</param>
+    /// <param name="isUrgent">Returns true to finish without pauses.</param>
     public static void DeleteInSteps(this IDisk disk, string path, Func<bool> isUrgent)
     {
         if (!disk.FileExists(path))
@@ -92,7 +93,9 @@ public static class DiskExtensions
         disk.Delete(path);
     }
 
-    /// <summary>Gives blocks back as <see cref="IDiskFile.TryPunchHole"/> does, a little at a time, as <see cref="DeleteInSteps"/> does.</summary>
+    /// <summary>
+    /// Calls <see cref="IDiskFile.TryPunchHole"/> in small steps, for the same reason as <see cref="DeleteInSteps"/>.
+    /// </summary>
     public static bool TryPunchHoleInSteps(this IDiskFile file, long offset, long length, Func<bool> isUrgent)
     {
         for (; length > DeleteStepBytes && !isUrgent(); offset += DeleteStepBytes, length -= DeleteStepBytes)
@@ -105,7 +108,7 @@ public static class DiskExtensions
         return file.TryPunchHole(offset, length);
     }
 
-    /// <summary>Makes a directory and the name of it durable.</summary>
+    /// <summary>Creates a directory, and syncs it and its parent.</summary>
     public static void CreateDirectoryDurably(this IDisk disk, string path)
     {
         disk.CreateDirectory(path);

@@ -1,12 +1,12 @@
 namespace EtcdNet.Storage.Disk;
 
 /// <summary>
-/// The disk refused a change. The process has to end: what was written before may or may not be on the medium, and only a
-/// recovery from the files can tell.
+/// Thrown when a disk modification fails. The process must exit: earlier writes may or may not be durable, and only
+/// recovery can find out.
 /// </summary>
 public sealed class DiskFailedException : IOException
 {
-    /// <summary>Names the operation, the file and the reason of the operating system.</summary>
+    /// <summary>Creates an exception that names the operation, the file and the operating system's error.</summary>
     public DiskFailedException(string operation, string path, string reason, Exception? inner = null)
         : base($"{operation} of {path} failed: {reason}; stopping: the on-disk state is unknown", inner)
     {
@@ -18,12 +18,12 @@ public sealed class DiskFailedException : IOException
     /// <summary>The operation that failed first.</summary>
     public string Operation { get; }
 
-    /// <summary>What the operating system said.</summary>
+    /// <summary>The operating system's error message.</summary>
     public string Reason { get; }
 
-    /// <summary>What failed, without what that means for a member.</summary>
+    /// <summary>A description of the failure that omits its consequences for the member.</summary>
     public string Summary => $"{Operation} of {Path} failed: {Reason}";
 
-    /// <summary>The file concerned.</summary>
+    /// <summary>The path of the affected file.</summary>
     public string Path { get; }
 }

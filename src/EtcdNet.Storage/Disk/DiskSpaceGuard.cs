@@ -1,25 +1,28 @@
 namespace EtcdNet.Storage.Disk;
 
-/// <summary>What has to stay free in a directory.</summary>
-/// <param name="Directory">Any directory of the file system concerned.</param>
-/// <param name="Bytes">How much.</param>
+/// <summary>The space that must stay free on a file system.</summary>
+/// <param name="Directory">Any directory on the file system.</param>
+/// <param name="Bytes">The size of the reserve.</param>
 public readonly record struct DiskReserve(string Directory, long Bytes);
 
 /// <summary>
-/// Keeps a reserve of free space and of free files (inodes), so that neither the log nor the store ever meets "no space
-/// left": requests that grow the data are refused before they are proposed. Asks the file system once per interval, and
-/// sooner when much was written meanwhile. Log and store may be on different disks: both need it. Any thread.
+/// Keeps a reserve of free space and inodes, so that neither the WAL nor the store runs into ENOSPC. Requests that grow
+/// the data are rejected before they are proposed. The guard queries the file system once per second, or sooner after
+/// heavy writes. The WAL and the store may be on different disks, and each needs a reserve. Thread-safe.
 /// </summary>
 /// <param name="disk">The file system.</param>
-/// <param name="reserves">What has to stay free, and where; the store's directory comes first.</param>
-/// <param name="time">Clock.</param>
+/// <param name="reserves">The reserves to keep. The store's reserve comes first.</param>
+/// <param name="time">The clock.</param>
 /// <param name="written">An optional counter that changes by the number of bytes written.</param>
 public sealed class DiskSpaceGuard(IDisk disk, IReadOnlyList<DiskReserve> reserves, TimeProvider time, Func<long>? written = null)
 {
-    /// <summary>Log segments, store files and manifests that may be made before a refusal takes effect, and some more.</summary>
+    /// <summary>
+    /// The number of inodes to keep free. It covers the WAL segments, store files and manifests that may be created
+    /// before writes are rejected, plus a margin.
+    /// </summary>
     public const long ReserveFiles = 32;
 
-    // Share of a reserve that may be written before the file system is asked again.
+    // The file system is queried again after 1/16 of a reserve has been written.
     private const int UnseenShare = 16;
 
     private static readonly TimeSpan s_interval = TimeSpan.FromSeconds(1);
@@ -29,11 +32,14 @@ public sealed class DiskSpaceGuard(IDisk disk, IReadOnlyList<DiskReserve> reserv
     private long _askedAt = long.MinValue;
     private long _writtenThen;
 
-    /// <summary>False: refuse what grows the data; deletions, compaction and reads go on.</summary>
+    /// <summary>
+    /// Whether all reserves are intact. If not, requests that grow the data must be rejected, while deletes, compaction
+    /// and reads continue.
+    /// </summary>
     public bool HasRoom => FindShortage(0) is null;
 
     /// <summary>
-    /// False: there is less than one and a half times a reserve. What can be given back should be, before writes have to be refused.
+    /// Whether 1.5 times each reserve is free. If not, the member should reclaim space before it has to reject writes.
     /// </summary>
     public bool HasAmpleRoom
     {
@@ -62,16 +68,18 @@ public sealed class DiskSpaceGuard(IDisk disk, IReadOnlyList<DiskReserve> reserv
     /// <summary>The number of bytes that must stay free in the store's directory.</summary>
     public long StoreReserveBytes => reserves[0].Bytes;
 
-    /// <summary>Half of the store's reserve is free, as of this moment: records may be moved to make room.</summary>
+    /// <summary>Whether half of the store's reserve is free right now, so that collection may move records.</summary>
     public bool HasRoomToWork => HasBytes(reserves[0].Bytes / 2);
 
-    /// <summary>What is free where a reserve is kept, as of this moment.</summary>
+    /// <summary>Returns the current free space on the file system of a reserve.</summary>
     public long FreeBytes(DiskReserve reserve) => disk.FreeBytes(reserve.Directory);
 
-    /// <summary>So many bytes are free for the store, as of this moment, whatever should be left of them.</summary>
+    /// <summary>
+    /// Returns whether the given number of bytes is free for the store right now, ignoring the reserve.
+    /// </summary>
     public bool HasBytes(long count) => disk.FreeBytes(reserves[0].Directory) >= count;
 
-    /// <summary>What is missing, if anything is, when so many bytes more are on their way to the disk.</summary>
+    /// <summary>Returns the shortage that would exist after the in-flight bytes are written, or null.</summary>
     public DiskShortage? FindShortage(long bytesUnderWay)
     {
         lock (_lock)
@@ -79,13 +87,13 @@ public sealed class DiskSpaceGuard(IDisk disk, IReadOnlyList<DiskReserve> reserv
             Ask();
             if (Find(bytesUnderWay) is null)
                 return null;
-            // Files may have been given back since, and nothing may be refused for want of room that is there.
+            // Files may have been deleted since the last query. Never reject a write on stale figures.
             AskNow();
             return Find(bytesUnderWay);
         }
     }
 
-    /// <summary>True when so many bytes more would leave less than one and a quarter of a reserve: it will soon be touched.</summary>
+    /// <summary>Returns whether writing the in-flight bytes would leave less than 1.25 times a reserve.</summary>
     public bool IsTight(long bytesUnderWay)
     {
         lock (_lock)
@@ -135,11 +143,11 @@ public sealed class DiskSpaceGuard(IDisk disk, IReadOnlyList<DiskReserve> reserv
     }
 }
 
-/// <summary>A directory without the room that a member needs.</summary>
-/// <param name="Directory">The directory.</param>
-/// <param name="FreeBytes">What is free.</param>
-/// <param name="NeededBytes">What has to be.</param>
-/// <param name="FreeFiles">Files that may still be made; <see cref="DiskSpaceGuard.ReserveFiles"/> are needed.</param>
+/// <summary>Describes a directory that lacks the free space or inodes that a member needs.</summary>
+/// <param name="Directory">The affected directory.</param>
+/// <param name="FreeBytes">The available space.</param>
+/// <param name="NeededBytes">The required space.</param>
+/// <param name="FreeFiles">The available inodes. <see cref="DiskSpaceGuard.ReserveFiles"/> are required.</param>
 public readonly record struct DiskShortage(string Directory, long FreeBytes, long NeededBytes, long FreeFiles)
 {
     /// <inheritdoc/>

@@ -82,13 +82,15 @@ public abstract class FileDisk : IDisk
     /// <inheritdoc/>
     public abstract bool IsElsewhere(string directory);
 
-    /// <summary>Refuses every further change, whoever may still try: a member has ended in a process that lives on.</summary>
+    /// <summary>Rejects all further changes. Used when a member stops but its process keeps running.</summary>
     public void Seal() => Interlocked.CompareExchange(ref _failure, new DiskFailedException("write", "the data directory", "the member has ended"), null);
 
-    /// <summary>Dispose it when the change is made, or has failed.</summary>
+    /// <summary>
+    /// Registers a change as in progress. Dispose the result when the change has completed or failed.
+    /// </summary>
     internal Change BeginChange()
     {
-        // First: whoever finds none under way after the disk has failed knows that there will be none.
+        // Increment before checking, so that a zero count after a failure guarantees that no change will follow.
         Interlocked.Increment(ref _changes);
         try
         {
@@ -129,15 +131,15 @@ public abstract class FileDisk : IDisk
         return failure;
     }
 
-    /// <summary>A change that is under way.</summary>
+    /// <summary>The scope of a change that is in progress.</summary>
     internal readonly ref struct Change(FileDisk? disk) : IDisposable
     {
         public void Dispose() => disk?.EndChange();
     }
 
     /// <summary>
-    /// A lock that outlasts the changes under way: when a member is abandoned, one of its threads may be in the middle of a write, and would spoil the file of
-    /// whoever has the lock next.
+    /// A file lock that is released only after all changes in progress have finished. A thread of an abandoned member
+    /// may still be writing, and would corrupt the files of the lock's next owner.
     /// </summary>
     private sealed class FileLock(FileDisk disk, Action unlock) : IDisposable
     {

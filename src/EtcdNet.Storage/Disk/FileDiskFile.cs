@@ -5,8 +5,8 @@ namespace EtcdNet.Storage.Disk;
 /// <summary>The operations on a file of a <see cref="FileDisk"/> that are the same on every system.</summary>
 internal abstract class FileDiskFile(FileDisk disk, string path, SafeFileHandle handle) : IDiskFile
 {
-    // The page cache takes as large a block of memory as a write asks for. The largest ones are those that a virtual machine gives back to
-    // its host while they are free: writes of 4 MiB were seen to cost eight times the processor time of the same bytes in pieces.
+    // The page cache allocates blocks as large as the write. Virtual machines return the largest free blocks to their
+    // host, so writes of 4 MiB were measured at eight times the CPU time of smaller chunks.
     private const int WriteBytesMax = 512 << 10;
 
     public string Path => path;
@@ -94,7 +94,7 @@ internal abstract class FileDiskFile(FileDisk disk, string path, SafeFileHandle 
         while (!bytes.IsEmpty)
         {
             ReadOnlySpan<byte> piece = bytes[..Math.Min(bytes.Length, WriteBytesMax)];
-            // Repeats until every byte is handed over.
+            // RandomAccess.Write retries partial writes.
             RandomAccess.Write(handle, piece, offset);
             offset += piece.Length;
             bytes = bytes[piece.Length..];

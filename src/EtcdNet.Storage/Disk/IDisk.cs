@@ -1,19 +1,19 @@
 namespace EtcdNet.Storage.Disk;
 
 /// <summary>
-/// Port to a file system, reduced to what durability needs. Everything is synchronous: a caller that must not wait runs it
-/// on its own thread. The simulated twin loses what was not synced, so every rule about ordering can be tested.
-/// Any thread may call it; one <see cref="IDiskFile"/> is written by one thread at a time.
+/// The file system operations that durability depends on. All calls are synchronous, so callers that must not block use
+/// their own thread. The simulated implementation loses unsynced data, which makes ordering rules testable.
+/// Thread-safe, but only one thread at a time may write to an <see cref="IDiskFile"/>.
 /// </summary>
 /// <remarks>
-/// A failed write, allocation, sync, rename or delete throws <see cref="DiskFailedException"/>, and from then on every
-/// further change on the same disk throws it too: the kernel may have dropped the dirty pages, so a second fsync that
-/// succeeds proves nothing.
+/// A failed write, allocation, sync, rename or delete throws <see cref="DiskFailedException"/>, and so does every later
+/// change on the same disk. The kernel may have dropped the dirty pages, so a later successful fsync guarantees
+/// nothing.
 /// </remarks>
 public interface IDisk
 {
     /// <summary>Opens a file.</summary>
-    /// <exception cref="FileNotFoundException">It does not exist and the mode does not make it.</exception>
+    /// <exception cref="FileNotFoundException">The file does not exist and the mode does not create it.</exception>
     IDiskFile Open(string path, DiskOpenMode mode);
 
     /// <summary>True when a file (not a directory) of this name exists.</summary>
@@ -22,63 +22,78 @@ public interface IDisk
     /// <summary>True when a directory of this name exists.</summary>
     bool DirectoryExists(string path);
 
-    /// <summary>Makes a directory (mode 0700) below an existing one. No error when it is there.</summary>
+    /// <summary>
+    /// Creates a directory with mode 0700 in an existing parent. Does nothing if the directory exists.
+    /// </summary>
     void CreateDirectory(string path);
 
     /// <summary>The names in a directory in ordinal order, except for <see cref="SystemFiles"/>.</summary>
     IReadOnlyList<string> List(string directory);
 
-    /// <summary>Renames a file, replacing the target at once. Durable after <see cref="SyncDirectory"/>.</summary>
+    /// <summary>
+    /// Renames a file and atomically replaces the target. The rename is durable after <see cref="SyncDirectory"/>.
+    /// </summary>
     void Rename(string from, string to);
 
-    /// <summary>Removes a file. No error when there is none. Durable after <see cref="SyncDirectory"/>.</summary>
+    /// <summary>Deletes a file if it exists. The deletion is durable after <see cref="SyncDirectory"/>.</summary>
     void Delete(string path);
 
-    /// <summary>Removes an empty directory. No error when there is none.</summary>
+    /// <summary>Deletes an empty directory if it exists.</summary>
     void DeleteDirectory(string path);
 
-    /// <summary>Makes the names in a directory durable.</summary>
+    /// <summary>Makes the entries of a directory durable (fsync).</summary>
     void SyncDirectory(string path);
 
     /// <summary>Bytes that this process may still write on the directory's file system.</summary>
     long FreeBytes(string directory);
 
-    /// <summary>Files that may still be made on the directory's file system; <see cref="long.MaxValue"/> where they are not counted.</summary>
+    /// <summary>
+    /// Returns the number of free inodes on the directory's file system, or <see cref="long.MaxValue"/> if it has no
+    /// limit.
+    /// </summary>
     long FreeFiles(string directory);
 
-    /// <summary>Takes an exclusive lock that dies with the process. Null when somebody else holds it.</summary>
+    /// <summary>
+    /// Takes an exclusive lock that is released when the process exits. Returns null if the lock is already held.
+    /// </summary>
     IDisposable? TryLock(string path);
 
-    /// <summary>Another process has locked a part of a file by fcntl, which <see cref="TryLock"/> does not notice.</summary>
+    /// <summary>
+    /// Returns whether another process holds an fcntl record lock on a file. <see cref="TryLock"/> does not detect such
+    /// locks.
+    /// </summary>
     bool IsPartLocked(string path);
 
-    /// <summary>A directory is a link or a mount point: what is in it does not go with its parent, or stays when it is replaced.</summary>
+    /// <summary>
+    /// Returns whether a directory is a symbolic link or a mount point. Its contents then do not move with its parent,
+    /// or survive its replacement.
+    /// </summary>
     bool IsElsewhere(string directory);
 }
 
 /// <summary>How a file is opened.</summary>
 public enum DiskOpenMode
 {
-    /// <summary>The file must exist; reading only.</summary>
+    /// <summary>Opens an existing file for reading.</summary>
     Read,
 
-    /// <summary>The file must exist; reading and writing.</summary>
+    /// <summary>Opens an existing file for reading and writing.</summary>
     ReadWrite,
 
-    /// <summary>Made anew (mode 0600), emptied when it exists.</summary>
+    /// <summary>Creates a file with mode 0600, or truncates an existing one.</summary>
     Create,
 }
 
 /// <summary>An open file.</summary>
 public interface IDiskFile : IDisposable
 {
-    /// <summary>Its name as opened.</summary>
+    /// <summary>The path with which the file was opened.</summary>
     string Path { get; }
 
     /// <summary>Size in bytes.</summary>
     long Length { get; }
 
-    /// <summary>Blocks that were written once are written again where they are, without a change to the file system's own records.</summary>
+    /// <summary>Whether the file system overwrites written blocks in place, without updating its metadata.</summary>
     bool OverwritesInPlace => false;
 
     /// <summary>Fills the buffer from an offset. Stops early only at the end of the file.</summary>
@@ -88,39 +103,39 @@ public interface IDiskFile : IDisposable
     /// <summary>Writes all bytes at an offset.</summary>
     void Write(long offset, ReadOnlySpan<byte> bytes);
 
-    /// <summary>Returns when data and size are on the medium (fdatasync).</summary>
+    /// <summary>Returns when the data and the file size are on stable storage (fdatasync).</summary>
     void Sync();
 
     /// <summary>
-    /// Writes a part of the file out, so that the next <see cref="Sync"/> has less to do. It makes nothing durable, and does nothing where
-    /// the system has no such call.
+    /// Writes back a range of the file, so that the next <see cref="Sync"/> has less to do. It does not guarantee
+    /// durability, and does nothing on systems without such a call.
     /// </summary>
     void WriteOut(long offset, long length)
     {
     }
 
     /// <summary>
-    /// Forgets what the kernel holds of the file from this offset on, and some of what is before it, except what is still to be written:
-    /// readers see the medium.
-    /// Who writes where a sync may have failed has to call this first: ext4 never finishes a write to a new block that once failed while
-    /// the page stays in memory, although later syncs of it succeed.
+    /// Evicts the file's clean pages from the page cache, starting at or somewhat before an offset, so that reads come
+    /// from the disk. Call it before writing where a sync may have failed. While such a page stays cached, ext4 never
+    /// completes a write to its new block, although later syncs report success.
     /// </summary>
     void DropCache(long offset);
 
-    /// <summary>Makes the file at least this long with blocks that are really reserved and read as zero.</summary>
+    /// <summary>Extends the file to at least the given length, with reserved blocks that read as zeros.</summary>
     void Allocate(long length);
 
     /// <summary>
-    /// The same, but a full disk is no failure of it: then the answer is false, and the file is to be deleted, since some of it may be reserved.
+    /// Works like <see cref="Allocate"/>, but returns false instead of failing if the disk is full. The caller should
+    /// then delete the file, because part of the space may be reserved.
     /// </summary>
     bool TryAllocate(long length);
 
     /// <summary>
-    /// Gives whole blocks back to the file system; the file keeps its length and reads as zero there. Where that is not possible the answer is
-    /// false, and the bytes stay. Durable after <see cref="Sync"/>.
+    /// Frees the complete blocks in a range. The file keeps its length, and the range reads as zeros. Returns false and
+    /// keeps the data if holes are not supported. The change is durable after <see cref="Sync"/>.
     /// </summary>
     bool TryPunchHole(long offset, long length);
 
-    /// <summary>Cuts or extends the file.</summary>
+    /// <summary>Truncates or extends the file.</summary>
     void SetLength(long length);
 }

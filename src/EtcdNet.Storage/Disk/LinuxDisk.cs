@@ -167,7 +167,7 @@ internal sealed class LinuxDisk : FileDisk
         }
     }
 
-    // Sleeping may have changed what the caller asks for next.
+    // Restores errno, which the sleep may have overwritten.
     private static int Refused(int error)
     {
         Marshal.SetLastPInvokeError(error);

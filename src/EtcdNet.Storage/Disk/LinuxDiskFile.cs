@@ -38,7 +38,7 @@ internal sealed class LinuxDiskFile(FileDisk disk, string path, SafeFileHandle h
         // The kernel caches groups of pages, and keeps a group that starts before the offset.
         // A length of 0 means the rest of the file.
         int error = Native.Advise(Handle, offset & -CacheBlockBytesMax, 0, Native.AdviceNotNeeded);
-        // A sandbox may not know the call: then this start trusts the cache, as every program does.
+        // A sandbox may not implement this call. Recovery then has to trust the page cache.
         if (error is not 0 and not Native.ErrorNotImplemented)
             throw Disk.Fail("fadvise", Path, Marshal.GetPInvokeErrorMessage(error));
     }
@@ -60,7 +60,7 @@ internal sealed class LinuxDiskFile(FileDisk disk, string path, SafeFileHandle h
     {
         using FileDisk.Change change = Disk.BeginChange();
         int error = Allocate(Native.AllocatePunchHoleKeepSize, offset, length);
-        // Whatever else the file system says, it has not touched the file.
+        // Any error other than EIO leaves the file unchanged.
         return error == Native.ErrorInputOutput
             ? throw Disk.Fail("fallocate", Path, Marshal.GetPInvokeErrorMessage(error))
             : error == 0;
@@ -90,7 +90,7 @@ internal sealed class LinuxDiskFile(FileDisk disk, string path, SafeFileHandle h
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            // The runtime gives the system's number.
+            // On Unix, .NET reports errno as the HResult.
             return IsFull(e.HResult) ? false : throw Disk.Fail("write", Path, e.Message, e);
         }
     }

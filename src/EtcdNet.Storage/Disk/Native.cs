@@ -3,7 +3,7 @@ using System.Runtime.Versioning;
 
 namespace EtcdNet.Storage.Disk;
 
-/// <summary>The calls of the C library that .NET does not offer. Linux, 64 bit.</summary>
+/// <summary>The libc functions of 64-bit Linux that .NET does not expose.</summary>
 [SupportedOSPlatform("linux")]
 internal static partial class Native
 {
@@ -97,10 +97,10 @@ internal static partial class Native
     [LibraryImport("libc", EntryPoint = "fstatfs")]
     private static partial int Status(SafeHandle file, Span<long> status);
 
-    /// <summary>The magic number of a file's file system; 0 where the system does not tell.</summary>
+    /// <summary>Returns the magic number of a file's file system, or 0 if the call fails.</summary>
     internal static long FileSystemOf(SafeHandle file)
     {
-        // struct statfs on 64-bit Linux, which begins with it.
+        // The magic number is the first field of struct statfs on 64-bit Linux.
         Span<long> status = stackalloc long[15];
         return Status(file, status) == 0 ? status[0] : 0;
     }
@@ -109,16 +109,18 @@ internal static partial class Native
     private static partial int SetPriority(int which, uint who, int priority);
 
     /// <summary>
-    /// From now on this thread gives way to all others that want a processor. It cannot be taken back, so the thread must be one that ends
-    /// with its work; and it must hold nothing that others wait for.
+    /// Lowers the CPU priority of the calling thread. This is irreversible, so the thread must exit after its work. It
+    /// must not hold locks that other threads wait for.
     /// </summary>
     internal static void LowerPriority() => _ = SetPriority(PriorityOfThread, 0, PriorityLow);
 
     [LibraryImport("libc", EntryPoint = "madvise")]
     private static partial int AdviseMemory(nint start, nuint length, int advice);
 
-    /// <summary>Gives the whole pages of a piece of memory back to the system. What was in them is lost.</summary>
-    /// <returns>The number of bytes, 0 where the system refuses, as it does for locked memory.</returns>
+    /// <summary>
+    /// Returns the complete pages of a memory range to the operating system and discards their contents.
+    /// </summary>
+    /// <returns>The number of bytes released, or 0 if the call fails, as it does for locked memory.</returns>
     internal static long GiveBack(nint start, long length)
     {
         long page = Environment.SystemPageSize;

@@ -184,7 +184,7 @@ internal sealed class PortableDisk : FileDisk
         return new FileStream(path, options);
     }
 
-    /// <summary>Returns null if the file is in use.</summary>
+    /// <summary>Opens a file exclusively. Returns null if the file is in use.</summary>
     private static FileStream? TryOpenExclusively(string path, FileMode mode, FileAccess access)
     {
         try

@@ -31,27 +31,30 @@ public sealed class EtcdHandover : IDisposable
         LogDirectory = logDirectory is null ? null : Path.GetFullPath(logDirectory);
         if (LogDirectory is not null && Paths.AreEqual(Path.TrimEndingDirectorySeparator(LogDirectory), inside))
             LogDirectory = null;
-        // As etcd, which looks nowhere else with --wal-dir; but one that ran without it has its log here.
+        // With --wal-dir, etcd looks only there. An etcd that ran without the flag has its WAL in the data directory.
         EtcdLog = LogDirectory is { } separate && HasLog(disk, separate) ? separate : inside;
     }
 
-    /// <summary>Directory <c>member</c> of the etcd.</summary>
+    /// <summary>The path of etcd's <c>member</c> directory.</summary>
     public string Member { get; }
 
-    /// <summary>Directory of its log.</summary>
+    /// <summary>The directory of etcd's WAL.</summary>
     public string EtcdLog { get; }
 
-    /// <summary>Data directory of the member that is to be made.</summary>
+    /// <summary>The staging data directory in which the new member is built.</summary>
     public string Staging { get; }
 
-    /// <summary>Its log directory; null: in the data directory.</summary>
+    /// <summary>The staging WAL directory, or null if the WAL is in the data directory.</summary>
     public string? StagingLog => LogDirectory is { } directory ? Path.Combine(directory, _stagingName) : null;
 
     private string? LogDirectory { get; }
 
     private string Whole => Path.Combine(Staging, WholeName);
 
-    /// <summary>There is a member's data that only has to be taken over, judged without locking or changing anything.</summary>
+    /// <summary>
+    /// Returns whether the directory holds etcd data to import, or an import to finish. Does not lock or modify
+    /// anything.
+    /// </summary>
     public static bool IsDue(IDisk disk, string dataDirectory)
     {
         string root = Path.GetFullPath(dataDirectory);
@@ -60,16 +63,18 @@ public sealed class EtcdHandover : IDisposable
             || disk.FileExists(Path.Combine(root, LegacyLayout.ImportName, WholeName));
     }
 
-    /// <summary>Tells etcd's files from those of EtcdNet.</summary>
+    /// <summary>Returns whether a <c>member</c> directory belongs to etcd rather than EtcdNet.</summary>
     private static bool IsOfEtcd(IDisk disk, string member) =>
         disk.DirectoryExists(Path.Combine(member, "snap")) || HasLog(disk, Path.Combine(member, "wal"));
 
-    /// <summary>Prepares it, finishes one that was interrupted, and cleans up after it.</summary>
-    /// <param name="disk">Where it is.</param>
+    /// <summary>Prepares an import, or finishes and cleans up an interrupted one.</summary>
+    /// <param name="disk">The file system.</param>
     /// <param name="dataDirectory">The value of --data-dir.</param>
-    /// <param name="logDirectory">The value of --wal-dir; null: the log is in the data directory.</param>
-    /// <returns>Null when there is nothing to take over any more.</returns>
-    /// <exception cref="DataDirectoryException">The directories hold what belongs to neither, or another process works on them.</exception>
+    /// <param name="logDirectory">The value of --wal-dir, or null if the WAL is in the data directory.</param>
+    /// <returns>Null if nothing is left to import.</returns>
+    /// <exception cref="DataDirectoryException">
+    /// The directories hold foreign files, or another process is using them.
+    /// </exception>
     public static EtcdHandover? Begin(IDisk disk, string dataDirectory, string? logDirectory)
     {
         string root = Path.GetFullPath(dataDirectory);
@@ -132,8 +137,10 @@ public sealed class EtcdHandover : IDisposable
         return new EtcdHandover(disk, root, logDirectory, stagingName, @lock);
     }
 
-    /// <summary>The member that was made is durable to its last name: it takes its place.</summary>
-    /// <returns>Where etcd's files are now.</returns>
+    /// <summary>
+    /// Replaces etcd's member with the staged one. The staged files and directory entries must be durable.
+    /// </summary>
+    /// <returns>The new location of etcd's files.</returns>
     public string Complete()
     {
         if (LogDirectory is { } log)
@@ -149,7 +156,7 @@ public sealed class EtcdHandover : IDisposable
         return kept;
     }
 
-    /// <summary>Removes what was made.</summary>
+    /// <summary>Removes the staged member.</summary>
     public void Abandon()
     {
         Clear();
@@ -160,10 +167,12 @@ public sealed class EtcdHandover : IDisposable
     /// <inheritdoc/>
     public void Dispose() => _lock.Dispose();
 
-    /// <summary>True when etcd's files are there, and the way is free for a new member.</summary>
+    /// <summary>
+    /// Resolves any earlier attempt. Returns true if etcd's files are in place and a new import can start.
+    /// </summary>
     private bool Resume()
     {
-        // Only now, under the lock: another process may have been at work.
+        // Check under the lock, because another process may have changed the directory.
         bool isOfEtcd = IsOfEtcd(_disk, Member);
         if (!isOfEtcd && _disk.FileExists(Whole))
         {
@@ -189,7 +198,9 @@ public sealed class EtcdHandover : IDisposable
         return true;
     }
 
-    /// <summary>What is mounted or linked there stays when the names change, or comes back when the machine starts.</summary>
+    /// <summary>
+    /// Rejects links and mount points, whose contents would survive the renames or reappear after a reboot.
+    /// </summary>
     private void RefuseElsewhere()
     {
         string[] directories = LogDirectory is null ? [Member, Path.Combine(Member, "snap"), EtcdLog] : [Member, Path.Combine(Member, "snap")];
@@ -207,7 +218,7 @@ public sealed class EtcdHandover : IDisposable
         }
     }
 
-    /// <summary>All that is in the log's directory is going to be moved.</summary>
+    /// <summary>Rejects foreign files in the WAL directory, because the import would move them.</summary>
     private void RefuseLogNeighbours()
     {
         if (LogDirectory is not { } log || !_disk.DirectoryExists(log))
@@ -221,7 +232,9 @@ public sealed class EtcdHandover : IDisposable
         }
     }
 
-    /// <summary>Files of etcd's log, those that it made ahead or put aside, and what an earlier member of ours or the file system has left.</summary>
+    /// <summary>
+    /// Returns whether a name is an etcd WAL file (including preallocated and broken ones) or a leftover lock file.
+    /// </summary>
     private static bool IsOfLog(string name) =>
         EtcdWalReader.IsFile(name) || name.EndsWith(".tmp", StringComparison.Ordinal)
         || name.EndsWith(".broken", StringComparison.Ordinal) || name is "lock";
@@ -231,7 +244,7 @@ public sealed class EtcdHandover : IDisposable
         name[0] == '.' || name is "lost+found" or StagingName || EtcdGuard.IsFile(name, EtcdGuard.WalFileName)
         || name.StartsWith(DirectoryLayout.KeptWalName, StringComparison.Ordinal);
 
-    /// <summary>Removes what an earlier start has begun; the lock stays.</summary>
+    /// <summary>Removes the staged files of an earlier attempt, but keeps the lock.</summary>
     private void Clear()
     {
         _disk.Delete(Whole);
@@ -241,7 +254,7 @@ public sealed class EtcdHandover : IDisposable
         _disk.RemoveTree(Path.Combine(Staging, "member"));
     }
 
-    /// <summary>Every step may have been done before.</summary>
+    /// <summary>Performs the remaining renames and cleans up. Every step is idempotent.</summary>
     private void Finish()
     {
         string made = Path.Combine(Staging, "member");

@@ -33,24 +33,26 @@ public sealed class EtcdMemberFiles : IDisposable
         (_file, Database, State) = Read(disk, Path.Combine(snap, DatabaseName));
     }
 
-    /// <summary>The log, besides its entries.</summary>
+    /// <summary>The contents of the WAL other than its entries.</summary>
     public EtcdWalSummary Log { get; }
 
-    /// <summary>The keys.</summary>
+    /// <summary>The reader for the keys in the database.</summary>
     public EtcdDatabaseReader Database { get; private set; }
 
-    /// <summary>The rest of the database.</summary>
+    /// <summary>The contents of the database other than its keys.</summary>
     public EtcdState State { get; private set; }
 
     /// <summary>Size of the database.</summary>
     public long DatabaseBytes => _file.Length;
 
-    /// <summary>Locks and reads them.</summary>
-    /// <param name="disk">Where they are.</param>
-    /// <param name="member">Directory <c>data-dir/member</c>.</param>
-    /// <param name="logDirectory">Directory of the log's files.</param>
-    /// <exception cref="DataDirectoryException">The etcd runs, a part is missing or damaged, or the parts do not belong together.</exception>
-    /// <exception cref="WalDamagedException">The log is damaged.</exception>
+    /// <summary>Locks and reads the files of an etcd member.</summary>
+    /// <param name="disk">The file system.</param>
+    /// <param name="member">The directory <c>data-dir/member</c>.</param>
+    /// <param name="logDirectory">The directory of the WAL files.</param>
+    /// <exception cref="DataDirectoryException">
+    /// etcd is running, or the files are missing, corrupt or inconsistent.
+    /// </exception>
+    /// <exception cref="WalDamagedException">The WAL is corrupt.</exception>
     public static EtcdMemberFiles Open(IDisk disk, string member, string logDirectory)
     {
         string snap = Path.Combine(member, "snap");
@@ -62,7 +64,7 @@ public sealed class EtcdMemberFiles : IDisposable
         EtcdMemberFiles? files = null;
         try
         {
-            // With --wal-dir it may be that of another etcd.
+            // With --wal-dir, the WAL may belong to another etcd that is running.
             if (disk.List(logDirectory).Where(EtcdWalReader.IsFile).Select(name => Path.Combine(logDirectory, name)).FirstOrDefault(disk.IsPartLocked) is { } inUse)
                 throw new DataDirectoryException($"{inUse} is in use: stop the etcd whose log it is, and start again. Nothing was changed");
             files = new EtcdMemberFiles(disk, snap, logDirectory, @lock);
@@ -77,16 +79,18 @@ public sealed class EtcdMemberFiles : IDisposable
     }
 
     /// <summary>
-    /// Where the members are known from: the newest snapshot file up to the last entry of the database. Null when there is none: then the log
-    /// tells them from its beginning on.
+    /// Returns the newest snapshot file at or before the database's applied index, which supplies the membership. If it
+    /// returns null, the membership must be replayed from the start of the WAL.
     /// </summary>
     public EtcdSnapFile? FindSnapshot() => EtcdSnapFile.FindNewest(_disk, _snap, [.. Log.Snapshots.Where(mark => mark.Index <= State.Index)]);
 
-    /// <summary>The entries of the log behind a snapshot, those behind the database whole.</summary>
+    /// <summary>Reads the WAL entries after a snapshot, split at the database's applied index.</summary>
     /// <param name="after">The snapshot.</param>
-    /// <param name="isNeeded">Whether the data of an entry before that is; others come without.</param>
-    /// <exception cref="DataDirectoryException">The log does not have the entry that the database ends with.</exception>
-    /// <exception cref="WalDamagedException">The log is damaged.</exception>
+    /// <param name="isNeeded">
+    /// Selects the applied entries whose data is loaded. Unapplied entries always have their data.
+    /// </param>
+    /// <exception cref="DataDirectoryException">The WAL lacks the database's last applied entry.</exception>
+    /// <exception cref="WalDamagedException">The WAL is corrupt.</exception>
     public (EntryId Last, IReadOnlyList<Entry> Before, IReadOnlyList<Entry> Behind) ReadEntries(WalSnapshotMark after, Func<EntryType, ReadOnlySpan<byte>, bool> isNeeded)
     {
         IReadOnlyList<Entry> entries = _log.ReadEntries(after, (type, index, data) => index > State.Index || isNeeded(type, data));
@@ -104,7 +108,10 @@ public sealed class EtcdMemberFiles : IDisposable
         _lock.Dispose();
     }
 
-    /// <summary>An etcd that was stopped while it took over a leader's state has that beside its own, and the log counts on it already.</summary>
+    /// <summary>
+    /// Checks that the database matches the WAL. If etcd stopped while installing a leader's snapshot, the WAL already
+    /// depends on the received database, so that file is used instead.
+    /// </summary>
     private void FitToLog()
     {
         ulong newest = Log.NewestSnapshot.Index;

@@ -10,19 +10,21 @@ using HardState = EtcdNet.Raft.HardState;
 
 namespace EtcdNet.Storage.Etcd;
 
-/// <summary>Makes the directory <c>member</c> of a member that runs etcd 3.5 or later; <see cref="EtcdMemberFiles"/> says what is in it.</summary>
+/// <summary>
+/// Writes a <c>member</c> directory for etcd 3.5 or later. <see cref="EtcdMemberFiles"/> describes the layout.
+/// </summary>
 public static class EtcdMemberMaker
 {
     private const int PieceBytes = 1 << 20;
 
-    // What the v2 store says of versions counts up to it, later on what the database says.
+    // Up to this release, etcd reads the cluster version from the v2 store. Later releases use the database.
     private static readonly Version s_lastOfV2Store = new(3, 5);
 
-    /// <summary>Makes it, durable to the last name in it.</summary>
-    /// <param name="disk">Where to.</param>
-    /// <param name="member">The directory; it does not exist yet.</param>
-    /// <param name="state">State of the member.</param>
-    /// <param name="log">What its log holds.</param>
+    /// <summary>Writes the directory and makes all of its files and entries durable.</summary>
+    /// <param name="disk">The file system.</param>
+    /// <param name="member">The directory to create. It must not exist.</param>
+    /// <param name="state">The member's state.</param>
+    /// <param name="log">The contents of the member's WAL.</param>
     public static void Make(IDisk disk, string member, PinnedState state, EtcdLog log)
     {
         string snap = Path.Combine(member, "snap");
@@ -55,7 +57,8 @@ public static class EtcdMemberMaker
 
     private static void WriteSnapshot(IDisk disk, string directory, PinnedState state, WalSnapshotMark mark, ConfState configuration)
     {
-        // Release 3.5 refuses to start below a later version of its cluster; without one it agrees upon its own, as a new cluster does.
+        // etcd 3.5 does not start if the cluster version is newer. Without a version, it negotiates one as a new
+        // cluster does.
         bool isKnownThere = Version.TryParse(state.ClusterVersion, out Version? version) && new Version(version.Major, version.Minor) <= s_lastOfV2Store;
         var snapshot = new Snapshot
         {
@@ -68,9 +71,11 @@ public static class EtcdMemberMaker
     }
 }
 
-/// <summary>The log of a member that is to run etcd.</summary>
-/// <param name="Metadata">Whose it is.</param>
-/// <param name="Begin">The entry that it goes on from: at that of the state, or before it, with the same members.</param>
-/// <param name="State">Term, vote and commit index.</param>
-/// <param name="Entries">The entries behind <paramref name="Begin"/>.</param>
+/// <summary>The contents of a WAL to export to etcd.</summary>
+/// <param name="Metadata">The member and cluster IDs.</param>
+/// <param name="Begin">
+/// The entry after which the WAL starts: the state's applied entry, or an earlier one with the same membership.
+/// </param>
+/// <param name="State">The term, vote and commit index.</param>
+/// <param name="Entries">The entries after <paramref name="Begin"/>.</param>
 public sealed record EtcdLog(WalMetadata Metadata, WalSnapshotMark Begin, HardState State, IReadOnlyList<Entry> Entries);

@@ -7,15 +7,19 @@ using Google.Protobuf;
 
 namespace EtcdNet.Storage.Etcd;
 
-/// <summary>A file <c>member/snap/TERM-INDEX.snap</c>: who votes, and the v2 store, which has the members of the cluster.</summary>
-/// <param name="Mark">The entry that it stands at.</param>
-/// <param name="ConfState">Who votes.</param>
-/// <param name="Store">The v2 store (<see cref="Bolt.EtcdV2Store"/>); empty in files of later releases.</param>
+/// <summary>An etcd snapshot file, <c>member/snap/TERM-INDEX.snap</c>.</summary>
+/// <param name="Mark">The index and term of the snapshot.</param>
+/// <param name="ConfState">The Raft configuration.</param>
+/// <param name="Store">
+/// The v2 store (<see cref="Bolt.EtcdV2Store"/>), which lists the members. Later etcd releases leave it empty.
+/// </param>
 public sealed record EtcdSnapFile(WalSnapshotMark Mark, ConfState ConfState, ReadOnlyMemory<byte> Store)
 {
     private const string Suffix = ".snap";
 
-    /// <summary>The newest one that can be read and that the log counts on; the others are passed over, as etcd does. Null: there is none.</summary>
+    /// <summary>
+    /// Returns the newest readable snapshot that the WAL refers to, or null. Like etcd, it skips all other files.
+    /// </summary>
     public static EtcdSnapFile? FindNewest(IDisk disk, string directory, IReadOnlyCollection<WalSnapshotMark> marks)
     {
         foreach (string name in disk.List(directory).Where(static name => name.EndsWith(Suffix, StringComparison.Ordinal)).Reverse())
@@ -26,7 +30,9 @@ public sealed record EtcdSnapFile(WalSnapshotMark Mark, ConfState ConfState, Rea
         return null;
     }
 
-    /// <summary>Where a leader's database is between its arrival and the moment when it becomes <c>db</c>.</summary>
+    /// <summary>
+    /// Returns the path at which etcd keeps a database from the leader until it is renamed to <c>db</c>.
+    /// </summary>
     public static string ReceivedDatabase(string directory, ulong index) =>
         Path.Combine(directory, index.ToString("x16", CultureInfo.InvariantCulture) + ".snap.db");
 

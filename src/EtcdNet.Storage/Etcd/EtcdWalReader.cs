@@ -10,7 +10,7 @@ using RaftEntry = EtcdNet.Protocol.Raftpb.Entry;
 
 namespace EtcdNet.Storage.Etcd;
 
-/// <summary>Reads the write-ahead log of an etcd, which does not run. Changes nothing: an interrupted write at its end is passed over.</summary>
+/// <summary>Reads the WAL of a stopped etcd without modifying it. A torn write at the end is ignored.</summary>
 public sealed class EtcdWalReader
 {
     private const int HexDigits = 16;
@@ -23,9 +23,8 @@ public sealed class EtcdWalReader
     // The commit index that Summarize found, or 0 if the newest snapshot covers it.
     private ulong _commitAfterSnapshot;
 
-    /// <param name="disk">Where it is.</param>
-    /// <param name="directory">Directory of its files.</param>
-    /// <exception cref="DataDirectoryException">There is none, or a file is missing.</exception>
+    /// <summary>Lists the WAL files in a directory.</summary>
+    /// <exception cref="DataDirectoryException">The directory has no WAL, or a file is missing.</exception>
     public EtcdWalReader(IDisk disk, string directory)
     {
         (_disk, _directory) = (disk, directory);
@@ -39,16 +38,19 @@ public sealed class EtcdWalReader
         }
     }
 
-    /// <summary>Tells the name of a file of the log: its place in their sequence and its first entry, in 16 hexadecimal digits each.</summary>
+    /// <summary>
+    /// Returns whether a name is an etcd WAL file name: a sequence number and a first index, each in 16 hexadecimal
+    /// digits.
+    /// </summary>
     public static bool IsFile(string name) =>
         name.Length == (2 * HexDigits) + 5 && name[HexDigits] == '-' && name.EndsWith(".wal", StringComparison.Ordinal)
         && name.AsSpan(0, HexDigits).IndexOfAnyExcept(s_hex) < 0 && name.AsSpan(HexDigits + 1, HexDigits).IndexOfAnyExcept(s_hex) < 0;
 
     /// <summary>
-    /// Reads everything once, and says what is in it besides the entries. Checksums of etcd do not cover what a record is, so that one may pass for another:
-    /// it shows by what never happens in a log.
+    /// Scans the WAL and returns everything except its entries. etcd's checksums do not cover the record type, so a
+    /// corrupted type is detected by checking for impossible sequences of records.
     /// </summary>
-    /// <exception cref="WalDamagedException">It is damaged.</exception>
+    /// <exception cref="WalDamagedException">The WAL is corrupt.</exception>
     public EtcdWalSummary Summarize()
     {
         EtcdWalRecords records = RecordsFrom(0);
@@ -73,7 +75,7 @@ public sealed class EtcdWalReader
         });
         if (metadata is not { } identity)
             throw records.Damaged("it does not say whose log it is");
-        // One that is not committed was never taken over: the process ended between the two records.
+        // An uncommitted snapshot was never installed: etcd stopped between writing it and the hard state.
         var summary = new EtcdWalSummary(identity, state, [.. snapshots.Where(mark => mark.Index <= state.Commit)], last, records.IsTorn);
         if (summary.Snapshots.Any(mark => mark.Term > state.Term))
             throw records.Damaged($"it counts on a state of a later term than {state.Term}, which is its last one");
@@ -81,11 +83,14 @@ public sealed class EtcdWalReader
         return state.Commit <= summary.LastIndex ? summary : throw records.Damaged($"it ends at entry {summary.LastIndex}, but entry {state.Commit} was committed");
     }
 
-    /// <summary>The entries behind a snapshot. One that was written again replaces the former one and all behind it.</summary>
-    /// <param name="after">A snapshot of the summary.</param>
-    /// <param name="isNeeded">Whether the data of an entry is; others come without.</param>
-    /// <exception cref="WalDamagedException">It is damaged.</exception>
-    /// <exception cref="DataDirectoryException">It does not reach back so far.</exception>
+    /// <summary>
+    /// Reads the entries after a snapshot. An entry with a repeated index replaces the earlier entry and all entries
+    /// after it.
+    /// </summary>
+    /// <param name="after">One of the snapshots in the summary.</param>
+    /// <param name="isNeeded">Selects the entries whose data is loaded. The others have empty data.</param>
+    /// <exception cref="WalDamagedException">The WAL is corrupt.</exception>
+    /// <exception cref="DataDirectoryException">The WAL starts after the snapshot.</exception>
     public IReadOnlyList<Entry> ReadEntries(WalSnapshotMark after, EntryFilter isNeeded)
     {
         int first = Array.FindLastIndex(_files, file => file.FirstIndex <= after.Index);
@@ -98,7 +103,7 @@ public sealed class EtcdWalReader
         {
             if (type == EtcdWalRecordType.Snapshot)
             {
-                // A leader's snapshot took the place of the log, and of what stands there behind it.
+                // A leader's snapshot replaced the log, including any entries after its index.
                 if (ReadMark(data, records) == after && termThere != after.Term)
                     entries.Clear();
                 return;
@@ -201,20 +206,22 @@ public sealed class EtcdWalReader
     }
 }
 
-/// <summary>Chooses entries.</summary>
+/// <summary>Selects WAL entries.</summary>
 public delegate bool EntryFilter(EntryType type, ulong index, ReadOnlySpan<byte> data);
 
-/// <summary>What the log of an etcd says besides its entries.</summary>
-/// <param name="Metadata">Whose log it is.</param>
-/// <param name="HardState">Term, vote and commit index.</param>
-/// <param name="Snapshots">The states that it counts on, in the order in which they were made; the first one of a whole log is entry 0.</param>
-/// <param name="LastEntry">Index of the last entry in it.</param>
-/// <param name="IsTorn">The last write was interrupted; nothing of it had been acknowledged.</param>
+/// <summary>The contents of an etcd WAL other than its entries.</summary>
+/// <param name="Metadata">The member and cluster IDs.</param>
+/// <param name="HardState">The term, vote and commit index.</param>
+/// <param name="Snapshots">The committed snapshots in WAL order. A complete WAL starts with one at index 0.</param>
+/// <param name="LastEntry">The index of the last entry.</param>
+/// <param name="IsTorn">Whether the last write was interrupted. Such a write was never acknowledged.</param>
 public sealed record EtcdWalSummary(WalMetadata Metadata, HardState HardState, IReadOnlyList<WalSnapshotMark> Snapshots, ulong LastEntry, bool IsTorn)
 {
-    /// <summary>The newest state that it counts on.</summary>
+    /// <summary>The committed snapshot with the highest index.</summary>
     public WalSnapshotMark NewestSnapshot => Snapshots.DefaultIfEmpty().MaxBy(static mark => mark.Index);
 
-    /// <summary>Where it ends: at its last entry, or at a leader's state that took its place.</summary>
+    /// <summary>
+    /// The last index of the log: the index of the last entry, or of a snapshot that replaced the entries.
+    /// </summary>
     public ulong LastIndex => Math.Max(LastEntry, NewestSnapshot.Index);
 }

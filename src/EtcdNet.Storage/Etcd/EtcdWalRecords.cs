@@ -7,7 +7,7 @@ using EtcdNet.Storage.WriteAhead;
 
 namespace EtcdNet.Storage.Etcd;
 
-/// <summary>What a record of etcd's log holds (walpb.Record.type).</summary>
+/// <summary>The type of an etcd WAL record (walpb.Record.type).</summary>
 internal enum EtcdWalRecordType
 {
     Metadata = 1,
@@ -18,17 +18,18 @@ internal enum EtcdWalRecordType
 }
 
 /// <summary>
-/// The records in files of etcd's log, in order: each a length (8 bytes, little-endian, the padding in its highest byte), a walpb.Record and
-/// zeros up to a multiple of 8. A checksum (CRC-32C) runs through all records of all files, so that none can be missing between two.
+/// Reads the records of etcd's WAL files in order. Each record is an 8-byte little-endian length with the padding size
+/// in its top byte, a walpb.Record, and zero padding to a multiple of 8. One CRC-32C is chained through all records of
+/// all files, which detects missing records.
 /// </summary>
-/// <param name="disk">Where they are.</param>
-/// <param name="paths">The files, without a gap.</param>
+/// <param name="disk">The file system.</param>
+/// <param name="paths">Consecutive WAL files.</param>
 internal sealed class EtcdWalRecords(IDisk disk, IReadOnlyList<string> paths)
 {
     private const int FrameBytes = sizeof(long);
     private const int SectorBytes = 512;
 
-    // Type, checksum, and the length of what follows.
+    // Enough for a record's type, checksum and data length.
     private const int BeginBytesMax = 32;
     private const uint DataTag = (Record.DataFieldNumber << 3) | 2;
 
@@ -39,14 +40,14 @@ internal sealed class EtcdWalRecords(IDisk disk, IReadOnlyList<string> paths)
     /// <summary>Receives a record; the bytes are only valid during the call.</summary>
     internal delegate void Visitor(EtcdWalRecordType type, ReadOnlySpan<byte> data);
 
-    /// <summary>The log ends with a write that was interrupted, and is read as if it had never begun.</summary>
+    /// <summary>Whether the WAL ends with an interrupted write, which is ignored.</summary>
     internal bool IsTorn { get; private set; }
 
-    /// <summary>An error that names the record that is being visited.</summary>
+    /// <summary>Creates a corruption error that locates the current record.</summary>
     internal WalDamagedException Damaged(string found) => new(_path, _offset, found);
 
-    /// <summary>Reads all of them.</summary>
-    /// <exception cref="WalDamagedException">One is not what was written.</exception>
+    /// <summary>Passes every record to a visitor.</summary>
+    /// <exception cref="WalDamagedException">A record is corrupt.</exception>
     internal void Visit(Visitor visitor)
     {
         using var window = new WalSegmentWindow();
@@ -64,7 +65,7 @@ internal sealed class EtcdWalRecords(IDisk disk, IReadOnlyList<string> paths)
         }
     }
 
-    /// <summary>False at the end of the file, or of the log where its last write was interrupted.</summary>
+    /// <summary>Reads the next record. Returns false at the end of the file or at a torn final write.</summary>
     private bool TryReadRecord(WalSegmentWindow window, long length, bool isFirst, bool isLast, out Fields record)
     {
         record = default;
@@ -74,7 +75,7 @@ internal sealed class EtcdWalRecords(IDisk disk, IReadOnlyList<string> paths)
         {
             if (frame.IsEmpty && _offset < length)
                 EndTorn(isLast, "half a length stands there");
-            // Behind it there is only room that was reserved, or what is left of a write that was interrupted: whole sectors.
+            // Only preallocated space or complete sectors of a torn write may follow, so this sector must end in zeros.
             if (SectorHasMore(window, length))
                 throw Damaged("a record has no length");
             return false;
@@ -112,15 +113,15 @@ internal sealed class EtcdWalRecords(IDisk disk, IReadOnlyList<string> paths)
             _checksum = ~Crc32C.Update(~_checksum, record.Data);
             return record.Checksum == _checksum;
         }
-        // The file before the first one may be gone.
+        // Earlier files may have been purged, so the first record seeds the checksum.
         if (isFirst)
             _checksum = record.Checksum;
         return record.Checksum == _checksum;
     }
 
     /// <summary>
-    /// The file ends within the record. A changed length looks like that as well, and etcd would cut off everything behind it; but then the
-    /// record says another length inside.
+    /// Returns whether a record that extends past the end of the file is a torn write. A corrupted length looks the
+    /// same, and etcd would truncate the WAL there, but it disagrees with the data length inside the record.
     /// </summary>
     private bool IsInterrupted(WalSegmentWindow window, long length, long bytes)
     {
@@ -144,7 +145,9 @@ internal sealed class EtcdWalRecords(IDisk disk, IReadOnlyList<string> paths)
         return end > _offset && window.Load(_offset, (int)(end - _offset)).ContainsAnyExcept((byte)0);
     }
 
-    /// <summary>Part of a write that never reached the disk: sectors are written whole or not at all.</summary>
+    /// <summary>
+    /// Returns whether a record has an all-zero sector. Sector writes are atomic, so that indicates a torn write.
+    /// </summary>
     private bool HasEmptySector(ReadOnlySpan<byte> record)
     {
         for (long at = _offset + FrameBytes; !record.IsEmpty;)

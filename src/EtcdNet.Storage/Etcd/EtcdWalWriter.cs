@@ -12,12 +12,12 @@ using Snapshot = EtcdNet.Protocol.Walpb.Snapshot;
 namespace EtcdNet.Storage.Etcd;
 
 /// <summary>
-/// Writes a log in the form of etcd's, as one file of any size: whose it is, the state that it goes on from, the entries behind it, and what
-/// the member has promised (term, vote, commit index). etcd begins the next file when this one is larger than usual.
+/// Writes a WAL in etcd's format as a single file of any size: the metadata, the snapshot, the entries after it and the
+/// hard state. etcd starts a new file if this one exceeds its usual size.
 /// </summary>
 public sealed class EtcdWalWriter : IDisposable
 {
-    /// <summary>Its name: the first file, from the first entry on.</summary>
+    /// <summary>The name of the file: sequence number 0 and first index 0.</summary>
     public const string FileName = "0000000000000000-0000000000000000.wal";
 
     private const int BytesPerWrite = 1 << 20;
@@ -30,21 +30,21 @@ public sealed class EtcdWalWriter : IDisposable
 
     private EtcdWalWriter(IDiskFile file) => _file = file;
 
-    /// <summary>Writes it; durable but for its name.</summary>
-    /// <param name="disk">Where to.</param>
+    /// <summary>Writes and syncs the WAL file. The caller must sync the directory.</summary>
+    /// <param name="disk">The file system.</param>
     /// <param name="directory">An empty directory.</param>
-    /// <param name="metadata">Whose log it is.</param>
-    /// <param name="snapshot">The state that it goes on from.</param>
-    /// <param name="configuration">Who votes there.</param>
-    /// <param name="state">Term, vote and commit index; no state is ahead of the latter.</param>
-    /// <param name="entries">The entries behind the state.</param>
+    /// <param name="metadata">The member and cluster IDs.</param>
+    /// <param name="snapshot">The snapshot after which the WAL starts.</param>
+    /// <param name="configuration">The Raft configuration at the snapshot.</param>
+    /// <param name="state">The hard state. Its commit index must not be below the snapshot or the database.</param>
+    /// <param name="entries">The entries after the snapshot.</param>
     public static void Write(
         IDisk disk, string directory, WalMetadata metadata, WalSnapshotMark snapshot, Protocol.Raftpb.ConfState configuration, HardState state, IEnumerable<Entry> entries)
     {
         using var writer = new EtcdWalWriter(disk.Open(Path.Combine(directory, FileName), DiskOpenMode.Create));
         writer.Append(EtcdWalRecordType.Checksum, ByteString.Empty);
         writer.Append(EtcdWalRecordType.Metadata, new Metadata { NodeID = metadata.MemberId, ClusterID = metadata.ClusterId }.ToByteString());
-        // Every log of etcd begins with it.
+        // Every etcd WAL starts with an empty snapshot record.
         writer.Append(EtcdWalRecordType.Snapshot, new Snapshot { Index = 0, Term = 0 }.ToByteString());
         writer.Append(EtcdWalRecordType.Snapshot, new Snapshot { Index = snapshot.Index, Term = snapshot.Term, ConfState = configuration }.ToByteString());
         foreach (Entry entry in entries)
