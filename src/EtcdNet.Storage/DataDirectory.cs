@@ -9,19 +9,19 @@ namespace EtcdNet.Storage;
 /// A member's data directory, locked against other processes:
 /// <code>
 /// data-dir/member/format        version marker with checksum
-/// data-dir/member/lock          held with flock while the process lives
-/// data-dir/member/wal/          write-ahead log, and "synced", the mark of its end; not there with --wal-dir
-/// data-dir/member/log-directory where the log is with --wal-dir (<see cref="WalLocation"/>)
+/// data-dir/member/lock          held with flock while the process runs
+/// data-dir/member/wal/          write-ahead log, and "synced", the mark of its end; absent with --wal-dir
+/// data-dir/member/log-directory location of the WAL with --wal-dir (<see cref="WalLocation"/>)
 /// data-dir/member/store/        files of the revision store, one directory per generation
 /// data-dir/member/checkpoint/   manifests
 /// </code>
-/// <see cref="DirectoryLayout"/> lists the files that accompany the data.
-/// Directories have mode 0700, files 0600. Whatever is not ours is refused and never touched.
+/// <see cref="DirectoryLayout"/> lists the files that accompany the data. Directories have mode 0700 and files 0600. A
+/// directory with foreign files is rejected and left unchanged.
 /// </summary>
 /// <remarks>
-/// The marker has two states. "Being made" is written before the first file of the log, "ready" after it, so that a first
-/// start that was interrupted can begin again, while a log that is missing later is told apart and refused: a member that
-/// forgot its log could vote twice.
+/// The marker has two states: <c>BeingMade</c> before the first WAL file exists, and <c>Ready</c> afterwards. An
+/// interrupted first startup can therefore be repeated, while a WAL that disappears later is an error. A member that
+/// has lost its WAL could vote twice.
 /// </remarks>
 public sealed class DataDirectory : IDisposable
 {

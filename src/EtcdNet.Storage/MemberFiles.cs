@@ -8,9 +8,9 @@ using EtcdNet.Storage.WriteAhead;
 namespace EtcdNet.Storage;
 
 /// <summary>
-/// All that a member stores, opened in the one right order: lock → newest checkpoint that proves itself → write-ahead log
-/// that reaches back to it. First <see cref="Open"/>, then <see cref="Start"/>; afterwards the parts belong to their threads
-/// (<see cref="Wal"/> to the log writer, <see cref="Backend"/> and <see cref="Checkpointer"/> to the applier).
+/// Opens and recovers all of a member's storage in the required order: the directory lock, the newest valid checkpoint,
+/// and the WAL that continues from it. Call <see cref="Open"/> and then <see cref="Start"/>. Afterwards the WAL writer
+/// owns <see cref="Wal"/>, and the applier owns <see cref="Backend"/> and <see cref="Checkpointer"/>.
 /// </summary>
 public sealed class MemberFiles : IDisposable
 {
@@ -32,18 +32,25 @@ public sealed class MemberFiles : IDisposable
         _problems.AddRange(_checkpoints.Problems);
     }
 
-    /// <summary>Builds a state machine from a store and throws when it is not what the checkpoint says. Called once for each attempt.</summary>
+    /// <summary>
+    /// Builds a state machine from a store, and throws if the store does not match the checkpoint. Called once per
+    /// recovery attempt.
+    /// </summary>
     /// <param name="backend">The store to read.</param>
-    /// <param name="checkpoint">What it has to contain; null for an empty store and a log from its beginning.</param>
+    /// <param name="checkpoint">
+    /// The expected contents, or null if the store is empty and the entire WAL is replayed.
+    /// </param>
     public delegate void StateLoader(FasterBackend backend, Checkpoint? checkpoint);
 
     /// <summary>The locked directory.</summary>
     public DataDirectory Directory => _directory;
 
-    /// <summary>True when no member has ever run here: <see cref="Start"/> needs to be told who it is.</summary>
+    /// <summary>Whether no member has ever run here. If so, <see cref="Start"/> needs an identity.</summary>
     public bool IsNew => _directory.IsNew;
 
-    /// <summary>What was wrong with checkpoints that were passed over; for the log.</summary>
+    /// <summary>
+    /// Messages to log about checkpoints that were skipped and other problems that recovery worked around.
+    /// </summary>
     public IReadOnlyList<string> Problems => _problems;
 
     /// <summary>The checkpoint that was recovered; null when the log is replayed from its beginning.</summary>
@@ -52,17 +59,17 @@ public sealed class MemberFiles : IDisposable
     /// <summary>The write-ahead log.</summary>
     public Wal Wal => _wal ?? throw NotStarted();
 
-    /// <summary>What the log held at the start, until <see cref="ForgetContents"/>.</summary>
+    /// <summary>The contents of the WAL at startup. Available until <see cref="ForgetContents"/>.</summary>
     public WalContents Contents => _contents ?? throw NotStarted();
 
     /// <summary>The revision store.</summary>
     public FasterBackend Backend => _backend ?? throw NotStarted();
 
-    /// <summary>Makes checkpoints of <see cref="Backend"/>.</summary>
+    /// <summary>Creates checkpoints of <see cref="Backend"/>.</summary>
     public Checkpointer Checkpointer => _checkpointer ?? throw NotStarted();
 
-    /// <summary>Locks the directory and looks at what is there; makes it when it is missing.</summary>
-    /// <exception cref="DataDirectoryException">It cannot be used.</exception>
+    /// <summary>Locks and inspects the data directory, and creates it if it is missing.</summary>
+    /// <exception cref="DataDirectoryException">The directory cannot be used.</exception>
     public static MemberFiles Open(IDisk disk, string dataDirectory, MemberFilesOptions? options = null)
     {
         DataDirectory directory = DataDirectory.Open(disk, dataDirectory, options?.LogDirectory);
@@ -80,11 +87,13 @@ public sealed class MemberFiles : IDisposable
         }
     }
 
-    /// <summary>Recovers, or makes the first log of a new member.</summary>
-    /// <param name="identity">Who a new member is; what an existing one must be, when given.</param>
+    /// <summary>Recovers an existing member, or creates the WAL of a new one.</summary>
+    /// <param name="identity">The IDs for a new member. If given for an existing member, they must match.</param>
     /// <param name="load">Builds the state machine.</param>
-    /// <exception cref="WalDamagedException">The log is damaged.</exception>
-    /// <exception cref="DataDirectoryException">No checkpoint can be used and the log does not reach back to the beginning.</exception>
+    /// <exception cref="WalDamagedException">The WAL is corrupt.</exception>
+    /// <exception cref="DataDirectoryException">
+    /// No checkpoint is usable and the WAL does not start at the first entry.
+    /// </exception>
     public void Start(WalMetadata? identity, StateLoader load)
     {
         if (IsNew)
@@ -107,10 +116,10 @@ public sealed class MemberFiles : IDisposable
             throw new DataDirectoryException($"{_directory.Root} belongs to member {Contents.Metadata.MemberId:x} of cluster {Contents.Metadata.ClusterId:x}, not to member {expected.MemberId:x} of cluster {expected.ClusterId:x}");
     }
 
-    /// <summary>The stable log for Raft, with what was read from disk.</summary>
-    /// <param name="confState">Configuration at the recovered checkpoint.</param>
-    /// <param name="state">What was written to the log since; null for what was read.</param>
-    /// <param name="more">Entries that were written behind what was read.</param>
+    /// <summary>Creates Raft's stable log from the recovered entries.</summary>
+    /// <param name="confState">The configuration at the recovered checkpoint.</param>
+    /// <param name="state">A hard state that was saved since recovery, or null to use the recovered one.</param>
+    /// <param name="more">Entries that were appended since recovery.</param>
     public EntryLog NewEntryLog(ConfState confState, HardState? state = null, IReadOnlyList<Entry>? more = null)
     {
         IReadOnlyList<Entry> entries = [.. Contents.Entries, .. more ?? []];
@@ -118,17 +127,21 @@ public sealed class MemberFiles : IDisposable
         if (Recovered is { } checkpoint && Contents.FirstIndex == checkpoint.Image.AppliedIndex + 1)
             before = new EntryId(checkpoint.Image.AppliedTerm, checkpoint.Image.AppliedIndex);
         else if (Contents.FirstIndex > 1)
-            (before, entries) = (entries[0].Id, [.. entries.Skip(1)]); // the first one only tells its term
-        // The commit index on disk may lag behind; what a checkpoint contains was committed.
+            (before, entries) = (entries[0].Id, [.. entries.Skip(1)]); // the first entry only supplies its term
+        // The stored commit index may lag, but every entry in a checkpoint was committed.
         ulong applied = Recovered?.Image.AppliedIndex ?? 0;
         HardState last = state ?? Contents.HardState;
         return new EntryLog(last with { Commit = Math.Max(last.Commit, applied) }, confState, before, entries);
     }
 
-    /// <summary>Lets go of <see cref="Contents"/>: the entries are in the <see cref="EntryLog"/>, which drops them in time.</summary>
+    /// <summary>
+    /// Releases <see cref="Contents"/>, so that the entries can be freed when the <see cref="EntryLog"/> trims them.
+    /// </summary>
     public void ForgetContents() => (_contents, _read) = (null, null);
 
-    /// <summary>An empty store for a snapshot that the leader sends. The running one is not touched.</summary>
+    /// <summary>
+    /// Creates an empty store to receive a snapshot from the leader. The running store is not affected.
+    /// </summary>
     public IncomingStore BeginInstall()
     {
         (ulong generation, string directory) = _checkpoints.NewGeneration();
@@ -146,10 +159,11 @@ public sealed class MemberFiles : IDisposable
     }
 
     /// <summary>
-    /// Last step of an install, on the applier's thread: after <c>incoming.Checkpointer.Begin(image)</c> has finished and
-    /// after the log writer has called <see cref="Wal.SaveSnapshot"/>. A crash before that mark starts with the old state.
+    /// Switches to an installed snapshot. Call it on the applier thread, after
+    /// <c>incoming.Checkpointer.Begin(image)</c> has finished and the WAL writer has called
+    /// <see cref="Wal.SaveSnapshot"/>. A crash before that WAL record recovers the old state.
     /// </summary>
-    /// <returns>The store that was in force: to be disposed by the caller when nobody reads in it any more.</returns>
+    /// <returns>The previous store. The caller must dispose it once it has no readers.</returns>
     public FasterBackend CompleteInstall(IncomingStore incoming)
     {
         Checkpointer.IsUrgent = true;
@@ -160,7 +174,7 @@ public sealed class MemberFiles : IDisposable
         return old;
     }
 
-    /// <summary>Closes in good order.</summary>
+    /// <summary>Closes all files cleanly and releases the directory.</summary>
     public void Dispose()
     {
         try
@@ -178,9 +192,12 @@ public sealed class MemberFiles : IDisposable
 
     private static InvalidOperationException NotStarted() => new("the store was not started");
 
-    /// <param name="checkpoint">Where to start.</param>
+    /// <summary>Tries to recover from one checkpoint.</summary>
+    /// <param name="checkpoint">The checkpoint to load.</param>
     /// <param name="load">Builds the state machine.</param>
-    /// <param name="mayResetLog">The log starts anew behind it when it does not lead on from there; only once the state has proven itself.</param>
+    /// <param name="mayResetLog">
+    /// Whether to reset the WAL to the verified checkpoint if the two are not contiguous.
+    /// </param>
     private bool TryStart(Checkpoint checkpoint, StateLoader load, bool mayResetLog = false)
     {
         FasterBackend? backend = null;
@@ -231,7 +248,7 @@ public sealed class MemberFiles : IDisposable
         return null;
     }
 
-    // The log may start anew behind a state that it does not lead on from, but only where no entry is lost that is known to be committed.
+    // The WAL may be reset to a state that does not match it, but only if no entry known to be committed is lost.
     private string? ContradictionOf(StateImage image)
     {
         ulong committed = _checkpoints.Candidates.Where(static own => !own.IsInstall).Select(static own => own.Image.AppliedIndex).Append(Contents.HardState.Commit).Max();
@@ -252,14 +269,14 @@ public sealed class MemberFiles : IDisposable
 
         OpenLog();
         _checkpoints.AcceptNone();
-        // First: on a full disk the new store may need what the old one gives back.
+        // Remove the old store first: on a full disk, the new store may need its space.
         _checkpoints.RemoveUnneededStores();
         StartEmpty(load);
     }
 
     /// <summary>
-    /// Another member's state in the place of checkpoints that are damaged. The log is whole, and with it what this member has promised: its
-    /// entries stay wherever they go on from that state.
+    /// Replaces corrupt checkpoints with a peer's state. The WAL is intact, so the member keeps its vote and all
+    /// entries that continue from that state.
     /// </summary>
     private bool TryFetch(StateFetcher fetch, StateLoader load) => FetchState(fetch) is { } fetched && TryStart(fetched, load, mayResetLog: true);
 
@@ -292,15 +309,17 @@ public sealed class MemberFiles : IDisposable
         return checkpoint;
     }
 
-    // A state that came from another member before a crash, which the log does not know of yet. A second copy may find no room, or nobody who gives it.
+    // Resumes with a peer's state that was fetched before a crash but is not yet recorded in the WAL. Fetching it again
+    // could fail for lack of space or of a reachable peer.
     private bool TryFinishInstall(StateLoader load) =>
         _checkpoints.Candidates.Any(candidate => candidate.IsInstall && TryStart(candidate, load, mayResetLog: true));
 
-    // Committed entries that the log does not have, or has others for, which then never were: as behind a leader's snapshot.
+    // Resets the WAL as for a leader's snapshot. The checkpoint has committed entries that the WAL lacks, so any
+    // conflicting WAL entries were never committed.
     private void ResetLogBehind(Checkpoint checkpoint)
     {
         (ulong index, ulong term) = (checkpoint.Image.AppliedIndex, checkpoint.Image.AppliedTerm);
-        ReadLog(0); // the last entry may be all that tells the term
+        ReadLog(0); // the last entry may be the only record of the current term
         OpenLog();
         HardState known = Wal.HardState;
         Wal.SaveSnapshot(new WalSnapshotMark(index, term), new HardState(Math.Max(known.Term, term), known.Term < term ? 0 : known.Vote, index));
@@ -321,7 +340,7 @@ public sealed class MemberFiles : IDisposable
     private void Adopt(FasterBackend backend, ulong generation) =>
         (_backend, _checkpointer) = (backend, new Checkpointer(_checkpoints, backend, generation));
 
-    // What a checkpoint contains was in the log and on the disk before: an end before it is a loss, whatever caused it.
+    // Every entry in a local checkpoint was durable in the WAL first, so a WAL that ends earlier has lost data.
     private void RefuseShortLog()
     {
         foreach (Checkpoint checkpoint in _checkpoints.Candidates)
@@ -335,7 +354,7 @@ public sealed class MemberFiles : IDisposable
         }
     }
 
-    // Nothing is changed by it. Entries that the checkpoint contains are checked but mostly not kept.
+    // Does not modify the WAL. Entries that the checkpoint covers are verified, but only the newest are kept.
     private void ReadLog(ulong appliedIndex)
     {
         ulong from = appliedIndex > _options.CatchUpEntries ? appliedIndex - _options.CatchUpEntries : 1;
@@ -358,13 +377,13 @@ public sealed class MemberFiles : IDisposable
 }
 
 /// <summary>A store that is being filled from the leader's snapshot.</summary>
-/// <param name="Disk">Where it is.</param>
-/// <param name="Backend">Put the records here.</param>
-/// <param name="Checkpointer">Begin the checkpoint with this one when they are all in.</param>
-/// <param name="Remove">Removes its files.</param>
+/// <param name="Disk">The file system.</param>
+/// <param name="Backend">Receives the records.</param>
+/// <param name="Checkpointer">Creates the checkpoint once all records have arrived.</param>
+/// <param name="Remove">Deletes the store's files.</param>
 public sealed record IncomingStore(IDisk Disk, FasterBackend Backend, Checkpointer Checkpointer, Action Remove)
 {
-    /// <summary>Gives up an install that did not finish.</summary>
+    /// <summary>Cancels an unfinished install and deletes its files.</summary>
     public void Abandon()
     {
         Checkpointer.Dispose();

@@ -7,26 +7,29 @@ using EtcdNet.Storage.WriteAhead;
 namespace EtcdNet.Storage;
 
 /// <summary>
-/// Makes a member's data directory out of a state that comes from elsewhere, such as the files of an etcd: as if the member had first of
-/// all taken a leader's snapshot. Until <see cref="Make"/> returns the directory is not whole, and nothing in it says so: make it where
-/// nobody starts a member, and rename it then.
+/// Builds a data directory from an external state, such as etcd's files. The result looks as if a new member had
+/// installed a leader's snapshot. Until <see cref="Make"/> returns, the directory is incomplete but not marked as such,
+/// so build it in a staging location and rename it afterwards.
 /// </summary>
 public static class MemberFilesMaker
 {
-    /// <summary>Puts the records of a state into an empty backend, and says what else is in it (<see cref="StateMachine.StateMachine.Import"/>).</summary>
+    /// <summary>
+    /// Writes a state's records to an empty backend, and returns the rest of the state for
+    /// <see cref="StateMachine.StateMachine.Import"/>.
+    /// </summary>
     public delegate StateImage StateSource(FasterBackend backend);
 
-    /// <summary>Makes it, durable to the last name in it.</summary>
-    /// <param name="disk">Where it is.</param>
+    /// <summary>Builds the directory and makes all of its files and entries durable.</summary>
+    /// <param name="disk">The file system.</param>
     /// <param name="dataDirectory">A directory that does not exist or is empty.</param>
-    /// <param name="options">As the member will have them.</param>
-    /// <param name="identity">Who the member is.</param>
-    /// <param name="source">The state.</param>
-    /// <param name="log">What the member's log holds behind the state, given the state's last entry: term, vote and commit index, and entries.</param>
-    /// <returns>The state as it was stored, with count and checksum of its records.</returns>
-    /// <exception cref="DataDirectoryException">There is a member already.</exception>
-    /// <exception cref="StateDamagedException">The state contradicts itself.</exception>
-    /// <exception cref="BackendDamagedException">A record is damaged.</exception>
+    /// <param name="options">The options with which the member will run.</param>
+    /// <param name="identity">The member and cluster IDs.</param>
+    /// <param name="source">Supplies the state.</param>
+    /// <param name="log">Given the state's last entry, returns the hard state and the entries after it.</param>
+    /// <returns>The stored state, with the count and checksum of its records.</returns>
+    /// <exception cref="DataDirectoryException">The directory already holds a member.</exception>
+    /// <exception cref="StateDamagedException">The state is inconsistent.</exception>
+    /// <exception cref="BackendDamagedException">A record is corrupt.</exception>
     public static StateImage Make(
         IDisk disk, string dataDirectory, MemberFilesOptions options, WalMetadata identity, StateSource source, Func<EntryId, (HardState State, IReadOnlyList<Entry> Entries)> log)
     {
@@ -39,7 +42,7 @@ public static class MemberFilesMaker
             incoming.Checkpointer.Begin(image).GetAwaiter().GetResult();
             var last = new EntryId(image.AppliedTerm, image.AppliedIndex);
             (HardState state, IReadOnlyList<Entry> entries) = log(last);
-            // As the log writer does it: the commit index on the disk is never ahead of the entries there.
+            // As in the WAL writer, the stored commit index must never be ahead of the stored entries.
             files.Wal.SaveSnapshot(new WalSnapshotMark(last.Index, last.Term), state with { Commit = last.Index });
             files.Wal.Save(state, entries);
             files.CompleteInstall(incoming).Dispose();
@@ -52,14 +55,11 @@ public static class MemberFilesMaker
         }
     }
 
-    /// <summary>Makes it of a log alone, which tells everything from its first entry on.</summary>
-    /// <param name="disk">Where it is.</param>
-    /// <param name="dataDirectory">A directory that does not exist or is empty.</param>
-    /// <param name="options">As the member will have them.</param>
-    /// <param name="identity">Who the member is.</param>
-    /// <param name="state">Term, vote and commit index.</param>
-    /// <param name="entries">The log.</param>
-    /// <exception cref="DataDirectoryException">There is a member already.</exception>
+    /// <summary>
+    /// Builds a data directory without a checkpoint, from a complete log that starts at the first entry. The directory
+    /// must be missing or empty.
+    /// </summary>
+    /// <exception cref="DataDirectoryException">The directory already holds a member.</exception>
     public static void MakeOfLog(IDisk disk, string dataDirectory, MemberFilesOptions options, WalMetadata identity, HardState state, IReadOnlyList<Entry> entries)
     {
         using MemberFiles files = OpenNew(disk, dataDirectory, options);

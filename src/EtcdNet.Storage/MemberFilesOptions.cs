@@ -5,40 +5,48 @@ using EtcdNet.Storage.WriteAhead;
 
 namespace EtcdNet.Storage;
 
-/// <summary>Settings of everything a member stores.</summary>
+/// <summary>The storage settings of a member.</summary>
 public sealed record MemberFilesOptions
 {
-    /// <summary>Entries kept in memory behind a checkpoint for followers that lag (etcd's --snapshot-catchup-entries: 5000).</summary>
+    /// <summary>
+    /// The number of entries before a checkpoint to keep in memory for lagging followers (etcd's
+    /// --snapshot-catchup-entries).
+    /// </summary>
     public ulong CatchUpEntries { get; init; } = 5000;
 
-    /// <summary>About how many bytes of those entries are loaded at startup.</summary>
+    /// <summary>The approximate size limit for the catch-up entries that are loaded at startup.</summary>
     public long CatchUpBytes { get; init; } = 64L << 20;
 
-    /// <summary>Directory of the log when it is not in the data directory (<c>--wal-dir</c>); null: it is.</summary>
+    /// <summary>The value of <c>--wal-dir</c>, or null if the WAL is in the data directory.</summary>
     public string? LogDirectory { get; init; }
 
-    /// <summary>Who takes the place of an <see cref="UnusedFounding"/> of somebody else; null: whoever was founded stays.</summary>
+    /// <summary>
+    /// The identity that replaces an <see cref="UnusedFounding"/> with different IDs. If it is null, the existing
+    /// member is kept.
+    /// </summary>
     public WalMetadata? Founding { get; init; }
 
-    /// <summary>Who is asked for the state when none of the checkpoints can be used; null: the start is refused then.</summary>
+    /// <summary>
+    /// Supplies peers to fetch the state from if no checkpoint is usable. If it is null, startup fails in that case.
+    /// </summary>
     public StateGivers? Givers { get; init; }
 
-    /// <summary>The write-ahead log.</summary>
+    /// <summary>The WAL settings.</summary>
     public WalOptions Wal { get; init; } = new();
 
-    /// <summary>The revision store.</summary>
+    /// <summary>The settings of the revision store.</summary>
     public FasterOptions Faster { get; init; } = new();
 }
 
 /// <summary>
-/// The others, to be asked one after the other until one gives a state that the log can go on from. The same one may come again, after a pause; asking for
-/// the next one blocks as long.
+/// Enumerates the peers to try until one supplies a state that matches the WAL. A peer may be repeated after a delay,
+/// during which the enumerator blocks.
 /// </summary>
-/// <param name="self">Who asks.</param>
-/// <param name="damaged">The member's own checkpoints, which still tell who the others were.</param>
+/// <param name="self">The local member and cluster IDs.</param>
+/// <param name="damaged">The local checkpoints. Their manifests still list the peers.</param>
 public delegate IEnumerable<StateFetcher> StateGivers(WalMetadata self, IReadOnlyList<Checkpoint> damaged);
 
-/// <summary>Puts the records of another member's state into an empty store.</summary>
-/// <param name="backend">The store.</param>
-/// <returns>What else is in the state; null when it cannot be had.</returns>
+/// <summary>Fetches a peer's state.</summary>
+/// <param name="backend">An empty store that receives the records.</param>
+/// <returns>The rest of the state, or null if the fetch failed.</returns>
 public delegate StateImage? StateFetcher(FasterBackend backend);

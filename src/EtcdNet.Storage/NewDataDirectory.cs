@@ -4,14 +4,15 @@ using EtcdNet.Storage.Etcd;
 namespace EtcdNet.Storage;
 
 /// <summary>
-/// A data directory that is made by a command and not by a member's start. Whatever happens meanwhile, there is no member in it or a whole one:
+/// Creates a data directory for a restore or export command. The operation is atomic: after a crash, the directory
+/// holds either no member or a complete one.
 /// <code>
-/// data-dir/unfinished-restore/member  what is being made; the name has EtcdNet refuse the directory
-/// data-dir/proxy                      has etcd refuse it (<see cref="EtcdGuard"/>)
-/// wal-dir.unfinished/                 the log, with a log directory of its own
+/// data-dir/unfinished-restore/member  the staged member; EtcdNet rejects a directory with this name in it
+/// data-dir/proxy                      prevents etcd from starting (<see cref="EtcdGuard"/>)
+/// wal-dir.unfinished/                 the staged WAL, if it has a separate directory
 /// </code>
-/// The directory may already exist, since it may be a volume. It must not hold a member or foreign files; what
-/// <c>rm -rf DIR/member</c> or an older release's <c>rm -rf DIR/*</c> leaves behind is accepted.
+/// The directory may already exist, since it may be a volume. It must not hold a member or foreign files. The leftovers
+/// of <c>rm -rf DIR/member</c>, or of <c>rm -rf DIR/*</c> with an older release, are accepted.
 /// </summary>
 public sealed class NewDataDirectory : IDisposable
 {
@@ -35,21 +36,21 @@ public sealed class NewDataDirectory : IDisposable
         Staging = Path.Combine(root, NameOf(isForEtcd));
     }
 
-    /// <summary>Where to make it: a data directory of its own.</summary>
+    /// <summary>The staging data directory in which the member is built.</summary>
     public string Staging { get; }
 
-    /// <summary>Where to make its log; null: in the data directory.</summary>
+    /// <summary>The staging WAL directory, or null if the WAL is in the data directory.</summary>
     public string? StagingLog => _logDirectory is null ? null : _logDirectory + UnfinishedSuffix;
 
-    /// <summary>Whether a name in a data directory is that of a workplace.</summary>
+    /// <summary>Returns whether an entry of a data directory is a staging directory.</summary>
     internal static bool IsUnfinished(string name) => name.StartsWith(UnfinishedPrefix, StringComparison.Ordinal);
 
-    /// <summary>Begins one, and removes what an interrupted attempt has left.</summary>
-    /// <param name="newDisk">Where it is; a failure ends the use of a disk, and there is something to be removed then.</param>
+    /// <summary>Starts a new data directory, and removes the leftovers of an interrupted attempt.</summary>
+    /// <param name="newDisk">Creates a disk. A failure disables a disk, so cleanup needs a new one.</param>
     /// <param name="path">The data directory.</param>
-    /// <param name="logDirectory">Log directory of its own, which must not exist; null for none.</param>
-    /// <param name="isForEtcd">An etcd is to start on it.</param>
-    /// <exception cref="DataDirectoryException">There is something already. Nothing was changed.</exception>
+    /// <param name="logDirectory">A separate WAL directory, which must not exist, or null.</param>
+    /// <param name="isForEtcd">Whether the directory is for etcd rather than EtcdNet.</param>
+    /// <exception cref="DataDirectoryException">The target is not empty. Nothing was changed.</exception>
     public static NewDataDirectory Begin(Func<IDisk> newDisk, string path, string? logDirectory, bool isForEtcd)
     {
         string root = Path.TrimEndingDirectorySeparator(Path.GetFullPath(path));
@@ -89,7 +90,7 @@ public sealed class NewDataDirectory : IDisposable
         }
     }
 
-    /// <summary>What was made is durable to its last name: it becomes the data directory.</summary>
+    /// <summary>Moves the staged member into place. The staged files and directory entries must be durable.</summary>
     public void Complete()
     {
         string made = Path.Combine(Staging, "member");
@@ -110,7 +111,7 @@ public sealed class NewDataDirectory : IDisposable
         CleanUp(_disk, _root, Staging, _isForEtcd);
     }
 
-    /// <summary>Removes what was made if it was not completed.</summary>
+    /// <summary>Removes the staged files unless the directory was completed.</summary>
     public void Dispose()
     {
         try
@@ -164,7 +165,10 @@ public sealed class NewDataDirectory : IDisposable
 
     private static string NameOf(bool isForEtcd) => UnfinishedPrefix + (isForEtcd ? "export" : "restore");
 
-    /// <summary>An attempt that was killed when the member had its name has made a whole one, which may have run since.</summary>
+    /// <summary>
+    /// Cleans up and throws if an earlier attempt was killed after its final rename. That member is complete and may
+    /// have run since.
+    /// </summary>
     private static void FinishEarlier(IDisk disk, string root, string staging, bool isForEtcd)
     {
         if (!disk.DirectoryExists(staging) || !disk.DirectoryExists(Path.Combine(root, "member")))
@@ -173,7 +177,7 @@ public sealed class NewDataDirectory : IDisposable
         throw new DataDirectoryException($"{root} is whole: an earlier attempt was interrupted only after it had made it");
     }
 
-    /// <summary>The log had its name already when an earlier attempt was killed.</summary>
+    /// <summary>Returns whether an interrupted attempt had already renamed this WAL directory into place.</summary>
     private static bool IsOfEarlier(IDisk disk, string staging, string log) =>
         !disk.DirectoryExists(log + UnfinishedSuffix) && disk.DirectoryExists(Path.Combine(staging, "member")) && WalLocation.Of(disk, Path.Combine(staging, "member")) == log;
 

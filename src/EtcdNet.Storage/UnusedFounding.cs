@@ -6,18 +6,21 @@ using EtcdNet.Storage.WriteAhead;
 namespace EtcdNet.Storage;
 
 /// <summary>
-/// A member that was founded and then heard of nobody: its log holds who it is and at most the entries that every founder writes. It has
-/// neither voted nor acknowledged anything, so another founding may take its place without breaking a promise.
+/// Detects a member that was bootstrapped but never took part in a cluster. Its WAL holds only its identity and the
+/// initial membership entries. It has not voted or acknowledged anything, so a new bootstrap can safely replace it.
 /// </summary>
 public static class UnusedFounding
 {
-    // Founders write their entries in this term; the first vote and the first leader come later.
+    // The term of the bootstrap entries. The first vote and the first leader have a higher term.
     private const ulong FoundingTerm = 1;
 
-    /// <summary>Who was founded in a data directory, judged without locking or changing anything. Null: nobody, or a member that has taken part.</summary>
-    /// <param name="disk">Where it is.</param>
+    /// <summary>
+    /// Returns the identity of an incomplete bootstrap, or null if the directory has no member or its member has taken
+    /// part in a cluster. Does not lock or modify anything.
+    /// </summary>
+    /// <param name="disk">The file system.</param>
     /// <param name="dataDirectory">The value of --data-dir.</param>
-    /// <param name="logDirectory">The value of --wal-dir; null: the log is in the data directory.</param>
+    /// <param name="logDirectory">The value of --wal-dir, or null if the WAL is in the data directory.</param>
     public static WalMetadata? Find(IDisk disk, string dataDirectory, string? logDirectory)
     {
         string member = Path.Combine(Path.GetFullPath(dataDirectory), "member");
@@ -30,7 +33,7 @@ public static class UnusedFounding
         {
             if (!disk.DirectoryExists(checkpoints) || !disk.DirectoryExists(log) || disk.List(log).Count(IsSegment) != 1)
                 return null;
-            // The checkpoints first: they are small, and spare most members that have taken part from reading the log once more.
+            // Check the small manifests first. That saves most established members a second read of the WAL.
             ulong applied = 0;
             foreach (string name in disk.List(checkpoints))
             {
@@ -45,14 +48,15 @@ public static class UnusedFounding
         }
         catch (Exception e) when (e is WalDamagedException or DataDirectoryException or InvalidDataException or IOException)
         {
-            // Whoever opens the directory finds it too, and says so.
+            // Opening the directory will hit the same error and report it.
             return null;
         }
     }
 
     private static bool IsSegment(string name) => WalSegmentHeader.TryParseName(name, out _, out _);
 
-    // A founder that waited for the others in vain and was stopped has a checkpoint of its own founding. Null: of something later.
+    // A member that was stopped while waiting for its initial peers has a checkpoint of its bootstrap entries. Returns
+    // that checkpoint's applied index, or null for any other file.
     private static ulong? AppliedByFounding(IDisk disk, string directory, string name)
     {
         Checkpoint? checkpoint = CheckpointManifest.Decode(disk.ReadAll(Path.Combine(directory, name), CheckpointManifest.BytesMax), directory, out _);

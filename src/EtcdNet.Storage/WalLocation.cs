@@ -4,15 +4,17 @@ using EtcdNet.Storage.Etcd;
 namespace EtcdNet.Storage;
 
 /// <summary>
-/// Where a member's log is: in its data directory, or in a directory of its own (<c>--wal-dir</c>):
+/// Locates and verifies a member's WAL, which is either in the data directory or in a separate directory
+/// (<c>--wal-dir</c>):
 /// <code>
-/// wal-dir/lock      held with flock while the process lives
+/// wal-dir/lock      held with flock while the process runs
 /// wal-dir/owner     the token of the data directory that it belongs to
-/// wal-dir/wal/      the log, as it would be in data-dir/member/wal
+/// wal-dir/wal/      the WAL, with the same layout as data-dir/member/wal
 /// </code>
-/// The location is chosen when the member is founded and stays: nothing tells a log that was moved here from one of another member or from an
-/// older copy, and who goes on with the wrong one forgets his votes and what he acknowledged. (etcd begins an empty log when <c>--wal-dir</c> is
-/// given to a member that ran without.) Each start draws a new token for both sides, so that a copy from before the last start is known as one.
+/// The location is fixed at bootstrap. A moved WAL cannot be distinguished from a stale copy or another member's WAL,
+/// and a member with the wrong WAL loses its votes and acknowledged writes. (etcd starts an empty WAL if
+/// <c>--wal-dir</c> is added later.) Each startup writes a new token to both directories, which exposes copies from
+/// before the last startup.
 /// </summary>
 internal sealed class WalLocation : IDisposable
 {
@@ -36,16 +38,16 @@ internal sealed class WalLocation : IDisposable
         Directory = root is null ? _inside : Path.Combine(root, LogName);
     }
 
-    /// <summary>Directory of the log's files.</summary>
+    /// <summary>The directory of the segment files.</summary>
     internal string Directory { get; }
 
     private string Owner => Path.Combine(_root!, OwnerName);
 
-    /// <summary>Locks the log's directory when it is one of its own. Nothing else is changed yet.</summary>
-    /// <param name="disk">Where all this is.</param>
-    /// <param name="member">The member's directory, which is locked.</param>
-    /// <param name="path">Value of <c>--wal-dir</c>; null: in the data directory.</param>
-    /// <exception cref="DataDirectoryException">It cannot be a log directory, or is in use.</exception>
+    /// <summary>Creates and locks the WAL directory if it is separate. Does not change anything else.</summary>
+    /// <param name="disk">The file system.</param>
+    /// <param name="member">The locked <c>member</c> directory.</param>
+    /// <param name="path">The value of <c>--wal-dir</c>, or null if the WAL is in the data directory.</param>
+    /// <exception cref="DataDirectoryException">The path is unsuitable or in use.</exception>
     internal static WalLocation Open(IDisk disk, string member, string? path)
     {
         string? root = path is null ? null : Path.TrimEndingDirectorySeparator(Path.GetFullPath(path));
@@ -61,8 +63,10 @@ internal sealed class WalLocation : IDisposable
         return new WalLocation(disk, member, root, @lock);
     }
 
-    /// <summary>The member has run before: proves that the log there is its own and the newest.</summary>
-    /// <exception cref="DataDirectoryException">It is not.</exception>
+    /// <summary>
+    /// Verifies that the WAL belongs to this existing member and is current, and then rotates the token.
+    /// </summary>
+    /// <exception cref="DataDirectoryException">The WAL is missing, stale or belongs to another member.</exception>
     internal void Find()
     {
         WalLocationRecord? record = WalLocationRecord.Read(_disk, _record);
@@ -76,7 +80,7 @@ internal sealed class WalLocation : IDisposable
         if (record is null)
             throw new DataDirectoryException(
                 $"the log of this member is in {_inside}, where it was founded; {Option} can only be given to a new member. Start it without {Option}, or let a new member with an empty data directory take its place in the cluster");
-        // A path of another operating system cannot be kept after a move. The tokens still prove whose log it is.
+        // A path from another operating system cannot stay the same after a move. The tokens still verify the owner.
         if (!Paths.AreEqual(record.Path, _root) && Path.IsPathFullyQualified(record.Path))
             throw new DataDirectoryException($"the log of this member is in {record.Path}, where it was founded, not in {Option} {_root}");
         if (!HasFiles(Directory))
@@ -92,8 +96,10 @@ internal sealed class WalLocation : IDisposable
         Bind(WalLocationRecord.New(_root, owner.Token));
     }
 
-    /// <summary>No member has run here: there must be no log, unless a first start that was interrupted has left it.</summary>
-    /// <exception cref="DataDirectoryException">There is one.</exception>
+    /// <summary>
+    /// Binds the WAL location of a new member. No WAL may exist, except one from an interrupted first startup.
+    /// </summary>
+    /// <exception cref="DataDirectoryException">A WAL already exists.</exception>
     internal void Found()
     {
         WalLocationRecord? record = WalLocationRecord.Read(_disk, _record);
@@ -115,10 +121,10 @@ internal sealed class WalLocation : IDisposable
         Bind(WalLocationRecord.New(_root, owner?.Token ?? default));
     }
 
-    /// <summary>Where the log of a member is when it is not in its directory; null: it is.</summary>
+    /// <summary>Returns a member's separate WAL directory, or null if the WAL is in the data directory.</summary>
     internal static string? Of(IDisk disk, string member) => WalLocationRecord.Read(disk, Path.Combine(member, RecordName))?.Path;
 
-    /// <summary>Tells a member that does not run that its log is going to be elsewhere.</summary>
+    /// <summary>Records a new WAL directory for a stopped member. The caller moves the files.</summary>
     internal static void Move(IDisk disk, string member, string path)
     {
         string record = Path.Combine(member, RecordName);
@@ -128,10 +134,11 @@ internal sealed class WalLocation : IDisposable
     /// <inheritdoc/>
     public void Dispose() => _lock?.Dispose();
 
-    // First here, so that the other side is never bound to what does not know it. Once both know, the token before counts no more.
+    // Writes the data directory's record first, so that the WAL never has a token unknown to the data directory. Once
+    // both have the new token, the previous token is revoked.
     private void Bind(WalLocationRecord record)
     {
-        // The owner that was read may be there by a name that is not on the disk yet.
+        // The directory entry of the owner file may not be durable yet.
         _disk.SyncDirectory(_root!);
         record.Write(_disk, _record);
         record.Write(_disk, Owner);
@@ -139,7 +146,7 @@ internal sealed class WalLocation : IDisposable
             (record with { Before = default }).Write(_disk, _record);
     }
 
-    // Between the first two writes of Bind the owner's token is the one before.
+    // Between the first two writes of Bind, the owner file still has the previous token.
     private static bool IsOwn(WalLocationRecord owner, WalLocationRecord record) =>
         owner.Token == record.Token || (record.Before != default && owner.Token == record.Before);
 

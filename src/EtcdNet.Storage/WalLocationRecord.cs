@@ -6,12 +6,12 @@ using EtcdNet.Storage.Disk;
 namespace EtcdNet.Storage;
 
 /// <summary>
-/// What binds a data directory and a log directory of its own to each other. The data directory keeps it as
-/// <c>member/log-directory</c>, the log directory as <c>owner</c>: a line for humans, the tokens, the path, CRC-32C.
+/// Binds a data directory to a separate WAL directory. It is stored as <c>member/log-directory</c> in the first and as
+/// <c>owner</c> in the second. The file holds a human-readable line, the tokens, the path and a CRC-32C.
 /// </summary>
-/// <param name="Token">The same on both sides; drawn anew at each start.</param>
-/// <param name="Before">The token until this start; one that was interrupted between its writes is known by it.</param>
-/// <param name="Path">Full path of the log directory.</param>
+/// <param name="Token">A random value that both files share. It changes at each startup.</param>
+/// <param name="Before">The previous token, which identifies the WAL after a crash between the two writes.</param>
+/// <param name="Path">The full path of the WAL directory.</param>
 internal sealed record WalLocationRecord(Guid Token, Guid Before, string Path)
 {
     private const int TokenBytes = 16;
@@ -28,8 +28,8 @@ internal sealed record WalLocationRecord(Guid Token, Guid Before, string Path)
         disk.Replace(file, bytes);
     }
 
-    /// <summary>Null when there is none.</summary>
-    /// <exception cref="DataDirectoryException">It is damaged.</exception>
+    /// <summary>Reads a record. Returns null if the file does not exist.</summary>
+    /// <exception cref="DataDirectoryException">The file is corrupt.</exception>
     internal static WalLocationRecord? Read(IDisk disk, string file)
     {
         if (!disk.FileExists(file))

@@ -3,8 +3,9 @@ using System.Buffers.Binary;
 namespace EtcdNet.Storage.Bolt;
 
 /// <summary>
-/// The file format of bbolt, version 2, little-endian: pages of 4 KiB numbered from 0, two of them meta pages, then the freelist
-/// and the nodes of B+trees. A node that is larger than a page goes on in the pages behind it (its overflow).
+/// The bbolt file format, version 2, little-endian. The 4 KiB pages are numbered from 0: two meta pages, the freelist,
+/// and then the B+tree nodes. A node that exceeds one page continues in consecutive overflow pages. Field sizes are in
+/// bytes:
 /// <code>
 /// page header   id 8 · flags 2 · count 2 · overflow 4
 /// leaf element  flags 4 · position 4 · key size 4 · value size 4      position: from this element to its key

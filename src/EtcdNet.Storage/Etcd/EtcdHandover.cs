@@ -3,13 +3,14 @@ using EtcdNet.Storage.Disk;
 namespace EtcdNet.Storage.Etcd;
 
 /// <summary>
-/// A member of EtcdNet takes the place of one of etcd in its directories. It is made beside it, and only then names are changed:
+/// Replaces an etcd member with an EtcdNet member in the same directories. The new member is built in a staging
+/// directory and then renamed into place:
 /// <code>
 /// data-dir/unfinished-import/member   the new member; with --wal-dir, its WAL is in wal-dir/unfinished-import
 /// data-dir/unfinished-import/.whole   the new member is durable, and only renames remain
 /// </code>
-/// etcd's files are kept for the operator to remove (<see cref="DirectoryLayout"/>).
-/// A start that was interrupted before the first name was changed begins again, since an etcd may have run meanwhile; a later one goes on.
+/// etcd's files are kept until the operator removes them (see <see cref="DirectoryLayout"/>). An import that was
+/// interrupted before the first rename starts over, because etcd may have run since. After that point it resumes.
 /// </summary>
 public sealed class EtcdHandover : IDisposable
 {

@@ -6,14 +6,14 @@ using EtcdNet.Storage.WriteAhead;
 namespace EtcdNet.Storage.Etcd;
 
 /// <summary>
-/// The files of a member of etcd that does not run, locked against its return, and held against each other:
+/// Reads the files of a stopped etcd member and checks that they are consistent. It locks them so that etcd cannot
+/// start, and never modifies them:
 /// <code>
-/// data-dir/member/snap/db               the state, as bbolt file
-/// data-dir/member/snap/INDEX.snap.db    a leader's state that was to become "db"
-/// data-dir/member/snap/TERM-INDEX.snap  the members at an earlier entry, in the v2 store
-/// data-dir/member/wal/*.wal             the log; in wal-dir/*.wal with --wal-dir
+/// data-dir/member/snap/db               the state, as a bbolt file
+/// data-dir/member/snap/INDEX.snap.db    a leader's snapshot that has not yet replaced "db"
+/// data-dir/member/snap/TERM-INDEX.snap  the membership at an earlier index, in the v2 store
+/// data-dir/member/wal/*.wal             the WAL; in wal-dir/*.wal with --wal-dir
 /// </code>
-/// Nothing is changed.
 /// </summary>
 public sealed class EtcdMemberFiles : IDisposable
 {

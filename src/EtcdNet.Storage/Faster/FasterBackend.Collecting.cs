@@ -7,15 +7,17 @@ using FASTER.core;
 
 namespace EtcdNet.Storage.Faster;
 
-/// <summary>Does the index still refer to this revision? The bytes are those of the marshalled KeyValue.</summary>
+/// <summary>Returns whether the key index still refers to a revision. The bytes are the serialized KeyValue.</summary>
 public delegate bool RecordLiveness(Revision revision, ReadOnlySpan<byte> keyValue);
 
-/// <summary>What one step of collection did.</summary>
-/// <param name="ScannedBytes">Log bytes taken off the front. 0: nothing more can be collected before the next flush.</param>
-/// <param name="MovedBytes">Bytes of live records that were written again at the end.</param>
+/// <summary>The result of one collection step.</summary>
+/// <param name="ScannedBytes">
+/// The bytes removed from the start of the hybrid log. 0 means that nothing can be collected until the next flush.
+/// </param>
+/// <param name="MovedBytes">The bytes of live records that were copied to the tail.</param>
 public readonly record struct CollectResult(long ScannedBytes, long MovedBytes);
 
-/// <content>Taking space back, and what the checkpointer needs.</content>
+/// <summary><content>Space reclamation, and the operations that the checkpointer uses.</content></summary>
 public sealed partial class FasterBackend
 {
     private const long WordBytes = 8;
@@ -26,22 +28,23 @@ public sealed partial class FasterBackend
     private byte[] _piece = [];
 
     /// <summary>
-    /// Collects a slice, at most one page, from the front of the log: live records are written again at its end, dead ones are left behind
-    /// (a dead tombstone at the second time), and the front moves. The files go away when no kept checkpoint needs them. Writer only; readers go on.
+    /// Collects at most one page from the start of the hybrid log: copies live records to the tail and advances the
+    /// begin address. Dead records are dropped, and dead tombstones on their second visit. Files are deleted later,
+    /// when no checkpoint needs them. Writer only. Reads may run concurrently.
     /// </summary>
-    /// <param name="isLive">Asked for every record in the slice.</param>
-    /// <param name="budgetBytes">Log bytes to scan at most (at least one record is).</param>
-    /// <exception cref="BackendDamagedException">A record in the slice does not match its checksum; nothing is lost.</exception>
-    /// <exception cref="StoreDamagedException">The slice cannot be read; nothing is lost.</exception>
+    /// <param name="isLive">Called for each scanned record.</param>
+    /// <param name="budgetBytes">The maximum number of bytes to scan. At least one record is scanned.</param>
+    /// <exception cref="BackendDamagedException">A record fails its checksum. Nothing was dropped.</exception>
+    /// <exception cref="StoreDamagedException">The range cannot be read. Nothing was dropped.</exception>
     public CollectResult CollectStep(RecordLiveness isLive, long budgetBytes)
     {
         long begin = Store.Log.BeginAddress;
-        // Only pages that were written completely: the rest of one that is not has yet to come.
+        // Collect only pages that have been written completely.
         long pageBytes = 1L << Options.PageBits;
         long limit = Math.Min(_device.WrittenUntil & -pageBytes, (begin & -pageBytes) + pageBytes);
         if (begin >= limit)
             return default;
-        _lastVerdict = null; // what was live at the last step may be dead now
+        _lastVerdict = null; // a record that was live in the last step may be dead now
         (long next, long moved) = (begin, 0);
         // A record may be longer than the budget.
         for (long bytes = Math.Max(WordBytes, budgetBytes & -WordBytes); next == begin; bytes *= 2)
@@ -53,13 +56,13 @@ public sealed partial class FasterBackend
     }
 
     /// <summary>
-    /// Ends the page that is being written, so that it can be collected as soon as it is on the disk: fills it with parts of
-    /// records that do not exist, which every reader passes over. Writer only.
+    /// Pads the current page so that it can be collected as soon as it is written. The padding consists of parts of
+    /// nonexistent records, which all readers skip. Writer only.
     /// </summary>
     public void EndPage()
     {
         long end = ((TailAddress >> Options.PageBits) + 1) << Options.PageBits;
-        // No real record is of revision 0, and each of these has an address of its own.
+        // No real record has revision 0. The page number makes each padding key unique.
         var nobody = new Revision(0, checked((int)(end >> Options.PageBits)));
         for (int part = 1; TailAddress <= end; part++)
         {
@@ -68,7 +71,9 @@ public sealed partial class FasterBackend
         }
     }
 
-    /// <summary>Writes everything below an address to the files. Not on the writer's thread; neither waits for the other.</summary>
+    /// <summary>
+    /// Writes everything below an address to the files. Runs concurrently with the writer, on another thread.
+    /// </summary>
     internal void FlushUntil(long address)
     {
         // Nothing is ever written for an empty log.
@@ -84,7 +89,9 @@ public sealed partial class FasterBackend
         }
     }
 
-    /// <summary>The verifier that has the checksums of what recovery read; for the one checkpointer of this store.</summary>
+    /// <summary>
+    /// Hands the verifier, with the checksums that recovery computed, to the store's only checkpointer.
+    /// </summary>
     internal StoreVerifier TakeVerifier()
     {
         StoreVerifier verifier = _verifier ?? throw new InvalidOperationException("the store has a checkpointer already");
@@ -92,7 +99,7 @@ public sealed partial class FasterBackend
         return verifier;
     }
 
-    // Straight from the file: FASTER's scan would read the whole page, and take memory for it, in every step.
+    // Reads the file directly, because FASTER's scan would allocate and read a full page in every step.
     private (long Next, long Moved) CollectPiece(RecordLiveness isLive, long begin, long end, long limit)
     {
         var records = new RawRecords(_device, ReadWritten(begin, end), begin) { IsPiece = end < limit };
@@ -122,16 +129,16 @@ public sealed partial class FasterBackend
         if (!live && (!RecordCodec.Tombstone(stored) || RecordCodec.IsKeptOnceMore(stored)))
             return 0;
         stored.CopyTo(_scratch);
-        // A dead put must not outlive the tombstone that ended it, or a recovery would take it for live. It may stand
-        // behind its tombstone, when it was moved there while it was still history. So a dead tombstone goes to the end
-        // once more; when it comes to the front again, everything that was dead with it has been left behind.
+        // A dead put must not outlive its tombstone, or recovery would treat it as live. The put can be located after
+        // the tombstone if it was moved while it was still history. So a dead tombstone is copied to the tail once
+        // more. When it is visited again, all the puts that it deleted have been dropped.
         if (!live)
             RecordCodec.KeepOnceMore(_scratch.AsSpan(0, stored.Length), key.Revision, key.Part);
         Append(key, _scratch.AsSpan(0, stored.Length));
         return RecordSize.OfPart(stored.Length - RecordCodec.HeaderBytes);
     }
 
-    // The parts of a large record are judged together, by all of its bytes.
+    // All parts of a large record share one liveness check, which needs the complete value.
     private bool IsLive(RevisionKey key, ReadOnlySpan<byte> stored, RecordLiveness isLive)
     {
         if (RecordCodec.Parts(stored) == 1)
@@ -139,7 +146,7 @@ public sealed partial class FasterBackend
         if (_lastVerdict is not { } verdict || verdict.Revision != key.Revision)
         {
             _collected.ResetWrittenCount();
-            // A part that is missing was dead when an earlier step met it, and dead records do not come back to life.
+            // A missing part was dead in an earlier step, and a dead record never becomes live again.
             bool live = TryReadParts(Writer, key.Revision, _collected, out _, out _) && isLive(key.Revision, _collected.WrittenSpan);
             verdict = (key.Revision, live);
             _lastVerdict = verdict;

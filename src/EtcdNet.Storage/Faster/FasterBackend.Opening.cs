@@ -4,10 +4,10 @@ using FASTER.core;
 
 namespace EtcdNet.Storage.Faster;
 
-/// <content>Making a store and recovering one.</content>
+/// <summary><content>Creation and recovery of a store.</content></summary>
 public sealed partial class FasterBackend
 {
-    /// <summary>Makes an empty store in an empty directory.</summary>
+    /// <summary>Creates an empty store in an empty directory.</summary>
     public static FasterBackend Create(IDisk disk, string directory, FasterOptions? options = null)
     {
         options ??= new FasterOptions();
@@ -25,12 +25,12 @@ public sealed partial class FasterBackend
     }
 
     /// <summary>
-    /// Brings back the store of a checkpoint. Every record is read and its checksum tested before FASTER sees the files,
-    /// since FASTER believes whatever lengths and links it finds. FASTER's part then goes on in the background. The caller still
-    /// has to read <see cref="RecoveredRecords"/> and compare count and sum with the checkpoint's
-    /// <see cref="StateMachine.StateImage"/>; nothing may be written before that.
+    /// Recovers the store of a checkpoint. FASTER trusts the lengths and links in its files, so every record's checksum
+    /// is verified first. FASTER's own recovery then runs in the background. Before writing, the caller must scan
+    /// <see cref="RecoveredRecords"/> and compare their count and CRC sum with the checkpoint's
+    /// <see cref="StateMachine.StateImage"/>.
     /// </summary>
-    /// <exception cref="StoreDamagedException">Try an older checkpoint.</exception>
+    /// <exception cref="StoreDamagedException">The store is corrupt. Try an older checkpoint.</exception>
     public static FasterBackend Recover(IDisk disk, Checkpoint checkpoint, FasterOptions? options = null)
     {
         options = (options ?? new FasterOptions()) with { PageBits = checkpoint.PageBits, SegmentBits = checkpoint.SegmentBits };
@@ -46,7 +46,7 @@ public sealed partial class FasterBackend
             CompareSums(device, checkpoint, verifier.Extend(checkpoint.BeginAddress, checkpoint.TailAddress, learn: true));
             var index = new RecordIndex();
             var totals = new LogTotals();
-            // On another thread: the caller has to read the records as well, and needs nothing of FASTER's for that.
+            // Recover FASTER in the background. The caller can scan the records without it in the meantime.
             Task<FasterKV<RevisionKey, SpanByte>> opening =
                 Task.Run(() => Reopen(device, checkpoint, options, index, totals));
             var backend = new FasterBackend(

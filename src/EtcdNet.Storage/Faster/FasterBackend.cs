@@ -12,9 +12,9 @@ using RecordInfo = EtcdNet.StateMachine.RecordInfo;
 namespace EtcdNet.Storage.Faster;
 
 /// <summary>
-/// The revision store on FASTER: a log of records with a hash index in memory. It is never the source of truth: a
-/// checkpoint (manifest + log up to an address) and the write-ahead log make it again, and both are verified at a start.
-/// One writer thread (the applier); readers on any thread never wait for it.
+/// The revision store: records in FASTER's hybrid log, located through EtcdNet's own in-memory hash index. It is never
+/// the source of truth. At startup it is rebuilt from a checkpoint and the WAL, which are both verified. One thread
+/// (the applier) writes. Readers may run on any thread and never wait for the writer.
 /// </summary>
 public sealed partial class FasterBackend : IBackend, IRecordSource, IDisposable
 {
@@ -43,10 +43,10 @@ public sealed partial class FasterBackend : IBackend, IRecordSource, IDisposable
         RecoveredRecords = this;
     }
 
-    /// <summary>Where the files are: one generation of the store.</summary>
+    /// <summary>The directory of this generation of the store.</summary>
     public string Directory { get; }
 
-    /// <summary>Settings in force.</summary>
+    /// <summary>The effective settings.</summary>
     public FasterOptions Options { get; }
 
     /// <inheritdoc/>
@@ -56,8 +56,8 @@ public sealed partial class FasterBackend : IBackend, IRecordSource, IDisposable
     public long SizeInUseInBytes => Interlocked.Read(ref _sizeInUse);
 
     /// <summary>
-    /// Told once when a write of the files failed. On any thread: FASTER writes where it happens to be, and the writer may
-    /// wait for that page for ever.
+    /// Called once, on any thread, when a file write fails. FASTER may flush a page on any thread, and the writer could
+    /// otherwise wait for that page indefinitely.
     /// </summary>
     public Action<DiskFailedException>? WriteFailed
     {
@@ -74,13 +74,15 @@ public sealed partial class FasterBackend : IBackend, IRecordSource, IDisposable
     /// <summary>Bytes appended since the store was created, by writes and by collection.</summary>
     public long AppendedBytes => TailAddress;
 
-    /// <summary>Bytes of the files on the disk, older checkpoints' included.</summary>
+    /// <summary>The size of the files on disk, including data that only older checkpoints need.</summary>
     public long FileBytes => _device.FileBytes;
 
     /// <summary>Bytes of records that are in memory and not in the files yet.</summary>
     public long UnwrittenBytes => Math.Max(0, TailAddress - _device.WrittenUntil);
 
-    /// <summary>What a recovery found, to be read once before anything is written; of a new store nothing.</summary>
+    /// <summary>
+    /// The records that recovery found. Scan them once, before any write. A new store has no such records.
+    /// </summary>
     public IRecordSource RecoveredRecords { get; private set; }
 
     internal StoreDevice Device => _device;
@@ -89,7 +91,7 @@ public sealed partial class FasterBackend : IBackend, IRecordSource, IDisposable
 
     internal long TailAddress => Store.Log.TailAddress;
 
-    // Recovery makes the hash index in the background; the first use waits for it.
+    // Recovery builds the hash index in the background, and the first access waits for it.
     private FasterKV<RevisionKey, SpanByte> Store => _opened ??= _opening.GetAwaiter().GetResult();
 
     private StoreReader Writer => _ownReader ??= NewReader();
@@ -117,7 +119,8 @@ public sealed partial class FasterBackend : IBackend, IRecordSource, IDisposable
             reader = NewReader();
         try
         {
-            // Collection takes the parts of a dead record one by one. Whether it should be alive, only the caller knows.
+            // Collection drops the parts of a dead record one at a time. Only the caller knows whether it should be
+            // live.
             bool found = TryReadParts(reader, revision, destination, out info, out int missing);
             return found || missing == 0 ? found : throw new RecordMissingException(revision);
         }
@@ -138,7 +141,7 @@ public sealed partial class FasterBackend : IBackend, IRecordSource, IDisposable
         }
         finally
         {
-            // Whoever reads next on this thread has nothing to do with it.
+            // Clear the thread's read failure so that it does not affect the next read.
             StoreDevice.TakeReadFailure();
             _readers.Add(reader);
         }
@@ -174,7 +177,7 @@ public sealed partial class FasterBackend : IBackend, IRecordSource, IDisposable
         {
             RevisionKey key = iterator.GetKey();
             if (key.Part != 0)
-                continue; // comes with its first part
+                continue; // visited together with part 0
             ReadOnlySpan<byte> stored = iterator.GetValue().AsReadOnlySpan();
             ThrowIfInvalid(stored, key.Revision, 0);
             if (RecordCodec.Parts(stored) == 1)
@@ -183,20 +186,23 @@ public sealed partial class FasterBackend : IBackend, IRecordSource, IDisposable
                 continue;
             }
 
-            // One of which parts are missing died while collection was between them; if it should be alive, the count tells.
+            // A record with missing parts died during collection. If it should be live, the record count will not
+            // match.
             assembled.ResetWrittenCount();
             if (TryReadParts(reader, key.Revision, assembled, out RecordInfo info, out _))
                 visitor(key.Revision, info, assembled.WrittenSpan);
         }
     }
 
-    /// <summary>Closes the files. What is not in a checkpoint is dropped; the write-ahead log has it.</summary>
+    /// <summary>
+    /// Closes the files. Records that are not in a checkpoint are discarded, because the WAL can restore them.
+    /// </summary>
     public void Dispose()
     {
         _ownReader?.Dispose();
         while (_readers.TryTake(out StoreReader? reader))
             reader.Dispose();
-        // A recovery that failed has told whoever waited for it.
+        // A recovery failure has already been reported to the caller that waited for it.
         Task.WaitAny(_opening);
         if (_opening.IsCompletedSuccessfully)
             Store.Dispose();
@@ -220,7 +226,7 @@ public sealed partial class FasterBackend : IBackend, IRecordSource, IDisposable
 
     private StoreReader NewReader() => new(Store, Options.PageBits, _index, _device);
 
-    // Its bytes go into the log from where they are.
+    // Copies the bytes straight into the hybrid log, without an intermediate buffer.
     private unsafe uint AppendPart(Revision revision, int part, int parts, bool tombstone, ReadOnlySpan<byte> bytes)
     {
         Span<byte> header = stackalloc byte[RecordCodec.HeaderBytes];
@@ -259,7 +265,7 @@ public sealed partial class FasterBackend : IBackend, IRecordSource, IDisposable
         WriteBehind();
     }
 
-    // FASTER would write a page of 4 MiB when the next one begins, all of it while the writer waits.
+    // Flushes in small steps. Otherwise FASTER writes each full 4 MiB page at once while the writer waits.
     private void WriteBehind()
     {
         long tail = TailAddress;
@@ -269,15 +275,15 @@ public sealed partial class FasterBackend : IBackend, IRecordSource, IDisposable
         Store.Log.ShiftReadOnlyAddress(tail, wait: false);
     }
 
-    /// <summary>Reads a record of several parts. False when it is not there, or not all of it.</summary>
+    /// <summary>Reads a multi-part record. Returns false if any part is missing.</summary>
     internal bool TryReadWhole(Revision revision, IBufferWriter<byte> destination, out RecordInfo info) =>
         TryReadParts(Writer, revision, destination, out info, out _);
 
-    /// <summary>Waits until a recovery is over.</summary>
-    /// <exception cref="StoreDamagedException">It failed.</exception>
+    /// <summary>Waits until recovery has finished.</summary>
+    /// <exception cref="StoreDamagedException">Recovery failed.</exception>
     internal void WaitUntilRecovered() => _ = Store;
 
-    // When false, missing names the first part that is not there: 0 when there is no such record.
+    // On failure, "missing" is the number of the first missing part. 0 means that the record does not exist.
     private bool TryReadParts(StoreReader reader, Revision revision, IBufferWriter<byte> destination, out RecordInfo info, out int missing)
     {
         info = default;
@@ -304,7 +310,7 @@ public sealed partial class FasterBackend : IBackend, IRecordSource, IDisposable
         return true;
     }
 
-    // Collection may move a record while a reader is on its way to the old place: then the begin has moved as well.
+    // Collection may move a record during the read. That also changes the begin address, which triggers a retry.
     private bool ReadPart(StoreReader reader, Revision revision, int part, IBufferWriter<byte>? destination = null)
     {
         long begin;
@@ -319,7 +325,7 @@ public sealed partial class FasterBackend : IBackend, IRecordSource, IDisposable
                 bool found = reader.Read(new RevisionKey(revision, part));
                 StoreDamagedException? failure = StoreDevice.TakeReadFailure();
                 Volatile.ReadBarrier();
-                // What failed may have been another record of the same hash.
+                // The failure may concern another record with the same hash.
                 if (found && reader.Sink.IsValid)
                     return true;
                 if (failure is not null && begin == Store.Log.BeginAddress)

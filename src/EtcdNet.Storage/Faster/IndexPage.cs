@@ -4,11 +4,12 @@ using System.Runtime.InteropServices;
 namespace EtcdNet.Storage.Faster;
 
 /// <summary>
-/// A part of the <see cref="RecordIndex"/>: a hash table of fixed size with linear probing. A slot is filled once, so any thread may search while the writer adds.
+/// One page of the <see cref="RecordIndex"/>: a fixed-size hash table with linear probing. Each slot is written only
+/// once, so any thread may search while the writer adds.
 /// </summary>
 internal sealed class IndexPage
 {
-    /// <summary>With so many records it is full.</summary>
+    /// <summary>The number of records at which the page counts as full.</summary>
     internal const int CountMax = (1 << SlotBits) * 4 / 5;
 
     private const int SlotBits = 12;
@@ -16,20 +17,25 @@ internal sealed class IndexPage
 
     private Slots _slots;
 
-    /// <summary>How many of the lowest bits all its hashes share. Writer only.</summary>
+    /// <summary>The number of low bits that all hashes in this page share. Writer only.</summary>
     internal int Depth { get; private set; }
 
     /// <summary>Filled slots. Writer only.</summary>
     internal int Count { get; private set; }
 
-    /// <summary>Empties it. Who is still searching it finds nonsense, and has to notice.</summary>
+    /// <summary>
+    /// Clears the page for reuse. Concurrent searches return garbage, so readers must detect the reuse and retry.
+    /// </summary>
     internal void Reset(int depth)
     {
         _slots[..].Clear();
         (Depth, Count) = (depth, 0);
     }
 
-    /// <summary>The newest record below an address whose hash has the same bits under a mask; address 0 for none.</summary>
+    /// <summary>
+    /// Returns the newest record below an address whose hash matches under a mask. The result has address 0 if there is
+    /// no match.
+    /// </summary>
     internal RecordPlace Find(ulong hash, ulong mask, long below)
     {
         Span<Slot> slots = _slots;
@@ -52,7 +58,7 @@ internal sealed class IndexPage
         Count++;
     }
 
-    /// <summary>How many of its records are at an address or behind it.</summary>
+    /// <summary>Counts the records at or after an address.</summary>
     internal int CountFrom(long address)
     {
         int count = 0;
@@ -61,7 +67,10 @@ internal sealed class IndexPage
         return count;
     }
 
-    /// <summary>Adds those to one of two pages, by the first bit that they do not share.</summary>
+    /// <summary>
+    /// Distributes the records at or after an address between two pages, by the lowest hash bit that they do not all
+    /// share.
+    /// </summary>
     internal void CopyFrom(long address, IndexPage withoutBit, IndexPage withBit)
     {
         foreach (ref Slot slot in _slots)
@@ -71,7 +80,7 @@ internal sealed class IndexPage
         }
     }
 
-    // By the bits that linked records share, so that one search meets them all.
+    // Uses only the bits that linked records share, so that one probe sequence finds them all.
     private static int HomeOf(ulong hash) => (int)((hash & RecordLinks.MaskMin) * 0x9E3779B97F4A7C15 >> (64 - SlotBits));
 
     [InlineArray(1 << SlotBits)]
@@ -80,7 +89,10 @@ internal sealed class IndexPage
         private Slot _first;
     }
 
-    /// <summary>12 bytes: 40 bits of hash, and in units of 8 bytes 45 bits of address and 11 of length.</summary>
+    /// <summary>
+    /// A 12-byte slot: 40 bits of hash, 45 bits of address and 11 bits of length. Address and length are in units of 8
+    /// bytes.
+    /// </summary>
     [StructLayout(LayoutKind.Sequential, Pack = 4)]
     private struct Slot
     {

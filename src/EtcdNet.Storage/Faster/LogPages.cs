@@ -5,7 +5,10 @@ using FASTER.core;
 
 namespace EtcdNet.Storage.Faster;
 
-/// <summary>The pages of FASTER's log that are in memory. It has no public way to read at an address.</summary>
+/// <summary>
+/// Gives access to the in-memory pages of FASTER's hybrid log. It uses reflection, because FASTER has no public API for
+/// reading at an address.
+/// </summary>
 internal sealed class LogPages
 {
     private const BindingFlags Hidden = BindingFlags.Instance | BindingFlags.NonPublic;
@@ -23,7 +26,10 @@ internal sealed class LogPages
         _pageBits = pageBits;
     }
 
-    /// <summary>The bytes from an address to the end of its page. Only inside FASTER's epoch, for an address that was seen there at or above the log's head.</summary>
+    /// <summary>
+    /// Returns the bytes from an address to the end of its page. The caller must be inside FASTER's epoch, and must
+    /// have checked there that the address is at or above the head address.
+    /// </summary>
     internal unsafe ReadOnlySpan<byte> From(long address)
     {
         long page = _pointers[(int)(address >> _pageBits) & (_pointers.Length - 1)];
@@ -31,10 +37,11 @@ internal sealed class LogPages
     }
 
     /// <summary>
-    /// FASTER clears its first two pages when it makes a store, so that 8 MiB are resident before anything is written. The system may have them back: it gives
-    /// zeros again when they are touched. Only for a store that was just made, before any other thread has it.
+    /// Returns the pages of a new store to the operating system. FASTER clears its first two pages, which makes 8 MiB
+    /// resident before any write. Released pages read as zeros. Call it only before another thread can access the
+    /// store.
     /// </summary>
-    /// <returns>The number of bytes; 0 where the system refuses, as it does for locked memory.</returns>
+    /// <returns>The number of bytes released, or 0 if the system call fails, as it does for locked memory.</returns>
     internal long ReleaseEmpty()
     {
         if (!LinuxCalls.AreEnabled)

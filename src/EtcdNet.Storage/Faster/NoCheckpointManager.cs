@@ -3,8 +3,8 @@ using FASTER.core;
 namespace EtcdNet.Storage.Faster;
 
 /// <summary>
-/// FASTER's own checkpoint files are not used: a checkpoint is the flushed log up to an address and our manifest. Recovery
-/// asks for FASTER's metadata, which is made from the manifest and lives only in memory.
+/// Replaces FASTER's checkpoint files, which EtcdNet does not use. A checkpoint consists of the flushed hybrid log and
+/// a manifest. This class builds the metadata for FASTER's recovery in memory, from the manifest.
 /// </summary>
 internal sealed class NoCheckpointManager : ICheckpointManager
 {

@@ -5,50 +5,56 @@ using EtcdNet.Storage.Records;
 namespace EtcdNet.Storage.Faster;
 
 /// <summary>
-/// The records in raw bytes of the log: word of record information, key, length, our bytes, in steps of 8; zeros are unused
-/// room. Every record is tested before it is given out.
+/// Iterates over the records in raw hybrid log bytes and validates each one. A record consists of FASTER's info word,
+/// the key, a length and the stored bytes, aligned to 8 bytes. Zeros are padding.
 /// </summary>
 internal ref struct RawRecords(StoreDevice device, Span<byte> bytes, long address)
 {
-    /// <summary>What stands before our bytes.</summary>
+    /// <summary>The size of the fields that precede the stored bytes.</summary>
     public const int HeaderBytes = LengthOffset + sizeof(int);
 
-    /// <summary>Where FASTER's value begins, with its length.</summary>
+    /// <summary>The offset of FASTER's value, which starts with its length.</summary>
     public const int LengthOffset = 8 + RevisionKey.Bytes;
 
     private const long LinkMask = (1L << 48) - 1;
     private const long LockBits = 0xFFL << 48;
     private const long ValidBit = 1L << 56;
 
-    // "Sealed" and "dirty": FASTER sets them in memory and clears them at a recovery, so they may differ when the sector
-    // that a checkpoint ends in is written again. They mean nothing on the disk and are left out of the checksums.
+    // The "sealed" and "dirty" bits. FASTER sets them in memory and clears them in recovery, so they may change when a
+    // checkpoint's last sector is rewritten. They mean nothing on disk and are excluded from the checksums.
     private const long PassingBits = 1L << 57 | 1L << 59;
 
     private readonly Span<byte> _bytes = bytes;
     private int _at;
 
-    /// <summary>Key of the record that <see cref="MoveNext"/> came to.</summary>
+    /// <summary>The key of the current record.</summary>
     public RevisionKey Key { get; private set; }
 
-    /// <summary>Where it begins.</summary>
+    /// <summary>The address of the current record.</summary>
     public long Address { get; private set; }
 
-    /// <summary>Its stored bytes.</summary>
+    /// <summary>The stored bytes of the current record.</summary>
     public ReadOnlySpan<byte> Stored { get; private set; }
 
-    /// <summary>The bytes go on behind their end: a record that reaches there is left for the next time.</summary>
+    /// <summary>
+    /// Whether more data follows the buffer. If so, a record that crosses the end is left for the next buffer.
+    /// </summary>
     public bool IsPiece { get; init; }
 
-    /// <summary>Where the next record, or unused room, begins.</summary>
+    /// <summary>The address of the next record or padding.</summary>
     public readonly long NextAddress => address + _at;
 
-    /// <summary>Fills a buffer from the files, from the beginning of a record to the end of one in the same page.</summary>
-    /// <exception cref="StoreDamagedException">They end before.</exception>
+    /// <summary>
+    /// Fills a buffer from the files. The range must start and end at record boundaries within one page.
+    /// </summary>
+    /// <exception cref="StoreDamagedException">The file is missing or too short.</exception>
     public static RawRecords Read(StoreDevice device, long address, Span<byte> buffer) => device.ReadAt(address, buffer) < buffer.Length
         ? throw device.Damaged(address, "the file is missing or ends too early")
         : new RawRecords(device, buffer, address);
 
-    /// <summary>What a record says of itself, untested. False when no record can begin so.</summary>
+    /// <summary>
+    /// Reads a record's key and length without verifying its checksum. Returns false if the header is impossible.
+    /// </summary>
     public static bool TryReadHeader(ReadOnlySpan<byte> record, out RevisionKey key, out int storedBytes)
     {
         bool isWhole = record.Length >= HeaderBytes;
@@ -57,8 +63,10 @@ internal ref struct RawRecords(StoreDevice device, Span<byte> bytes, long addres
         return storedBytes is >= RecordCodec.HeaderBytes and <= RecordCodec.HeaderBytes + RecordCodec.PartBytesMax;
     }
 
-    /// <summary>Goes to the next record and clears its passing bits in the buffer. False at the end.</summary>
-    /// <exception cref="StoreDamagedException">The record is not what was written.</exception>
+    /// <summary>
+    /// Advances to the next record and clears its transient bits in the buffer. Returns false at the end.
+    /// </summary>
+    /// <exception cref="StoreDamagedException">The record is corrupt.</exception>
     public bool MoveNext()
     {
         while (_at < _bytes.Length)

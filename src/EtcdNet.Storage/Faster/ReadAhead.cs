@@ -1,7 +1,9 @@
 namespace EtcdNet.Storage.Faster;
 
-/// <summary>A reader's buffer for the store's files. Who goes through records that lie one behind the other would ask the system for each of them.</summary>
-/// <param name="read">Reads the files.</param>
+/// <summary>
+/// A read-ahead buffer for the store's files. It saves one system call per record when a reader visits adjacent
+/// records.
+/// </summary>
 internal sealed class ReadAhead(ReadAhead.ReadFile read)
 {
     private const int Capacity = 32 << 10;
@@ -12,13 +14,15 @@ internal sealed class ReadAhead(ReadAhead.ReadFile read)
     private int _length;
     private long _lastEnd = long.MaxValue;
 
-    /// <summary>Reads at an address into a buffer; gives the number of bytes.</summary>
+    /// <summary>Reads from an address into a buffer and returns the number of bytes read.</summary>
     internal delegate int ReadFile(long address, Span<byte> target);
 
-    /// <summary>The bytes of a place, valid until the next call; fewer where the file ends.</summary>
-    /// <param name="place">What is wanted.</param>
-    /// <param name="finalUntil">Below this address the files do not change any more.</param>
-    /// <exception cref="StoreDamagedException">The disk cannot read them.</exception>
+    /// <summary>
+    /// Returns a record's bytes, which are valid until the next call. The result is shorter if the file ends early.
+    /// </summary>
+    /// <param name="place">The record's location.</param>
+    /// <param name="finalUntil">The address below which the files no longer change.</param>
+    /// <exception cref="StoreDamagedException">The read failed.</exception>
     public ReadOnlySpan<byte> Read(RecordPlace place, long finalUntil)
     {
         bool follows = place.Address - _lastEnd is >= 0 and <= GapMax;
@@ -31,7 +35,7 @@ internal sealed class ReadAhead(ReadAhead.ReadFile read)
         return _bytes.AsSpan(0, _length >= place.Bytes ? place.Bytes : read(_start, _bytes.AsSpan(0, place.Bytes)));
     }
 
-    /// <summary>What was read is wrong: the next read asks the files again.</summary>
+    /// <summary>Discards the buffered data, so that the next read goes to the file.</summary>
     public void Forget() => _length = 0;
 
     private void Fill(int length)
@@ -42,7 +46,7 @@ internal sealed class ReadAhead(ReadAhead.ReadFile read)
         }
         catch (StoreDamagedException)
         {
-            // The damage may be behind the record.
+            // The failure may lie after the requested record, so the caller retries with just that record.
         }
     }
 }

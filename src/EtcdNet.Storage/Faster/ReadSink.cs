@@ -4,7 +4,7 @@ using EtcdNet.Storage.Records;
 
 namespace EtcdNet.Storage.Faster;
 
-/// <summary>Where a read puts what it found. Reused by one reader session.</summary>
+/// <summary>Receives the result of a read. Each reader session reuses one instance.</summary>
 internal sealed class ReadSink
 {
     private byte[] _buffer = new byte[512];
@@ -12,16 +12,21 @@ internal sealed class ReadSink
 
     internal bool Found { get; set; }
 
-    /// <summary>True when what was found carries the right checksum.</summary>
+    /// <summary>Whether the part that was found has a valid checksum.</summary>
     internal bool IsValid { get; private set; }
 
-    /// <summary>Where the bytes of a valid part go, in one copy; null: into <see cref="Bytes"/> with everything else.</summary>
+    /// <summary>
+    /// The destination for the payload of a valid part. If it is null, the payload stays in <see cref="Bytes"/>.
+    /// </summary>
     internal IBufferWriter<byte>? Target { get; set; }
 
-    /// <summary>Who gets the bytes of valid records of one part in the place of this buffer; <see cref="Found"/> then says that they were taken. Null: nobody.</summary>
+    /// <summary>
+    /// An optional visitor that receives valid single-part records without buffering. <see cref="Found"/> then
+    /// indicates whether the visitor accepted the record.
+    /// </summary>
     internal IRecordTaker? Taker { get; set; }
 
-    /// <summary>What was found. With a target only its header.</summary>
+    /// <summary>The stored bytes that were found, or only their header if the payload went to a target.</summary>
     internal ReadOnlySpan<byte> Bytes => _buffer.AsSpan(0, _length);
 
     internal void Take(in RevisionKey key, ReadOnlySpan<byte> stored)
@@ -43,7 +48,7 @@ internal sealed class ReadSink
 
         Keep(stored[..RecordCodec.HeaderBytes]);
         ReadOnlySpan<byte> bytes = stored[RecordCodec.HeaderBytes..];
-        // The first part makes room for those that follow it.
+        // The first part reserves space for all parts.
         int room = key.Part == 0 && RecordCodec.Parts(stored) > 1 ? RecordCodec.Parts(stored) * RecordCodec.PartBytesMax : bytes.Length;
         bytes.CopyTo(Target.GetSpan(room));
         Target.Advance(bytes.Length);

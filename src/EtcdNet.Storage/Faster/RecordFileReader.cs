@@ -3,22 +3,25 @@ using System.Buffers;
 namespace EtcdNet.Storage.Faster;
 
 /// <summary>
-/// Reads records that have left FASTER's memory, each proven by its own checksum. FASTER would read whole sectors, whose checksums would have to be taken too.
-/// One thread at a time.
+/// Reads records that are no longer in FASTER's memory, and verifies each record's checksum. Reading through FASTER
+/// would load and checksum entire sectors. Not thread-safe.
 /// </summary>
 internal sealed class RecordFileReader(StoreDevice device, ReadSink sink)
 {
     private readonly ReadAhead _ahead = new(device.ReadAt);
 
-    /// <summary>Gives the sink the record at a place, unless it has another key of the same hash. Damage is left for <see cref="StoreDevice.TakeReadFailure"/>.</summary>
-    /// <param name="key">What is wanted.</param>
-    /// <param name="place">Where the index has its hash.</param>
-    /// <param name="finalUntil">Below this address the files do not change any more.</param>
+    /// <summary>
+    /// Passes a record to the sink, unless it has a different key with the same hash. Corruption is reported through
+    /// <see cref="StoreDevice.TakeReadFailure"/>.
+    /// </summary>
+    /// <param name="key">The requested key.</param>
+    /// <param name="place">The location that the index has for the key's hash.</param>
+    /// <param name="finalUntil">The address below which the files no longer change.</param>
     internal void Read(in RevisionKey key, RecordPlace place, long finalUntil)
     {
         try
         {
-            // The first time it may be what was read long ago, or read wrongly.
+            // The first attempt may see stale buffered data or a transient read error.
             for (int attempt = 0; attempt < 2; attempt++)
             {
                 if (IsIntact(key, place, _ahead.Read(place, finalUntil)))

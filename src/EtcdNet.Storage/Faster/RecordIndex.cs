@@ -1,22 +1,28 @@
 namespace EtcdNet.Storage.Faster;
 
 /// <summary>
-/// From the hashes of keys to the places of their records, by extendible hashing: it grows a page at a time, and a search costs the same at any size.
-/// It holds no keys, so a reader has to compare that of the record. One thread adds; readers on any thread never wait for it.
+/// Maps key hashes to record locations. It uses extendible hashing, so it grows one page at a time and lookups take
+/// constant time. It stores no keys, so a reader must compare the key in the record. One thread adds. Readers may run
+/// on any thread and never wait for it.
 /// </summary>
 internal sealed class RecordIndex
 {
-    // Tens of billions of records.
+    // Enough for tens of billions of records.
     private const int DepthMax = 24;
 
     private IndexPage[] _directory = [new()];
     private IndexPage? _spare;
     private long _reuses;
 
-    /// <summary>Records below this address were collected; their slots are taken back when a page is full. Writer only.</summary>
+    /// <summary>
+    /// Records below this address were collected. Their slots are reclaimed when a page fills up. Writer only.
+    /// </summary>
     internal long BeginAddress { get; set; }
 
-    /// <summary>The newest record below an address that has this hash. It may be one that was collected; its address is 0 when there is none.</summary>
+    /// <summary>
+    /// Returns the newest record with a hash below an address. That record may already have been collected. The result
+    /// has address 0 if there is no match.
+    /// </summary>
     internal RecordPlace Find(ulong hash, long below = long.MaxValue)
     {
         while (true)
@@ -36,7 +42,7 @@ internal sealed class RecordIndex
         return address > 0 && address >= BeginAddress ? address : RecordLinks.None;
     }
 
-    /// <summary>Adds a record that can be read. Writer only.</summary>
+    /// <summary>Adds a record, which must already be readable. Writer only.</summary>
     internal void Add(ulong hash, RecordPlace place)
     {
         if (place.Address is <= 0 or >= 1L << 48 || place.Bytes <= 0 || (place.Address | (uint)place.Bytes) % 8 != 0)
@@ -53,7 +59,9 @@ internal sealed class RecordIndex
         return Volatile.Read(ref directory[(int)hash & (directory.Length - 1)]);
     }
 
-    /// <summary>Replaces a full page by one without its collected records, or by two when that gains too little.</summary>
+    /// <summary>
+    /// Replaces a full page with a copy that omits collected records, or splits it if that frees too little.
+    /// </summary>
     private void MakeRoom(IndexPage full, ulong hash)
     {
         bool splits = full.CountFrom(BeginAddress) > IndexPage.CountMax * 3 / 4;
@@ -71,7 +79,7 @@ internal sealed class RecordIndex
         _spare = full;
     }
 
-    // Replaced pages are used again: as garbage they would stay until the whole heap is collected.
+    // Reuses replaced pages, which would otherwise stay in memory until the next full GC.
     private IndexPage EmptyPage(int depth)
     {
         IndexPage page = _spare ?? new IndexPage();

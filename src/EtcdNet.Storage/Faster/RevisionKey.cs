@@ -18,7 +18,8 @@ internal struct RevisionKey(Revision revision, int part)
     internal readonly Revision Revision => new(Main, Sub);
 
     /// <summary>
-    /// 40 bits: the lowest are the tag in an index of FASTER's, the others its bucket. It is part of the data format (<see cref="RecordLinks"/>).
+    /// The key's 40-bit hash. In FASTER's index, the low bits are the tag and the rest select the bucket. The hash is
+    /// part of the data format (see <see cref="RecordLinks"/>).
     /// </summary>
     internal readonly ulong Hash
     {
@@ -32,7 +33,10 @@ internal struct RevisionKey(Revision revision, int part)
 
     internal readonly bool Is(in RevisionKey other) => Main == other.Main && Sub == other.Sub && Part == other.Part;
 
-    /// <summary>Compares keys for FASTER. Records are found by the <see cref="RecordIndex"/>, so all keys share one entry of its own index.</summary>
+    /// <summary>
+    /// Compares keys for FASTER. Lookups use the <see cref="RecordIndex"/>, so all keys map to one entry of FASTER's
+    /// own index.
+    /// </summary>
     internal sealed class Comparer : IFasterEqualityComparer<RevisionKey>
     {
         public long GetHashCode64(ref RevisionKey key) => 0;

@@ -4,15 +4,15 @@ using EtcdNet.StateMachine;
 namespace EtcdNet.Storage.Faster;
 
 /// <summary>
-/// CRC-32C of every sector that was written to the store's files or read back at a start, in memory: 4 bytes for 4 KiB. FASTER
-/// believes the lengths and links that it reads, and a scan passes over zeros as over unused room; so it gets to see only
-/// sectors that are what was written, and zeros in the place of all others. Any thread.
+/// Keeps an in-memory CRC-32C for every store sector that was written, or verified at startup (4 bytes per 4 KiB).
+/// FASTER trusts the lengths and links that it reads, but skips zeros as padding. Sectors that fail verification are
+/// therefore zeroed before FASTER sees them. Thread-safe.
 /// </summary>
 internal sealed class SectorChecksums(int segmentBits, int sectorBytes)
 {
     private readonly ConcurrentDictionary<int, uint[]> _checksums = new();
 
-    /// <summary>Notes whole sectors from an offset on.</summary>
+    /// <summary>Records the checksums of complete sectors, starting at an offset.</summary>
     internal void Note(int segment, long offset, ReadOnlySpan<byte> bytes)
     {
         uint[] checksums = _checksums.GetOrAdd(segment, static (_, count) => new uint[count], (1 << segmentBits) / sectorBytes);
@@ -20,10 +20,10 @@ internal sealed class SectorChecksums(int segmentBits, int sectorBytes)
             Volatile.Write(ref checksums[(offset + at) / sectorBytes], ChecksumOf(bytes[at..], sectorBytes));
     }
 
-    /// <summary>Forgets a file.</summary>
+    /// <summary>Removes the checksums of a file.</summary>
     internal void Forget(int segment) => _checksums.TryRemove(segment, out _);
 
-    /// <summary>Forgets whole sectors of a file.</summary>
+    /// <summary>Removes the checksums of a range of complete sectors.</summary>
     internal void Forget(int segment, long offset, long length)
     {
         if (!_checksums.TryGetValue(segment, out uint[]? checksums))
@@ -32,8 +32,8 @@ internal sealed class SectorChecksums(int segmentBits, int sectorBytes)
             Volatile.Write(ref checksums[sector], 0);
     }
 
-    /// <summary>Clears every sector of a buffer that nobody wrote, or that is not what was written.</summary>
-    /// <returns>Offset in the file of the first one that is not what was written; -1 when there is none.</returns>
+    /// <summary>Zeroes each sector in a buffer that was never written or fails its checksum.</summary>
+    /// <returns>The file offset of the first sector that fails its checksum, or -1.</returns>
     internal long Censor(int segment, long offset, Span<byte> bytes)
     {
         if (!_checksums.TryGetValue(segment, out uint[]? checksums))
@@ -56,6 +56,6 @@ internal sealed class SectorChecksums(int segmentBits, int sectorBytes)
         return first;
     }
 
-    // 0 says "never written".
+    // 0 is reserved for sectors that were never written.
     private static uint ChecksumOf(ReadOnlySpan<byte> bytes, int count) => Math.Max(1, Crc32C.Compute(bytes[..Math.Min(count, bytes.Length)]));
 }

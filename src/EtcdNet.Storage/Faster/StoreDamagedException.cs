@@ -1,12 +1,14 @@
 namespace EtcdNet.Storage.Faster;
 
-/// <summary>The files of the revision store are not what a checkpoint left. The checkpoint cannot be used; an older one may.</summary>
+/// <summary>
+/// Thrown when the files of the revision store are corrupt. The checkpoint is unusable, but an older one may be intact.
+/// </summary>
 public sealed class StoreDamagedException(string file, long offset, string found)
     : Exception($"store file {file} is damaged at offset {offset}: {found}")
 {
-    /// <summary>The file.</summary>
+    /// <summary>The path of the corrupt file.</summary>
     public string File { get; } = file;
 
-    /// <summary>Where in it, in bytes.</summary>
+    /// <summary>The byte offset of the corruption.</summary>
     public long Offset { get; } = offset;
 }

@@ -6,9 +6,9 @@ using FASTER.core;
 namespace EtcdNet.Storage.Faster;
 
 /// <summary>
-/// The store's files below FASTER: every read and write is done before the call returns, a failed write throws and stops the
-/// disk, a new file's name is made durable by <see cref="Sync"/>, and files are removed only when we say so
-/// (<see cref="RemoveBelow"/>), because an older checkpoint may need what FASTER has done with.
+/// The FASTER device for the store's files. Reads and writes are synchronous, and a failed write throws and disables
+/// the disk. A new file's directory entry becomes durable in <see cref="Sync"/>. Only <see cref="RemoveBelow"/> deletes
+/// files, because an older checkpoint may need data that FASTER no longer uses.
 /// </summary>
 internal sealed class StoreDevice : StorageDeviceBase
 {
@@ -25,7 +25,7 @@ internal sealed class StoreDevice : StorageDeviceBase
     private readonly WriteOutQueue _writeOut;
     private DiskFailedException? _failure;
 
-    // FASTER cannot be told of a read that failed; whoever made it call here asks afterwards. All its reads end in the call.
+    // FASTER cannot be notified of a failed read, so its caller checks this afterwards. All reads are synchronous.
     [ThreadStatic]
     private static StoreDamagedException? t_readFailure;
     private readonly Func<bool> _isUrgent;
@@ -47,22 +47,24 @@ internal sealed class StoreDevice : StorageDeviceBase
                 _files[segment] = disk.Open(Path.Combine(directory, name), DiskOpenMode.ReadWrite);
         }
 
-        // Left by a process that was killed, names may be visible and yet not on the disk.
+        // A killed process may have left directory entries that are visible but not durable.
         _namesDirty = !_files.IsEmpty;
     }
 
     internal int SegmentBits { get; }
 
     /// <summary>
-    /// Asks FASTER up to where its records do not change any more. It writes whole sectors, so the end of a write may hold
-    /// room for records that are not there yet; only what is below this address counts as written.
+    /// Returns the address below which FASTER's records are immutable. FASTER writes complete sectors, so a write may
+    /// end with space for future records. Only data below this address counts as written.
     /// </summary>
     internal Func<long> FinalUntil { get; set; } = static () => 0;
 
-    /// <summary>Told once, on whatever thread it happens, that a write failed: the writer may be waiting for it in vain.</summary>
+    /// <summary>
+    /// Called once, on the failing thread, when a write fails. The writer may be blocked on that write.
+    /// </summary>
     internal Action<DiskFailedException>? Failed { get; set; }
 
-    /// <summary>Somebody waits for what is synced or removed: do it without pauses for others.</summary>
+    /// <summary>Whether a caller is waiting for a sync or removal, which disables throttling.</summary>
     internal bool IsUrgent
     {
         get => Volatile.Read(ref _isUrgentNow);
@@ -72,19 +74,19 @@ internal sealed class StoreDevice : StorageDeviceBase
     /// <summary>Everything below this address was handed to the disk in its final form.</summary>
     internal long WrittenUntil => _written.Until;
 
-    /// <summary>Bytes of all files.</summary>
+    /// <summary>The total size of all files.</summary>
     internal long FileBytes => _files.Values.Sum(file => file.Length);
 
     internal static string SegmentName(int segment) => string.Create(CultureInfo.InvariantCulture, $"log.{segment:x8}");
 
-    /// <summary>Told where writing goes on after a recovery.</summary>
+    /// <summary>Sets the address at which writing resumes after recovery.</summary>
     internal void StartAt(long address) => _written.StartAt(address);
 
     public override unsafe void WriteAsync(
         IntPtr sourceAddress, int segmentId, ulong destinationAddress, uint numBytesToWrite, DeviceIOCompletionCallback callback, object context)
     {
         long start = ((long)segmentId << SegmentBits) + (long)destinationAddress;
-        long final = Math.Min(start + numBytesToWrite, FinalUntil()); // asked before the bytes are taken
+        long final = Math.Min(start + numBytesToWrite, FinalUntil()); // must be read before the bytes are
         var bytes = new ReadOnlySpan<byte>((void*)sourceAddress, (int)numBytesToWrite);
         try
         {
@@ -115,8 +117,8 @@ internal sealed class StoreDevice : StorageDeviceBase
     }
 
     /// <summary>
-    /// What went wrong first with reads of this thread since the last call; null when nothing did. In the place of what
-    /// could not be read FASTER saw zeros.
+    /// Returns and clears the calling thread's first read failure since the last call, or returns null. FASTER received
+    /// zeros instead of the unreadable data.
     /// </summary>
     internal static StoreDamagedException? TakeReadFailure()
     {
@@ -125,20 +127,20 @@ internal sealed class StoreDevice : StorageDeviceBase
         return failure;
     }
 
-    /// <summary>Keeps a failure of this thread for <see cref="TakeReadFailure"/>.</summary>
+    /// <summary>Records a read failure of the calling thread for <see cref="TakeReadFailure"/>.</summary>
     internal static void NoteReadFailure(StoreDamagedException failure) => t_readFailure ??= failure;
 
-    /// <summary>Takes what a start has verified as what is written.</summary>
-    /// <param name="address">Start of a sector.</param>
-    /// <param name="bytes">Whole sectors.</param>
+    /// <summary>Records the checksums of sectors that were verified at startup.</summary>
+    /// <param name="address">A sector-aligned address.</param>
+    /// <param name="bytes">Complete sectors.</param>
     internal void Learn(long address, ReadOnlySpan<byte> bytes) =>
         _checksums.Note((int)(address >> SegmentBits), address & ((1L << SegmentBits) - 1), bytes);
 
-    /// <summary>An exception that names the file of an address.</summary>
+    /// <summary>Creates a corruption error with the file and offset of an address.</summary>
     internal StoreDamagedException Damaged(long address, string found) =>
         new(PathOf((int)(address >> SegmentBits)), address & ((1L << SegmentBits) - 1), found);
 
-    /// <summary>A write failed on whatever thread FASTER did it: nobody may wait for that page.</summary>
+    /// <summary>Throws if a write has failed on any thread, so that the caller does not wait for that page.</summary>
     internal void ThrowIfFailed()
     {
         if (Volatile.Read(ref _failure) is { } failure)
@@ -146,7 +148,8 @@ internal sealed class StoreDevice : StorageDeviceBase
     }
 
     /// <summary>
-    /// At a start: what was written behind the end of the checkpoint is no part of it, and its sync may have failed. Call before anything is read.
+    /// Evicts data after the checkpoint's tail from the page cache, because its sync may have failed. Call it at
+    /// startup, before any read.
     /// </summary>
     internal void DropCacheBehind(long address)
     {
@@ -154,7 +157,7 @@ internal sealed class StoreDevice : StorageDeviceBase
             file.DropCache(Math.Clamp(address - ((long)segment << SegmentBits), 0, 1L << SegmentBits));
     }
 
-    /// <summary>Makes everything that was written, and the names of the files, durable.</summary>
+    /// <summary>Makes all written data and the files' directory entries durable.</summary>
     internal void Sync()
     {
         KeyValuePair<int, (long From, long To)>[] dirty;
@@ -180,10 +183,11 @@ internal sealed class StoreDevice : StorageDeviceBase
     }
 
     /// <summary>
-    /// Gives back what lies below an address: whole files, and the beginning of the next one, since files of a store that was made on a
-    /// larger disk may be larger than what is free. Checkpointer's thread.
+    /// Frees the space below an address. It deletes complete files and punches a hole at the start of the next one,
+    /// because a store that was created on a larger disk may have files larger than the free space. Checkpointer thread
+    /// only.
     /// </summary>
-    /// <param name="address">Start of the oldest page that is needed: a start reads whole pages.</param>
+    /// <param name="address">The start of the oldest needed page. Recovery reads complete pages.</param>
     internal void RemoveBelow(long address)
     {
         int first = (int)(address >> SegmentBits);
@@ -194,7 +198,7 @@ internal sealed class StoreDevice : StorageDeviceBase
         {
             if (segment >= first)
                 continue;
-            // First of all: a late reader that does not find the file any more must not compare nothing with its checksums.
+            // Drop the checksums first, so that a late reader does not report the missing file as corrupt.
             _checksums.Forget(segment);
             if (!_files.TryRemove(segment, out _))
                 continue;
@@ -208,8 +212,8 @@ internal sealed class StoreDevice : StorageDeviceBase
         PunchHole(first, address);
     }
 
-    /// <summary>Reads by address, for those who test the bytes themselves.</summary>
-    /// <exception cref="StoreDamagedException">The disk cannot read it.</exception>
+    /// <summary>Reads from an address without verification. The caller must verify the bytes.</summary>
+    /// <exception cref="StoreDamagedException">The read failed.</exception>
     internal int ReadAt(long address, Span<byte> target)
     {
         try
@@ -222,8 +226,8 @@ internal sealed class StoreDevice : StorageDeviceBase
         }
     }
 
-    /// <summary>Reads whole sectors of one file, all of which must be what was written there.</summary>
-    /// <exception cref="StoreDamagedException">They are not, or cannot be read.</exception>
+    /// <summary>Reads complete sectors from one file and verifies their checksums.</summary>
+    /// <exception cref="StoreDamagedException">A sector is corrupt or unreadable.</exception>
     internal void ReadProven(long address, Span<byte> target)
     {
         TakeReadFailure();
@@ -232,7 +236,7 @@ internal sealed class StoreDevice : StorageDeviceBase
             throw failure;
     }
 
-    // Files are removed by us alone: what FASTER thinks is over may still be needed by a checkpoint.
+    // Ignores FASTER's removals, because a checkpoint may still need the segment.
     public override void RemoveSegmentAsync(int segment, AsyncCallback callback, IAsyncResult result) => callback(result);
 
     public override void Dispose()
@@ -266,11 +270,11 @@ internal sealed class StoreDevice : StorageDeviceBase
         if (start >= end || !_files.TryGetValue(segment, out IDiskFile? file))
             return;
         long offset = start - ((long)segment << SegmentBits);
-        // First of all, as for whole files.
+        // Drop the checksums first, as RemoveBelow does for files.
         _checksums.Forget(segment, offset, end - start);
         if (!file.TryPunchHoleInSteps(offset, end - start, _isUrgent))
             return;
-        // File systems with a journal give blocks to others only when it is written.
+        // Journaling file systems reuse freed blocks only after the journal is committed.
         file.Sync();
         _holeEnd = end;
     }
@@ -284,14 +288,14 @@ internal sealed class StoreDevice : StorageDeviceBase
 
     private string PathOf(int segment) => Path.Combine(_directory, SegmentName(segment));
 
-    // FASTER guesses lengths and reads beyond the end; and a reader may come late for a file that was collected. It sees
-    // zeros then, finds no record, and looks again.
+    // FASTER guesses lengths and reads past the end, and a late reader may access a collected file. Such a reader gets
+    // zeros, finds no record and retries.
     private void ReadProven(int segment, long offset, Span<byte> target)
     {
         long wrong = TryRead(segment, offset, target);
         if (wrong < 0)
             return;
-        // The read may have reached into a page that was just being written.
+        // The read may have overlapped a concurrent write.
         lock (_writing)
             wrong = TryRead(segment, offset, target);
         if (wrong >= 0)

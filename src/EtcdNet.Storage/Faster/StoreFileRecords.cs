@@ -7,12 +7,12 @@ using RecordInfo = EtcdNet.StateMachine.RecordInfo;
 namespace EtcdNet.Storage.Faster;
 
 /// <summary>
-/// The records of a checkpoint straight from the files, without FASTER: several times cheaper than its scan, and while the
-/// hash index is made on another processor. Each record is tested again on the way.
+/// Scans and verifies the records of a checkpoint directly from the files. This is several times cheaper than FASTER's
+/// scan, and can run while another thread builds the hash index.
 /// </summary>
 internal sealed class StoreFileRecords(StoreDevice device, Checkpoint checkpoint, FasterBackend backend) : IRecordSource
 {
-    /// <summary>Gets a part of a record.</summary>
+    /// <summary>Receives one part of a record.</summary>
     internal delegate void PartVisitor(in RawRecords record);
 
     /// <inheritdoc/>
@@ -22,8 +22,8 @@ internal sealed class StoreFileRecords(StoreDevice device, Checkpoint checkpoint
         Walk(device, checkpoint, (in record) => Visit(record, assembled, visitor));
     }
 
-    /// <summary>Visits all parts in the order of the log.</summary>
-    /// <exception cref="StoreDamagedException">One is not what was written.</exception>
+    /// <summary>Visits all record parts in address order.</summary>
+    /// <exception cref="StoreDamagedException">A part is corrupt.</exception>
     internal static void Walk(StoreDevice device, Checkpoint checkpoint, PartVisitor visitor)
     {
         byte[] page = ArrayPool<byte>.Shared.Rent(1 << checkpoint.PageBits);
@@ -46,7 +46,7 @@ internal sealed class StoreFileRecords(StoreDevice device, Checkpoint checkpoint
     private void Visit(in RawRecords record, ArrayBufferWriter<byte> assembled, RecordVisitor visitor)
     {
         if (record.Key.Part != 0)
-            return; // comes with its first part
+            return; // visited together with part 0
         ReadOnlySpan<byte> stored = record.Stored;
         if (RecordCodec.Parts(stored) == 1)
         {
@@ -54,7 +54,7 @@ internal sealed class StoreFileRecords(StoreDevice device, Checkpoint checkpoint
             return;
         }
 
-        // One of which parts are missing died while collection was between them; if it should be alive, the count tells.
+        // A record with missing parts died during collection. If it should be live, the record count will not match.
         assembled.ResetWrittenCount();
         if (backend.TryReadWhole(record.Key.Revision, assembled, out RecordInfo info))
             visitor(record.Key.Revision, info, assembled.WrittenSpan);

@@ -5,25 +5,25 @@ using FASTER.core;
 
 namespace EtcdNet.Storage.Faster;
 
-/// <summary>What FASTER calls back. Records are written once, so there is nothing to update in place.</summary>
+/// <summary>The callbacks for a FASTER session. Records are immutable, so nothing is updated in place.</summary>
 internal sealed class StoreFunctions : FunctionsBase<RevisionKey, SpanByte, Empty, Empty, Empty>
 {
     /// <summary>
-    /// While it is not 0: the header of the part that is written, which stands in the place of the source's first 8 bytes. Those are not read:
-    /// the bytes of a part go into the log from where they are, and no room for a header is before them.
+    /// If nonzero, the header to write instead of the source's first 8 bytes, which are then never read. This lets a
+    /// payload be copied straight from a buffer that has no space for a header before it.
     /// </summary>
     internal ulong HeaderOfPart { get; set; }
 
-    /// <summary>What the record that is written <see cref="RecordLinks">links to</see>.</summary>
+    /// <summary>The address that the next record <see cref="RecordLinks">links to</see>.</summary>
     internal long Link { get; set; }
 
-    /// <summary>Where the last record was written.</summary>
+    /// <summary>The address of the last written record.</summary>
     internal long WrittenAt { get; private set; }
 
     public override bool SingleWriter(
         ref RevisionKey key, ref Empty input, ref SpanByte src, ref SpanByte dst, ref Empty output, ref UpsertInfo upsertInfo, WriteReason reason)
     {
-        // The value is in the log, behind the record's word and key.
+        // dst points into the hybrid log, directly after the record's info word and key.
         Unsafe.As<SpanByte, RecordInfo>(ref Unsafe.SubtractByteOffset(ref dst, RawRecords.LengthOffset)).PreviousAddress = Link;
         WrittenAt = upsertInfo.Address;
         if (HeaderOfPart == 0)
@@ -40,11 +40,12 @@ internal sealed class StoreFunctions : FunctionsBase<RevisionKey, SpanByte, Empt
         return true;
     }
 
-    // Without touching what stands before them.
+    // Returns the payload without touching the memory before it.
     private static unsafe ReadOnlySpan<byte> SourceBytes(in SpanByte source) =>
         new(source.ToPointer() + RecordCodec.HeaderBytes, source.Length - RecordCodec.HeaderBytes);
 
-    // Only a copy of a record that is still in memory may come here; a new place keeps readers of the old one safe.
+    // Called only when a record that is still in memory is copied. Declining forces an append, which protects readers
+    // of the old copy.
     public override bool ConcurrentWriter(
         ref RevisionKey key, ref Empty input, ref SpanByte src, ref SpanByte dst, ref Empty output, ref UpsertInfo upsertInfo) => false;
 }

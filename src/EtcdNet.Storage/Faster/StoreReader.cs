@@ -5,7 +5,7 @@ using FASTER.core;
 
 namespace EtcdNet.Storage.Faster;
 
-/// <summary>A FASTER session with its buffer; one thread at a time.</summary>
+/// <summary>A FASTER session with its read buffer. Not thread-safe.</summary>
 internal sealed class StoreReader : IDisposable
 {
     private readonly LogAccessor<RevisionKey, SpanByte> _log;
@@ -16,7 +16,6 @@ internal sealed class StoreReader : IDisposable
     private RecordFileReader? _files;
     private bool _isInEpoch;
 
-    /// <summary>Begins a session.</summary>
     internal StoreReader(FasterKV<RevisionKey, SpanByte> store, int pageBits, RecordIndex index, StoreDevice device)
     {
         (_log, _index, _device) = (store.Log, index, device);
@@ -28,7 +27,7 @@ internal sealed class StoreReader : IDisposable
 
     internal ReadSink Sink => _sink;
 
-    /// <summary>What FASTER calls for this session.</summary>
+    /// <summary>The FASTER callbacks of this session.</summary>
     internal StoreFunctions Functions { get; } = new();
 
     /// <summary>Reads one part into <see cref="Sink"/>.</summary>
@@ -44,14 +43,16 @@ internal sealed class StoreReader : IDisposable
         }
     }
 
-    /// <summary>Reads records of one part each, for as long as they are there, valid and taken.</summary>
-    /// <returns>How many were taken.</returns>
+    /// <summary>
+    /// Passes single-part records to a visitor. Stops at the first record that is missing, invalid or declined.
+    /// </summary>
+    /// <returns>The number of records that the visitor accepted.</returns>
     internal int ReadMany(ReadOnlySpan<Revision> revisions, IRecordTaker taker)
     {
         _sink.Taker = taker;
         try
         {
-            // One entry into FASTER's epoch for all of them: it costs as much as a read.
+            // All reads share one entry into FASTER's epoch, because entering costs as much as a read.
             for (int taken = 0; taken < revisions.Length; taken++)
             {
                 var key = new RevisionKey(revisions[taken], 0);
@@ -86,7 +87,7 @@ internal sealed class StoreReader : IDisposable
             return false;
         if (!_isInEpoch && place.Address >= _log.HeadAddress)
             EnterEpoch();
-        // A page that is above the head now stays until this thread leaves the epoch.
+        // A page that is above the head address now stays in memory until this thread leaves the epoch.
         long head = _log.HeadAddress;
         if (!_isInEpoch || place.Address < head)
         {
@@ -100,7 +101,8 @@ internal sealed class StoreReader : IDisposable
         return _sink.Found;
     }
 
-    // FASTER announces both with plain stores, hence the barriers. Both may write pages that have waited; when that fails the thread is left inside.
+    // FASTER enters and leaves the epoch with plain stores, hence the barriers. Both calls may flush pending pages. If
+    // that flush fails, the thread remains inside the epoch.
     private void EnterEpoch()
     {
         _isInEpoch = true;
@@ -120,7 +122,7 @@ internal sealed class StoreReader : IDisposable
             }
             catch (DiskFailedException)
             {
-                // The device has told the member, and what was read is right.
+                // The device has already reported the failure, and the data that was read is valid.
                 _isInEpoch = true;
             }
         }

@@ -3,16 +3,15 @@ using EtcdNet.StateMachine;
 namespace EtcdNet.Storage.Faster;
 
 /// <summary>
-/// Reads the raw log piece by piece, without FASTER: tests every record (<see cref="RawRecords"/>) and takes a checksum of every page, so
-/// that FASTER's own words, which carry no checksum, are covered too. The checksums go into the manifest; a recovery makes them
-/// again from the files.
+/// Reads the hybrid log in chunks, without FASTER. It validates every record (see <see cref="RawRecords"/>) and
+/// computes a checksum per page, which also covers FASTER's unchecksummed fields. The manifest stores these checksums,
+/// and recovery recomputes them from the files.
 /// </summary>
 internal sealed class StoreVerifier
 {
     private const int FirstAddress = 64;
 
-    // Kept from one checkpoint to the next, and small: an array of 4 MiB for each of them would soon make the garbage collector go
-    // through the whole heap.
+    // The buffer is small and reused. Allocating 4 MiB per checkpoint would soon trigger a full GC.
     private const int PieceBytes = 64 << 10;
 
     private readonly StoreDevice _device;
@@ -22,7 +21,7 @@ internal sealed class StoreVerifier
     private long _firstPage;
     private long _until;
 
-    /// <summary>Starts before the page of an address, with no checksum taken.</summary>
+    /// <summary>Creates a verifier that starts at the page containing an address.</summary>
     internal StoreVerifier(StoreDevice device, int pageBits, long begin)
     {
         (_device, _pageBits) = (device, pageBits);
@@ -31,13 +30,13 @@ internal sealed class StoreVerifier
     }
 
     /// <summary>
-    /// Reads on up to the tail of a checkpoint and forgets the checksums of pages before the one of <paramref name="begin"/>.
+    /// Verifies up to a checkpoint's tail, and drops the checksums of the pages before <paramref name="begin"/>.
     /// </summary>
-    /// <param name="begin">Begin of the store.</param>
-    /// <param name="tail">Where to stop.</param>
-    /// <param name="learn">At a start: what is found right is what the device has to read from now on.</param>
-    /// <returns>One checksum a page.</returns>
-    /// <exception cref="StoreDamagedException">A record is not right or a file ends too early.</exception>
+    /// <param name="begin">The store's begin address.</param>
+    /// <param name="tail">The address at which to stop.</param>
+    /// <param name="learn">True at startup, to register the sectors' checksums with the device.</param>
+    /// <returns>One checksum per page.</returns>
+    /// <exception cref="StoreDamagedException">A record is corrupt or a file ends too early.</exception>
     internal uint[] Extend(long begin, long tail, bool learn = false)
     {
         while (_until < tail)
@@ -60,13 +59,15 @@ internal sealed class StoreVerifier
     {
         long end = Math.Min(tail, ((_until >> _pageBits) + 1) << _pageBits);
         long next = ReadPiece(end, learn);
-        // A record may be longer than the piece.
+        // A record may be longer than the buffer.
         if (next == _until)
             _piece = new byte[2 * _piece.Length];
         _until = next;
     }
 
-    /// <summary>Tests whole records from where it is, none of them behind an end; gives where the next one begins.</summary>
+    /// <summary>
+    /// Verifies the next complete records before an end address, and returns the address that follows them.
+    /// </summary>
     private long ReadPiece(long end, bool learn)
     {
         long pieceEnd = Math.Min(end, (_until & -StoreDevice.Sector) + _piece.Length);
@@ -74,14 +75,14 @@ internal sealed class StoreVerifier
         var records = new RawRecords(_device, bytes, _until) { IsPiece = pieceEnd < end };
         while (records.MoveNext())
         {
-            // Each step tests a record.
+            // MoveNext validates each record.
         }
 
         Add((int)((_until >> _pageBits) - _firstPage), bytes[..(int)(records.NextAddress - _until)]);
         return records.NextAddress;
     }
 
-    // Whole sectors are read, since that is what the device compares later.
+    // Reads complete sectors, because the device keeps its checksums per sector.
     private Span<byte> ReadPart(long from, long end, bool learn)
     {
         long first = from & -StoreDevice.Sector;

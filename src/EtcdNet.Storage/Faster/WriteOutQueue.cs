@@ -3,20 +3,20 @@ using EtcdNet.Storage.Disk;
 namespace EtcdNet.Storage.Faster;
 
 /// <summary>
-/// Writes out what the store's files were given, a little at a time in the background. Left to the kernel it would go all at once, some
-/// seconds later, and the sync of the log, which is mostly on the same disk, would have to wait for 64 MiB and more. It has a thread of its own: one of the
-/// pool would be missing to peers and clients while the disk stands still.
+/// Writes back the store's dirty pages gradually in the background. The kernel would write them all at once some
+/// seconds later, and WAL syncs on the same disk would wait for 64 MiB or more. The queue has its own thread, so that a
+/// stalled disk does not block a pool thread that peers and clients need.
 /// </summary>
-/// <param name="failed">Told when the disk failed.</param>
+/// <param name="failed">Called when the disk fails.</param>
 internal sealed class WriteOutQueue(Action<DiskFailedException> failed) : IDisposable
 {
     private const long StepBytes = 256 << 10;
 
-    // Larger steps when much waits: what stays behind the kernel would write all at once after all.
+    // Steps grow with the backlog. Otherwise the kernel would still write the remainder all at once.
     private const int StepsMax = 16;
     private static readonly TimeSpan s_pause = TimeSpan.FromMilliseconds(1);
 
-    // The thread stays for the next range, which costs less than another one.
+    // How long an idle thread waits for more work. Waiting is cheaper than starting a new thread.
     private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(1);
 
     private readonly Dictionary<IDiskFile, (long From, long To)> _waiting = [];
@@ -25,7 +25,7 @@ internal sealed class WriteOutQueue(Action<DiskFailedException> failed) : IDispo
     private bool _isRunning;
     private bool _isClosed;
 
-    /// <summary>Takes a range that was written. Any thread.</summary>
+    /// <summary>Queues a dirty range for writeback. Any thread.</summary>
     internal void Add(IDiskFile file, long offset, long length)
     {
         lock (_waiting)
@@ -41,8 +41,8 @@ internal sealed class WriteOutQueue(Action<DiskFailedException> failed) : IDispo
     }
 
     /// <summary>
-    /// Returns when a failure that the kernel has reported here was told. It reports each one once for an open file: a sync that was under way at the
-    /// same time may have returned without it, and proves something only after this.
+    /// Waits until the current writeback step has reported any failure. The kernel reports each error only once per
+    /// open file, so a concurrent sync can miss it. A successful sync counts only after this call.
     /// </summary>
     internal void WaitForReport()
     {
@@ -50,7 +50,9 @@ internal sealed class WriteOutQueue(Action<DiskFailedException> failed) : IDispo
         _step.Exit();
     }
 
-    /// <summary>Leaves the rest to the kernel; nothing is under way when it returns.</summary>
+    /// <summary>
+    /// Stops the thread and leaves the remaining ranges to the kernel. No writeback is in progress when it returns.
+    /// </summary>
     public void Dispose()
     {
         lock (_waiting)
@@ -79,7 +81,7 @@ internal sealed class WriteOutQueue(Action<DiskFailedException> failed) : IDispo
         }
         catch (ObjectDisposedException)
         {
-            // The file was removed since.
+            // The file was deleted in the meantime.
         }
         catch (DiskFailedException failure)
         {

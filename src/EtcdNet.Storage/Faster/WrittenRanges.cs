@@ -1,6 +1,8 @@
 namespace EtcdNet.Storage.Faster;
 
-/// <summary>Up to where a log was written without a gap, when pages may be written by several threads in any order.</summary>
+/// <summary>
+/// Tracks the end of the contiguously written prefix of a log whose pages are written by several threads in any order.
+/// </summary>
 internal sealed class WrittenRanges
 {
     private readonly Lock _lock = new();

@@ -5,7 +5,9 @@ using EtcdNet.StateMachine.Mvcc;
 
 namespace EtcdNet.Storage.Records;
 
-/// <summary>The backend without a disk, for tests and the simulator. Same checksums and sizes as <c>FasterBackend</c>.</summary>
+/// <summary>
+/// An in-memory backend for tests and the simulator. It reports the same checksums and sizes as <c>FasterBackend</c>.
+/// </summary>
 public sealed class MemoryBackend : IBackend, IRecordSource
 {
     private readonly ConcurrentDictionary<Revision, (byte[] Bytes, bool Tombstone, uint Crc)> _records = new();

@@ -6,16 +6,16 @@ using EtcdNet.StateMachine.Mvcc;
 namespace EtcdNet.Storage.Records;
 
 /// <summary>
-/// How a revision's bytes are stored. A record is one part, or several when it is larger than <see cref="PartBytesMax"/>:
-/// a value must fit in a page of the store. Each part is
+/// Encodes the stored form of a revision. A value must fit in a store page, so a record larger than <see
+/// cref="PartBytesMax"/> is split into several parts. Each part has this layout (offset, field, size):
 /// <code>
 /// 0  CRC-32C of revision, part number, flags and bytes   4
 /// 4  flags: bit 0 tombstone, bit 1 kept once more,
 ///    bits 8–31 number of parts                           4
 /// 8  bytes
 /// </code>
-/// The revision is under the checksum, so a record can never be taken for another one. The record's own CRC is that of its
-/// only part, or the CRC of its parts' CRCs.
+/// The checksum covers the revision, so one record cannot be mistaken for another. A record's CRC is the CRC of its
+/// only part, or the combined CRCs of its parts.
 /// </summary>
 internal static class RecordCodec
 {
@@ -29,7 +29,7 @@ internal static class RecordCodec
     internal static ReadOnlySpan<byte> Part(ReadOnlySpan<byte> bytes, int part) =>
         bytes.Slice(part * PartBytesMax, Math.Min(PartBytesMax, bytes.Length - part * PartBytesMax));
 
-    /// <summary>Writes header and bytes of one part.</summary>
+    /// <summary>Writes the header and payload of one part.</summary>
     /// <returns>The part's CRC.</returns>
     internal static uint Encode(Span<byte> target, Revision revision, int part, int parts, bool tombstone, ReadOnlySpan<byte> bytes)
     {
@@ -37,7 +37,7 @@ internal static class RecordCodec
         return EncodeHeader(target, revision, part, parts, tombstone, bytes);
     }
 
-    /// <summary>Writes the header alone; the bytes have to follow it.</summary>
+    /// <summary>Writes only the header of a part. The caller must place the payload after it.</summary>
     /// <returns>The part's CRC.</returns>
     internal static uint EncodeHeader(Span<byte> target, Revision revision, int part, int parts, bool tombstone, ReadOnlySpan<byte> bytes)
     {
@@ -56,10 +56,10 @@ internal static class RecordCodec
 
     internal static bool Tombstone(ReadOnlySpan<byte> stored) => (Flags(stored) & TombstoneFlag) != 0;
 
-    /// <summary>True for a dead tombstone that <see cref="KeepOnceMore"/> was used on.</summary>
+    /// <summary>Returns whether <see cref="KeepOnceMore"/> has marked this dead tombstone.</summary>
     internal static bool IsKeptOnceMore(ReadOnlySpan<byte> stored) => (Flags(stored) & KeptOnceMoreFlag) != 0;
 
-    /// <summary>Marks the copy of a dead tombstone, so that the next collection that meets it may leave it behind.</summary>
+    /// <summary>Marks the copy of a dead tombstone, so that the next collection may drop it.</summary>
     internal static void KeepOnceMore(Span<byte> stored, Revision revision, int part)
     {
         uint flags = Flags(stored) | KeptOnceMoreFlag;
@@ -69,7 +69,7 @@ internal static class RecordCodec
 
     internal static int Parts(ReadOnlySpan<byte> stored) => (int)(Flags(stored) >> 8);
 
-    /// <summary>Folds the next part's CRC into a record's.</summary>
+    /// <summary>Folds the CRC of the next part into the record's CRC.</summary>
     internal static uint Combine(uint recordCrc, int part, uint partCrc)
     {
         if (part == 0)

@@ -1,6 +1,9 @@
 namespace EtcdNet.Storage.Records;
 
-/// <summary>What a record takes in the store: per part 8 bytes of record header, 16 of key, 4 of length and 8 of ours, in steps of 8.</summary>
+/// <summary>
+/// Computes the size of a record in the store. Each part has FASTER's 8-byte header, a 16-byte key, a 4-byte length and
+/// an 8-byte part header, and is padded to a multiple of 8.
+/// </summary>
 internal static class RecordSize
 {
     internal const int OverheadBytes = 8 + 16 + 4 + RecordCodec.HeaderBytes;

@@ -3,9 +3,8 @@ using EtcdNet.Raft;
 namespace EtcdNet.Storage.WriteAhead;
 
 /// <summary>
-/// The stable part of the Raft log in memory: what the write-ahead log holds behind a compaction point, for Raft to send
-/// to followers and to apply. Appended to by the log writer after its sync, read by the thread of the Raft core; each call
-/// holds a lock for a few memory moves and never across IO.
+/// The in-memory copy of the stable Raft log after the compaction point. Raft reads it to replicate and apply entries.
+/// The WAL writer appends after each sync. Every call takes a lock briefly, and never holds it during I/O.
 /// </summary>
 public sealed class EntryLog : IRaftStorage
 {
@@ -19,11 +18,13 @@ public sealed class EntryLog : IRaftStorage
     private EntryId _compacted;
     private Func<Snapshot> _snapshot = () => Raft.Snapshot.Empty;
 
-    /// <summary>Starts with what was recovered.</summary>
-    /// <param name="hardState">From the write-ahead log.</param>
-    /// <param name="confState">Configuration at <paramref name="snapshot"/>.</param>
-    /// <param name="compacted">Entry before the first one of <paramref name="entries"/>; (0, 0) for a log from its beginning.</param>
-    /// <param name="entries">Entries from <paramref name="compacted"/> + 1 on, without a gap.</param>
+    /// <summary>Creates the log from recovered data.</summary>
+    /// <param name="hardState">The hard state from the WAL.</param>
+    /// <param name="confState">The configuration at the recovered checkpoint.</param>
+    /// <param name="compacted">
+    /// The entry before the first of <paramref name="entries"/>, or (0, 0) for a complete log.
+    /// </param>
+    /// <param name="entries">Consecutive entries that start at <paramref name="compacted"/> + 1.</param>
     public EntryLog(HardState hardState, ConfState confState, EntryId compacted, IReadOnlyList<Entry> entries)
     {
         (_initialHardState, _initialConfState, _compacted) = (hardState, confState, compacted);
@@ -51,7 +52,7 @@ public sealed class EntryLog : IRaftStorage
         }
     }
 
-    /// <summary>Bytes of data of the entries held.</summary>
+    /// <summary>The total data size of the entries in memory.</summary>
     public long Bytes
     {
         get
@@ -61,7 +62,10 @@ public sealed class EntryLog : IRaftStorage
         }
     }
 
-    /// <summary>Bytes of data of the entries behind one; for members whose applier is behind, not for each write.</summary>
+    /// <summary>
+    /// Returns the data size of the entries after an index. It takes linear time, so use it when the applier lags, not
+    /// for every write.
+    /// </summary>
     public long BytesBehind(ulong index)
     {
         lock (_lock)
@@ -80,7 +84,7 @@ public sealed class EntryLog : IRaftStorage
     public (HardState HardState, ConfState ConfState) InitialState() => (_initialHardState, _initialConfState);
 
     /// <summary>
-    /// Adds entries that are on the disk. The first may have an index that exists: that entry and all behind it are replaced.
+    /// Appends durable entries. If the first index already exists, that entry and all later ones are replaced.
     /// </summary>
     public void Append(IReadOnlyList<Entry> entries)
     {
@@ -104,11 +108,11 @@ public sealed class EntryLog : IRaftStorage
     }
 
     /// <summary>
-    /// Drops the oldest entries, none behind <paramref name="upTo"/>, until at most so many entries and bytes are left.
+    /// Drops the oldest entries until both limits are met, but never an entry after <paramref name="upTo"/>.
     /// </summary>
-    /// <param name="upTo">Last entry that may go: nobody here will ask for it again.</param>
-    /// <param name="entriesMax">Number to keep at most.</param>
-    /// <param name="bytesMax">Bytes to keep at most.</param>
+    /// <param name="upTo">The last entry that the local member no longer needs.</param>
+    /// <param name="entriesMax">The maximum number of entries to keep.</param>
+    /// <param name="bytesMax">The maximum data size to keep.</param>
     public void Trim(ulong upTo, ulong entriesMax, long bytesMax)
     {
         lock (_lock)
@@ -123,7 +127,7 @@ public sealed class EntryLog : IRaftStorage
         }
     }
 
-    /// <summary>Starts anew behind a snapshot; every entry is dropped.</summary>
+    /// <summary>Drops all entries and restarts the log after a snapshot.</summary>
     public void Reset(EntryId snapshot)
     {
         lock (_lock)
@@ -135,8 +139,8 @@ public sealed class EntryLog : IRaftStorage
     }
 
     /// <summary>
-    /// Who answers <see cref="Snapshot"/>. Called on the thread of the Raft core; it must not do IO and may throw
-    /// <see cref="SnapshotTemporarilyUnavailableException"/>.
+    /// Sets the callback that implements <see cref="Snapshot"/>. It runs on the Raft thread, must not do I/O, and may
+    /// throw <see cref="SnapshotTemporarilyUnavailableException"/>.
     /// </summary>
     public void SetSnapshotSource(Func<Snapshot> source) => Volatile.Write(ref _snapshot, source);
 
@@ -208,7 +212,7 @@ public sealed class EntryLog : IRaftStorage
     {
         if (_head + _count + more <= _entries.Length)
             return;
-        // Half empty in front: move. Otherwise grow.
+        // Move the entries to the front if they fit in half of the array. Otherwise grow it.
         Entry[] target = _count + more <= _entries.Length / 2 ? _entries : new Entry[Math.Max(_entries.Length * 2, _count + more)];
         Array.Copy(_entries, _head, target, 0, _count);
         if (target == _entries)

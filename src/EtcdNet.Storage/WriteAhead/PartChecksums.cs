@@ -3,18 +3,22 @@ using EtcdNet.StateMachine;
 namespace EtcdNet.Storage.WriteAhead;
 
 /// <summary>
-/// The checksum of any part of a run of bytes without reading it again: whoever tries every place of a file as the beginning of a frame would
-/// otherwise go over megabytes for each. Half as large as the bytes. Behind them there are only zeros.
+/// Computes the CRC of any range of a byte sequence without rereading it. Recovery tries every offset as the start of a
+/// frame, and would otherwise checksum megabytes for each. It needs half as much memory as the sequence, and treats
+/// bytes after the end as zeros.
 /// </summary>
 internal sealed class PartChecksums
 {
-    /// <summary>Parts begin and end at multiples of this.</summary>
+    /// <summary>The required alignment of range boundaries.</summary>
     internal const int Step = sizeof(ulong);
 
     private readonly List<uint> _registers = [0];
     private (long Bytes, uint Factor) _last = (0, Crc32C.FactorOfZeros(0));
 
-    /// <summary>Appends to the run; all but the last piece must be multiples of <see cref="Step"/>, and zeros are understood behind the last.</summary>
+    /// <summary>
+    /// Appends a chunk to the sequence. The length of every chunk except the last must be a multiple of
+    /// <see cref="Step"/>.
+    /// </summary>
     internal void Append(ReadOnlySpan<byte> bytes)
     {
         uint register = _registers[^1];
@@ -28,15 +32,15 @@ internal sealed class PartChecksums
         _registers.Add(Crc32C.Update(register, padded));
     }
 
-    /// <summary>Goes on from a register over a part.</summary>
-    /// <param name="register">As <see cref="Crc32C.Update"/> takes it.</param>
-    /// <param name="from">Where the part begins.</param>
-    /// <param name="to">Where it ends; may be behind the run.</param>
+    /// <summary>Updates a CRC register with a range of the sequence.</summary>
+    /// <param name="register">A register as used by <see cref="Crc32C.Update"/>.</param>
+    /// <param name="from">The start of the range.</param>
+    /// <param name="to">The end of the range, which may be past the end of the sequence.</param>
     internal uint Update(uint register, long from, long to)
     {
         if ((from | to) % Step != 0 || to < from)
             throw new ArgumentException($"{from} to {to} is no part");
-        // Checksums are linear: what both have before the part falls out.
+        // CRCs are linear, so the common prefix cancels out.
         return PastZeros(register ^ At(from), to - from) ^ At(to);
     }
 
@@ -48,7 +52,7 @@ internal sealed class PartChecksums
             : PastZeros(_registers[^1], (index - _registers.Count + 1) * Step);
     }
 
-    // Parts that are tried one after the other often have the same length.
+    // Caches the factor, because consecutive ranges often have the same length.
     private uint PastZeros(uint register, long bytes)
     {
         if (_last.Bytes != bytes)

@@ -3,12 +3,12 @@ using EtcdNet.Storage.Disk;
 
 namespace EtcdNet.Storage.WriteAhead;
 
-/// <content>Making a log and finding one again.</content>
+/// <summary><content>Creation and recovery of the WAL.</content></summary>
 public sealed partial class Wal
 {
     /// <summary>
-    /// Makes an empty log in an empty directory. Left-overs of a start that never finished must have been removed before
-    /// (<see cref="DataDirectory"/> does).
+    /// Creates an empty WAL in an empty directory. <see cref="DataDirectory"/> first removes the leftovers of an
+    /// interrupted startup.
     /// </summary>
     public static Wal Create(IDisk disk, string directory, WalMetadata metadata, WalOptions? options = null)
     {
@@ -24,10 +24,10 @@ public sealed partial class Wal
     }
 
     /// <summary>
-    /// Reads a log and makes it ready to go on. Entries below <paramref name="fromIndex"/> are checked but not kept. What
-    /// an interrupted batch left at the very end is cut off; it was never acknowledged.
+    /// Reads a WAL and opens it for appending. Entries below <paramref name="fromIndex"/> are verified but not kept. A
+    /// torn final batch is discarded, because it was never acknowledged.
     /// </summary>
-    /// <exception cref="WalDamagedException">Something that was on the disk is changed or missing.</exception>
+    /// <exception cref="WalDamagedException">Synced data is corrupt or missing.</exception>
     public static (Wal Wal, WalContents Contents) Open(IDisk disk, string directory, ulong fromIndex = 1, WalOptions? options = null)
     {
         options ??= new WalOptions();
@@ -36,12 +36,14 @@ public sealed partial class Wal
         return (Resume(disk, directory, reader, contents, options), contents);
     }
 
-    /// <summary>Goes on where a log that was read ends. The first change to the directory since its start.</summary>
+    /// <summary>
+    /// Opens a WAL that was already read for appending. This is the first change to its directory during startup.
+    /// </summary>
     internal static Wal Resume(IDisk disk, string directory, WalReader reader, WalContents contents, WalOptions options)
     {
         RemoveTemporaries(disk, directory);
-        // After a process was killed the kernel shows names and bytes that no power cut would have spared. Whatever was read
-        // counts as stored from now on, so it has to be.
+        // After a kill, the page cache can show directory entries and data that would not survive a power loss.
+        // Everything that was read counts as durable from now on, so it must be synced.
         disk.SyncDirectory(directory);
         WalSegment segment = reader.OpenForAppend();
         var maker = new WalSegmentMaker(disk, directory, options);
@@ -51,8 +53,8 @@ public sealed partial class Wal
             contents.HardState, contents.LastIndex);
     }
 
-    /// <summary>Reads and checks a log without changing anything.</summary>
-    /// <exception cref="WalDamagedException">Something that was on the disk is changed or missing.</exception>
+    /// <summary>Reads and verifies a WAL without modifying it.</summary>
+    /// <exception cref="WalDamagedException">Synced data is corrupt or missing.</exception>
     public static WalContents Read(IDisk disk, string directory, ulong fromIndex = 1) =>
         new WalReader(disk, directory, fromIndex).ReadAll();
 

@@ -6,25 +6,25 @@ using EtcdNet.Storage.Disk;
 namespace EtcdNet.Storage.WriteAhead;
 
 /// <summary>
-/// The write-ahead log: what Raft must not forget (Raft paper §5.1, "stable storage"), in segment files of fixed size.
-/// A batch of entries and the hard state cost one write (and two for each entry of 64 KiB or more) and one
-/// fdatasync. Only the log writer may call it, except for the members that are marked "Any thread".
+/// The write-ahead log (WAL): Raft's stable storage (Raft paper §5.1), kept in fixed-size segment files. Saving a batch
+/// costs one write and one fdatasync, plus two writes for each entry of 64 KiB or more. Not thread-safe: only the WAL
+/// writer may call it, except for members marked "Any thread".
 /// </summary>
 /// <remarks>
-/// Order within a batch: entries first, hard state last. A torn batch keeps a beginning of that, so the commit index never
-/// points behind the log.
+/// A batch stores its entries first and its hard state last. Recovery keeps a prefix of a torn batch, so the commit
+/// index never exceeds the last entry.
 /// </remarks>
 public sealed partial class Wal : IDisposable
 {
-    // Room for a seal or a close frame is always kept free.
+    // Every segment keeps this much space free for a seal or close frame.
     private const int ReservedBytes = 64;
 
-    // What a segment holds besides entries: header, opening frames and the room for its end, rounded up.
+    // A segment's overhead, rounded up: the header, the opening frames and the reserved end.
     private const int OpeningBytesMax = WalSegmentHeader.Bytes + ReservedBytes + 512;
     private const int BufferBytesInitial = 256 << 10;
     private const int BufferBytesKept = 8 << 20;
 
-    // From here on a write of its own costs less than a copy.
+    // For entries of this size or more, a separate write is cheaper than a copy.
     private const int OwnWriteBytesMin = 64 << 10;
 
     private readonly IDisk _disk;
@@ -57,7 +57,7 @@ public sealed partial class Wal : IDisposable
         _remover = new WalSegmentRemover(disk, directory, options);
     }
 
-    /// <summary>Whose log it is.</summary>
+    /// <summary>The member and cluster that own the WAL.</summary>
     public WalMetadata Metadata => _metadata;
 
     /// <summary>Reads committed entries from the segment files. Any thread.</summary>
@@ -75,25 +75,27 @@ public sealed partial class Wal : IDisposable
     /// <summary>Bytes written since the log was opened. Any thread.</summary>
     public long WrittenBytes => Volatile.Read(ref _writtenBytes);
 
-    /// <summary>Files that are not needed any more are being removed. Any thread.</summary>
+    /// <summary>Whether released segments are still being deleted. Any thread.</summary>
     public bool IsReleasing => _remover.IsBusy;
 
-    /// <summary>Files that the log consists of now.</summary>
+    /// <summary>The current number of segment files.</summary>
     public int SegmentCount => Holds.SegmentCount;
 
-    /// <summary>Largest payload an entry may have. One that does not fit in a segment of the usual size gets a larger one.</summary>
+    /// <summary>
+    /// The maximum payload size of an entry. An entry that exceeds the configured segment size gets a larger segment.
+    /// </summary>
     public int EntryBytesMax => Math.Max(_options.SegmentBytes, WalOptions.SegmentBytesDefault) - OpeningBytesMax;
 
     /// <summary>
-    /// Stores a batch and returns when it is on the disk. Entries must follow the last one without a gap; an entry with an
-    /// index that exists replaces that one and all behind it. When only the commit index moved nothing is written: it goes
-    /// with the next batch, since Raft finds it again.
+    /// Stores a batch and returns when it is durable. Entries must be contiguous with the log. An entry with an
+    /// existing index replaces that entry and all later ones. A change to only the commit index is deferred to the next
+    /// batch, because Raft can recover it.
     /// </summary>
-    /// <exception cref="DiskFailedException">The member has to stop. The log takes nothing any more.</exception>
+    /// <exception cref="DiskFailedException">The WAL is unusable from now on, and the member must stop.</exception>
     public void Save(HardState? hardState, IReadOnlyList<Entry> entries)
     {
         ThrowIfBroken();
-        _broken = true; // until the end: a half-done batch must never be continued
+        _broken = true; // cleared on success: a partial batch must never be continued
         bool mustSync = entries.Count > 0;
         for (int i = 0; i < entries.Count; i++)
             AppendEntry(entries[i]);
@@ -112,8 +114,8 @@ public sealed partial class Wal : IDisposable
     }
 
     /// <summary>
-    /// The log starts anew behind a leader's snapshot (Raft paper §7) whose checkpoint is already durable: every entry
-    /// that is stored is dropped. On the disk when it returns.
+    /// Drops all entries and restarts the log after a leader's snapshot (Raft paper §7). The snapshot's checkpoint must
+    /// already be durable. Returns when the reset is durable.
     /// </summary>
     public void SaveSnapshot(WalSnapshotMark mark, HardState hardState)
     {
@@ -130,10 +132,10 @@ public sealed partial class Wal : IDisposable
     }
 
     /// <summary>
-    /// Removes whole files whose entries are all below the index. Call with the applied index of the older kept checkpoint
-    /// plus one. Files that <see cref="Holds"/> keeps are removed by a later call, whatever its index.
+    /// Removes the segments whose entries are all below an index. Pass the applied index of the older checkpoint plus
+    /// one. Segments that <see cref="Holds"/> retains are removed by a later call, whatever its index.
     /// </summary>
-    /// <returns>Number of files that go, at once or in the background (<see cref="IsReleasing"/>).</returns>
+    /// <returns>The number of segments removed or queued for removal (see <see cref="IsReleasing"/>).</returns>
     public int ReleaseBefore(ulong index)
     {
         ThrowIfBroken();
@@ -146,8 +148,11 @@ public sealed partial class Wal : IDisposable
     /// <summary>Removes released files without pauses, because the disk is low on space. Any thread.</summary>
     public void HurryRelease() => _remover.Hurry();
 
-    /// <summary>Closes in good order: writes what is pending and a mark that lets the next start tell damage from a crash.</summary>
-    /// <exception cref="DiskFailedException">The mark was not written. Nothing that was saved is lost.</exception>
+    /// <summary>
+    /// Closes the WAL cleanly. Writes any pending hard state and a close frame, which lets recovery distinguish
+    /// corruption from a torn write.
+    /// </summary>
+    /// <exception cref="DiskFailedException">The close frame was not written. No saved data is lost.</exception>
     public void Dispose()
     {
         try
@@ -204,7 +209,7 @@ public sealed partial class Wal : IDisposable
         _lastIndex = entry.Index;
     }
 
-    // The data goes to the file from where it is. What stands before it in the batch is written first, and the sync that follows is one for all.
+    // Writes the entry's data without copying it, after the buffered part of the batch. One sync covers all writes.
     private void AppendLarge(in Entry entry, int payloadBytes)
     {
         const int BeginBytes = WalFrame.HeaderBytes + WalRecord.EntryHeaderBytes;
@@ -273,7 +278,7 @@ public sealed partial class Wal : IDisposable
         Volatile.Write(ref _writtenBytes, _writtenBytes + frames.Length);
     }
 
-    // Room for one frame in a segment that takes it.
+    // Reserves buffer space for one frame, and starts a new segment if the frame does not fit.
     private Span<byte> Reserve(int payloadBytes)
     {
         MakeRoom(payloadBytes);
@@ -290,7 +295,7 @@ public sealed partial class Wal : IDisposable
         }
     }
 
-    // For frames that end a segment, in the room kept free for them. The padding is already zero.
+    // Skips the capacity check, so that a segment's final frame can use the reserved space. Zeroes the padding.
     private Span<byte> ReserveInBuffer(int payloadBytes)
     {
         Span<byte> frame = ReserveBytes(WalFrame.SizeOf(payloadBytes));
@@ -313,7 +318,7 @@ public sealed partial class Wal : IDisposable
         _buffered += frameBytes;
     }
 
-    // Goes on in a new segment. The old one is complete on disk first, the new one exists before the old one is sealed.
+    // Starts a new segment. The old segment is synced first, and is sealed only after the new one exists.
     private void Cut(int bytesMin)
     {
         WriteAndSync();

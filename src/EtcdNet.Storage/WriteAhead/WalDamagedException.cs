@@ -1,19 +1,21 @@
 namespace EtcdNet.Storage.WriteAhead;
 
 /// <summary>
-/// The log is not what was acknowledged: something that had reached the disk is changed or missing, or it is of another
-/// release. Starting anyway could lose an acknowledged write or a vote, so it is refused.
+/// Thrown when synced WAL data is corrupt or missing, or has an unsupported format version. Startup fails, because
+/// continuing could lose an acknowledged write or a vote.
 /// </summary>
 public sealed class WalDamagedException : Exception
 {
-    /// <summary>Names the file, the place and what was found there, and says what can be done.</summary>
+    /// <summary>
+    /// Creates an exception that names the file, the offset and the problem, and gives recovery advice.
+    /// </summary>
     public WalDamagedException(string file, long offset, string found)
         : base(Describe(file, offset, found)) => (File, Offset) = (file, offset);
 
-    /// <summary>The file.</summary>
+    /// <summary>The path of the corrupt file.</summary>
     public string File { get; }
 
-    /// <summary>Where in it, in bytes.</summary>
+    /// <summary>The byte offset of the corruption.</summary>
     public long Offset { get; }
 
     private static string Describe(string file, long offset, string found) => found.StartsWith(WalSegmentHeader.OtherVersion, StringComparison.Ordinal)

@@ -4,7 +4,7 @@ using EtcdNet.StateMachine;
 namespace EtcdNet.Storage.WriteAhead;
 
 /// <summary>
-/// The codec of one frame. Little endian:
+/// Encodes and validates a WAL frame. The layout is little-endian (offset, field, size):
 /// <code>
 ///  0  length of the payload        4
 ///  4  type                         4
@@ -13,26 +13,29 @@ namespace EtcdNet.Storage.WriteAhead;
 /// 16  CRC-32C                      4   of bytes 0–15, payload and padding, starting from the segment's seed
 /// 20  payload, padded with zeros so that the frame is a multiple of 8 bytes
 /// </code>
-/// The previous CRC chains the frames; carrying it inside lets a frame be judged alone, which tells a torn end from damage
-/// in the middle. The random seed keeps bytes of other segments (or of a client's value) from ever passing as a frame.
+/// The previous CRC chains the frames. Storing it in the frame allows each frame to be verified independently, which is
+/// needed to distinguish a torn tail from corruption. The random seed prevents bytes from other segments or from a
+/// client's value from being accepted as a frame.
 /// </summary>
 internal static class WalFrame
 {
     internal const int HeaderBytes = 20;
 
-    /// <summary>The smallest frame: a header and padding.</summary>
+    /// <summary>The size of the smallest frame: a header and padding.</summary>
     internal const int BytesMin = 24;
 
     private const int CrcOffset = 16;
 
     internal static int SizeOf(int payloadBytes) => (HeaderBytes + payloadBytes + 7) & ~7;
 
-    /// <summary>Fills in the header of a frame whose payload and zero padding stand already in place.</summary>
+    /// <summary>Writes the header of a frame whose payload and zero padding are already in place.</summary>
     /// <returns>The CRC, which the next frame chains to.</returns>
     internal static uint Finish(Span<byte> frame, int payloadBytes, WalRecordType type, uint syncedBefore, uint previousCrc, uint seed) =>
         Finish(frame, default, default, payloadBytes, type, syncedBefore, previousCrc, seed);
 
-    /// <summary>As the other one, for a frame whose bytes are not in one place: its beginning, the middle, and the padding at the end.</summary>
+    /// <summary>
+    /// Writes the header of a frame that is split across three buffers: its start, its data and its padding.
+    /// </summary>
     internal static uint Finish(
         Span<byte> frame, ReadOnlySpan<byte> middle, ReadOnlySpan<byte> end, int payloadBytes, WalRecordType type, uint syncedBefore, uint previousCrc, uint seed)
     {
@@ -47,7 +50,9 @@ internal static class WalFrame
         return crc;
     }
 
-    /// <summary>Reads only the size. False when these bytes cannot be the start of a frame that fits in <paramref name="room"/>.</summary>
+    /// <summary>
+    /// Reads a frame's size. Returns false if the bytes cannot start a frame that fits in <paramref name="room"/>.
+    /// </summary>
     internal static bool TryReadSize(ReadOnlySpan<byte> header, long room, out int frameBytes)
     {
         frameBytes = 0;
@@ -61,11 +66,14 @@ internal static class WalFrame
         return frameBytes <= room;
     }
 
-    /// <summary>Judges a whole frame by its own CRC.</summary>
+    /// <summary>Returns whether a complete frame matches its own CRC.</summary>
     internal static bool IsValid(ReadOnlySpan<byte> frame, uint seed) =>
         BinaryPrimitives.ReadUInt32LittleEndian(frame[CrcOffset..]) == Checksum(frame, seed);
 
-    /// <summary>The same, by its beginning alone (<see cref="BytesMin"/>) and the checksums of what it is a part of.</summary>
+    /// <summary>
+    /// Verifies a frame's CRC from its first <see cref="BytesMin"/> bytes and the precomputed checksums of the
+    /// surrounding data.
+    /// </summary>
     internal static bool IsValid(ReadOnlySpan<byte> beginning, int frameBytes, PartChecksums checksums, long at, uint seed) =>
         BinaryPrimitives.ReadUInt32LittleEndian(beginning[CrcOffset..]) == ~checksums.Update(~Checksum(beginning[..BytesMin], seed), at + BytesMin, at + frameBytes);
 

@@ -4,9 +4,9 @@ using EtcdNet.Storage.Disk;
 namespace EtcdNet.Storage.WriteAhead;
 
 /// <summary>
-/// Reads all segments in order and judges them. The rule: a frame that cannot be read is the torn end of an interrupted
-/// batch only in the last segment, and only if no frame behind it says that this place was already on the disk.
-/// Everything else is damage. Memory: one window of the file plus the entries that are kept.
+/// Reads and validates all WAL segments in order. An invalid frame counts as a torn write only if it is in the last
+/// segment and no later frame records that its offset was synced. Anything else is corruption. The reader holds one
+/// file window and the kept entries in memory.
 /// </summary>
 internal sealed class WalReader(IDisk disk, string directory, ulong fromIndex)
 {
@@ -24,7 +24,7 @@ internal sealed class WalReader(IDisk disk, string directory, ulong fromIndex)
     /// <summary>The last entry that a checkpoint contains. Entries before it are kept only as a cache.</summary>
     internal ulong AppliedIndex { get; init; }
 
-    /// <summary>About how many bytes of that cache are kept.</summary>
+    /// <summary>The approximate size limit for the cached entries up to <c>AppliedIndex</c>.</summary>
     internal long AppliedBytesMax { get; init; } = long.MaxValue;
 
     internal List<WalSegmentFile> Segments { get; } = [];
@@ -32,11 +32,12 @@ internal sealed class WalReader(IDisk disk, string directory, ulong fromIndex)
     /// <summary>The positions of all entries, including those that are not kept in memory.</summary>
     internal WalIndex Index { get; } = new();
 
-    /// <summary>What is wrong with the log although nothing is lost; otherwise null.</summary>
+    /// <summary>A description of a problem that did not lose any data, or null.</summary>
     internal string? Problem { get; private set; }
 
-    /// <exception cref="WalDamagedException">Something that was on the disk is changed or missing.</exception>
-    /// <exception cref="DataDirectoryException">The disk cannot read it.</exception>
+    /// <summary>Reads the entire WAL.</summary>
+    /// <exception cref="WalDamagedException">Synced data is corrupt or missing.</exception>
+    /// <exception cref="DataDirectoryException">A read failed.</exception>
     internal WalContents ReadAll()
     {
         try
@@ -73,15 +74,15 @@ internal sealed class WalReader(IDisk disk, string directory, ulong fromIndex)
     }
 
     /// <summary>
-    /// Opens the last segment behind its last good frame. What is torn is overwritten with zeros, what may be in the page cache alone
-    /// with itself, and all of it synced: from here on it counts as stored.
+    /// Opens the last segment for appending after its last valid frame. Zeroes torn data, rewrites frames that may
+    /// exist only in the page cache, and syncs the file, because these frames now count as durable.
     /// </summary>
     internal WalSegment OpenForAppend()
     {
         string path = Path.Combine(directory, Segments[^1].Name);
         IDiskFile file = disk.Open(path, DiskOpenMode.ReadWrite);
         file.DropCache(_unproven.Bytes.IsEmpty ? _tail.End : _unproven.Start);
-        // A power cut in between leaves each sector as it was or as it was read; both are an interrupted batch at worst.
+        // After a power loss here, each sector has its old or its rewritten contents. At worst that is a torn batch.
         if (!_unproven.Bytes.IsEmpty)
             file.Write(_unproven.Start, _unproven.Bytes);
         if (_tornBytes > 0)
@@ -95,7 +96,7 @@ internal sealed class WalReader(IDisk disk, string directory, ulong fromIndex)
         WalMetadata metadata = _metadata ?? throw Damaged(Segments[0].Name, WalSegmentHeader.Bytes, "there is no metadata record");
         if (_hardState.Commit > _last)
             throw Damaged(Segments[^1].Name, _tail.End, $"commit index {_hardState.Commit} is behind the last entry {_last}");
-        // A batch torn between its entries and its hard state: the entries prove the term. No vote can have left in it.
+        // If a batch was torn before its hard state, take the term from the entries. No vote was sent in that term.
         ulong lastTerm = _entries.Count > 0 ? _entries[^1].Term : 0;
         if (lastTerm > _hardState.Term)
             _hardState = new HardState(lastTerm, 0, _hardState.Commit);
@@ -237,7 +238,7 @@ internal sealed class WalReader(IDisk disk, string directory, ulong fromIndex)
                 Index.Reset(_last);
                 break;
             default:
-                break; // seals and close marks say nothing about the state
+                break; // seal and close frames carry no state
         }
     }
 

@@ -3,7 +3,9 @@ using EtcdNet.Raft;
 
 namespace EtcdNet.Storage.WriteAhead;
 
-/// <summary>Payloads of the frames: fixed little-endian fields, then the entry's data as it is.</summary>
+/// <summary>
+/// Encodes and decodes frame payloads: fixed little-endian fields, followed by the raw data for an entry.
+/// </summary>
 internal static class WalRecord
 {
     internal const int MetadataBytes = 16;
@@ -14,7 +16,7 @@ internal static class WalRecord
     /// <summary>No log reaches a higher index or segment number. The limit keeps sums from overflowing.</summary>
     internal const ulong PositionMax = long.MaxValue;
 
-    /// <summary>Says why a payload cannot be read as a record of its type. Returns null if it can.</summary>
+    /// <summary>Returns why a payload is invalid for its record type, or null if it is valid.</summary>
     internal static string? FindProblem(WalRecordType type, ReadOnlySpan<byte> payload)
     {
         int bytesMin = type switch
@@ -59,7 +61,7 @@ internal static class WalRecord
         entry.Data.Span.CopyTo(payload[EntryHeaderBytes..]);
     }
 
-    /// <summary>Without the entry's data.</summary>
+    /// <summary>Writes an entry's index, term and type, but not its data.</summary>
     internal static void WriteHeader(Span<byte> payload, in Entry entry)
     {
         BinaryPrimitives.WriteUInt64LittleEndian(payload, entry.Index);
@@ -80,7 +82,7 @@ internal static class WalRecord
 
     internal static ulong ReadEntryIndex(ReadOnlySpan<byte> payload) => BinaryPrimitives.ReadUInt64LittleEndian(payload);
 
-    /// <summary>Copies the data out, since the reader's buffer is reused.</summary>
+    /// <summary>Decodes an entry. The data is copied, because the reader reuses its buffer.</summary>
     internal static Entry ReadEntry(ReadOnlySpan<byte> payload) => new(
         (EntryType)payload[16], BinaryPrimitives.ReadUInt64LittleEndian(payload[8..]),
         BinaryPrimitives.ReadUInt64LittleEndian(payload), payload[EntryHeaderBytes..].ToArray());

@@ -1,6 +1,6 @@
 namespace EtcdNet.Storage.WriteAhead;
 
-/// <summary>What a frame of the log carries. The numbers are on disk: never reuse one.</summary>
+/// <summary>The type of a WAL frame. The values are stored on disk and must never be reused.</summary>
 public enum WalRecordType
 {
     /// <summary><see cref="WalMetadata"/>. First frame of every segment.</summary>
@@ -12,12 +12,12 @@ public enum WalRecordType
     /// <summary>Term, vote and commit index.</summary>
     HardState = 3,
 
-    /// <summary>The log starts anew behind a snapshot (<see cref="WalSnapshotMark"/>).</summary>
+    /// <summary>Restarts the log after a snapshot (<see cref="WalSnapshotMark"/>).</summary>
     Snapshot = 4,
 
     /// <summary>Last frame of a segment that has a successor. Without that successor the log is incomplete.</summary>
     Seal = 5,
 
-    /// <summary>The writer was closed in good order; what stands before it was on disk.</summary>
+    /// <summary>Marks a clean shutdown.</summary>
     Close = 6,
 }

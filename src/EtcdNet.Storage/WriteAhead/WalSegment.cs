@@ -2,18 +2,21 @@ using EtcdNet.Storage.Disk;
 
 namespace EtcdNet.Storage.WriteAhead;
 
-/// <summary>The segment being written: knows how much of it is filled and how much of that is on the disk.</summary>
+/// <summary>The segment that is being appended to. It tracks the written and the synced length.</summary>
 internal sealed class WalSegment : IDisposable
 {
-    /// <summary>Zeros that one sync takes along: 2 ms of a slow disk.</summary>
+    /// <summary>How many bytes one sync zeroes in advance. This takes about 2 ms on a slow disk.</summary>
     internal const int ZeroedBytes = 256 << 10;
 
-    /// <summary>Behind larger batches, writing each block twice costs more than it saves.</summary>
+    /// <summary>
+    /// The largest batch that triggers zeroing. For larger batches, writing each block twice costs more than it saves.
+    /// </summary>
     internal const int SmallBatchBytes = 48 << 10;
 
     private const int BlockBytes = 4 << 10;
 
-    // The page cache keeps the bytes of one write as one piece, and a sync goes through all of a piece that was changed.
+    // The buffer is small because the page cache keeps each write as one unit, and a sync processes a dirty unit in
+    // full.
     private static readonly byte[] s_zeros = new byte[32 << 10];
 
     private readonly IDiskFile _file;
@@ -35,13 +38,13 @@ internal sealed class WalSegment : IDisposable
 
     internal long Capacity { get; }
 
-    /// <summary>Offset behind the last written frame.</summary>
+    /// <summary>The offset after the last written frame.</summary>
     internal long End { get; private set; }
 
     /// <summary>Everything before this offset is known to be on the disk.</summary>
     internal long SyncedEnd { get; private set; }
 
-    /// <summary>CRC of the last frame, encoded or written.</summary>
+    /// <summary>The CRC of the last encoded frame, which may still be buffered.</summary>
     internal uint LastCrc { get; set; }
 
     internal void Write(ReadOnlySpan<byte> frames)
@@ -63,8 +66,8 @@ internal sealed class WalSegment : IDisposable
     internal static uint NewSeed() => (uint)Random.Shared.NextInt64(1L << 32);
 
     /// <summary>
-    /// Writes zeros over the reserved blocks that come next, which read as zeros already. The first write to such a block changes the file system's records, and
-    /// its sync has to wait for those too: now one sync does that for many.
+    /// Writes zeros to the next preallocated blocks. The first write to such a block updates file system metadata,
+    /// which the sync has to wait for. Zeroing lets one sync pay that cost for many blocks.
     /// </summary>
     private void ZeroAhead()
     {

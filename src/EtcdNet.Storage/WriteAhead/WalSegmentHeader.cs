@@ -5,22 +5,24 @@ using EtcdNet.StateMachine;
 namespace EtcdNet.Storage.WriteAhead;
 
 /// <summary>
-/// First 64 bytes of a segment file. They and the opening frames are synced before the file gets its name, so a file with
-/// a segment's name is never half made.
+/// The first 64 bytes of a segment file. The header and the opening frames are synced before the file gets its final
+/// name, so a segment is never partially initialized.
 /// </summary>
-/// <param name="Sequence">0, 1, 2 … without a gap.</param>
-/// <param name="FirstIndex">Index the next entry would get when the segment was begun.</param>
-/// <param name="Seed">Random start of every checksum in the file.</param>
-/// <param name="PreambleEnd">Where the opening frames end; they can never be torn.</param>
-/// <param name="PreviousEnd">Where the segment before ends (without its seal); 0 for the first.</param>
-/// <param name="PreviousCrc">CRC of the last frame there.</param>
-/// <param name="FileBytes">Size the file was made with and never loses; 0 in files of before this was noted.</param>
+/// <param name="Sequence">The segment's number. Numbers are consecutive from 0.</param>
+/// <param name="FirstIndex">The index of the next entry when the segment was created.</param>
+/// <param name="Seed">The random seed of all frame checksums in the file.</param>
+/// <param name="PreambleEnd">The end offset of the opening frames, which can never be torn.</param>
+/// <param name="PreviousEnd">
+/// The end offset of the previous segment without its seal, or 0 for the first segment.
+/// </param>
+/// <param name="PreviousCrc">The CRC of the last frame before that offset.</param>
+/// <param name="FileBytes">The initial file size, which never shrinks. Older releases wrote 0.</param>
 internal readonly record struct WalSegmentHeader(
     ulong Sequence, ulong FirstIndex, uint Seed, uint PreambleEnd, uint PreviousEnd, uint PreviousCrc, uint FileBytes)
 {
     internal const int Bytes = 64;
     internal const string Suffix = ".log";
-    private const ulong Magic = 0x4c41577465447465; // arbitrary, and no other log format's
+    private const ulong Magic = 0x4c41577465447465; // arbitrary, but distinct from other log formats
     internal const string OtherVersion = "format version";
     private const uint Version = 1;
     private const int CrcOffset = Bytes - sizeof(uint);
@@ -50,7 +52,7 @@ internal readonly record struct WalSegmentHeader(
         BinaryPrimitives.WriteUInt32LittleEndian(target[CrcOffset..], Crc32C.Compute(target[..CrcOffset]));
     }
 
-    /// <summary>Null when all is well, otherwise what is wrong.</summary>
+    /// <summary>Parses a header. Returns null on success, or a description of the problem.</summary>
     internal static string? TryRead(ReadOnlySpan<byte> source, out WalSegmentHeader header)
     {
         header = default;

@@ -3,22 +3,25 @@ using EtcdNet.Storage.Disk;
 namespace EtcdNet.Storage.WriteAhead;
 
 /// <summary>
-/// Makes segment files before they are needed. Reserving 64 MiB takes tens of milliseconds, which a commit must not wait
-/// for; and on a file of fixed size a sync has no new size to write, which halves the device writes.
+/// Preallocates segment files in the background. Reserving 64 MiB takes tens of milliseconds, which must not delay a
+/// commit. Syncing a fixed-size file also avoids a size update, which halves the device writes.
 /// </summary>
 /// <remarks>
-/// A disk that is nearly full gets no file ahead of time and smaller ones in time: what lets it out of there, deletes and compactions, has to
-/// go through the log. The log fails when there is no room for the smallest one.
+/// On a nearly full disk, segments are created on demand and are smaller, because the deletes and compactions that free
+/// space must still be logged. The WAL fails only if the smallest segment does not fit.
 /// </remarks>
 internal sealed class WalSegmentMaker(IDisk disk, string directory, WalOptions options) : IDisposable
 {
-    // Smaller ones would cost more in syncs than they save.
+    // Smaller segments would cost more in extra syncs than they save.
     private const int ScarceBytesMin = 1 << 20;
 
     private Task<(IDiskFile File, string Path)?>? _next;
     private int _made;
 
-    /// <summary>Starts to make the next file unless that is already done, or the disk has no room for it; then it may have when asked again.</summary>
+    /// <summary>
+    /// Starts preallocating the next file, unless that has already begun or the disk lacks space. A later call tries
+    /// again.
+    /// </summary>
     internal void Prepare()
     {
         bool isMissing = _next is null or { IsCompletedSuccessfully: true, Result: null };
@@ -26,9 +29,12 @@ internal sealed class WalSegmentMaker(IDisk disk, string directory, WalOptions o
             _next = Task.Factory.StartNew(() => TryMake(options.SegmentBytes), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
     }
 
-    /// <summary>The next file, reserved and synced, still under a temporary name.</summary>
-    /// <param name="bytesMin">What it has to hold. It has the usual size or, if that is less, this one; on a nearly full disk it may be smaller.</param>
-    /// <exception cref="DiskFailedException">There is no room for it.</exception>
+    /// <summary>
+    /// Returns the next file, which is allocated and synced but still has a temporary name. It normally has the
+    /// configured size, but may be smaller on a nearly full disk.
+    /// </summary>
+    /// <param name="bytesMin">The minimum size, which may exceed the configured size.</param>
+    /// <exception cref="DiskFailedException">The disk is full.</exception>
     internal (IDiskFile File, string Path) Take(int bytesMin)
     {
         (IDiskFile File, string Path)? next = _next?.GetAwaiter().GetResult();
@@ -65,11 +71,11 @@ internal sealed class WalSegmentMaker(IDisk disk, string directory, WalOptions o
         }
         catch (DiskFailedException)
         {
-            // Nothing was stored in that file; whoever writes next meets the failure.
+            // The file held no data, and the next write will report the failure.
         }
     }
 
-    // The store needs room as well.
+    // Leaves half of the free space for the store.
     private bool HasRoomFor(int bytes) => disk.FreeBytes(directory) / 2 >= bytes;
 
     private (IDiskFile File, string Path)? TryMake(int bytes)

@@ -3,8 +3,8 @@ using EtcdNet.Storage.Disk;
 namespace EtcdNet.Storage.WriteAhead;
 
 /// <summary>
-/// Removes segments that are not needed any more, in the background: giving 64 MiB back takes a file system tens of milliseconds, which a
-/// commit must not wait for.
+/// Deletes obsolete segments in the background. Freeing 64 MiB takes tens of milliseconds, which must not delay a
+/// commit.
 /// </summary>
 internal sealed class WalSegmentRemover(IDisk disk, string directory, WalOptions options) : IDisposable
 {
@@ -13,11 +13,16 @@ internal sealed class WalSegmentRemover(IDisk disk, string directory, WalOptions
     private volatile bool _isUrgent;
     private int _pending;
 
-    /// <summary>Some have yet to go. Any thread.</summary>
+    /// <summary>Whether deletions are pending. Any thread.</summary>
     internal bool IsBusy => !Volatile.Read(ref _running).IsCompleted;
 
-    /// <summary>Removes a file after those that were named before it: after a crash a hole between segments would look like damage.</summary>
-    /// <exception cref="DiskFailedException">Only without background work; with it, whoever writes next meets the failure.</exception>
+    /// <summary>
+    /// Queues a segment for deletion. Segments are deleted in order, because a gap would look like corruption after a
+    /// crash.
+    /// </summary>
+    /// <exception cref="DiskFailedException">
+    /// Thrown only if background work is disabled. Otherwise the next write reports the failure.
+    /// </exception>
     internal void Remove(string name)
     {
         if (!options.PrepareAhead)
@@ -34,7 +39,7 @@ internal sealed class WalSegmentRemover(IDisk disk, string directory, WalOptions
     /// <summary>Removes files without pauses until the queue has drained. Any thread.</summary>
     internal void Hurry() => _isUrgent = true;
 
-    /// <summary>Returns when all are gone.</summary>
+    /// <summary>Waits until all queued segments are deleted.</summary>
     public void Dispose()
     {
         _isClosing = true;
@@ -49,14 +54,14 @@ internal sealed class WalSegmentRemover(IDisk disk, string directory, WalOptions
         }
         catch (DiskFailedException)
         {
-            // The disk takes nothing any more. What stays of the file is removed at the next start.
+            // The disk is disabled. The next startup removes what is left of the file.
         }
 
         if (Interlocked.Decrement(ref _pending) == 0)
             _isUrgent = false;
     }
 
-    // The name goes first, at once: a segment that lacks its end would be damage.
+    // Renames the file before truncating it, because a truncated segment would look like corruption.
     private void RemoveNow(string name)
     {
         string path = Path.Combine(directory, name);

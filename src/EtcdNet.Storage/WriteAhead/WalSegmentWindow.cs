@@ -3,7 +3,7 @@ using EtcdNet.Storage.Disk;
 
 namespace EtcdNet.Storage.WriteAhead;
 
-/// <summary>A moving window over one segment file, so that reading a log needs little memory however long it is.</summary>
+/// <summary>A sliding read buffer over one segment file. It keeps memory use low for a WAL of any size.</summary>
 internal sealed class WalSegmentWindow : IDisposable
 {
     private const int WindowBytes = 1 << 20;
@@ -21,7 +21,9 @@ internal sealed class WalSegmentWindow : IDisposable
 
     public void Dispose() => ArrayPool<byte>.Shared.Return(_buffer);
 
-    /// <summary>The frame at an offset, its CRC not yet looked at. Empty when no frame can be there.</summary>
+    /// <summary>
+    /// Returns the frame at an offset without verifying its CRC, or an empty span if no frame can start there.
+    /// </summary>
     internal ReadOnlySpan<byte> ReadFrame(long offset)
     {
         ReadOnlySpan<byte> header = Load(offset, WalFrame.HeaderBytes);
@@ -29,8 +31,8 @@ internal sealed class WalSegmentWindow : IDisposable
     }
 
     /// <summary>
-    /// Looks at everything behind an unreadable place: the largest "was on the disk before" that a valid frame there
-    /// claims (0 when none claims more than that place), and where the last byte that is not zero ends.
+    /// Scans the data after an invalid frame. Returns the highest synced offset that a later valid frame records, or 0
+    /// if no frame records one past the invalid frame. Also reports where the nonzero data ends.
     /// </summary>
     internal long FindSyncedBehind(long offset, uint seed, out long garbageEnd)
     {
@@ -40,7 +42,8 @@ internal sealed class WalSegmentWindow : IDisposable
         for (long at = offset + PartChecksums.Step; at < garbageEnd; at += PartChecksums.Step)
         {
             ReadOnlySpan<byte> beginning = Load(at, WalFrame.BytesMin);
-            // Only a frame that claims more than is known matters, and one that claims bytes behind itself is none; this spares most checksums.
+            // A frame matters only if it raises the synced offset, and cannot claim an offset past itself. Checking
+            // that first avoids most checksums.
             if (beginning.IsEmpty || WalFrame.SyncedBefore(beginning) <= Math.Max(offset, synced) || WalFrame.SyncedBefore(beginning) > at)
                 continue;
             if (WalFrame.TryReadSize(beginning, _capacity - at, out int bytes) && WalFrame.IsValid(beginning, bytes, checksums, at - offset, seed))
@@ -78,7 +81,9 @@ internal sealed class WalSegmentWindow : IDisposable
 
     private ReadOnlySpan<byte> LoadSome(long offset, long end) => Load(offset, (int)Math.Clamp(end - offset, 0, WindowBytes));
 
-    /// <summary>Exactly the wanted bytes, valid until the next call; nothing when the file ends before.</summary>
+    /// <summary>
+    /// Returns exactly the requested bytes, valid until the next call, or an empty span if the file is too short.
+    /// </summary>
     internal ReadOnlySpan<byte> Load(long offset, int bytes)
     {
         if (offset < _start || offset + bytes > _start + _filled)

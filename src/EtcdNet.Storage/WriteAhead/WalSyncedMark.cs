@@ -5,15 +5,15 @@ using EtcdNet.Storage.Disk;
 namespace EtcdNet.Storage.WriteAhead;
 
 /// <summary>
-/// A second witness of where the log ends: a small file beside the segments that says up to where the newest one was on
-/// the disk. It is written after each sync and is itself synced only at a clean stop, so it costs no write that anybody
-/// waits for, never says too much, and is at most as old as the kernel's write-back. With it a log whose end was wiped out
-/// is told from one that was never longer: exactly after a process was killed, and up to the last write-back after a
-/// power cut.
+/// A small file next to the segments that records how far the WAL has been synced. It lets recovery detect a WAL whose
+/// tail was erased. The mark is written after each WAL sync but is itself synced only at a clean shutdown, so it adds
+/// no blocking I/O and never overstates. It is exact after a kill, and as old as the kernel's last writeback after a
+/// power loss.
 /// </summary>
 /// <remarks>
-/// Two slots of one sector each are used in turn, so that a torn write leaves the other one. Little endian: magic 8,
-/// sequence 8, end 8, seed of the segment 4, CRC-32C 4. Without a readable slot the log is judged by itself alone.
+/// Two one-sector slots alternate, so that a torn write leaves one intact. A slot is little-endian: magic (8 bytes),
+/// sequence (8), end (8), segment seed (4) and CRC-32C (4). If neither slot is valid, recovery validates the WAL
+/// without the mark.
 /// </remarks>
 internal sealed class WalSyncedMark : IDisposable
 {
@@ -28,7 +28,7 @@ internal sealed class WalSyncedMark : IDisposable
 
     private WalSyncedMark(IDiskFile file) => _file = file;
 
-    /// <summary>Opens the mark of a log, or makes a new one when it is missing or of another size.</summary>
+    /// <summary>Opens the mark file, or recreates it if it is missing or has the wrong size.</summary>
     internal static WalSyncedMark Open(IDisk disk, string directory)
     {
         string path = Path.Combine(directory, FileName);
@@ -37,10 +37,10 @@ internal sealed class WalSyncedMark : IDisposable
         return new WalSyncedMark(disk.Open(path, DiskOpenMode.ReadWrite));
     }
 
-    /// <summary>What the mark says; null when it says nothing.</summary>
-    /// <param name="disk">Where it is.</param>
-    /// <param name="directory">The log's directory.</param>
-    /// <param name="problem">Why nothing can be read from it, although it was written; otherwise null.</param>
+    /// <summary>Returns the recorded position, or null if the mark has no valid slot.</summary>
+    /// <param name="disk">The file system.</param>
+    /// <param name="directory">The WAL directory.</param>
+    /// <param name="problem">A message if the file is missing or corrupt, otherwise null.</param>
     internal static WalSyncedPlace? Read(IDisk disk, string directory, out string? problem)
     {
         problem = null;
@@ -66,7 +66,7 @@ internal sealed class WalSyncedMark : IDisposable
         return newest;
     }
 
-    /// <summary>Notes what a sync that has returned put on the disk.</summary>
+    /// <summary>Records the position that a completed sync has made durable.</summary>
     internal void Note(in WalSyncedPlace place)
     {
         BinaryPrimitives.WriteUInt64LittleEndian(_slot, Magic);
@@ -99,10 +99,10 @@ internal sealed class WalSyncedMark : IDisposable
     }
 }
 
-/// <summary>A place in the log; everything before it is on the disk.</summary>
-/// <param name="Sequence">Of the segment.</param>
-/// <param name="End">Offset in it.</param>
-/// <param name="Seed">Of the segment: no place in another log.</param>
+/// <summary>A WAL position before which all data is durable.</summary>
+/// <param name="Sequence">The segment's number.</param>
+/// <param name="End">The offset in the segment.</param>
+/// <param name="Seed">The segment's checksum seed, which distinguishes it from segments of other WALs.</param>
 internal readonly record struct WalSyncedPlace(ulong Sequence, long End, uint Seed)
 {
     internal bool IsBehind(in WalSyncedPlace other) => Sequence > other.Sequence || (Sequence == other.Sequence && End > other.End);

@@ -2,13 +2,16 @@ using EtcdNet.Raft;
 
 namespace EtcdNet.Storage.WriteAhead;
 
-/// <summary>Whose log it is.</summary>
+/// <summary>Identifies the member and cluster that own a WAL.</summary>
 public readonly record struct WalMetadata(ulong MemberId, ulong ClusterId);
 
-/// <summary>Everything up to this entry is in a checkpoint; the next entry is <paramref name="Index"/> + 1.</summary>
+/// <summary>
+/// The position of a snapshot in the WAL. A checkpoint covers all entries up to it, and the next entry is
+/// <paramref name="Index"/> + 1.
+/// </summary>
 public readonly record struct WalSnapshotMark(ulong Index, ulong Term);
 
-/// <summary>Settings of the log.</summary>
+/// <summary>The settings of the WAL.</summary>
 public sealed record WalOptions
 {
     /// <summary>Smallest possible <see cref="SegmentBytes"/>.</summary>
@@ -17,50 +20,62 @@ public sealed record WalOptions
     /// <summary>Default of <see cref="SegmentBytes"/>: 64 MiB.</summary>
     public const int SegmentBytesDefault = 64 << 20;
 
-    /// <summary>What an entry may have in a log of the default size, with some room to spare: an entry lies in one segment.</summary>
+    /// <summary>The maximum entry size with default segments, less a margin. An entry never spans segments.</summary>
     public const int EntryBytesMaxDefault = SegmentBytesDefault - 1024;
 
     /// <summary>Size of one segment file. At least <see cref="SegmentBytesMin"/>.</summary>
     public int SegmentBytes { get; init; } = SegmentBytesDefault;
 
-    /// <summary>Make the next segment on a background thread when half of one is used, and remove those that are done with there. Off for deterministic runs.</summary>
+    /// <summary>
+    /// Whether background threads preallocate the next segment when the current one is half full, and delete obsolete
+    /// segments. Deterministic runs disable it.
+    /// </summary>
     public bool PrepareAhead { get; init; } = true;
 
-    /// <summary>--unsafe-no-fsync: never sync entries. Loses acknowledged writes at a power cut; only for measurements.</summary>
+    /// <summary>
+    /// Whether to skip syncing entries (--unsafe-no-fsync). A power loss then loses acknowledged writes, so use it only
+    /// for benchmarks.
+    /// </summary>
     public bool UnsafeNoSync { get; init; }
 
-    /// <summary>Told about every sync, or null.</summary>
+    /// <summary>An optional observer of writes and syncs.</summary>
     public IWalObserver? Observer { get; init; }
 }
 
-/// <summary>For metrics. Called on the writer's thread; must be quick and must not throw.</summary>
+/// <summary>
+/// Receives WAL timings for metrics. It is called on the WAL writer thread, and must be fast and must not throw.
+/// </summary>
 public interface IWalObserver
 {
-    /// <summary>One group commit reached the disk.</summary>
-    /// <param name="syncTicks">Length of the fdatasync, in <see cref="System.Diagnostics.Stopwatch"/> ticks.</param>
-    /// <param name="bytes">Bytes written before it.</param>
+    /// <summary>Called after a group commit has been synced.</summary>
+    /// <param name="syncTicks">
+    /// The duration of the fdatasync, in <see cref="System.Diagnostics.Stopwatch"/> ticks.
+    /// </param>
+    /// <param name="bytes">The number of bytes written since the previous sync.</param>
     void OnSync(long syncTicks, long bytes);
 
-    /// <summary>The bytes of a group commit were handed to the kernel.</summary>
-    /// <param name="writeTicks">Length of the write, in <see cref="System.Diagnostics.Stopwatch"/> ticks.</param>
+    /// <summary>Called after a write system call.</summary>
+    /// <param name="writeTicks">The duration of the write, in <see cref="System.Diagnostics.Stopwatch"/> ticks.</param>
     void OnWrite(long writeTicks)
     {
     }
 }
 
-/// <summary>What a log holds after it was read.</summary>
+/// <summary>The data that was read from a WAL.</summary>
 public sealed class WalContents
 {
-    /// <summary>Whose log it is.</summary>
+    /// <summary>The member and cluster that own the WAL.</summary>
     public required WalMetadata Metadata { get; init; }
 
     /// <summary>Last stored hard state.</summary>
     public required HardState HardState { get; init; }
 
-    /// <summary>Entries without a gap, from <see cref="FirstIndex"/> on. Those below the asked index were not kept.</summary>
+    /// <summary>
+    /// Consecutive entries that start at <see cref="FirstIndex"/>. Entries below the requested index are omitted.
+    /// </summary>
     public required IReadOnlyList<Entry> Entries { get; init; }
 
-    /// <summary>Index of the first entry of <see cref="Entries"/>, or the next index when there is none.</summary>
+    /// <summary>The index of the first of <see cref="Entries"/>, or the next index if the list is empty.</summary>
     public required ulong FirstIndex { get; init; }
 
     /// <summary>Index of the last entry in the log.</summary>
@@ -72,12 +87,12 @@ public sealed class WalContents
     /// </summary>
     public ulong? AbsentSegment { get; init; }
 
-    /// <summary>The file that the log ends in, with its path.</summary>
+    /// <summary>The path of the last segment.</summary>
     public required string EndFile { get; init; }
 
-    /// <summary>Where in it the log ends, in bytes.</summary>
+    /// <summary>The byte offset at which the log ends in the last segment.</summary>
     public required long EndOffset { get; init; }
 
-    /// <summary>Bytes of an unfinished batch that were cut off the end; 0 after a clean stop.</summary>
+    /// <summary>The size of the torn batch that was discarded from the end. It is 0 after a clean shutdown.</summary>
     public required long TornBytes { get; init; }
 }

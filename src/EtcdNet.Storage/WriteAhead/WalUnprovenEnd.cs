@@ -3,30 +3,30 @@ using System.Buffers;
 namespace EtcdNet.Storage.WriteAhead;
 
 /// <summary>
-/// The frames at the end of the log of which nobody knows that they are on the medium: mostly the last batch, and none after a clean stop or
-/// a kill. After a sync that failed only the page cache has them, and no later sync writes them; so a start that builds on them writes
-/// the bytes that it has read once more.
+/// Collects the final WAL frames that are not known to be durable. That is usually the last batch, and nothing after a
+/// clean shutdown or a kill. After a failed sync, such frames exist only in the page cache and no later sync writes
+/// them, so recovery rewrites them.
 /// </summary>
 internal sealed class WalUnprovenEnd
 {
     private readonly ArrayBufferWriter<byte> _bytes = new();
     private long _proven;
 
-    /// <summary>Where in the segment <see cref="Bytes"/> begin.</summary>
+    /// <summary>The segment offset at which <see cref="Bytes"/> starts.</summary>
     internal long Start { get; private set; }
 
-    /// <summary>As they were read: the cache may have dropped them since.</summary>
+    /// <summary>A copy of the frames as they were read. The page cache may have evicted them since.</summary>
     internal ReadOnlySpan<byte> Bytes => _bytes.WrittenSpan;
 
-    /// <summary>Begins with another segment.</summary>
-    /// <param name="proven">Everything before this offset is known to be on the medium.</param>
+    /// <summary>Starts a new segment.</summary>
+    /// <param name="proven">The offset before which the segment is known to be durable.</param>
     internal void BeginSegment(long proven)
     {
         _bytes.ResetWrittenCount();
         _proven = proven;
     }
 
-    /// <summary>Takes the next valid frame, which may prove what stands before it.</summary>
+    /// <summary>Adds the next valid frame. Its synced offset may show that earlier frames are durable.</summary>
     internal void Add(long offset, ReadOnlySpan<byte> frame)
     {
         _proven = Math.Max(_proven, WalFrame.SyncedBefore(frame));
