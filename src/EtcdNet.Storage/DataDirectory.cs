@@ -181,7 +181,9 @@ public sealed class DataDirectory : IDisposable
             bool isTemporary = name == EtcdHandover.StagingName || EtcdGuard.IsBlocker(disk, root, name)
                 || (hasMember && NewDataDirectory.IsUnfinished(name));
             if (!s_neighbours.Contains(name) && name[0] != '.' && !isTemporary)
-                throw new DataDirectoryException($"data directory {root} holds {name}, which is no part of a member's data; give --data-dir a directory of its own");
+                throw new DataDirectoryException(
+                    $"data directory {root} holds {name}, which is not part of a member's data; give --data-dir a "
+                    + "directory of its own");
         }
     }
 
@@ -261,7 +263,9 @@ public sealed class DataDirectory : IDisposable
         foreach (string path in Parts)
         {
             if (_disk.DirectoryExists(path) && _disk.List(path).Count > 0)
-                throw new DataDirectoryException($"{path} holds files, but the marker {marker} is missing; the directory is damaged or not of EtcdNet. {DamageAdvice.Text}");
+                throw new DataDirectoryException(
+                    $"{path} holds files, but the marker {marker} is missing; the directory is damaged or does not "
+                    + $"belong to EtcdNet. {DamageAdvice.Text}");
         }
     }
 

@@ -244,7 +244,7 @@ public sealed class MemberFiles : IDisposable
                 : gap;
         }
         if (index >= Contents.FirstIndex && Contents.Entries[(int)(index - Contents.FirstIndex)].Term != term)
-            return $"entry {index} has another term than {term}";
+            return $"entry {index} does not have term {term}";
         return null;
     }
 

@@ -73,7 +73,7 @@ public static class MemberFilesMaker
         if (files.IsNew)
             return files;
         files.Dispose();
-        throw new DataDirectoryException($"{files.Directory.Root} has the data of a member already");
+        throw new DataDirectoryException($"{files.Directory.Root} already holds a member's data");
     }
 
     private static StateImage Fill(FasterBackend backend, StateSource source)

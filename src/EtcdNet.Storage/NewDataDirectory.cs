@@ -76,7 +76,7 @@ public sealed class NewDataDirectory : IDisposable
             throw new DataDirectoryException($"wal-dir \"{logDirectory}\" is inside of the data directory; leave it out, or name a directory elsewhere");
         disk.CreateDirectoryWithParents(staging);
         IDisposable @lock = disk.TryLock(Path.Combine(staging, LockName))
-            ?? throw new DataDirectoryException($"data-dir \"{path}\" is being made by another process");
+            ?? throw new DataDirectoryException($"data-dir \"{path}\" is being created by another process");
         var made = new NewDataDirectory(newDisk, disk, root, isOwn, log, isForEtcd, @lock);
         try
         {
@@ -174,7 +174,8 @@ public sealed class NewDataDirectory : IDisposable
         if (!disk.DirectoryExists(staging) || !disk.DirectoryExists(Path.Combine(root, "member")))
             return;
         CleanUp(disk, root, staging, isForEtcd);
-        throw new DataDirectoryException($"{root} is whole: an earlier attempt was interrupted only after it had made it");
+        throw new DataDirectoryException(
+            $"{root} is already complete: an earlier attempt was interrupted after it had finished");
     }
 
     /// <summary>Returns whether an interrupted attempt had already renamed this WAL directory into place.</summary>

@@ -79,10 +79,13 @@ internal sealed class WalLocation : IDisposable
 
         if (record is null)
             throw new DataDirectoryException(
-                $"the log of this member is in {_inside}, where it was founded; {Option} can only be given to a new member. Start it without {Option}, or let a new member with an empty data directory take its place in the cluster");
+                $"the log of this member is in {_inside}, where it was bootstrapped; {Option} can only be given to a "
+                + $"new member. Start it without {Option}, or let a new member with an empty data directory take its "
+                + "place in the cluster");
         // A path from another operating system cannot stay the same after a move. The tokens still verify the owner.
         if (!Paths.AreEqual(record.Path, _root) && Path.IsPathFullyQualified(record.Path))
-            throw new DataDirectoryException($"the log of this member is in {record.Path}, where it was founded, not in {Option} {_root}");
+            throw new DataDirectoryException(
+                $"the log of this member is in {record.Path}, where it was bootstrapped, not in {Option} {_root}");
         if (!HasFiles(Directory))
         {
             throw new DataDirectoryException(
@@ -117,7 +120,10 @@ internal sealed class WalLocation : IDisposable
         bool goesOn = record is not null && Paths.AreEqual(record.Path, _root)
             && (owner is null || IsOwn(owner, record));
         if (!goesOn && (record is not null || HasFiles(Directory) || owner is not null))
-            throw new DataDirectoryException($"{Option} {_root} holds a log, or another directory was given before, but the data directory is new. All is left as it is: give the new member an empty directory, or the old one its data directory. {DamageAdvice.Text}");
+            throw new DataDirectoryException(
+                $"{Option} {_root} holds a log, or another directory was given before, but the data directory is new. "
+                + "Nothing was changed: give the new member an empty directory, or the old one its data directory. "
+                + $"{DamageAdvice.Text}");
         Bind(WalLocationRecord.New(_root, owner?.Token ?? default));
     }
 

@@ -41,13 +41,16 @@ internal sealed record WalLocationRecord(Guid Token, Guid Before, string Path)
         }
         catch (InvalidDataException error)
         {
-            throw new DataDirectoryException($"{file} is not of EtcdNet: {error.Message}. {DamageAdvice.Text}", error);
+            throw new DataDirectoryException(
+                $"{file} is not an EtcdNet file: {error.Message}. {DamageAdvice.Text}", error);
         }
 
         int fields = Text.Length;
         if (bytes.Length < fields + (2 * TokenBytes) + 4 || !bytes.AsSpan(0, fields).SequenceEqual(Text)
             || BinaryPrimitives.ReadUInt32LittleEndian(bytes.AsSpan(^4..)) != Crc32C.Compute(bytes.AsSpan(..^4)))
-            throw new DataDirectoryException($"{file} ({bytes.Length} bytes) is damaged or not of EtcdNet: its checksum does not match. {DamageAdvice.Text}");
+            throw new DataDirectoryException(
+                $"{file} ({bytes.Length} bytes) is damaged or does not belong to EtcdNet: its checksum does not match. "
+                + $"{DamageAdvice.Text}");
         return new WalLocationRecord(
             new Guid(bytes.AsSpan(fields, TokenBytes)), new Guid(bytes.AsSpan(fields + TokenBytes, TokenBytes)),
             Encoding.UTF8.GetString(bytes.AsSpan((fields + (2 * TokenBytes))..^4)));

@@ -26,7 +26,9 @@ public sealed class BoltDatabase
     {
         (_file, _meta, _pageRead) = (file, BoltMeta.Read(file), pageRead);
         if (_meta.Pages > (ulong)(file.Length / _meta.PageBytes))
-            throw new InvalidDataException($"the database is cut off: it has {_meta.Pages} pages of {_meta.PageBytes} bytes, the file only {file.Length} bytes");
+            throw new InvalidDataException(
+                $"the database is truncated: it has {_meta.Pages} pages of {_meta.PageBytes} bytes, the file only "
+                + $"{file.Length} bytes");
         foreach ((BoltPage page, int index) in Elements(Header(_meta.Root)))
         {
             if (page.IsBucket(index))
@@ -113,7 +115,7 @@ public sealed class BoltDatabase
         BoltPage Level(int level)
         {
             if (level == LevelsMax)
-                throw levels[^1].Damaged("its tree has no end");
+                throw levels[^1].Damaged("its tree is cyclic or too deep");
             if (level == levels.Count)
             {
                 levels.Add(new BoltPage());
@@ -157,7 +159,8 @@ public sealed class BoltDatabase
         overflow = BinaryPrimitives.ReadUInt32LittleEndian(page.Room(_meta.PageBytes)[12..]);
         long bytes = (overflow + 1L) * _meta.PageBytes;
         if (overflow >= _meta.Pages - id || bytes > Array.MaxLength)
-            throw new InvalidDataException($"the database is damaged: page {id} goes on for {overflow} pages, there are {_meta.Pages}");
+            throw new InvalidDataException(
+                $"the database is damaged: page {id} has {overflow} overflow pages, but the file has {_meta.Pages}");
         if (overflow > 0)
             Fill(offset + _meta.PageBytes, page.Room((int)bytes)[_meta.PageBytes..]);
         return page.Room((int)bytes);
@@ -166,6 +169,6 @@ public sealed class BoltDatabase
     private void Fill(long offset, Span<byte> bytes)
     {
         if (_file.Read(offset, bytes) < bytes.Length)
-            throw new InvalidDataException($"the database is cut off at {_file.Length} bytes");
+            throw new InvalidDataException($"the database is truncated at {_file.Length} bytes");
     }
 }

@@ -55,7 +55,7 @@ public sealed class BoltFile : IDisposable
             BeginSecondPass();
         bool more = Advance(_written!, bytesEnough);
         if (_written!.Bytes > Size || (!more && _written.Bytes != Size))
-            throw new InvalidOperationException($"a file of {Size} bytes became one of {_written.Bytes} bytes");
+            throw new InvalidOperationException($"the file size changed from {Size} to {_written.Bytes} bytes");
         return _piece.WrittenMemory;
     }
 
@@ -104,7 +104,9 @@ public sealed class BoltFile : IDisposable
         }
         (_root, _pairBytes) = (WriteRoot(pages, buckets), pairBytes);
         if (root != 0 && (root, count, expectedBytes) != (_root, pages.Count, pairBytes))
-            throw new InvalidOperationException($"a file of {count} pages with {expectedBytes} bytes became one of {pages.Count} with {pairBytes}");
+            throw new InvalidOperationException(
+                $"the file changed from {count} pages with {expectedBytes} bytes to {pages.Count} pages with "
+                + $"{pairBytes} bytes");
     }
 
     private static ulong WriteRoot(BoltPages pages, List<(byte[] Name, ulong Root)> buckets)

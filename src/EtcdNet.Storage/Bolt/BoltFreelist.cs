@@ -17,7 +17,7 @@ public sealed record BoltFreelist(ulong Page, uint Overflow, IReadOnlyList<ulong
     internal static BoltFreelist Parse(ulong id, ReadOnlySpan<byte> page, uint overflow)
     {
         if (BinaryPrimitives.ReadUInt64LittleEndian(page) != id || BinaryPrimitives.ReadUInt16LittleEndian(page[8..]) != BoltFormat.FreelistPage)
-            throw Damaged(id, "it is not the list of free pages that the file names");
+            throw Damaged(id, "it is not a freelist page");
         ulong count = BinaryPrimitives.ReadUInt16LittleEndian(page[10..]);
         ReadOnlySpan<byte> entries = page[BoltFormat.PageHeaderBytes..];
         if (count == CountIsInside)

@@ -20,7 +20,9 @@ internal readonly record struct BoltMeta(int PageBytes, ulong Root, ulong Freeli
             ({ } one, { } other) => one.Transaction > other.Transaction ? one : other,
             ({ } one, null) => one,
             (null, { } other) => other,
-            _ => throw new InvalidDataException(file.Length == 0 ? "the file is empty" : "it is no bbolt database, or both of its meta pages are damaged"),
+            _ => throw new InvalidDataException(file.Length == 0
+                ? "the file is empty"
+                : "it is not a bbolt database, or both of its meta pages are damaged"),
         };
     }
 

@@ -42,7 +42,7 @@ internal sealed class BoltPage
         if (BinaryPrimitives.ReadUInt64LittleEndian(_buffer) != id)
             throw Damaged($"it says that it is page {BinaryPrimitives.ReadUInt64LittleEndian(_buffer)}");
         if (!IsLeaf && (flags != BoltFormat.BranchPage || Count == 0))
-            throw Damaged($"it is no node of a tree (flags {flags:x}, {Count} elements)");
+            throw Damaged($"it is not a tree node (flags {flags:x}, {Count} elements)");
         CheckLayout();
     }
 

@@ -24,7 +24,7 @@ internal sealed class BoltPageMap
         if (freelist is not null)
             Add(freelist.Page, freelist.Overflow);
         foreach (ulong page in _twice)
-            yield return $"page {page} is in two places of the trees";
+            yield return $"page {page} is referenced twice";
         foreach ((ulong page, uint overflow) in _nodes.OrderBy(static node => node.Key))
         {
             for (ulong id = page; id <= page + overflow; id++)

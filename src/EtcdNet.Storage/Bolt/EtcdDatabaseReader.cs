@@ -24,7 +24,8 @@ public sealed class EtcdDatabaseReader(BoltDatabase database)
     public EtcdState ReadState()
     {
         if (!database.Buckets.Contains("key") || !database.Buckets.Contains("meta"))
-            throw new InvalidDataException($"it is a bbolt database, but none of etcd: it has the buckets {string.Join(", ", database.Buckets.DefaultIfEmpty("(none)"))}");
+            throw new InvalidDataException("it is a bbolt database, but not an etcd database: it has the buckets "
+                + string.Join(", ", database.Buckets.DefaultIfEmpty("(none)")));
         try
         {
             return Read();
@@ -35,8 +36,8 @@ public sealed class EtcdDatabaseReader(BoltDatabase database)
         }
     }
 
-    /// <summary>Reads the keys with their past, and counts them.</summary>
-    /// <param name="passed">Told about every mebibyte how many bytes there are so far; may throw to end it.</param>
+    /// <summary>Counts and measures all revisions of all keys.</summary>
+    /// <param name="passed">Receives the total bytes read, about once per MiB. It may throw to cancel.</param>
     /// <exception cref="InvalidDataException">The database is damaged.</exception>
     public EtcdKeys MeasureKeys(Action<long>? passed = null)
     {
@@ -105,7 +106,9 @@ public sealed class EtcdDatabaseReader(BoltDatabase database)
         Lease lease = Lease.Parser.ParseFrom(row.Value.Span);
         return row.Key.Span.SequenceEqual(KeyRows.BigEndian((ulong)lease.ID))
             ? lease
-            : throw new InvalidDataException($"the database is damaged: lease {lease.ID:x16} stands at {Convert.ToHexStringLower(row.Key.Span)}");
+            : throw new InvalidDataException(
+                $"the database is damaged: lease {lease.ID:x16} is stored under the key "
+                + $"{Convert.ToHexStringLower(row.Key.Span)}");
     }
 
     private static AlarmMember ReadAlarm(BoltPair row) =>

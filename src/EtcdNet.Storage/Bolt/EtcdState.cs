@@ -17,7 +17,9 @@ public sealed record EtcdState(ulong Index, ulong Term, string StorageVersion, l
     public void RefuseLaterRelease()
     {
         if (Version.TryParse(StorageVersion, out Version? release) && new Version(release.Major, release.Minor, 0) > Version.Parse(EtcdDatabase.StorageVersion))
-            throw new InvalidDataException($"it is a database of an etcd {StorageVersion}; those up to {EtcdDatabase.StorageVersion} can be read");
+            throw new InvalidDataException(
+                $"it is a database of etcd {StorageVersion}; the newest supported version is "
+                + $"{EtcdDatabase.StorageVersion}");
     }
 
     /// <summary>Converts the state for <see cref="StateMachine.StateMachine.Import"/>.</summary>

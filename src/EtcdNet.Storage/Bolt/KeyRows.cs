@@ -41,7 +41,8 @@ internal static class KeyRows
         long sub = main > 0 ? BinaryPrimitives.ReadInt64BigEndian(name[(sizeof(long) + 1)..]) : -1;
         return name.Length == (isTombstone ? NameBytes + 1 : NameBytes) && name[sizeof(long)] == Separator && sub is >= 0 and <= int.MaxValue
             ? new Revision(main, (int)sub)
-            : throw new InvalidDataException($"the database is damaged: {Convert.ToHexStringLower(name)} is no revision");
+            : throw new InvalidDataException(
+                $"the database is damaged: {Convert.ToHexStringLower(name)} is not a revision");
     }
 
     /// <summary>Encodes a number as 8 big-endian bytes, as etcd does.</summary>

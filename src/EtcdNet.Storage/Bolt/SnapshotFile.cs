@@ -43,7 +43,7 @@ public sealed class SnapshotFile : IDisposable
         if (IsPlainDatabase)
         {
             throw new InvalidDataException("the SHA-256 trailer is missing: the file was copied and not "
-                + $"saved, or it is cut off (at {_file.Length} bytes)");
+                + $"saved, or it is truncated (at {_file.Length} bytes)");
         }
         if (!HasChecksum)
         {

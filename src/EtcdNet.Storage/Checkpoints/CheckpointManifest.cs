@@ -64,7 +64,7 @@ internal static class CheckpointManifest
     {
         problem = "";
         if (bytes.Length < FixedBytes + 4 || BinaryPrimitives.ReadUInt64LittleEndian(bytes) != Magic)
-            problem = "it is no manifest";
+            problem = "it is not a manifest";
         else if (BinaryPrimitives.ReadUInt32LittleEndian(bytes[^4..]) != Crc32C.Compute(bytes[..^4]))
             problem = "it is corrupt (checksum mismatch)";
         else if (BinaryPrimitives.ReadUInt32LittleEndian(bytes[8..]) != Version)

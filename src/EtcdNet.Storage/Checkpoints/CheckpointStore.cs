@@ -224,7 +224,7 @@ public sealed class CheckpointStore
 
         if (!CheckpointManifest.TryParseName(name, out ulong sequence))
         {
-            _problems.Add($"{path} is no file of EtcdNet");
+            _problems.Add($"{path} is not an EtcdNet file");
             return;
         }
 

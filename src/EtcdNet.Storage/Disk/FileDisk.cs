@@ -83,7 +83,8 @@ public abstract class FileDisk : IDisk
     public abstract bool IsElsewhere(string directory);
 
     /// <summary>Rejects all further changes. Used when a member stops but its process keeps running.</summary>
-    public void Seal() => Interlocked.CompareExchange(ref _failure, new DiskFailedException("write", "the data directory", "the member has ended"), null);
+    public void Seal() => Interlocked.CompareExchange(
+        ref _failure, new DiskFailedException("write", "the data directory", "the member has stopped"), null);
 
     /// <summary>
     /// Registers a change as in progress. Dispose the result when the change has completed or failed.
@@ -121,7 +122,8 @@ public abstract class FileDisk : IDisk
     internal void ThrowIfFailed()
     {
         if (Volatile.Read(ref _failure) is { } failure)
-            throw new DiskFailedException(failure.Operation, failure.Path, failure.Reason + " (earlier, which stopped this disk)", failure);
+            throw new DiskFailedException(failure.Operation, failure.Path,
+                failure.Reason + " (an earlier failure, which disabled this disk)", failure);
     }
 
     internal DiskFailedException Fail(string operation, string path, string reason, Exception? inner = null)

@@ -134,7 +134,7 @@ public sealed class EtcdHandover : IDisposable
         string staging = Path.Combine(root, stagingName);
         disk.CreateDirectory(staging);
         IDisposable @lock = disk.TryLock(Path.Combine(staging, ".lock")) ?? throw new DataDirectoryException(
-            $"data directory {root} is in use: another process takes over the files of etcd there");
+            $"data directory {root} is in use: another process is importing etcd's files");
         return new EtcdHandover(disk, root, logDirectory, stagingName, @lock);
     }
 
@@ -227,9 +227,12 @@ public sealed class EtcdHandover : IDisposable
         foreach (string name in _disk.List(log).Where(static name => !StaysInLog(name)))
         {
             if (s_ownLogNames.Contains(name))
-                throw new DataDirectoryException($"--wal-dir {log} holds the log of a member of EtcdNet, but {_root} the files of an etcd. Nothing was changed");
+                throw new DataDirectoryException(
+                    $"--wal-dir {log} holds an EtcdNet WAL, but {_root} holds etcd's files. Nothing was changed");
             if (!IsOfLog(name))
-                throw new DataDirectoryException($"--wal-dir {log} holds {name}, which is no part of a log; give it a directory of its own. Nothing was changed");
+                throw new DataDirectoryException(
+                    $"--wal-dir {log} holds {name}, which is not part of a log; give it a directory of its own. "
+                    + "Nothing was changed");
         }
     }
 

@@ -122,7 +122,9 @@ public sealed class EtcdMemberFiles : IDisposable
             (_file, Database, State) = Read(_disk, received);
         }
         if (State.Index < newest || State.Index > Log.LastIndex)
-            throw new DataDirectoryException($"{_file.Path} ends at entry {State.Index} and does not fit the log, which goes on from entry {newest} to {Log.LastIndex}. {DamageAdvice.Text}");
+            throw new DataDirectoryException(
+                $"{_file.Path} ends at entry {State.Index} and does not fit the log, which covers entries {newest} to "
+                + $"{Log.LastIndex}. {DamageAdvice.Text}");
     }
 
     private static (IDiskFile File, EtcdDatabaseReader Database, EtcdState State) Read(IDisk disk, string path)

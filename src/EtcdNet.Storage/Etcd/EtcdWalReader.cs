@@ -30,7 +30,7 @@ public sealed class EtcdWalReader
         (_disk, _directory) = (disk, directory);
         _files = [.. disk.List(directory).Where(IsFile).Select(static name => (name, ParseHex(name, 0), ParseHex(name, HexDigits + 1)))];
         if (_files.Length == 0)
-            throw new DataDirectoryException($"{directory} holds no log of etcd");
+            throw new DataDirectoryException($"{directory} does not contain an etcd WAL");
         for (int i = 1; i < _files.Length; i++)
         {
             if (_files[i].Sequence != _files[i - 1].Sequence + 1)
@@ -62,7 +62,7 @@ public sealed class EtcdWalReader
         records.Visit((type, data) =>
         {
             if ((type == EtcdWalRecordType.Metadata) != (before == EtcdWalRecordType.Checksum))
-                throw records.Damaged("whose log it is has to stand at the beginning of each file, and nowhere else");
+                throw records.Damaged("a metadata record is missing or is not at the start of a file");
             before = type;
             if (type == EtcdWalRecordType.Metadata)
                 metadata = Agreed(metadata, Parse(Metadata.Parser, data, records), records);
@@ -74,11 +74,11 @@ public sealed class EtcdWalReader
                 snapshots.Add(ReadMark(data, records));
         });
         if (metadata is not { } identity)
-            throw records.Damaged("it does not say whose log it is");
+            throw records.Damaged("it has no metadata record");
         // An uncommitted snapshot was never installed: etcd stopped between writing it and the hard state.
         var summary = new EtcdWalSummary(identity, state, [.. snapshots.Where(mark => mark.Index <= state.Commit)], last, records.IsTorn);
         if (summary.Snapshots.Any(mark => mark.Term > state.Term))
-            throw records.Damaged($"it counts on a state of a later term than {state.Term}, which is its last one");
+            throw records.Damaged($"it refers to a snapshot with a term higher than its last term {state.Term}");
         _commitAfterSnapshot = state.Commit > summary.NewestSnapshot.Index ? state.Commit : 0;
         return state.Commit <= summary.LastIndex ? summary : throw records.Damaged($"it ends at entry {summary.LastIndex}, but entry {state.Commit} was committed");
     }
@@ -95,7 +95,9 @@ public sealed class EtcdWalReader
     {
         int first = Array.FindLastIndex(_files, file => file.FirstIndex <= after.Index);
         if (first < 0)
-            throw new DataDirectoryException($"the log of etcd in {_directory} begins at entry {_files[0].FirstIndex}, but what is behind entry {after.Index} is needed. {DamageAdvice.Text}");
+            throw new DataDirectoryException(
+                $"the log of etcd in {_directory} begins at entry {_files[0].FirstIndex}, but the entries after "
+                + $"{after.Index} are needed. {DamageAdvice.Text}");
         EtcdWalRecords records = RecordsFrom(first);
         var entries = new List<Entry>();
         ulong termThere = 0;
@@ -165,7 +167,8 @@ public sealed class EtcdWalReader
         }
         catch (InvalidProtocolBufferException error)
         {
-            throw records.Damaged($"a record is no {parser.GetType().GenericTypeArguments[0].Name}: {error.Message}");
+            throw records.Damaged(
+                $"a record is not a valid {parser.GetType().GenericTypeArguments[0].Name}: {error.Message}");
         }
     }
 
@@ -184,7 +187,7 @@ public sealed class EtcdWalReader
                 _ => reader.TrySkip(tag),
             };
             if (!read)
-                throw records.Damaged("a record is no entry");
+                throw records.Damaged("a record is not a valid entry");
             switch (tag)
             {
                 case RaftEntry.TypeFieldNumber << 3: entry.Type = (EntryType)number; break;
@@ -194,7 +197,8 @@ public sealed class EtcdWalReader
         }
         if (entry.Index == 0 || entry.Type is < EntryType.Normal or > EntryType.ConfChangeV2)
             throw records.Damaged($"entry {entry.Index} is of type {entry.Type}");
-        return entry.Type == EntryType.Normal || !entry.Data.IsEmpty ? entry : throw records.Damaged($"entry {entry.Index} changes the members, and does not say how");
+        return entry.Type == EntryType.Normal || !entry.Data.IsEmpty ? entry : throw records.Damaged(
+            $"entry {entry.Index} is a membership change without data");
     }
 
     private ref struct Fields

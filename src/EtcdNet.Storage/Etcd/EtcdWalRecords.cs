@@ -74,7 +74,7 @@ internal sealed class EtcdWalRecords(IDisk disk, IReadOnlyList<string> paths)
         if (size == 0)
         {
             if (frame.IsEmpty && _offset < length)
-                EndTorn(isLast, "half a length stands there");
+                EndTorn(isLast, "the file ends inside a length field");
             // Only preallocated space or complete sectors of a torn write may follow, so this sector must end in zeros.
             if (SectorHasMore(window, length))
                 throw Damaged("a record has no length");

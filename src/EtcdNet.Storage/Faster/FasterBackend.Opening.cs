@@ -13,7 +13,7 @@ public sealed partial class FasterBackend
         options ??= new FasterOptions();
         options.Validate();
         if (disk.List(directory).Count > 0)
-            throw new InvalidOperationException($"{directory} is not empty, a store can not be made there");
+            throw new InvalidOperationException($"{directory} is not empty, so a store cannot be created there");
         var device = new StoreDevice(disk, directory, options.SegmentBits);
         FasterKV<RevisionKey, SpanByte> store = Build(options, device, new NoCheckpointManager());
         device.StartAt(0);
@@ -93,7 +93,8 @@ public sealed partial class FasterBackend
         for (int i = 0; i < Math.Max(found.Length, checkpoint.PageChecksums.Count); i++)
         {
             if (i >= found.Length || i >= checkpoint.PageChecksums.Count || found[i] != checkpoint.PageChecksums[i])
-                throw device.Damaged((firstPage + i) << checkpoint.PageBits, $"the sum of the {1 << checkpoint.PageBits} bytes from there on is not that of the manifest");
+                throw device.Damaged((firstPage + i) << checkpoint.PageBits,
+                    $"the checksum of the next {1 << checkpoint.PageBits} bytes does not match the manifest");
         }
     }
 

@@ -100,7 +100,8 @@ public sealed class EntryLog : IRaftStorage
             for (int i = 0; i < entries.Count; i++)
             {
                 if (entries[i].Index != first + (ulong)i)
-                    throw new InvalidOperationException($"entry {entries[i].Index} stands in the place of {first + (ulong)i}");
+                    throw new InvalidOperationException(
+                        $"entry {entries[i].Index} was found instead of entry {first + (ulong)i}");
                 _entries[_head + _count++] = entries[i];
                 _bytes += entries[i].Data.Length;
             }

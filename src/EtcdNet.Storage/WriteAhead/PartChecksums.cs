@@ -39,7 +39,7 @@ internal sealed class PartChecksums
     internal uint Update(uint register, long from, long to)
     {
         if ((from | to) % Step != 0 || to < from)
-            throw new ArgumentException($"{from} to {to} is no part");
+            throw new ArgumentException($"{from} to {to} is not a valid range");
         // CRCs are linear, so the common prefix cancels out.
         return PastZeros(register ^ At(from), to - from) ^ At(to);
     }

@@ -15,7 +15,7 @@ public sealed partial class Wal
         options ??= new WalOptions();
         ArgumentOutOfRangeException.ThrowIfLessThan(options.SegmentBytes, WalOptions.SegmentBytesMin);
         if (disk.List(directory).Count > 0)
-            throw new InvalidOperationException($"{directory} is not empty, a log can not be made there");
+            throw new InvalidOperationException($"{directory} is not empty, so a WAL cannot be created there");
         var maker = new WalSegmentMaker(disk, directory, options);
         WalSyncedMark mark = WalSyncedMark.Open(disk, directory);
         (WalSegment segment, string name) = Begin(disk, directory, maker, OpeningBytesMax, metadata, default, 0, 1, null);

@@ -102,7 +102,7 @@ public sealed partial class Wal : IDisposable
         if (hardState is { } state && state != _hardState)
         {
             if (state.Term < _hardState.Term || (state.Term == _hardState.Term && _hardState.Vote != 0 && state.Vote != _hardState.Vote))
-                throw new InvalidOperationException($"a vote would be forgotten: {state} was to follow {_hardState}");
+                throw new InvalidOperationException($"a vote would be forgotten: {state} must not follow {_hardState}");
             mustSync |= state.Term != _hardState.Term || state.Vote != _hardState.Vote;
             _hardState = state;
             _hardStatePending = true;
@@ -185,7 +185,7 @@ public sealed partial class Wal : IDisposable
     private void ThrowIfBroken()
     {
         if (_broken)
-            throw new InvalidOperationException("the write-ahead log failed or was closed; it takes nothing any more");
+            throw new InvalidOperationException("the write-ahead log failed or was closed; it accepts no more writes");
     }
 
     private void AppendEntry(in Entry entry)

@@ -40,7 +40,9 @@ internal static class WalFrame
         Span<byte> frame, ReadOnlySpan<byte> middle, ReadOnlySpan<byte> end, int payloadBytes, WalRecordType type, uint syncedBefore, uint previousCrc, uint seed)
     {
         if (frame.Length + middle.Length + end.Length != SizeOf(payloadBytes))
-            throw new ArgumentException($"{frame.Length}, {middle.Length} and {end.Length} bytes are no frame with a payload of {payloadBytes}");
+            throw new ArgumentException(
+                $"{frame.Length}, {middle.Length} and {end.Length} bytes do not form a frame with a payload of "
+                + $"{payloadBytes}");
         BinaryPrimitives.WriteInt32LittleEndian(frame, payloadBytes);
         BinaryPrimitives.WriteInt32LittleEndian(frame[4..], (int)type);
         BinaryPrimitives.WriteUInt32LittleEndian(frame[8..], syncedBefore);

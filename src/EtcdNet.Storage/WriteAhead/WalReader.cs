@@ -95,7 +95,8 @@ internal sealed class WalReader(IDisk disk, string directory, ulong fromIndex)
     {
         WalMetadata metadata = _metadata ?? throw Damaged(Segments[0].Name, WalSegmentHeader.Bytes, "there is no metadata record");
         if (_hardState.Commit > _last)
-            throw Damaged(Segments[^1].Name, _tail.End, $"commit index {_hardState.Commit} is behind the last entry {_last}");
+            throw Damaged(Segments[^1].Name, _tail.End,
+                $"commit index {_hardState.Commit} exceeds the last entry {_last}");
         // If a batch was torn before its hard state, take the term from the entries. No vote was sent in that term.
         ulong lastTerm = _entries.Count > 0 ? _entries[^1].Term : 0;
         if (lastTerm > _hardState.Term)
@@ -122,7 +123,7 @@ internal sealed class WalReader(IDisk disk, string directory, ulong fromIndex)
             if (name == WalSyncedMark.FileName || name.EndsWith(DiskExtensions.TemporarySuffix, StringComparison.Ordinal))
                 continue;
             if (!WalSegmentHeader.TryParseName(name, out ulong sequence, out ulong firstIndex))
-                throw Damaged(name, 0, "this is no file of the log");
+                throw Damaged(name, 0, "this is not a WAL file");
             if (sequence > WalRecord.PositionMax || firstIndex is 0 or > WalRecord.PositionMax)
                 throw Damaged(name, 0, "the segment number or the first index is out of range");
             if (Segments.Count > 0 && sequence != Segments[^1].Sequence + 1)
@@ -154,7 +155,7 @@ internal sealed class WalReader(IDisk disk, string directory, ulong fromIndex)
         using IDiskFile file = disk.Open(Path.Combine(directory, name), DiskOpenMode.Read);
         long capacity = file.Length;
         if (header.FileBytes != 0 && capacity < header.FileBytes)
-            throw Damaged(name, capacity, $"the file ends here, but it was made with {header.FileBytes} bytes");
+            throw Damaged(name, capacity, $"the file ends here, but it was created with {header.FileBytes} bytes");
         window.Attach(file, capacity);
         long offset = WalSegmentHeader.Bytes;
         uint crc = 0;

@@ -64,7 +64,7 @@ internal readonly record struct WalSegmentHeader(
             return "the header's checksum is wrong";
         uint version = BinaryPrimitives.ReadUInt32LittleEndian(source[8..]);
         if (version != Version)
-            return $"{OtherVersion} {version} is not {Version}, the one that this program knows";
+            return $"{OtherVersion} {version} is not supported; this program supports only version {Version}";
         header = new WalSegmentHeader(
             BinaryPrimitives.ReadUInt64LittleEndian(source[16..]), BinaryPrimitives.ReadUInt64LittleEndian(source[24..]),
             BinaryPrimitives.ReadUInt32LittleEndian(source[32..]), BinaryPrimitives.ReadUInt32LittleEndian(source[36..]),

@@ -47,7 +47,7 @@ internal sealed class WalSyncedMark : IDisposable
         string path = Path.Combine(directory, FileName);
         if (!disk.FileExists(path))
         {
-            problem = $"{path} is missing; the end of the log is judged without it";
+            problem = $"{path} is missing; the end of the log is validated without it";
             return null;
         }
 
@@ -62,7 +62,7 @@ internal sealed class WalSyncedMark : IDisposable
         }
 
         if (newest is null && bytes.AsSpan().ContainsAnyExcept((byte)0))
-            problem = $"{path} is damaged; the end of the log is judged without it";
+            problem = $"{path} is damaged; the end of the log is validated without it";
         return newest;
     }
 
