@@ -4,22 +4,21 @@ using EtcdNet.StateMachine.Errors;
 namespace EtcdNet.StateMachine;
 
 /// <summary>
-/// Counts the memory of an answer that has to be in memory as a whole, up to a limit. Only the member whose client waits makes one, so the
-/// limit may be different on every member.
+/// Limits the memory of a response that must be built entirely in memory. Only the member that serves the client
+/// creates a budget, so members may use different limits.
 /// </summary>
-/// <param name="bytesMax">Most bytes.</param>
 internal sealed class AnswerBudget(long bytesMax)
 {
-    // A message with its fields, and what the runtime adds to each object.
+    // Approximate size of a KeyValue message and its fields, including the runtime's object headers.
     private const int PairOverheadBytes = 200;
 
     private long _taken;
 
-    /// <summary>It was too little: the answer is of no use.</summary>
+    /// <summary>True if the limit was exceeded. The response is then incomplete and must be discarded.</summary>
     public bool IsExceeded => _taken > bytesMax;
 
-    /// <summary>Takes room for a pair.</summary>
-    /// <returns>False when there is not enough, once and for all.</returns>
+    /// <summary>Reserves memory for one key-value pair.</summary>
+    /// <returns>False if the limit is exceeded; all later calls then fail too.</returns>
     public bool TryTake(long bytes)
     {
         if (!IsExceeded)
@@ -27,12 +26,12 @@ internal sealed class AnswerBudget(long bytesMax)
         return !IsExceeded;
     }
 
-    /// <summary>The refusal of a request that has changed nothing.</summary>
+    /// <summary>Creates the error for a request that was rejected before it changed anything.</summary>
     /// <param name="advice">What the client can do instead.</param>
     public EtcdException Refusal(string advice) => Error($"it would take more than {bytesMax >> 20} MiB of memory; {advice}");
 
-    /// <summary>What a client is told that cannot have the answer to something that was done.</summary>
-    /// <param name="revision">Revision of what was done.</param>
+    /// <summary>Creates the error for a request that was applied but whose response is too large to return.</summary>
+    /// <param name="revision">The revision at which the request was applied.</param>
     public EtcdException Regret(long revision) =>
         Error($"the request was applied at revision {revision}, but its answer takes more than {bytesMax >> 20} MiB of memory; do not repeat it");
 

@@ -3,29 +3,33 @@ using Google.Protobuf;
 
 namespace EtcdNet.StateMachine;
 
-/// <summary>What an entry led to. Both null: it has no answer, or nobody waits for one, or it had been applied before.</summary>
-/// <param name="Response">The answer; its header has only the revision.</param>
+/// <summary>
+/// The result of applying a log entry. Both fields are null if the entry has no response, no client is waiting for it,
+/// or it was already applied.
+/// </summary>
+/// <param name="Response">The response. Only the revision is set in its header.</param>
 /// <param name="Error">
-/// The request was refused and left no trace; or, if the text says so, it was applied and its answer is too large
-/// (<see cref="Mvcc.MvccStore.AnswerBytesMax"/>).
+/// Why the request was rejected, with no change to the state. The exception is a request that was applied but whose
+/// response exceeds <see cref="Mvcc.MvccStore.AnswerBytesMax"/>; the error message then says so.
 /// </param>
 public readonly record struct ApplyResult(IMessage? Response, EtcdException? Error)
 {
-    /// <summary>An answer.</summary>
+    /// <summary>Creates a successful result.</summary>
     public static ApplyResult Of(IMessage response) => new(response, null);
 
-    /// <summary>A refusal.</summary>
+    /// <summary>Creates the result of a rejected request.</summary>
     public static ApplyResult Refused(EtcdError error) => new(null, error.ToException());
 }
 
 /// <summary>
-/// The records or the small state of a checkpoint are not those that were written: some are missing, changed or too many.
-/// Nothing of it may be served; an older checkpoint or the leader's snapshot may help.
+/// Thrown when a checkpoint's records or metadata differ from what was written. None of its data may be served; an
+/// older checkpoint or a snapshot from the leader may allow recovery.
 /// </summary>
 public sealed class StateDamagedException(string detail) : Exception($"the stored state is damaged: {detail}");
 
 /// <summary>
-/// A committed entry that this version does not know. Members that do know it would go apart from this one, so it has to stop.
+/// Thrown for a committed entry that this version cannot apply. The member must stop, or its state would diverge from
+/// that of members that can apply the entry.
 /// </summary>
 public sealed class UnknownEntryException(ulong index, string detail)
     : Exception($"entry {index} cannot be applied by this version: {detail}");

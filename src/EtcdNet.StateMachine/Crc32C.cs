@@ -8,35 +8,36 @@ using System.Runtime.Intrinsics.X86;
 namespace EtcdNet.StateMachine;
 
 /// <summary>
-/// CRC-32C (Castagnoli) with the processor's instruction, 8 bytes a step. The instruction takes three cycles but one can begin in each,
-/// so three pieces are summed up side by side, and put together by a carry-less multiplication.
+/// Computes CRC-32C (Castagnoli) with the CPU's CRC instruction, 8 bytes at a time. The instruction has a latency of
+/// three cycles but can issue every cycle, so three lanes are computed in parallel and then combined by carry-less
+/// multiplication.
 /// </summary>
 public static class Crc32C
 {
-    // Three of these and two words are a sector of the store.
+    // Three lanes of this size plus two words equal one storage sector.
     private const int LaneWordsMax = 170;
 
-    // Shorter ones are not worth the multiplications.
+    // For shorter lanes, the multiplications cost more than they save.
     private const int LaneWordsMin = 4;
 
-    // The highest power is in the lowest bit.
+    // Reflected bit order: the lowest bit is the highest power.
     private const uint Polynomial = 0x82F63B78;
     private const uint One = 1u << 31; // x^0
 
-    // x^(bits - 33) modulo the polynomial: the product of such a factor and a register has 33 bits too few, and those are what summing
-    // its 64 bits up (which multiplies by x^32 and reduces), with both numbers' bits in reverse order (which loses one more), makes good.
-    // For each number of words up to two lanes.
+    // x^(bits - 33) modulo the polynomial, for each word count up to two lanes. The missing 33 powers are restored when
+    // the product with a register is reduced: the CRC instruction multiplies by x^32, and the reflected bit order adds
+    // one more.
     private static readonly uint[] _pastWords = FactorsOfWords();
 
     private static readonly uint[] _zeros = FactorsOfZeros();
 
-    /// <summary>Checksum of some bytes.</summary>
+    /// <summary>Returns the checksum of the bytes.</summary>
     public static uint Compute(ReadOnlySpan<byte> bytes) => ~Update(~0u, bytes);
 
     /// <summary>
-    /// Goes on from a raw register value (no inversion at either end), for checksums over several pieces or with a seed.
+    /// Updates a raw CRC register, without initial or final inversion. Use it for seeded or multi-part checksums.
     /// </summary>
-    // Optimized at once: a fresh process would sum its first hundreds of megabytes up with unoptimized code.
+    // Skip tiered compilation, or a new process would checksum hundreds of megabytes with unoptimized code.
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     public static uint Update(uint register, ReadOnlySpan<byte> bytes)
     {
@@ -46,7 +47,7 @@ public static class Crc32C
         {
             for (int lane; (lane = Math.Min((words.Length - at) / 3, LaneWordsMax)) >= LaneWordsMin; at += 3 * lane)
                 register = UpdateLanes(register, ref Unsafe.Add(ref MemoryMarshal.GetReference(words), at), lane, _pastWords[lane], _pastWords[2 * lane]);
-            // Here the processor has been asked once, and not for each word.
+            // Use the intrinsic directly, to avoid a CPU feature check for every word.
             for (; at < words.Length; at++)
                 register = (uint)Sse42.X64.Crc32(register, words[at]);
         }
@@ -58,7 +59,9 @@ public static class Crc32C
         return register;
     }
 
-    /// <summary>What a register is to be multiplied by (<see cref="Multiply"/>) to get past so many zero bytes.</summary>
+    /// <summary>
+    /// Returns the factor that advances a register over the given number of zero bytes; see <see cref="Multiply"/>.
+    /// </summary>
     public static uint FactorOfZeros(long count)
     {
         uint factor = One;
@@ -70,7 +73,7 @@ public static class Crc32C
         return factor;
     }
 
-    /// <summary>Product of two polynomials modulo that of the checksum; the highest power in the lowest bit.</summary>
+    /// <summary>Multiplies two polynomials modulo the CRC polynomial, in reflected bit order.</summary>
     public static uint Multiply(uint a, uint b)
     {
         uint product = 0;
@@ -99,7 +102,7 @@ public static class Crc32C
         return (uint)c ^ Shift((uint)a, pastTwo) ^ Shift((uint)b, pastOne);
     }
 
-    /// <summary>The register after as many zeros as the factor stands for.</summary>
+    /// <summary>Advances a register over the number of zero bytes that the factor represents.</summary>
     private static uint Shift(uint register, uint factor)
     {
         Vector128<ulong> product = Pclmulqdq.CarrylessMultiply(Vector128.CreateScalar((ulong)register), Vector128.CreateScalar((ulong)factor), 0);

@@ -4,18 +4,18 @@ using EtcdNet.StateMachine.Mvcc;
 namespace EtcdNet.StateMachine;
 
 /// <summary>
-/// The backend that the state machine sees: it stays while the one behind it is exchanged for that of a leader's snapshot.
-/// Readers never wait; the old one may be closed when nobody reads in it any more (<see cref="Retired.IsUnused"/>).
+/// Wraps the state machine's backend so that it can be swapped when a snapshot is installed. Readers never block. The
+/// old backend may be closed once its last reader has finished (<see cref="Retired.IsUnused"/>).
 /// </summary>
 public sealed class ExchangeableBackend : IBackend
 {
     private Slot _current;
     private Slot? _previous;
 
-    /// <summary>Starts with a backend.</summary>
+    /// <summary>Wraps the initial backend.</summary>
     public ExchangeableBackend(IBackend backend) => _current = new Slot(backend);
 
-    /// <summary>The backend that is written to.</summary>
+    /// <summary>The backend that receives writes.</summary>
     public IBackend Current => Volatile.Read(ref _current).Backend;
 
     /// <inheritdoc/>
@@ -40,7 +40,7 @@ public sealed class ExchangeableBackend : IBackend
                 return true;
             if (!entered)
                 continue;
-            // Until the new state is published readers look for the records of the old one, all of which are in one of the two.
+            // Until the new state is published, readers use the old index. Its records are in one of the two backends.
             return Volatile.Read(ref _previous) is { } previous
                 && TryReadIn(previous, ref _previous, revision, destination, out info, out _);
         }
@@ -53,7 +53,7 @@ public sealed class ExchangeableBackend : IBackend
         Interlocked.Increment(ref slot.Readers);
         try
         {
-            // As in TryReadIn.
+            // Register the reader first and then recheck the slot, as TryReadIn does.
             return ReferenceEquals(slot, Volatile.Read(ref _current)) ? slot.Backend.ReadMany(revisions, taker) : 0;
         }
         finally
@@ -62,14 +62,20 @@ public sealed class ExchangeableBackend : IBackend
         }
     }
 
-    /// <summary>Reads and writes go to the new one; what it does not have is still looked for in the old one. Writer only.</summary>
+    /// <summary>
+    /// Switches reads and writes to a new backend. Reads fall back to the old backend for missing records. Writer
+    /// thread only.
+    /// </summary>
     internal void Exchange(IBackend backend)
     {
         Interlocked.Exchange(ref _previous, _current);
         Interlocked.Exchange(ref _current, new Slot(backend));
     }
 
-    /// <summary>The new state is published: nobody needs the old backend from now on, but some may still be reading in it. Writer only.</summary>
+    /// <summary>
+    /// Detaches the old backend after the new state is published. Reads in progress may still use it. Writer thread
+    /// only.
+    /// </summary>
     internal Retired Retire() =>
         new(Interlocked.Exchange(ref _previous, null) ?? throw new InvalidOperationException("nothing was exchanged"));
 
@@ -79,7 +85,8 @@ public sealed class ExchangeableBackend : IBackend
         Interlocked.Increment(ref slot.Readers);
         try
         {
-            // Counted in before it left its place: whoever wants to close it sees the count. Otherwise it may be closed already.
+            // If the slot is still installed, the thread that closes it will see this reader. Otherwise it may be
+            // closed already.
             entered = ReferenceEquals(slot, Volatile.Read(ref place));
             info = default;
             return entered && slot.Backend.TryRead(revision, destination, out info);
@@ -97,10 +104,9 @@ public sealed class ExchangeableBackend : IBackend
 
         internal Retired(Slot slot) => _slot = slot;
 
-        /// <summary>The backend.</summary>
         public IBackend Backend => _slot.Backend;
 
-        /// <summary>Nobody reads in it, and nobody will.</summary>
+        /// <summary>True once the last reader has finished. No new reader can start.</summary>
         public bool IsUnused => Volatile.Read(ref _slot.Readers) == 0;
     }
 

@@ -4,68 +4,78 @@ using EtcdNet.StateMachine.Mvcc;
 namespace EtcdNet.StateMachine;
 
 /// <summary>
-/// Port to the place where the bytes of revisions live. One record a revision, written once, never changed.
-/// One thread writes (the applier); any number of threads read at the same time and never wait for it.
-/// What was put since the last checkpoint is made again from the write-ahead log after a crash.
+/// Stores one immutable record per revision. Only the applier thread writes; any number of threads read concurrently
+/// without blocking on it. After a crash, records written since the last checkpoint are recreated from the WAL.
 /// </summary>
 public interface IBackend
 {
     /// <summary>
-    /// Stores a record. Writer only. <paramref name="keyValue"/> is a marshalled mvccpb.KeyValue (only key set for a tombstone).
-    /// Readable by every thread when the call returns.
+    /// Stores a record, which every thread can read once the call returns. <paramref name="keyValue"/> is a serialized
+    /// mvccpb.KeyValue; a tombstone has only its key set. Writer thread only.
     /// </summary>
-    /// <returns>CRC-32C of the record (revision, flags and bytes), for the checkpoint's sum.</returns>
+    /// <returns>The CRC-32C of the record (revision, flags and bytes), to be added to the checkpoint's sum.</returns>
     uint Put(Revision revision, bool tombstone, ReadOnlySpan<byte> keyValue);
 
-    /// <summary>Reads a record; appends its KeyValue bytes to <paramref name="destination"/>. Any thread.</summary>
-    /// <returns>False when there is no such record.</returns>
-    /// <exception cref="BackendDamagedException">The record is there but its checksum does not match.</exception>
-    /// <exception cref="RecordMissingException">Only its beginning is there, which was appended.</exception>
+    /// <summary>Appends a record's serialized KeyValue to <paramref name="destination"/>. Thread-safe.</summary>
+    /// <returns>False if the record does not exist.</returns>
+    /// <exception cref="BackendDamagedException">The record's checksum does not match.</exception>
+    /// <exception cref="RecordMissingException">
+    /// Only the first part of the record exists; that part has been appended.
+    /// </exception>
     bool TryRead(Revision revision, IBufferWriter<byte> destination, out RecordInfo info);
 
     /// <summary>
-    /// Reads records one after the other, with less work for each than <see cref="TryRead"/>. It may end early for any reason: what is behind is for
-    /// <see cref="TryRead"/>, which tells when a record is missing or damaged. Any thread.
+    /// Reads several records in order, with less overhead per record than <see cref="TryRead"/>. It may stop early for
+    /// any reason. Read the next record with <see cref="TryRead"/>, which reports missing and corrupted records.
+    /// Thread-safe.
     /// </summary>
-    /// <returns>How many the taker has taken.</returns>
+    /// <returns>The number of records that the visitor accepted.</returns>
     int ReadMany(ReadOnlySpan<Revision> revisions, IRecordTaker taker);
 
     /// <summary>
-    /// The index no longer refers to this revision (compaction finished with it). Writer only. Its space may be taken
-    /// back at any later time; the record may stay readable until then.
+    /// Marks a record as dead after compaction has removed it from the index. The record may stay readable until its
+    /// space is reclaimed, which can happen at any later time. Writer thread only.
     /// </summary>
-    /// <returns>The record's CRC-32C, to be taken off the checkpoint's sum.</returns>
+    /// <returns>The record's CRC-32C, to be subtracted from the checkpoint's sum.</returns>
     uint Release(Revision revision);
 
-    /// <summary>Bytes taken from the disk or memory, dead records included ("db size").</summary>
+    /// <summary>The bytes used on disk or in memory, including dead records (etcd's "db size").</summary>
     long SizeInBytes { get; }
 
-    /// <summary>Bytes of records that are not released ("db size in use").</summary>
+    /// <summary>The bytes of records that have not been released (etcd's "db size in use").</summary>
     long SizeInUseInBytes { get; }
 }
 
-/// <summary>Gets the records that are read together.</summary>
+/// <summary>Receives the records of a batched read.</summary>
 public interface IRecordTaker
 {
-    /// <summary>The next record, whose bytes are the store's: they are valid during the call, which must not read or write in the store.</summary>
-    /// <returns>False when it was not taken: the reading ends before it.</returns>
+    /// <summary>
+    /// Receives the next record. The bytes belong to the store and are valid only during the call, which must not
+    /// access the store.
+    /// </summary>
+    /// <returns>False to reject the record and stop the read.</returns>
     bool Take(bool isTombstone, ReadOnlySpan<byte> keyValue);
 }
 
-/// <summary>What is known of a record besides its bytes.</summary>
+/// <summary>The metadata of a stored record.</summary>
 public readonly record struct RecordInfo(bool Tombstone, uint Crc);
 
-/// <summary>A record is not in the backend: compacted away under a reader, or else lost.</summary>
+/// <summary>
+/// Thrown when a record is not in the backend, because it was compacted during the read or has been lost.
+/// </summary>
 public sealed class RecordMissingException(Revision revision) : Exception($"record of revision {revision} is missing")
 {
-    /// <summary>The record that was wanted.</summary>
+    /// <summary>The revision of the missing record.</summary>
     public Revision Revision { get; } = revision;
 }
 
-/// <summary>A stored record does not match its checksum. Only this record is affected.</summary>
+/// <summary>
+/// Thrown when a stored record is corrupted, for example when its checksum does not match. Other records are not
+/// affected.
+/// </summary>
 public sealed class BackendDamagedException(Revision revision, string detail)
     : Exception($"record of revision {revision} is damaged: {detail}")
 {
-    /// <summary>The record that cannot be trusted.</summary>
+    /// <summary>The revision of the corrupted record.</summary>
     public Revision Revision { get; } = revision;
 }

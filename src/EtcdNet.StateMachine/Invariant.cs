@@ -3,7 +3,10 @@ using System.Runtime.CompilerServices;
 
 namespace EtcdNet.StateMachine;
 
-/// <summary>Checks that stay on in production: a broken one means that this member must stop rather than go on with wrong data.</summary>
+/// <summary>
+/// Assertions that stay enabled in production. If one fails, the member must stop rather than continue with incorrect
+/// data.
+/// </summary>
 internal static class Invariant
 {
     public static void Check([DoesNotReturnIf(false)] bool condition, [CallerArgumentExpression(nameof(condition))] string what = "")
@@ -16,5 +19,5 @@ internal static class Invariant
     private static void Fail(string what) => throw new InvariantException(what);
 }
 
-/// <summary>The program contradicts itself; the process has to stop.</summary>
+/// <summary>Thrown when an internal invariant is violated. The process must stop.</summary>
 public sealed class InvariantException(string what) : Exception($"invariant broken: {what}");

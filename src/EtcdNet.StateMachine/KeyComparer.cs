@@ -1,9 +1,9 @@
 namespace EtcdNet.StateMachine;
 
-/// <summary>Keys are equal when their bytes are.</summary>
+/// <summary>Compares keys for equality by their bytes.</summary>
 public sealed class KeyComparer : IEqualityComparer<ReadOnlyMemory<byte>>
 {
-    /// <summary>The one instance.</summary>
+    /// <summary>The shared instance.</summary>
     public static KeyComparer Instance { get; } = new();
 
     /// <inheritdoc/>

@@ -3,7 +3,8 @@ using EtcdNet.StateMachine.Mvcc;
 namespace EtcdNet.StateMachine;
 
 /// <summary>
-/// The whole replicated state of one moment, to be hashed while the member goes on. Compactions wait until it is disposed.
+/// A snapshot of the replicated state that can be hashed while the member keeps applying entries. Physical compaction
+/// waits until it is disposed.
 /// </summary>
 public sealed class PinnedHash : IDisposable
 {
@@ -23,12 +24,12 @@ public sealed class PinnedHash : IDisposable
         _pin.Settle(Math.Max(0, _view.CompactRevision));
     }
 
-    /// <summary>Newest revision in it.</summary>
+    /// <summary>The newest revision in the snapshot.</summary>
     public long Revision => _view.CurrentRevision;
 
     /// <summary>
-    /// Computes the hash, equal on members that applied the same entries; reads every record. Null when a leader's state has taken the place
-    /// of this one, whose records are gone then. Any thread.
+    /// Computes the hash by reading every record. Members that have applied the same entries get the same hash. Returns
+    /// null if a snapshot from the leader has replaced the state in the meantime. Thread-safe.
     /// </summary>
     /// <exception cref="OperationCanceledException">Cancelled.</exception>
     /// <exception cref="BackendDamagedException">A record is damaged or missing.</exception>

@@ -6,23 +6,24 @@ using EtcdNet.StateMachine.Mvcc;
 namespace EtcdNet.StateMachine;
 
 /// <summary>
-/// The whole state as it was between two entries, for who writes it down while the member goes on: small parts as copies, keys as
-/// a <see cref="PinnedHistory"/>. To be disposed soon, since compactions wait for it.
+/// The complete state between two entries, which can be exported while the member keeps applying entries. Metadata is
+/// copied, and keys are read through a <see cref="PinnedHistory"/>. Dispose it promptly, because physical compaction
+/// waits for it.
 /// </summary>
 public sealed class PinnedState : IDisposable
 {
     internal PinnedState(PinnedHistory history) => History = history;
 
-    /// <summary>Last entry that is contained.</summary>
+    /// <summary>The index of the last entry included.</summary>
     public required ulong AppliedIndex { get; init; }
 
-    /// <summary>Its term.</summary>
+    /// <summary>The term of the last entry included.</summary>
     public required ulong AppliedTerm { get; init; }
 
-    /// <summary>Keys and their past.</summary>
+    /// <summary>The keys and their history.</summary>
     public PinnedHistory History { get; }
 
-    /// <summary>Leases, in no order.</summary>
+    /// <summary>The leases in unspecified order.</summary>
     public required IReadOnlyList<Lease> Leases { get; init; }
 
     /// <summary>Active alarms.</summary>
@@ -31,19 +32,19 @@ public sealed class PinnedState : IDisposable
     /// <summary>Users, roles and permissions.</summary>
     public required AuthView Auth { get; init; }
 
-    /// <summary>Members, by id.</summary>
+    /// <summary>The members, sorted by ID.</summary>
     public required IReadOnlyList<Cluster.Member> Members { get; init; }
 
-    /// <summary>Ids of former members.</summary>
+    /// <summary>The IDs of removed members.</summary>
     public required IReadOnlyList<ulong> Removed { get; init; }
 
-    /// <summary>Agreed cluster version; empty while none is.</summary>
+    /// <summary>The cluster version; empty until it has been decided.</summary>
     public required string ClusterVersion { get; init; }
 
-    /// <summary>Version that the cluster is being downgraded to; null when no downgrade goes on.</summary>
+    /// <summary>The target version of the downgrade in progress, or null if there is no downgrade.</summary>
     public required string? DowngradeTarget { get; init; }
 
-    /// <summary>Marshalled raftpb.ConfState; empty before the first change of the configuration.</summary>
+    /// <summary>The serialized raftpb.ConfState; empty before the first configuration change.</summary>
     public required ReadOnlyMemory<byte> ConfState { get; init; }
 
     /// <inheritdoc/>

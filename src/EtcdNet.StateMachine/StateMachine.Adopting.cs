@@ -2,15 +2,15 @@ using EtcdNet.StateMachine.Mvcc;
 
 namespace EtcdNet.StateMachine;
 
-/// <summary>Going on from the state of another member (Raft paper §7).</summary>
+/// <summary>Installs the state from another member's snapshot (Raft paper §7).</summary>
 public sealed partial class StateMachine
 {
     /// <summary>
-    /// Takes over everything from a state machine that was filled from a leader's snapshot (<see cref="Restore"/>) and to
-    /// which nothing was applied since; that one must not be used any more. The parts of this one stay the same objects, so
-    /// that readers go on. Watchers are not told: a whole range of revisions was skipped. Applier's thread, outside of a batch.
+    /// Takes over the state of a state machine that was just loaded from a snapshot with <see cref="Restore"/>. The
+    /// other state machine must not be used afterwards. This one keeps its component objects, so readers can continue.
+    /// Watchers get no events for the skipped revisions. Call it on the applier thread, outside a batch.
     /// </summary>
-    /// <returns>The backend that is not needed any more.</returns>
+    /// <returns>The replaced backend.</returns>
     /// <exception cref="InvariantException">The other state is not newer than this one.</exception>
     public ExchangeableBackend.Retired Adopt(StateMachine prepared)
     {

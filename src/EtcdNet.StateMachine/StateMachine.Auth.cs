@@ -4,7 +4,9 @@ using Google.Protobuf;
 
 namespace EtcdNet.StateMachine;
 
-/// <summary>Requests about users, roles and permissions. Reads of them go through the log as well, as in etcd.</summary>
+/// <summary>
+/// Applies requests for users, roles and permissions. As in etcd, auth reads also go through the Raft log.
+/// </summary>
 public sealed partial class StateMachine
 {
     private ApplyResult? DispatchAuth(ulong index, Caller caller, InternalRaftRequest request)
@@ -91,7 +93,9 @@ public sealed partial class StateMachine
         return request.AuthRoleGet is { } get ? GetRole(caller, get.Role) : null;
     }
 
-    /// <summary>Everybody may look at themselves.</summary>
+    /// <summary>
+    /// Returns a user's roles. Users may read their own account; other accounts require the root role.
+    /// </summary>
     private AuthUserGetResponse GetUser(Caller caller, string name)
     {
         if (name != caller.Name)
@@ -99,7 +103,9 @@ public sealed partial class StateMachine
         return new AuthUserGetResponse { Header = Header(), Roles = { Auth.RequireUser(name).Roles } };
     }
 
-    /// <summary>Everybody may look at the roles they have. What root may do is written nowhere; it is everything.</summary>
+    /// <summary>
+    /// Returns a role's permissions. Users may read the roles that they have. The root role implicitly has full access.
+    /// </summary>
     private AuthRoleGetResponse GetRole(Caller caller, string name)
     {
         if (Auth.View.UserOf(caller.Name)?.Roles.Contains(name) != true)

@@ -8,10 +8,10 @@ using Google.Protobuf;
 
 namespace EtcdNet.StateMachine;
 
-/// <summary>The state as a checkpoint holds it, and back.</summary>
+/// <summary>Captures the state for a checkpoint and restores it from one.</summary>
 public sealed partial class StateMachine
 {
-    /// <summary>Everything besides the records, between two entries. Applier's thread, outside of a batch.</summary>
+    /// <summary>Captures all state except the records. Call it on the applier thread, outside a batch.</summary>
     public StateImage Capture()
     {
         Invariant.Check(!_inBatch && Store.IsPublished);
@@ -24,11 +24,13 @@ public sealed partial class StateMachine
     }
 
     /// <summary>
-    /// Fills a new state machine from a checkpoint. The records may come in any order, more than once, and with dead ones
-    /// among them; those that live are counted and their checksums added up, and must give what the checkpoint says.
+    /// Loads a new state machine from a checkpoint. The records may arrive in any order and may include duplicates and
+    /// dead records. The count and checksum sum of the live records must match the checkpoint.
     /// </summary>
-    /// <exception cref="StateDamagedException">They do not. The object must not be used any further.</exception>
-    /// <exception cref="BackendDamagedException">A record is damaged.</exception>
+    /// <exception cref="StateDamagedException">
+    /// The records do not match. The state machine must not be used afterwards.
+    /// </exception>
+    /// <exception cref="BackendDamagedException">A record is corrupted.</exception>
     public void Restore(StateImage image, IRecordSource records)
     {
         SmallState small = RestoreSmallState(image);
@@ -37,11 +39,13 @@ public sealed partial class StateMachine
     }
 
     /// <summary>
-    /// Fills a new state machine from the state of an etcd, each record once. Nothing was counted there, so the image's count and sum say
-    /// nothing; <see cref="Capture"/> has the right ones afterwards.
+    /// Loads a new state machine from an etcd database, in which each record appears once. The image's record count and
+    /// checksum sum are ignored; <see cref="Capture"/> returns the correct values afterwards.
     /// </summary>
-    /// <exception cref="StateDamagedException">It contradicts itself. The object must not be used any further.</exception>
-    /// <exception cref="BackendDamagedException">A record is damaged.</exception>
+    /// <exception cref="StateDamagedException">
+    /// The state is inconsistent. The state machine must not be used afterwards.
+    /// </exception>
+    /// <exception cref="BackendDamagedException">A record is corrupted.</exception>
     public void Import(StateImage image, IRecordSource records)
     {
         SmallState small = RestoreSmallState(image);

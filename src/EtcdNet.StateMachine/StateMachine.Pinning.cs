@@ -3,10 +3,12 @@ using EtcdNet.Protocol.Leasepb;
 
 namespace EtcdNet.StateMachine;
 
-/// <summary>The state for readers that take their time.</summary>
+/// <summary>Pins the state for long-running readers.</summary>
 public sealed partial class StateMachine
 {
-    /// <summary>The state as it is between two entries; the caller disposes it. Applier's thread, outside of a batch.</summary>
+    /// <summary>
+    /// Pins the current state. The caller must dispose the result. Call it on the applier thread, outside a batch.
+    /// </summary>
     public PinnedState Pin()
     {
         Invariant.Check(!_inBatch && Store.IsPublished);
@@ -26,8 +28,8 @@ public sealed partial class StateMachine
     }
 
     /// <summary>
-    /// The same, to be hashed while other entries are applied: only the small state is copied here. The caller disposes it. Applier's thread,
-    /// outside of a batch.
+    /// Pins the current state for hashing while later entries are applied. Only the metadata is copied. The caller must
+    /// dispose the result. Call it on the applier thread, outside a batch.
     /// </summary>
     public PinnedHash PinHash()
     {

@@ -9,10 +9,12 @@ using EtcdNet.StateMachine.Txn;
 
 namespace EtcdNet.StateMachine;
 
-/// <summary>Which part serves which request, and what alarms and missing permissions forbid.</summary>
+/// <summary>Checks requests against alarms and permissions, and dispatches them to their handlers.</summary>
 public sealed partial class StateMachine
 {
-    /// <summary>Requests that change nothing: they need not be answered where nobody waits.</summary>
+    /// <summary>
+    /// Returns true for read-only requests, which a member can skip if no local client is waiting for them.
+    /// </summary>
     private static bool IsRead(InternalRaftRequest request) =>
         request.Range is not null || request.AuthStatus is not null || request.AuthUserGet is not null || request.AuthUserList is not null
         || request.AuthRoleGet is not null || request.AuthRoleList is not null;
@@ -109,7 +111,10 @@ public sealed partial class StateMachine
         return response;
     }
 
-    /// <summary>CORRUPT stops what changes or depends on the data; NOSPACE only what takes more space.</summary>
+    /// <summary>
+    /// Rejects requests that an alarm blocks. CORRUPT blocks requests that read or modify data; NOSPACE blocks only
+    /// requests that use more space.
+    /// </summary>
     private void ThrowIfAlarmed(InternalRaftRequest request)
     {
         if (Alarms.HasCorrupt
@@ -123,8 +128,8 @@ public sealed partial class StateMachine
     }
 
     /// <summary>
-    /// etcd up to 3.5 writes its members' attributes and the cluster version as requests of the v2 API, below /0. Everything else is data
-    /// of users of that API, which has no part in the state of v3; etcd members keep it on their own.
+    /// Applies a v2 API request. etcd 3.5 and earlier use paths under /0 to publish member attributes and the cluster
+    /// version. Other paths hold v2 user data, which is not part of the v3 state and is ignored.
     /// </summary>
     private void ApplyV2Request(ulong index, Request request)
     {

@@ -11,8 +11,9 @@ using EtcdNet.StateMachine.Txn;
 namespace EtcdNet.StateMachine;
 
 /// <summary>
-/// What the agreed order of entries means. Same entries, same bytes on every member: no clock, no IO, no chance.
-/// One thread applies; the parts named here may be read by any thread.
+/// Applies committed log entries to the replicated state. It is deterministic and uses no clock, I/O or randomness, so
+/// the same entries produce the same bytes on every member. One thread applies entries; any thread may read the
+/// components.
 /// </summary>
 public sealed partial class StateMachine
 {
@@ -22,10 +23,14 @@ public sealed partial class StateMachine
     private ReadOnlyMemory<byte> _confState;
     private bool _inBatch;
 
-    /// <summary>An empty state over an empty backend (<see cref="Restore"/> fills both from a checkpoint).</summary>
-    /// <param name="backend">Where the records go.</param>
-    /// <param name="minLeaseTtl">Smallest TTL granted, seconds (1.5 election timeouts, rounded up). The same on every member.</param>
-    /// <param name="maxLearners">Most learners at a time. The same on every member.</param>
+    /// <summary>
+    /// Creates an empty state machine over an empty backend. Use <see cref="Restore"/> to load a checkpoint.
+    /// </summary>
+    /// <param name="backend">The storage for records.</param>
+    /// <param name="minLeaseTtl">
+    /// The minimum lease TTL in seconds (1.5 election timeouts, rounded up). It must be the same on every member.
+    /// </param>
+    /// <param name="maxLearners">The maximum number of learners. It must be the same on every member.</param>
     public StateMachine(IBackend backend, long minLeaseTtl, int maxLearners = MemberStore.DefaultMaxLearners)
     {
         Backend = new ExchangeableBackend(backend);
@@ -37,47 +42,53 @@ public sealed partial class StateMachine
         Auth.Changing = PublishKeys;
     }
 
-    /// <summary>Where the records are; the same object for ever, whatever is behind it.</summary>
+    /// <summary>
+    /// The record storage. This wrapper stays the same when a snapshot replaces the underlying backend.
+    /// </summary>
     public ExchangeableBackend Backend { get; }
 
-    /// <summary>Keys and history.</summary>
+    /// <summary>The keys and their history.</summary>
     public MvccStore Store { get; }
 
     /// <summary>Evaluates read-only transactions.</summary>
     public TxnApplier Txns { get; }
 
-    /// <summary>Physical compaction; to be stepped between batches on the applier's thread.</summary>
+    /// <summary>Performs physical compaction. The applier thread must step it between batches.</summary>
     public Compactor Compactor { get; }
 
-    /// <summary>Leases.</summary>
+    /// <summary>The leases and their attached keys.</summary>
     public LeaseStore Leases { get; }
 
-    /// <summary>Alarms.</summary>
+    /// <summary>The active alarms.</summary>
     public AlarmStore Alarms { get; } = new();
 
     /// <summary>Users, roles and permissions.</summary>
     public AuthStore Auth { get; } = new();
 
-    /// <summary>Members and versions.</summary>
+    /// <summary>The cluster membership and version.</summary>
     public MemberStore Members { get; }
 
     /// <summary>
-    /// Last entry whose effects readers can see: who waits for an index and then takes a view finds the index in it. Any thread.
+    /// The index of the last entry that is visible to readers. A view taken after reading this index includes that
+    /// entry. Thread-safe.
     /// </summary>
     public ulong AppliedIndex => Volatile.Read(ref _publishedIndex);
 
-    /// <summary>Last entry applied, in an open batch too. Applier's thread.</summary>
+    /// <summary>The index of the last applied entry, including entries in an open batch. Applier thread only.</summary>
     public ulong ConsistentIndex => _index;
 
-    /// <summary>Term of the last entry applied. Applier's thread.</summary>
+    /// <summary>The term of the last applied entry. Applier thread only.</summary>
     public ulong ConsistentTerm => _term;
 
-    /// <summary>Marshalled raftpb.ConfState after the last configuration change; empty when there was none. Applier's thread.</summary>
+    /// <summary>
+    /// The serialized raftpb.ConfState after the last configuration change, or empty. Applier thread only.
+    /// </summary>
     public ReadOnlyMemory<byte> ConfState => _confState;
 
     /// <summary>
-    /// Holds publishing back: entries applied until <see cref="EndBatch"/>, or until users change, become visible together, and their
-    /// events follow in order. Cheaper than one by one; answers must not be sent before the batch has ended.
+    /// Starts a batch, which is cheaper than publishing each entry. Entries become visible together at
+    /// <see cref="EndBatch"/> or at an auth change, and their events follow in order. Responses must not be sent before
+    /// the batch ends.
     /// </summary>
     public void BeginBatch()
     {
@@ -94,8 +105,8 @@ public sealed partial class StateMachine
     }
 
     /// <summary>
-    /// Rights are visible at once. Keys that were changed before them in the same batch have to be visible first: a read by the new rights
-    /// must not see what was there before those changes.
+    /// Publishes the batch's key changes before an auth change, which becomes visible immediately. Otherwise a read
+    /// authorized by the new permissions could see data from before those key changes.
     /// </summary>
     private void PublishKeys()
     {
@@ -105,14 +116,15 @@ public sealed partial class StateMachine
         Store.BeginBatch();
     }
 
-    /// <summary>Applies a request. An entry that was applied before is skipped.</summary>
-    /// <param name="index">Index of the entry.</param>
-    /// <param name="term">Its term.</param>
-    /// <param name="request">The request in it.</param>
+    /// <summary>Applies a request, unless its entry was already applied.</summary>
+    /// <param name="index">The index of the entry.</param>
+    /// <param name="term">The term of the entry.</param>
+    /// <param name="request">The request in the entry.</param>
     /// <param name="isAwaited">
-    /// Somebody wants the answer. If not, nothing is read for it: ranges and previous pairs are left out. The state after it is the same.
+    /// True if a client is waiting for the response. Otherwise, ranges and previous values are not read. The resulting
+    /// state is the same either way.
     /// </param>
-    /// <exception cref="UnknownEntryException">The request is of a kind that this version does not know.</exception>
+    /// <exception cref="UnknownEntryException">This version does not know the request type.</exception>
     public ApplyResult Apply(ulong index, ulong term, InternalRaftRequest request, bool isAwaited = true)
     {
         if (!Advance(index, term))
@@ -130,7 +142,7 @@ public sealed partial class StateMachine
         return result;
     }
 
-    /// <summary>Applies an entry without content, the first of a term.</summary>
+    /// <summary>Applies an empty entry, such as the first entry of a term.</summary>
     public void ApplyEmpty(ulong index, ulong term)
     {
         if (Advance(index, term))
@@ -138,8 +150,8 @@ public sealed partial class StateMachine
     }
 
     /// <summary>
-    /// Applies a configuration change. Ask <see cref="MemberStore.Judge"/> first: a change that is refused is handed to Raft
-    /// with node id 0, and the configuration that Raft answers comes in here either way.
+    /// Applies a configuration change. The caller first validates it with <see cref="MemberStore.Judge"/> and passes a
+    /// rejected change to Raft with node ID 0. In both cases, <c>confState</c> is the configuration that Raft returned.
     /// </summary>
     public ApplyResult ApplyConfChange(ulong index, ulong term, ConfChange change, ReadOnlyMemory<byte> confState)
     {
@@ -154,8 +166,8 @@ public sealed partial class StateMachine
     }
 
     /// <summary>
-    /// Applies a change of several members at once (raftpb.ConfChangeV2), all of it or nothing, as
-    /// <see cref="MemberStore.Judge(IReadOnlyList{ConfChange})"/> says. No changes: a joint configuration is left.
+    /// Applies a multi-member change (raftpb.ConfChangeV2) atomically if it passes
+    /// <see cref="MemberStore.Judge(IReadOnlyList{ConfChange})"/>. An empty list leaves the joint configuration.
     /// </summary>
     public ApplyResult ApplyConfChange(ulong index, ulong term, IReadOnlyList<ConfChange> changes, ReadOnlyMemory<byte> confState)
     {
@@ -172,12 +184,15 @@ public sealed partial class StateMachine
         return error is null ? default : ApplyResult.Refused(error);
     }
 
-    /// <summary>Hash of the key space at a revision (0: now), the number etcd gives. Any thread.</summary>
+    /// <summary>Returns etcd's HashKV value at a revision, or at the current revision for 0. Thread-safe.</summary>
     /// <exception cref="EtcdException">Compacted, FutureRev.</exception>
     /// <exception cref="OperationCanceledException">Cancelled.</exception>
     public KvHashResult HashKv(long revision, CancellationToken cancellation = default) => Store.Hash(revision, cancellation);
 
-    /// <summary>Hash of the whole replicated state; equal on members that applied the same entries. Applier's thread, outside of a batch.</summary>
+    /// <summary>
+    /// Hashes the entire replicated state. Members that have applied the same entries get the same hash. Call it on the
+    /// applier thread, outside a batch.
+    /// </summary>
     public uint Hash()
     {
         using PinnedHash pinned = PinHash();

@@ -2,18 +2,20 @@ using EtcdNet.Protocol.Etcdserverpb;
 
 namespace EtcdNet.StateMachine.Alarms;
 
-/// <summary>The alarms that members raised. Changed on the applier's thread only; read from any thread.</summary>
+/// <summary>Holds the active alarms. Only the applier thread modifies it; any thread may read it.</summary>
 public sealed class AlarmStore
 {
     private (AlarmType Alarm, ulong Member)[] _active = [];
 
-    /// <summary>Some member is out of space.</summary>
+    /// <summary>True if any member has raised the NOSPACE alarm.</summary>
     public bool HasNoSpace => Has(AlarmType.Nospace);
 
-    /// <summary>Some member's data is corrupt.</summary>
+    /// <summary>True if any member has raised the CORRUPT alarm.</summary>
     public bool HasCorrupt => Has(AlarmType.Corrupt);
 
-    /// <summary>The active alarms of a type (<see cref="AlarmType.None"/>: of all types), by type and member.</summary>
+    /// <summary>
+    /// Returns the active alarms of a type (all types for <see cref="AlarmType.None"/>), sorted by type and member.
+    /// </summary>
     public AlarmMember[] Get(AlarmType alarm) =>
         [.. from entry in Volatile.Read(ref _active)
             where alarm == AlarmType.None || entry.Alarm == alarm
@@ -25,7 +27,7 @@ public sealed class AlarmStore
             Volatile.Write(ref _active, [.. _active.Append((alarm, member)).Order()]);
     }
 
-    /// <returns>False when it was not active.</returns>
+    /// <summary>Clears an alarm. Returns false if it was not active.</summary>
     internal bool Deactivate(ulong member, AlarmType alarm)
     {
         bool was = _active.Contains((alarm, member));

@@ -4,10 +4,10 @@ using Google.Protobuf;
 
 namespace EtcdNet.StateMachine.Auth;
 
-/// <summary>The auth store as messages and back; users and roles as etcd stores them.</summary>
+/// <summary>Converts the auth state to and from protobuf messages. Users and roles use etcd's storage format.</summary>
 public static class AuthCodec
 {
-    /// <summary>The whole state, the same bytes for the same state.</summary>
+    /// <summary>Converts the complete auth state. Equal states serialize to identical bytes.</summary>
     public static AuthState Write(AuthView view)
     {
         var state = new AuthState { Enabled = view.Enabled, Revision = view.Revision };
@@ -16,7 +16,7 @@ public static class AuthCodec
         return state;
     }
 
-    /// <summary>One user.</summary>
+    /// <summary>Converts a user to its protobuf message.</summary>
     public static Protocol.Authpb.User Write(User user)
     {
         var message = new Protocol.Authpb.User
@@ -29,7 +29,7 @@ public static class AuthCodec
         return message;
     }
 
-    /// <summary>One role.</summary>
+    /// <summary>Converts a role to its protobuf message.</summary>
     public static Protocol.Authpb.Role Write(Role role)
     {
         var message = new Protocol.Authpb.Role { Name = ByteString.CopyFromUtf8(role.Name) };
@@ -37,7 +37,7 @@ public static class AuthCodec
         return message;
     }
 
-    /// <summary>One permission.</summary>
+    /// <summary>Converts a permission to its protobuf message.</summary>
     public static Protocol.Authpb.Permission Write(Permission permission) => new()
     {
         PermType = (Protocol.Authpb.Permission.Types.Type)permission.Type,
@@ -45,7 +45,7 @@ public static class AuthCodec
         RangeEnd = ByteString.CopyFrom(permission.RangeEnd.Span),
     };
 
-    /// <summary>One permission.</summary>
+    /// <summary>Converts a protobuf message to a permission.</summary>
     public static Permission Read(Protocol.Authpb.Permission message) =>
         new((PermissionType)message.PermType, message.Key.Memory, message.RangeEnd.Memory);
 

@@ -7,33 +7,40 @@ using EtcdNet.StateMachine.Errors;
 namespace EtcdNet.StateMachine.Auth;
 
 /// <summary>
-/// Users, roles and permissions, and whether they count. Changed on the applier's thread only; the view is read
-/// from any thread. Members of etcd in the same cluster apply the same requests, so the outcomes are etcd's to the letter.
+/// Holds users, roles, permissions and whether authentication is enabled. Only the applier thread modifies it; any
+/// thread may read the view. Results must match etcd's exactly, because etcd members in a mixed cluster apply the same
+/// requests.
 /// </summary>
 public sealed class AuthStore
 {
-    /// <summary>Name of the user that must exist, and of the role that it must have, while authentication is on.</summary>
+    /// <summary>
+    /// The name of the root user and root role. While authentication is enabled, this user must exist and have this
+    /// role.
+    /// </summary>
     public const string RootName = "root";
 
     private AuthView _view = AuthView.Initial;
     private bool _isBeingReplaced;
 
-    /// <summary>Told of what concerns tokens; null for none.</summary>
+    /// <summary>Optional observer of changes that affect tokens.</summary>
     public IAuthObserver? Observer { get; set; }
 
-    /// <summary>The present state. Any thread.</summary>
+    /// <summary>The current auth state. Thread-safe.</summary>
     public AuthView View => Volatile.Read(ref _view);
 
     /// <summary>
-    /// The keys are about to become those of another state than <see cref="View"/> is of. Who asks this and then the view, after a read, and finds
-    /// the view that it was admitted by, has read nothing of the other state. Any thread.
+    /// True while a snapshot is replacing the keys and <see cref="View"/> may still belong to the old state. After a
+    /// read, check this flag and then the view. If the flag is clear and the view is the one that authorized the read,
+    /// the read saw no data from the new state. Thread-safe.
     /// </summary>
     public bool IsBeingReplaced => Volatile.Read(ref _isBeingReplaced);
 
-    /// <summary>Called when a change can be seen, and nothing yet that is applied after it. Applier's thread.</summary>
+    /// <summary>
+    /// Called on the applier thread after an auth change becomes visible and before any later entry does.
+    /// </summary>
     public Action? Changed { get; set; }
 
-    /// <summary>Called before a change can be seen, so that what was applied before it can be seen first.</summary>
+    /// <summary>Called before an auth change becomes visible, so that earlier entries can be published first.</summary>
     internal Action? Changing { get; set; }
 
     /// <exception cref="EtcdException">RootUserNotExist, RootRoleNotExist.</exception>
@@ -56,8 +63,9 @@ public sealed class AuthStore
     }
 
     /// <summary>
-    /// The answer to a password that the proposer has checked. A token is the proposer's random letters and the index of the entry before
-    /// its own, as on etcd's members: in a cluster of both each knows the tokens of the others.
+    /// Issues a token for a user whose password the proposer has already verified. As in etcd, the token consists of
+    /// the proposer's random string and the index of the preceding entry, so all members of a mixed cluster accept the
+    /// same tokens.
     /// </summary>
     /// <exception cref="EtcdException">AuthNotEnabled, AuthFailed.</exception>
     internal string Authenticate(ulong index, InternalAuthenticateRequest request)
@@ -72,7 +80,7 @@ public sealed class AuthStore
         return token;
     }
 
-    /// <exception cref="EtcdException">UserEmpty, UserAlreadyExist, or the hash is none.</exception>
+    /// <exception cref="EtcdException">UserEmpty, UserAlreadyExist, or the password hash is invalid.</exception>
     internal void AddUser(AuthUserAddRequest request)
     {
         if (request.Name.Length == 0)
@@ -94,7 +102,7 @@ public sealed class AuthStore
         Publish(_view.WithoutUser(name));
     }
 
-    /// <exception cref="EtcdException">UserNotFound, or the hash is none.</exception>
+    /// <exception cref="EtcdException">UserNotFound, or the password hash is invalid.</exception>
     internal void ChangePassword(AuthUserChangePasswordRequest request)
     {
         User user = RequireUser(request.Name);
@@ -103,7 +111,9 @@ public sealed class AuthStore
         Publish(_view.WithUser(user with { PasswordHash = hash }));
     }
 
-    /// <summary>Gives a user a role; one that it has already is no change. The role root need not exist.</summary>
+    /// <summary>
+    /// Grants a role to a user, unless the user already has it. The root role can be granted even if it does not exist.
+    /// </summary>
     /// <exception cref="EtcdException">UserNotFound, RoleNotFound.</exception>
     internal void GrantRole(string name, string role)
     {
@@ -135,7 +145,7 @@ public sealed class AuthStore
         Publish(_view.WithRole(new Role(name, [])));
     }
 
-    /// <summary>Deletes a role, and takes it from everybody who has it.</summary>
+    /// <summary>Deletes a role and revokes it from all users.</summary>
     /// <exception cref="EtcdException">InvalidAuthMgmt, RoleNotFound.</exception>
     internal void DeleteRole(string name)
     {
@@ -146,8 +156,9 @@ public sealed class AuthStore
     }
 
     /// <summary>
-    /// Adds a permission, or changes the type of the one for the same range. Of several ranges with one first key only the first is
-    /// compared, as in etcd: a later one is added once more, and then the wider type of the two holds.
+    /// Adds a permission, or updates the type of an existing permission for the same range. As in etcd, only the first
+    /// permission with the same start key is compared. A match with a later one adds a duplicate, and the more
+    /// permissive of the two types applies.
     /// </summary>
     /// <exception cref="EtcdException">PermissionNotGiven, InvalidAuthMgmt, RoleNotFound.</exception>
     internal void GrantPermission(string name, Permission? granted)
@@ -187,10 +198,13 @@ public sealed class AuthStore
     /// <exception cref="EtcdException">RoleNotFound.</exception>
     internal Role RequireRole(string name) => _view.RoleOf(name) ?? throw EtcdError.RoleNotFound.ToException();
 
-    /// <summary>Keys are replaced now, and <see cref="Adopt"/> follows. While nobody needs rights, before and after, readers need not know.</summary>
+    /// <summary>
+    /// Signals that the keys are about to be replaced; <see cref="Adopt"/> must follow. Readers are signalled only if
+    /// authentication is enabled in the old or the new state.
+    /// </summary>
     internal void BeginAdopting(AuthView view) => Volatile.Write(ref _isBeingReplaced, _view.Enabled || view.Enabled);
 
-    /// <summary>Takes over a state that was restored or received.</summary>
+    /// <summary>Replaces the auth state with one from a checkpoint or snapshot.</summary>
     internal void Adopt(AuthView view)
     {
         Observer?.OnAllInvalidated();
@@ -206,15 +220,15 @@ public sealed class AuthStore
     }
 
     /// <summary>
-    /// The proposer hashes the password. A plain one comes from members before 3.5 only, each of which would make a hash of its
-    /// own of it; that cannot be followed.
+    /// Decodes the password hash that the proposer computed. Only etcd versions before 3.5 propose plain passwords.
+    /// Those are rejected, because each member would compute a different hash.
     /// </summary>
     private static ReadOnlyMemory<byte> HashOf(string password, string hash)
     {
         if (password.Length > 0 && hash.Length == 0)
             throw new EtcdException(GrpcStatus.Unknown, "etcdserver: passwords that members before 3.5 propose are not supported");
         byte[] bytes = new byte[Encoding.UTF8.GetMaxByteCount(hash.Length)];
-        // .NET's decoder passes over blanks, Go's does not.
+        // .NET's Base64 decoder skips spaces and tabs, but Go's rejects them.
         return hash.AsSpan().IndexOfAny(' ', '\t') < 0 && Convert.TryFromBase64String(hash, bytes, out int length)
             ? bytes.AsMemory(0, length)
             : throw new EtcdException(GrpcStatus.Unknown, "auth: authentication failed, password was given for no password user");

@@ -5,8 +5,8 @@ using EtcdNet.StateMachine.Errors;
 namespace EtcdNet.StateMachine.Auth;
 
 /// <summary>
-/// Users, roles and the switch at one revision of the auth store; never changes. All checks of one decision are made with
-/// one view. While authentication is off everything is allowed.
+/// An immutable snapshot of the auth state at one auth revision. All checks for one authorization decision must use the
+/// same view. Every check passes while authentication is disabled.
 /// </summary>
 public sealed class AuthView
 {
@@ -22,29 +22,33 @@ public sealed class AuthView
         _roles = roles;
     }
 
-    /// <summary>Nobody and nothing; etcd's auth store begins with revision 1.</summary>
+    /// <summary>The empty state, with no users or roles. As in etcd, its revision is 1.</summary>
     public static AuthView Initial { get; } = new(
         false, 1, ImmutableDictionary.Create<string, User>(StringComparer.Ordinal), ImmutableDictionary.Create<string, Role>(StringComparer.Ordinal));
 
-    /// <summary>Requests need a user.</summary>
+    /// <summary>True if authentication is enabled.</summary>
     public bool Enabled { get; }
 
-    /// <summary>Grows with every change of users, roles and permissions, and when authentication is switched off.</summary>
+    /// <summary>
+    /// The auth revision. It increases when users, roles or permissions change, and when authentication is disabled.
+    /// </summary>
     public ulong Revision { get; }
 
-    /// <summary>All users, by name in byte order.</summary>
+    /// <summary>All users, sorted by the UTF-8 bytes of their names.</summary>
     public IEnumerable<User> Users => _users.Values.OrderBy(static user => user.Name, Utf8Order.Instance);
 
-    /// <summary>All roles, by name in byte order.</summary>
+    /// <summary>All roles, sorted by the UTF-8 bytes of their names.</summary>
     public IEnumerable<Role> Roles => _roles.Values.OrderBy(static role => role.Name, Utf8Order.Instance);
 
-    /// <summary>The user of a name, or null.</summary>
+    /// <summary>Returns the user with the given name, or null.</summary>
     public User? UserOf(string name) => _users.GetValueOrDefault(name);
 
-    /// <summary>The role of a name, or null.</summary>
+    /// <summary>Returns the role with the given name, or null.</summary>
     public Role? RoleOf(string name) => _roles.GetValueOrDefault(name);
 
-    /// <summary>True when a user is still the same one and can do what it could at another moment: no reason to judge again what was granted to it then.</summary>
+    /// <summary>
+    /// Returns true if a user and its roles are identical in both views, so earlier authorizations remain valid.
+    /// </summary>
     public bool IsSameFor(string name, AuthView other) =>
         Enabled == other.Enabled && _users.TryGetValue(name, out User? user) && ReferenceEquals(user, other.UserOf(name))
         && user.Roles.All(role => ReferenceEquals(RoleOf(role), other.RoleOf(role)));
@@ -52,7 +56,9 @@ public sealed class AuthView
     /// <summary>True when the caller may administer the cluster, or authentication is off.</summary>
     public bool IsAdmin(Caller caller) => !Enabled || _users.GetValueOrDefault(caller.Name) is { IsRoot: true };
 
-    /// <summary>Demands somebody with the role root. The revision does not matter, as in etcd.</summary>
+    /// <summary>
+    /// Requires the caller to have the root role. As in etcd, the caller's auth revision is not checked.
+    /// </summary>
     /// <exception cref="EtcdException">UserEmpty, UserNotFound, PermissionDenied.</exception>
     public void CheckAdmin(Caller caller)
     {
@@ -65,7 +71,9 @@ public sealed class AuthView
             throw EtcdError.PermissionDenied.ToException();
     }
 
-    /// <summary>Demands the right to read every key of a range (conventions of <see cref="Permission"/>).</summary>
+    /// <summary>
+    /// Requires read permission for every key in a range. See <see cref="Permission"/> for the range format.
+    /// </summary>
     /// <exception cref="EtcdException">UserEmpty, AuthOldRevision, PermissionDenied.</exception>
     public void CheckRead(Caller caller, ReadOnlySpan<byte> key, ReadOnlySpan<byte> rangeEnd)
     {
@@ -73,7 +81,7 @@ public sealed class AuthView
             throw EtcdError.PermissionDenied.ToException();
     }
 
-    /// <summary>Demands the right to write every key of a range.</summary>
+    /// <summary>Requires write permission for every key in a range.</summary>
     /// <exception cref="EtcdException">UserEmpty, AuthOldRevision, PermissionDenied.</exception>
     public void CheckWrite(Caller caller, ReadOnlySpan<byte> key, ReadOnlySpan<byte> rangeEnd)
     {

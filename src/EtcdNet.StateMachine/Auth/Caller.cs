@@ -1,13 +1,13 @@
 namespace EtcdNet.StateMachine.Auth;
 
-/// <summary>Who asks: a user name, and the revision of the auth store at which that was established (etcd: RequestHeader).</summary>
-/// <param name="Name">User name; empty for nobody.</param>
-/// <param name="Revision">Revision of the auth store; 0 for nobody.</param>
+/// <summary>The identity behind a request, as carried in etcd's RequestHeader.</summary>
+/// <param name="Name">The user name; empty if anonymous.</param>
+/// <param name="Revision">The auth revision at which the user was authenticated; 0 if anonymous.</param>
 public readonly record struct Caller(string Name, ulong Revision)
 {
-    /// <summary>A request without a user.</summary>
+    /// <summary>The anonymous caller.</summary>
     public static Caller Nobody => new("", 0);
 
-    /// <summary>No user was named.</summary>
+    /// <summary>True if the caller is anonymous.</summary>
     public bool IsNobody => Name.Length == 0 && Revision == 0;
 }

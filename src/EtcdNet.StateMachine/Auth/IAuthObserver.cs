@@ -1,14 +1,20 @@
 namespace EtcdNet.StateMachine.Auth;
 
-/// <summary>Told of what matters to those who keep tokens; on the applier's thread, before the change can be seen.</summary>
+/// <summary>
+/// Receives the auth changes that affect tokens. It is called on the applier thread, before the change becomes visible.
+/// </summary>
 public interface IAuthObserver
 {
-    /// <summary>A password was found right; the token stands for the user from now on, on every member.</summary>
+    /// <summary>
+    /// Called when a user has authenticated. From now on, the token identifies the user on every member.
+    /// </summary>
     void OnAuthenticated(ulong index, string user, string token);
 
-    /// <summary>The user is gone or has another password: its tokens are worth nothing.</summary>
+    /// <summary>Called when a user is deleted or its password changes, which invalidates its tokens.</summary>
     void OnUserInvalidated(string user);
 
-    /// <summary>Authentication was switched off, or the whole state was replaced: no token is worth anything.</summary>
+    /// <summary>
+    /// Called when authentication is disabled or the state is replaced, which invalidates all tokens.
+    /// </summary>
     void OnAllInvalidated();
 }

@@ -1,8 +1,8 @@
 namespace EtcdNet.StateMachine.Auth;
 
 /// <summary>
-/// A set of keys as disjoint half-open intervals in ascending order. Intervals that overlap or touch are one, so a range is
-/// covered by the permissions of several roles together.
+/// A set of keys, stored as sorted, disjoint, half-open intervals. Overlapping and adjacent intervals are merged, so
+/// the permissions of several roles can jointly cover a range.
 /// </summary>
 internal sealed class KeyIntervals
 {
@@ -10,7 +10,9 @@ internal sealed class KeyIntervals
     private readonly (ReadOnlyMemory<byte> Begin, ReadOnlyMemory<byte>? End)[] _intervals;
     private PermissionTree? _tree;
 
-    /// <summary>The union of what the permissions name, in the order of roles and of the permissions in them.</summary>
+    /// <summary>
+    /// Builds the union of the permissions' ranges. Pass them in role order, then in each role's own order.
+    /// </summary>
     public KeyIntervals(IEnumerable<Permission> permissions)
     {
         _granted = [.. permissions.Select(static permission => (permission.Key, EndOf(permission.Key, permission.RangeEnd)))];
@@ -27,10 +29,15 @@ internal sealed class KeyIntervals
         _intervals = [.. merged];
     }
 
-    /// <summary>A single zero byte as the end of a range: there is none.</summary>
+    /// <summary>
+    /// Returns true if the range end is a single zero byte, which means that the range has no upper bound.
+    /// </summary>
     public static bool IsOpenEnd(ReadOnlySpan<byte> rangeEnd) => rangeEnd is [0];
 
-    /// <summary>True when every key of the range is in the set. For a range without keys (its end at or before its key) see <see cref="PermissionTree"/>.</summary>
+    /// <summary>
+    /// Returns true if the set contains every key in the range. <see cref="PermissionTree"/> decides for empty ranges,
+    /// whose end is at or before their start.
+    /// </summary>
     public bool Covers(ReadOnlySpan<byte> key, ReadOnlySpan<byte> rangeEnd)
     {
         if (!rangeEnd.IsEmpty && !IsOpenEnd(rangeEnd) && rangeEnd.SequenceCompareTo(key) <= 0)
@@ -43,7 +50,7 @@ internal sealed class KeyIntervals
         return rangeEnd.IsEmpty || rangeEnd.SequenceCompareTo(end.Span) <= 0;
     }
 
-    /// <summary>The last interval that begins at or before a key; -1 for none.</summary>
+    /// <summary>Returns the index of the last interval that starts at or before a key, or -1.</summary>
     private int LastFrom(ReadOnlySpan<byte> key)
     {
         int low = 0, high = _intervals.Length - 1;
@@ -62,7 +69,7 @@ internal sealed class KeyIntervals
     {
         if (IsOpenEnd(rangeEnd.Span))
             return null;
-        // The smallest key after a key is the key and a zero byte.
+        // Appending a zero byte to a key gives the next possible key.
         return rangeEnd.IsEmpty ? (byte[])[.. key.Span, 0] : rangeEnd;
     }
 

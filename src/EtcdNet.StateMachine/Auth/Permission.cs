@@ -1,32 +1,31 @@
 namespace EtcdNet.StateMachine.Auth;
 
-/// <summary>What a permission allows. The numbers are those of the wire.</summary>
+/// <summary>The operations that a permission allows. The values match the protobuf enum.</summary>
 public enum PermissionType
 {
-    /// <summary>Range and watch.</summary>
+    /// <summary>Allows range and watch requests.</summary>
     Read = 0,
 
-    /// <summary>Put and delete.</summary>
+    /// <summary>Allows put and delete requests.</summary>
     Write = 1,
 
-    /// <summary>Both.</summary>
+    /// <summary>Allows both reads and writes.</summary>
     ReadWrite = 2,
 }
 
-/// <summary>
-/// Allows something with the keys of a range: no <paramref name="RangeEnd"/> is the one key, a single zero byte is every key
-/// from <paramref name="Key"/> on, else the range is half open.
-/// </summary>
-/// <param name="Type">What is allowed. A number that no version knows allows nothing.</param>
-/// <param name="Key">First key, not empty.</param>
-/// <param name="RangeEnd">See the type.</param>
+/// <summary>Grants access to a range of keys.</summary>
+/// <param name="Type">The allowed operations. An unknown value allows nothing.</param>
+/// <param name="Key">The first key; never empty.</param>
+/// <param name="RangeEnd">
+/// The exclusive end of the range. Empty means the single key, and one zero byte means no upper bound.
+/// </param>
 public sealed record Permission(PermissionType Type, ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> RangeEnd)
 {
-    /// <summary>True when some key can lie in the range; anything else cannot be granted.</summary>
+    /// <summary>Returns true if the range can contain a key. Only such ranges can be granted.</summary>
     public static bool IsRange(ReadOnlySpan<byte> key, ReadOnlySpan<byte> rangeEnd) =>
         !key.IsEmpty && (rangeEnd.IsEmpty || KeyIntervals.IsOpenEnd(rangeEnd) || key.SequenceCompareTo(rangeEnd) < 0);
 
-    /// <summary>True for exactly this range.</summary>
+    /// <summary>Returns true if this permission is for exactly the given range.</summary>
     public bool IsFor(ReadOnlySpan<byte> key, ReadOnlySpan<byte> rangeEnd) =>
         Key.Span.SequenceEqual(key) && RangeEnd.Span.SequenceEqual(rangeEnd);
 }

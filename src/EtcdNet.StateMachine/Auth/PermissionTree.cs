@@ -1,9 +1,9 @@
 namespace EtcdNet.StateMachine.Auth;
 
 /// <summary>
-/// Decides who may ask for a range that ends at or before its key. Such a range holds no key, but etcd's answer depends on the shape of its
-/// red-black tree of permissions, and members of one cluster must allow the same writes. So this is a tree of the same shape: that of
-/// "Introduction to Algorithms", chapter 13, filled in the order of roles and permissions.
+/// Authorizes empty ranges, whose end is at or before their start. etcd's decision for such a range depends on the
+/// shape of its red-black interval tree, and all members of a cluster must allow the same writes. This class therefore
+/// builds the same tree ("Introduction to Algorithms", chapter 13), inserting in the order of roles and permissions.
 /// </summary>
 internal sealed class PermissionTree
 {
@@ -12,7 +12,7 @@ internal sealed class PermissionTree
 
     private Node? _root;
 
-    /// <summary>Intervals in the order in which etcd inserts them; no end is the end of all keys.</summary>
+    /// <summary>Builds the tree from intervals in etcd's insertion order. A null end means no upper bound.</summary>
     public PermissionTree(IEnumerable<(ReadOnlyMemory<byte> Begin, ReadOnlyMemory<byte>? End)> intervals)
     {
         foreach ((ReadOnlyMemory<byte> begin, ReadOnlyMemory<byte>? end) in intervals)
@@ -20,9 +20,7 @@ internal sealed class PermissionTree
         SetGreatestEnds(_root);
     }
 
-    /// <summary>True when etcd allows the range.</summary>
-    /// <param name="key">First key.</param>
-    /// <param name="rangeEnd">At or before the key.</param>
+    /// <summary>Returns true if etcd would allow the range, whose end must be at or before its key.</summary>
     public bool Allows(ReadOnlySpan<byte> key, ReadOnlySpan<byte> rangeEnd) => Allows(_root, key, rangeEnd);
 
     private static bool Allows(Node? node, ReadOnlySpan<byte> key, ReadOnlySpan<byte> rangeEnd)
@@ -33,7 +31,7 @@ internal sealed class PermissionTree
             return Allows(node.Children[Left], key, rangeEnd);
         if (IsAfter(node.End, key))
             return true;
-        // An interval that contains the key may stand below, but the search goes on only when the range ends behind this node's begin.
+        // A subtree may contain the key, but etcd descends only if the range ends after this node's start.
         return node.Begin.Span.SequenceCompareTo(rangeEnd) < 0 && IsAfter(node.GreatestEnd, key)
             && (Allows(node.Children[Left], key, rangeEnd) || Allows(node.Children[Right], key, rangeEnd));
     }
@@ -80,7 +78,7 @@ internal sealed class PermissionTree
         _root!.IsRed = false;
     }
 
-    /// <summary>Moves a node down to a side; its child on the other side takes its place.</summary>
+    /// <summary>Rotates a node down to the given side. Its child on the other side replaces it.</summary>
     private void Rotate(Node node, int side)
     {
         Node child = node.Children[1 - side]!;
@@ -114,7 +112,7 @@ internal sealed class PermissionTree
 
         public ReadOnlyMemory<byte>? End { get; } = end;
 
-        /// <summary>Of this node and all below it.</summary>
+        /// <summary>The largest interval end in this node's subtree.</summary>
         public ReadOnlyMemory<byte>? GreatestEnd { get; set; } = end;
 
         public bool IsRed { get; set; } = true;
@@ -123,7 +121,7 @@ internal sealed class PermissionTree
 
         public Node?[] Children { get; } = new Node?[2];
 
-        /// <summary>On which side of its parent it stands.</summary>
+        /// <summary>Whether this node is the left or the right child of its parent.</summary>
         public int Side => Parent!.Children[Left] == this ? Left : Right;
     }
 }

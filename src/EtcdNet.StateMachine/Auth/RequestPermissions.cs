@@ -6,12 +6,12 @@ using Google.Protobuf.Collections;
 namespace EtcdNet.StateMachine.Auth;
 
 /// <summary>
-/// Which right each request needs (etcd-behaviour.md, Permissions). Writes are judged when they are applied, so that every member judges with
-/// the users and permissions of the same moment; reads are judged by the services, with the same rules.
+/// Defines the permissions that each request needs (see docs/internals/etcd-semantics.md). Writes are authorized when
+/// they are applied, so that every member uses the same auth state. The services authorize reads with the same rules.
 /// </summary>
 public static class RequestPermissions
 {
-    /// <summary>True for requests of the log that only somebody with the role root may make.</summary>
+    /// <summary>Returns true if a replicated request requires the root role.</summary>
     public static bool NeedAdmin(InternalRaftRequest request) =>
         request.AuthEnable is not null || request.AuthDisable is not null || request.AuthStatus is not null
         || request.AuthUserAdd is not null || request.AuthUserDelete is not null || request.AuthUserChangePassword is not null
@@ -19,7 +19,7 @@ public static class RequestPermissions
         || request.AuthRoleAdd is not null || request.AuthRoleDelete is not null || request.AuthRoleList is not null
         || request.AuthRoleGrantPermission is not null || request.AuthRoleRevokePermission is not null;
 
-    /// <summary>Judges a request of the log that touches keys; any other passes.</summary>
+    /// <summary>Authorizes a replicated request that accesses keys. Other requests always pass.</summary>
     /// <exception cref="EtcdException">UserEmpty, AuthOldRevision, PermissionDenied.</exception>
     public static void Check(AuthView auth, Caller caller, LeaseStore leases, InternalRaftRequest request)
     {
@@ -37,7 +37,10 @@ public static class RequestPermissions
             CheckLease(auth, caller, leases, request.LeaseRevoke.ID);
     }
 
-    /// <summary>Judges a transaction: every compare and every operation of both branches, nested ones too, whichever will be taken.</summary>
+    /// <summary>
+    /// Authorizes every comparison and operation in both branches of a transaction, including nested transactions,
+    /// regardless of which branch will run.
+    /// </summary>
     /// <exception cref="EtcdException">UserEmpty, AuthOldRevision, PermissionDenied.</exception>
     public static void Check(AuthView auth, Caller caller, LeaseStore leases, TxnRequest request) => Check(auth, caller, leases, request, []);
 
@@ -68,7 +71,7 @@ public static class RequestPermissions
                     Check(auth, caller, leases, operation.RequestTxn, judged);
                     break;
                 case RequestOp.RequestOneofCase.None:
-                    break; // refused by the checks of the request itself
+                    break; // request validation rejects this case
             }
         }
     }
@@ -76,7 +79,7 @@ public static class RequestPermissions
     private static void Check(AuthView auth, Caller caller, LeaseStore leases, PutRequest request, HashSet<long>? judged)
     {
         auth.CheckWrite(caller, request.Key.Span, default);
-        // A lease may have many keys. Once in a transaction is enough: they are the same for all of its puts.
+        // A lease may have many keys, so check each lease only once per transaction.
         if (judged is null || judged.Add(request.Lease))
             CheckLease(auth, caller, leases, request.Lease);
         if (request.PrevKv)
@@ -90,7 +93,10 @@ public static class RequestPermissions
             auth.CheckRead(caller, request.Key.Span, request.RangeEnd.Span);
     }
 
-    /// <summary>Who ends a lease deletes its keys, and who hangs a key on it could end it: both need the right to write them all.</summary>
+    /// <summary>
+    /// Requires write permission for all keys of a lease. Revoking a lease deletes its keys, and a caller that attaches
+    /// a key could also revoke it.
+    /// </summary>
     private static void CheckLease(AuthView auth, Caller caller, LeaseStore leases, long id)
     {
         if (id == 0 || auth.IsAdmin(caller))

@@ -3,6 +3,6 @@ using System.Collections.Immutable;
 namespace EtcdNet.StateMachine.Auth;
 
 /// <summary>A named list of permissions.</summary>
-/// <param name="Name">Unique, not empty.</param>
-/// <param name="Permissions">In byte order of the first key.</param>
+/// <param name="Name">The unique, non-empty name.</param>
+/// <param name="Permissions">The permissions, sorted by start key.</param>
 public sealed record Role(string Name, ImmutableArray<Permission> Permissions);

@@ -2,13 +2,15 @@ using System.Collections.Immutable;
 
 namespace EtcdNet.StateMachine.Auth;
 
-/// <summary>Somebody who can be given roles.</summary>
-/// <param name="Name">Unique, not empty.</param>
-/// <param name="PasswordHash">bcrypt hash as text; empty when no password can fit.</param>
-/// <param name="Roles">Names of roles, in byte order. A role that does not exist gives no rights; <c>root</c> gives all.</param>
-/// <param name="NoPassword">Cannot authenticate by password at all, only by certificate.</param>
+/// <summary>A user account.</summary>
+/// <param name="Name">The unique, non-empty name.</param>
+/// <param name="PasswordHash">The bcrypt hash as text. If it is empty, no password matches.</param>
+/// <param name="Roles">
+/// The role names in byte order. A missing role grants nothing; <c>root</c> grants everything.
+/// </param>
+/// <param name="NoPassword">True if the user can authenticate only with a client certificate.</param>
 public sealed record User(string Name, ReadOnlyMemory<byte> PasswordHash, ImmutableArray<string> Roles, bool NoPassword)
 {
-    /// <summary>True when the user may do everything.</summary>
+    /// <summary>True if the user has the root role.</summary>
     public bool IsRoot => Roles.Contains(AuthStore.RootName);
 }

@@ -1,6 +1,6 @@
 namespace EtcdNet.StateMachine.Auth;
 
-/// <summary>What one user may do: the permissions of all of its roles, merged.</summary>
+/// <summary>The merged permissions of all roles of one user.</summary>
 internal sealed class UserRights
 {
     private readonly KeyIntervals _read;
@@ -14,7 +14,7 @@ internal sealed class UserRights
         _write = new KeyIntervals(all.Where(static permission => permission.Type is PermissionType.Write or PermissionType.ReadWrite));
     }
 
-    /// <summary>Everything is allowed.</summary>
+    /// <summary>True if the user has the root role, which allows everything.</summary>
     public bool IsRoot { get; }
 
     public bool MayRead(ReadOnlySpan<byte> key, ReadOnlySpan<byte> rangeEnd) => IsRoot || _read.Covers(key, rangeEnd);

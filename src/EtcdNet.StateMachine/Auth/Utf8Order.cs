@@ -2,7 +2,7 @@ using System.Text;
 
 namespace EtcdNet.StateMachine.Auth;
 
-/// <summary>Order of names by their UTF-8 bytes, as etcd stores them; .NET's own orders go by UTF-16.</summary>
+/// <summary>Orders names by their UTF-8 bytes, as etcd does. .NET's ordinal comparer uses UTF-16 code units.</summary>
 internal sealed class Utf8Order : IComparer<string>
 {
     public static Utf8Order Instance { get; } = new();

@@ -4,21 +4,21 @@ using System.Numerics;
 namespace EtcdNet.StateMachine.Cluster;
 
 /// <summary>
-/// SHA-1 (RFC 3174), of which ids are made; it protects nothing. That of .NET loads OpenSSL, which is four megabytes of memory to a server that has no
-/// other use for it.
+/// Computes SHA-1 (RFC 3174) to derive member and cluster IDs; it has no security purpose. .NET's implementation would
+/// load OpenSSL, which costs 4 MB of memory in a server that does not otherwise need it.
 /// </summary>
 internal static class IdHash
 {
     private const int BlockBytes = 64;
 
-    /// <summary>The first 8 bytes of the digest.</summary>
+    /// <summary>Returns the first 8 bytes of the digest.</summary>
     public static ulong First8(ReadOnlySpan<byte> bytes)
     {
         Span<uint> state = [0x67452301, 0xEFCDAB89, 0x98BADCFE, 0x10325476, 0xC3D2E1F0];
         int whole = bytes.Length & -BlockBytes;
         for (int at = 0; at < whole; at += BlockBytes)
             Add(state, bytes.Slice(at, BlockBytes));
-        // The rest, a set bit, zeros, and how many bits there were.
+        // Pad the remaining bytes with a 1 bit, zeros and the message length in bits.
         Span<byte> end = stackalloc byte[2 * BlockBytes];
         end.Clear();
         ReadOnlySpan<byte> rest = bytes[whole..];

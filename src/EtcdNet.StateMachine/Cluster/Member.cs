@@ -6,28 +6,27 @@ namespace EtcdNet.StateMachine.Cluster;
 /// <summary>A member of the cluster.</summary>
 public sealed record Member
 {
-    /// <summary>Its id.</summary>
     public ulong Id { get; init; }
 
-    /// <summary>Name; empty until it has started.</summary>
+    /// <summary>The member's name; empty until the member has started.</summary>
     public string Name { get; init; } = "";
 
-    /// <summary>Where other members reach it.</summary>
+    /// <summary>The URLs that other members connect to.</summary>
     public IReadOnlyList<string> PeerUrls { get; init; } = [];
 
-    /// <summary>Where clients reach it; empty until it has started.</summary>
+    /// <summary>The URLs that clients connect to; empty until the member has started.</summary>
     public IReadOnlyList<string> ClientUrls { get; init; } = [];
 
-    /// <summary>Gets the log but does not vote.</summary>
+    /// <summary>True if the member replicates the log but does not vote.</summary>
     public bool IsLearner { get; init; }
 }
 
-/// <summary>Ids as etcd computes them, so that members of both kinds agree.</summary>
+/// <summary>Computes member and cluster IDs as etcd does, so that etcd and EtcdNet members agree on them.</summary>
 public static class MemberIds
 {
     /// <summary>
-    /// Id of a member: the first 8 bytes of SHA-1 over its sorted peer URLs and the cluster token. A member added later has
-    /// an empty token and the decimal unix time, seconds, behind it.
+    /// Returns a member ID: the first 8 bytes of the SHA-1 of the sorted peer URLs and the cluster token. For a member
+    /// added at runtime, the token is empty and the Unix time in seconds is appended in decimal.
     /// </summary>
     public static ulong OfMember(IEnumerable<string> peerUrls, string token, long? unixSeconds = null)
     {
@@ -35,7 +34,9 @@ public static class MemberIds
         return IdHash.First8(Encoding.UTF8.GetBytes(text));
     }
 
-    /// <summary>Id of a cluster: the first 8 bytes of SHA-1 over the ids of its initial members in ascending order.</summary>
+    /// <summary>
+    /// Returns a cluster ID: the first 8 bytes of the SHA-1 of the initial members' IDs in ascending order.
+    /// </summary>
     public static ulong OfCluster(IEnumerable<ulong> memberIds)
     {
         ulong[] ids = [.. memberIds.Order()];

@@ -2,10 +2,10 @@ using EtcdNet.Protocol.Membershippb;
 
 namespace EtcdNet.StateMachine.Cluster;
 
-/// <summary>A member as the message that states hold, and back.</summary>
+/// <summary>Converts members to and from the protobuf message that is stored in checkpoints and snapshots.</summary>
 public static class MemberCodec
 {
-    /// <summary>The message.</summary>
+    /// <summary>Converts a member to its protobuf message.</summary>
     public static Protocol.Membershippb.Member Write(Member member)
     {
         var message = new Protocol.Membershippb.Member
@@ -19,7 +19,7 @@ public static class MemberCodec
         return message;
     }
 
-    /// <summary>The member.</summary>
+    /// <summary>Converts a protobuf message to a member.</summary>
     public static Member Read(Protocol.Membershippb.Member message) => new()
     {
         Id = message.ID,

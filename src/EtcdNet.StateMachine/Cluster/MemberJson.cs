@@ -6,7 +6,9 @@ using System.Text.Json;
 
 namespace EtcdNet.StateMachine.Cluster;
 
-/// <summary>A member in the JSON form of etcd, as configuration changes and the peer protocol carry it.</summary>
+/// <summary>
+/// Reads and writes members in etcd's JSON format, which configuration changes and the peer protocol use.
+/// </summary>
 public static class MemberJson
 {
     private const string MembersPath = "/0/members/";
@@ -14,8 +16,8 @@ public static class MemberJson
 
     private static readonly JsonWriterOptions s_options = new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping };
 
-    /// <summary>Reads the context of a configuration change.</summary>
-    /// <exception cref="JsonException">It is none.</exception>
+    /// <summary>Parses the context of a configuration change.</summary>
+    /// <exception cref="JsonException">The context is not valid JSON.</exception>
     public static (Member Member, bool IsPromote) ReadContext(ReadOnlyMemory<byte> json)
     {
         using JsonDocument document = JsonDocument.Parse(json);
@@ -23,15 +25,15 @@ public static class MemberJson
         return (Read(root), root.TryGetProperty("isPromote", out JsonElement promote) && promote.ValueKind == JsonValueKind.True);
     }
 
-    /// <summary>Reads a member from text.</summary>
-    /// <exception cref="JsonException">It is no JSON.</exception>
+    /// <summary>Parses a member from a JSON string.</summary>
+    /// <exception cref="JsonException">The string is not valid JSON.</exception>
     public static Member Read(string json)
     {
         using JsonDocument document = JsonDocument.Parse(json);
         return Read(document.RootElement);
     }
 
-    /// <summary>Reads a member.</summary>
+    /// <summary>Reads a member from a JSON object.</summary>
     public static Member Read(JsonElement json) => new()
     {
         Id = json.TryGetProperty("id", out JsonElement id) ? id.GetUInt64() : 0,
@@ -41,7 +43,7 @@ public static class MemberJson
         ClientUrls = Strings(json, "clientURLs"),
     };
 
-    /// <summary>The context of a configuration change.</summary>
+    /// <summary>Serializes the context of a configuration change.</summary>
     public static byte[] WriteContext(Member member, bool isPromote = false)
     {
         var bytes = new ArrayBufferWriter<byte>();
@@ -56,10 +58,10 @@ public static class MemberJson
     }
 
     /// <summary>
-    /// Reads the context of a change of several members: an array with the context of each, in their order. etcd never
-    /// proposes such changes, so the form is ours.
+    /// Parses the context of a multi-member change: an array with one context per change, in order. This format is
+    /// specific to EtcdNet, because etcd never proposes such changes.
     /// </summary>
-    /// <exception cref="JsonException">It is no array.</exception>
+    /// <exception cref="JsonException">The context is not a JSON array.</exception>
     public static IReadOnlyList<byte[]> ReadContexts(ReadOnlyMemory<byte> json)
     {
         using JsonDocument document = JsonDocument.Parse(json);
@@ -68,7 +70,7 @@ public static class MemberJson
         return [.. document.RootElement.EnumerateArray().Select(Bytes)];
     }
 
-    /// <summary>The context of a change of several members, from the contexts of each.</summary>
+    /// <summary>Combines the contexts of single changes into the context of a multi-member change.</summary>
     public static byte[] WriteContexts(IEnumerable<byte[]> contexts)
     {
         var bytes = new ArrayBufferWriter<byte>();
@@ -82,7 +84,7 @@ public static class MemberJson
         return bytes.WrittenSpan.ToArray();
     }
 
-    /// <summary>Writes a member.</summary>
+    /// <summary>Writes a member as a JSON object.</summary>
     public static void Write(Utf8JsonWriter json, Member member)
     {
         json.WriteStartObject();
@@ -90,10 +92,10 @@ public static class MemberJson
         json.WriteEndObject();
     }
 
-    /// <summary>Where name and client URLs of a member are in the v2 store.</summary>
+    /// <summary>Returns the v2 store path that holds a member's name and client URLs.</summary>
     public static string AttributesPath(ulong id) => string.Create(CultureInfo.InvariantCulture, $"{MembersPath}{id:x}{AttributesSuffix}");
 
-    /// <summary>The member of such a path; null for another path.</summary>
+    /// <summary>Returns the member ID in a v2 attributes path, or null for any other path.</summary>
     public static ulong? ReadAttributesPath(string path) =>
         path.Length > MembersPath.Length + AttributesSuffix.Length
         && path.StartsWith(MembersPath, StringComparison.Ordinal) && path.EndsWith(AttributesSuffix, StringComparison.Ordinal)
@@ -101,7 +103,7 @@ public static class MemberJson
             ? id
             : null;
 
-    /// <summary>Name and client URLs, as the v2 store has them.</summary>
+    /// <summary>Serializes a member's name and client URLs in the v2 store format.</summary>
     public static string WriteAttributes(string name, IReadOnlyList<string> clientUrls) => WriteText(json =>
     {
         if (name.Length > 0)
@@ -110,7 +112,7 @@ public static class MemberJson
             WriteStrings(json, "clientURLs", clientUrls);
     });
 
-    /// <summary>What Raft needs to know of a member, as the v2 store has it.</summary>
+    /// <summary>Serializes a member's peer URLs and learner flag in the v2 store format.</summary>
     public static string WriteRaftAttributes(Member member) => WriteText(json =>
     {
         WriteStrings(json, "peerURLs", member.PeerUrls);

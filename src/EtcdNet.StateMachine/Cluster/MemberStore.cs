@@ -5,8 +5,8 @@ using EtcdNet.StateMachine.Errors;
 namespace EtcdNet.StateMachine.Cluster;
 
 /// <summary>
-/// Who belongs to the cluster, who no longer does, and the versions that were agreed upon. Changed on the applier's thread
-/// only; every property is an immutable copy that any thread may read.
+/// Holds the current and removed members and the cluster version. Only the applier thread modifies it. Every property
+/// returns an immutable value that any thread may read.
 /// </summary>
 public sealed class MemberStore(int maxLearners = MemberStore.DefaultMaxLearners)
 {
@@ -18,22 +18,24 @@ public sealed class MemberStore(int maxLearners = MemberStore.DefaultMaxLearners
     private string _clusterVersion = "";
     private string? _downgradeTarget;
 
-    /// <summary>The members, by id.</summary>
+    /// <summary>The current members, sorted by ID.</summary>
     public IReadOnlyList<Member> Members => Volatile.Read(ref _members);
 
-    /// <summary>Ids of former members, ascending. They never come back.</summary>
+    /// <summary>The IDs of removed members in ascending order. These IDs can never rejoin.</summary>
     public IReadOnlyList<ulong> Removed => Volatile.Read(ref _removed);
 
-    /// <summary>Agreed cluster version ("3.6.0"); empty while none is.</summary>
+    /// <summary>The cluster version, such as "3.6.0"; empty until it has been decided.</summary>
     public string ClusterVersion => Volatile.Read(ref _clusterVersion);
 
-    /// <summary>Version that the cluster is being downgraded to; null when no downgrade goes on.</summary>
+    /// <summary>The target version of the downgrade in progress, or null if there is no downgrade.</summary>
     public string? DowngradeTarget => Volatile.Read(ref _downgradeTarget);
 
-    /// <summary>A member by its id.</summary>
+    /// <summary>Returns the member with the given ID, or null.</summary>
     public Member? Find(ulong id) => Array.Find(Volatile.Read(ref _members), member => member.Id == id);
 
-    /// <summary>What speaks against a configuration change in the present state; null when nothing does.</summary>
+    /// <summary>
+    /// Validates a configuration change against the current state. Returns the error, or null if it is valid.
+    /// </summary>
     public EtcdError? Judge(ConfChange change)
     {
         if (_removed.Contains(change.NodeId))
@@ -54,7 +56,9 @@ public sealed class MemberStore(int maxLearners = MemberStore.DefaultMaxLearners
         }
     }
 
-    /// <summary>The same for changes that are made together, each on top of those before it.</summary>
+    /// <summary>
+    /// Validates a group of changes, each against the result of the previous ones. Returns the first error, or null.
+    /// </summary>
     public EtcdError? Judge(IReadOnlyList<ConfChange> changes)
     {
         var trial = new MemberStore(maxLearners);
@@ -68,7 +72,7 @@ public sealed class MemberStore(int maxLearners = MemberStore.DefaultMaxLearners
         return null;
     }
 
-    /// <summary>Makes a change that was judged to be right.</summary>
+    /// <summary>Applies a change that has passed validation.</summary>
     internal void Apply(ConfChange change)
     {
         if (change.Type == ConfChangeType.ConfChangeRemoveNode)
@@ -87,7 +91,10 @@ public sealed class MemberStore(int maxLearners = MemberStore.DefaultMaxLearners
             Replace(change.NodeId, member with { Id = change.NodeId });
     }
 
-    /// <summary>A member started: its name and client URLs. Unknown members are left out, they were removed meanwhile.</summary>
+    /// <summary>
+    /// Sets the name and client URLs that a member publishes at startup. Does nothing if the member has since been
+    /// removed.
+    /// </summary>
     internal void SetAttributes(ulong id, string name, IEnumerable<string> clientUrls)
     {
         if (Find(id) is { } member)

@@ -3,8 +3,8 @@ using EtcdNet.Protocol;
 namespace EtcdNet.StateMachine.Errors;
 
 /// <summary>
-/// The errors that clients know by text: a Go client turns an equal text into a typed error, so the text matters
-/// as much as the code. Codes and texts are those of etcd 3.6.
+/// The well-known etcd errors, with the codes and messages of etcd 3.6. The Go client maps messages to typed errors by
+/// exact match, so the message matters as much as the code.
 /// </summary>
 public sealed record EtcdError(GrpcStatus Code, string Message)
 {
@@ -73,6 +73,6 @@ public sealed record EtcdError(GrpcStatus Code, string Message)
     public static readonly EtcdError InvalidClientAPIVersion = new(GrpcStatus.InvalidArgument, "etcdserver: invalid client api version");
     public static readonly EtcdError InvalidSortOption = new(GrpcStatus.InvalidArgument, "etcdserver: invalid sort option");
 
-    /// <summary>The error as an exception.</summary>
+    /// <summary>Creates an exception for this error.</summary>
     public EtcdException ToException() => new(this);
 }

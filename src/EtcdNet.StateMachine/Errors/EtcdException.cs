@@ -2,15 +2,15 @@ using EtcdNet.Protocol;
 
 namespace EtcdNet.StateMachine.Errors;
 
-/// <summary>A request was refused; code and text go to the client as they are.</summary>
+/// <summary>Thrown when a request is rejected. The code and message are sent to the client unchanged.</summary>
 public sealed class EtcdException(GrpcStatus code, string message) : Exception(message)
 {
-    /// <summary>An error of the table.</summary>
+    /// <summary>Creates an exception for a well-known error.</summary>
     public EtcdException(EtcdError error)
         : this(error.Code, error.Message)
     {
     }
 
-    /// <summary>Status code for the client.</summary>
+    /// <summary>The gRPC status code that the client receives.</summary>
     public GrpcStatus Code { get; } = code;
 }

@@ -1,6 +1,6 @@
 namespace EtcdNet.StateMachine.Leases;
 
-/// <summary>A promise to delete keys unless somebody keeps it alive.</summary>
+/// <summary>A lease. The keys attached to it are deleted when it expires or is revoked.</summary>
 public sealed class Lease
 {
     internal Lease(long id, long ttl, long remainingTtl)
@@ -10,15 +10,17 @@ public sealed class Lease
         RemainingTtl = remainingTtl;
     }
 
-    /// <summary>Chosen by the client or the server; never 0.</summary>
+    /// <summary>The lease ID, chosen by the client or the server; never 0.</summary>
     public long Id { get; }
 
-    /// <summary>Granted time to live, seconds.</summary>
+    /// <summary>The granted TTL in seconds.</summary>
     public long Ttl { get; }
 
-    /// <summary>Remainder at the last checkpoint, seconds; 0 when there was none.</summary>
+    /// <summary>
+    /// The remaining TTL in seconds at the last lease checkpoint, or 0 if there has been no checkpoint.
+    /// </summary>
     public long RemainingTtl { get; internal set; }
 
-    /// <summary>Guarded by the store's lock.</summary>
+    /// <summary>The attached keys. Guarded by the lease store's lock.</summary>
     internal HashSet<ReadOnlyMemory<byte>> Keys { get; } = new(KeyComparer.Instance);
 }

@@ -4,19 +4,19 @@ using EtcdNet.StateMachine.Errors;
 namespace EtcdNet.StateMachine.Leases;
 
 /// <summary>
-/// The leases and the keys that hang on them: the part of etcd's lessor that every member holds equally. When a lease
-/// expires is not decided here but by the leader's clock (Server). Changed on the applier's thread only; read from any thread.
+/// Holds the leases and their attached keys: the replicated part of etcd's lessor. Expiry is decided in EtcdNet.Server,
+/// by the leader's clock. Only the applier thread modifies the store; any thread may read it.
 /// </summary>
 public sealed class LeaseStore(long minTtl)
 {
-    /// <summary>Largest TTL that can be asked for, seconds.</summary>
+    /// <summary>The largest TTL that a client may request, in seconds.</summary>
     public const long MaxTtl = 9_000_000_000;
 
     private readonly Lock _gate = new();
     private readonly Dictionary<long, Lease> _leases = [];
     private readonly Dictionary<ReadOnlyMemory<byte>, long> _leaseOfKey = new(KeyComparer.Instance);
 
-    /// <summary>Told of grants, revokes and checkpoints, on the applier's thread.</summary>
+    /// <summary>Optional observer of grants, revocations and checkpoints. It is called on the applier thread.</summary>
     public ILeaseObserver? Observer { get; set; }
 
     /// <summary>Number of leases.</summary>
@@ -32,7 +32,7 @@ public sealed class LeaseStore(long minTtl)
     /// <summary>The numbers of leases and of attached keys. Read without the lock, so only approximate.</summary>
     internal (int Leases, int Keys) Totals => (_leases.Count, _leaseOfKey.Count);
 
-    /// <summary>Makes a lease; a smaller TTL is raised to the minimum.</summary>
+    /// <summary>Creates a lease. A TTL below the minimum is raised to the minimum.</summary>
     /// <exception cref="EtcdException">LeaseNotFound for id 0, LeaseExist, LeaseTTLTooLarge.</exception>
     public Lease Grant(long id, long ttl)
     {
@@ -50,7 +50,7 @@ public sealed class LeaseStore(long minTtl)
         return lease;
     }
 
-    /// <summary>Puts back a lease of a checkpoint.</summary>
+    /// <summary>Restores a lease from a checkpoint.</summary>
     public void Restore(long id, long ttl, long remainingTtl)
     {
         var lease = new Lease(id, ttl, remainingTtl);
@@ -66,21 +66,21 @@ public sealed class LeaseStore(long minTtl)
             return _leases.ContainsKey(id);
     }
 
-    /// <summary>Looks a lease up.</summary>
+    /// <summary>Looks up a lease by ID.</summary>
     public bool TryGet(long id, [NotNullWhen(true)] out Lease? lease)
     {
         lock (_gate)
             return _leases.TryGetValue(id, out lease);
     }
 
-    /// <summary>All leases, in no order.</summary>
+    /// <summary>Returns all leases in unspecified order.</summary>
     public Lease[] Snapshot()
     {
         lock (_gate)
             return [.. _leases.Values];
     }
 
-    /// <summary>Hangs a key on a lease, taking it off the one it hung on before.</summary>
+    /// <summary>Attaches a key to a lease and detaches it from its previous lease.</summary>
     /// <exception cref="EtcdException">LeaseNotFound.</exception>
     public void Attach(long id, ReadOnlyMemory<byte> key)
     {
@@ -94,21 +94,21 @@ public sealed class LeaseStore(long minTtl)
         }
     }
 
-    /// <summary>Takes a key off its lease, if it has one.</summary>
+    /// <summary>Detaches a key from its lease, if it has one.</summary>
     public void Detach(ReadOnlyMemory<byte> key)
     {
         lock (_gate)
             DetachUnderLock(key);
     }
 
-    /// <summary>The lease a key hangs on, 0 for none.</summary>
+    /// <summary>Returns the ID of the lease that a key is attached to, or 0.</summary>
     public long LeaseOf(ReadOnlyMemory<byte> key)
     {
         lock (_gate)
             return _leaseOfKey.GetValueOrDefault(key);
     }
 
-    /// <summary>The keys of a lease in byte order; empty when the lease is unknown.</summary>
+    /// <summary>Returns the keys of a lease in byte order, or an empty array if the lease does not exist.</summary>
     public ReadOnlyMemory<byte>[] KeysOf(long id)
     {
         lock (_gate)
@@ -135,7 +135,10 @@ public sealed class LeaseStore(long minTtl)
         Observer?.OnRevoked(id);
     }
 
-    /// <summary>Remembers how long a lease still lives, so that a new leader does not start over. Unknown leases are skipped.</summary>
+    /// <summary>
+    /// Records the remaining TTL of a lease, so that a new leader does not restart the full TTL. Ignores unknown
+    /// leases.
+    /// </summary>
     public void Checkpoint(long id, long remainingTtl)
     {
         Lease? lease;
@@ -148,7 +151,7 @@ public sealed class LeaseStore(long minTtl)
         Observer?.OnCheckpointed(lease);
     }
 
-    /// <summary>Takes over all leases of another store, with their keys.</summary>
+    /// <summary>Replaces all leases and attached keys with the contents of another store.</summary>
     internal void Adopt(LeaseStore other)
     {
         Lease[] adopted = other.Snapshot();
@@ -178,15 +181,15 @@ public sealed class LeaseStore(long minTtl)
     }
 }
 
-/// <summary>What the clock-keeping side needs to hear.</summary>
+/// <summary>Receives lease changes, for the component that tracks expiry.</summary>
 public interface ILeaseObserver
 {
-    /// <summary>A lease was made or restored.</summary>
+    /// <summary>Called when a lease is granted or restored.</summary>
     void OnGranted(Lease lease);
 
-    /// <summary>A lease is gone.</summary>
+    /// <summary>Called when a lease is removed.</summary>
     void OnRevoked(long id);
 
-    /// <summary>A lease's remaining time was replicated.</summary>
+    /// <summary>Called when a lease's remaining TTL has been replicated.</summary>
     void OnCheckpointed(Lease lease);
 }

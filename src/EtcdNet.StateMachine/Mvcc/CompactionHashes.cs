@@ -1,8 +1,8 @@
 namespace EtcdNet.StateMachine.Mvcc;
 
 /// <summary>
-/// The hashes of the last ten compactions: of the state at the compact revision, by the rule of the compaction before it, as
-/// etcd since 3.5.5 keeps them so that members can be compared at revisions of which the past is gone. Any thread.
+/// Keeps the hashes of the last ten compactions, as etcd does since 3.5.5, so that members can be compared at compacted
+/// revisions. Each hash covers the state at the compact revision, with the previous compaction applied. Thread-safe.
 /// </summary>
 public sealed class CompactionHashes
 {
@@ -11,7 +11,7 @@ public sealed class CompactionHashes
     private readonly Lock _gate = new();
     private readonly Queue<KvHashResult> _hashes = new();
 
-    /// <summary>The hash kept for exactly this revision.</summary>
+    /// <summary>Returns the stored hash for exactly this revision, or null.</summary>
     public KvHashResult? Find(long revision)
     {
         lock (_gate)
@@ -25,7 +25,7 @@ public sealed class CompactionHashes
         }
     }
 
-    /// <summary>All that are kept, the newest first.</summary>
+    /// <summary>Returns all stored hashes, newest first.</summary>
     public IReadOnlyList<KvHashResult> NewestFirst()
     {
         lock (_gate)
@@ -44,8 +44,8 @@ public sealed class CompactionHashes
 }
 
 /// <summary>
-/// A compaction that was applied and not carried out yet. While it is not disposed the compactor waits, so that what was there
-/// before can still be hashed.
+/// A compaction that has been applied but not yet physically carried out. The compactor waits until this object is
+/// disposed, so that the state before the compaction can still be hashed.
 /// </summary>
 public sealed class ScheduledCompaction : IDisposable
 {
@@ -66,10 +66,13 @@ public sealed class ScheduledCompaction : IDisposable
         _pin.Settle(before);
     }
 
-    /// <summary>Its revision.</summary>
+    /// <summary>The compact revision.</summary>
     public long Revision { get; }
 
-    /// <summary>Computes the hash and keeps it for <see cref="MvccStore.Hash"/>. Any thread; reads every record that lives at the revision.</summary>
+    /// <summary>
+    /// Computes the hash and stores it for <see cref="MvccStore.Hash"/>. It reads every record that is live at the
+    /// revision. Thread-safe.
+    /// </summary>
     /// <exception cref="OperationCanceledException">Cancelled.</exception>
     /// <exception cref="BackendDamagedException">A record is damaged or missing.</exception>
     public void Hash(CancellationToken cancellation) => _store.KeepHash(_view, _adoptions, Revision, _before, cancellation);

@@ -1,11 +1,11 @@
 namespace EtcdNet.StateMachine.Mvcc;
 
 /// <summary>
-/// The physical half of a compaction: prunes the histories that have something to prune and releases their records, a
-/// slice at a time, on the applier's thread between two batches. What readers see was settled when the compaction was applied.
+/// Performs physical compaction: it prunes key histories and releases their records in small steps, on the applier
+/// thread between batches. What readers see already changed when the compaction was applied.
 /// <para>
-/// A pass works for one target revision. Compactions that are applied meanwhile are served together by the next pass.
-/// After a restart an unfinished pass starts over.
+/// Each pass has one target revision. The next pass handles all compactions that were applied in the meantime. An
+/// unfinished pass starts over after a restart.
 /// </para>
 /// </summary>
 public sealed class Compactor
@@ -28,7 +28,7 @@ public sealed class Compactor
         _backend = backend;
     }
 
-    /// <summary>Compaction whose dead revisions have all been released; 0 for none. Any thread.</summary>
+    /// <summary>The latest compact revision whose dead records have all been released, or 0. Thread-safe.</summary>
     public long FinishedRevision
     {
         get => Interlocked.Read(ref _finished);
@@ -36,40 +36,47 @@ public sealed class Compactor
     }
 
     /// <summary>
-    /// A pass is under way: the index has already let go of records that the rule of <see cref="FinishedRevision"/> still
-    /// counts, so nothing may be collected and the image of a checkpoint needs <see cref="PassBytes"/>. Applier's thread.
+    /// True while a pass is in progress. The index has then dropped records that still count as live at
+    /// <see cref="FinishedRevision"/>, so the backend must not collect garbage, and a checkpoint must include
+    /// <see cref="PassBytes"/>. Applier thread only.
     /// </summary>
     public bool IsRunning => _store.IsPruning;
 
-    /// <summary>Bytes released by the pass that is under way; a restart will release them again. Applier's thread.</summary>
+    /// <summary>
+    /// The bytes released by the current pass. They are released again after a restart. Applier thread only.
+    /// </summary>
     internal long PassBytes => IsRunning ? _passBytes : 0;
 
-    /// <summary>A compaction was applied whose records have not all been released yet. Any thread.</summary>
+    /// <summary>True if an applied compaction still has records to release. Thread-safe.</summary>
     public bool IsPending => _store.CompactRevision > FinishedRevision;
 
-    /// <summary>There is something to do. Any thread may ask; exact on the applier's.</summary>
+    /// <summary>
+    /// True if the compactor can make progress. Any thread may read it, but it is exact only on the applier thread.
+    /// </summary>
     public bool HasWork => IsRunning || CanStart;
 
-    // Who reads below the target goes on first. Whoever pins from now on sees the compaction.
+    // Wait for pinned reads below the target. Reads that are pinned from now on already see the compaction.
     private bool CanStart => IsPending && _store.Pins.Oldest >= _store.CompactRevision;
 
-    /// <summary>Records released since the start.</summary>
+    /// <summary>The number of records released since startup.</summary>
     public long ReleasedTotal { get; private set; }
 
-    /// <summary>Goes on in another state; a pass that was under way is given up with the old one.</summary>
+    /// <summary>Resets the compactor for a new state, abandoning any pass in progress.</summary>
     internal void Reset(long finishedRevision)
     {
         (_current, _keysLeft) = (null, 0);
         FinishedRevision = finishedRevision;
     }
 
-    /// <summary>Does a slice of the work. Applier's thread, outside of a batch.</summary>
-    /// <param name="budget">Keys to look at and records to release, together; a key with very many takes several slices.</param>
-    /// <returns>True when there is more to do.</returns>
+    /// <summary>Performs one step of compaction. Call it on the applier thread, outside a batch.</summary>
+    /// <param name="budget">
+    /// The combined limit on keys visited and records released. A long history takes several steps.
+    /// </param>
+    /// <returns>True if more work remains.</returns>
     public bool Step(int budget)
     {
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(budget);
-        // Readers must know of the compaction before anything disappears.
+        // The compaction must be visible to readers before anything is removed.
         Invariant.Check(_store.IsPublished);
         if (!IsRunning && !TryStart())
             return false;
@@ -94,7 +101,7 @@ public sealed class Compactor
         _store.IsPruning = true;
         _target = _store.CompactRevision;
         _store.PrunedTo = _target;
-        // Keys that are queued from now on have only changed after the target.
+        // Keys that are queued later have changed only after the target revision.
         _keysLeft = _store.PruneQueue.Count;
         _passCount = 0;
         _passCrcSum = 0;
@@ -114,7 +121,9 @@ public sealed class Compactor
         return true;
     }
 
-    /// <summary>The key may change between two slices: that adds to the end of its history, and what is dead stays dead.</summary>
+    /// <summary>
+    /// Releases dead records of a key. Writes between steps are safe, because they only append to the history.
+    /// </summary>
     private int Release(KeyHistory item, int recordsMax)
     {
         int count = Math.Min(_currentDead - _currentReleased, recordsMax);

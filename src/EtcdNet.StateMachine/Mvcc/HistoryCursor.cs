@@ -4,14 +4,16 @@ using EtcdNet.StateMachine.Mvcc.Index;
 namespace EtcdNet.StateMachine.Mvcc;
 
 /// <summary>
-/// Walks through the events of a key range in revision order. The revisions are collected from the index, the oldest
-/// <paramref name="windowSize"/> of what is left at a time, so that a long history costs a bounded amount of memory.
+/// Iterates over the events of a key range in revision order. To bound memory use, it collects at most
+/// <paramref name="windowSize"/> revisions from the index at a time, oldest first.
 /// </summary>
 internal sealed class HistoryCursor(
     MvccStore store, RecordReader records, KeyRange range, long from, long to, int windowSize = HistoryCursor.DefaultWindowSize)
     : IHistoryCursor
 {
-    /// <summary>About 5 MiB while a window is open, twice that while it is collected.</summary>
+    /// <summary>
+    /// The default window size. A window takes about 5 MiB, and twice that while it is being collected.
+    /// </summary>
     public const int DefaultWindowSize = 65_536;
 
     private List<Change> _window = [];
@@ -54,7 +56,7 @@ internal sealed class HistoryCursor(
         catch (RecordMissingException missing)
         {
             events.RemoveRange(before, events.Count - before);
-            // At the compact revision itself only the newest change of a key stays.
+            // At the compact revision itself, only the newest change of each key is retained.
             throw store.Explain(missing, main - 1);
         }
         _next += events.Count - before;
@@ -73,7 +75,7 @@ internal sealed class HistoryCursor(
         return new StoreEvent(version.Revision, Event.Types.EventType.Put, records.Read(change.Item, version), change.Previous);
     }
 
-    /// <summary>Collects the oldest changes after what was read, up to the window's size, whole revisions only.</summary>
+    /// <summary>Fills the window with the oldest unread changes, without splitting a main revision.</summary>
     private void FillWindow()
     {
         long first = _windowEnd + 1;
@@ -119,13 +121,13 @@ internal sealed class HistoryCursor(
             return _changes;
         }
 
-        /// <summary>Sorts, and when there is too much drops the newest, whole revisions.</summary>
+        /// <summary>Sorts the changes and drops the newest main revisions that do not fit in the window.</summary>
         private void Cut()
         {
             _changes.Sort(static (left, right) => left.Version.Revision.CompareTo(right.Version.Revision));
             if (_changes.Count <= windowSize)
                 return;
-            // One revision may be larger than the window; it is kept whole.
+            // A main revision is never split, even if it is larger than the window.
             long end = _changes[windowSize - 1].Version.Main;
             int keep = _changes.FindLastIndex(change => change.Version.Main <= end) + 1;
             _changes.RemoveRange(keep, _changes.Count - keep);

@@ -2,33 +2,40 @@ using EtcdNet.Protocol.Mvccpb;
 
 namespace EtcdNet.StateMachine.Mvcc;
 
-/// <summary>The past, as watchers that are behind read it. Any thread; never waits for the applier.</summary>
+/// <summary>Gives lagging watchers access to past events. Thread-safe; it never blocks on the applier.</summary>
 public interface IHistory
 {
-    /// <summary>Newest revision visible to readers.</summary>
+    /// <summary>The newest revision that is visible to readers.</summary>
     long CurrentRevision { get; }
 
-    /// <summary>Revision below which history is gone; 0 when nothing was compacted. The revision itself is still readable.</summary>
+    /// <summary>
+    /// The oldest revision that is still readable after compaction, or 0 if nothing has been compacted.
+    /// </summary>
     long CompactRevision { get; }
 
     /// <summary>
-    /// Opens the events of [key, rangeEnd) (empty rangeEnd: the one key; a single zero byte: all keys from key on)
-    /// whose main revision is in [from, to], in revision order.
+    /// Opens a cursor over the events for keys in [key, rangeEnd) with main revisions in [from, to], in revision order.
+    /// An empty rangeEnd means the single key, and one zero byte means no upper bound.
     /// </summary>
-    /// <exception cref="Errors.EtcdException">Compacted: <paramref name="from"/> is not above <see cref="CompactRevision"/> − 1.</exception>
+    /// <exception cref="Errors.EtcdException">
+    /// Compacted: <paramref name="from"/> is below <see cref="CompactRevision"/>.
+    /// </exception>
     IHistoryCursor Open(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> rangeEnd, long from, long to);
 
-    /// <summary>Reads the pair stored at a revision (for prev_kv). Null when it was compacted away.</summary>
+    /// <summary>
+    /// Reads the key-value pair stored at a revision, for prev_kv. Returns null if it has been compacted.
+    /// </summary>
     KeyValue? Read(Revision revision);
 }
 
-/// <summary>Walks through events. Not for several threads at once.</summary>
+/// <summary>Iterates over past events. Not thread-safe.</summary>
 public interface IHistoryCursor : IDisposable
 {
     /// <summary>
-    /// Appends the events of whole main revisions until at least <paramref name="maxEvents"/> events were added or the end is reached.
+    /// Appends events until at least <paramref name="maxEvents"/> have been added or the end is reached. It never
+    /// splits a main revision.
     /// </summary>
-    /// <returns>The last main revision that was read completely; the <c>to</c> of the cursor when it is at its end.</returns>
-    /// <exception cref="Errors.EtcdException">Compacted, when compaction overtook the cursor.</exception>
+    /// <returns>The last main revision that was read completely, or the cursor's <c>to</c> at the end.</returns>
+    /// <exception cref="Errors.EtcdException">Compacted, if a compaction has passed the cursor.</exception>
     long ReadNext(List<StoreEvent> events, int maxEvents);
 }

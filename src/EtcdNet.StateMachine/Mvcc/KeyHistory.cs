@@ -3,13 +3,15 @@ using System.Runtime.CompilerServices;
 namespace EtcdNet.StateMachine.Mvcc;
 
 /// <summary>
-/// The changes of one key, oldest first. One thread appends and prunes; any thread reads without a lock:
-/// a slot's revision is written last, arrays are replaced and never shortened in place.
+/// The versions of one key, oldest first. One thread appends and prunes, and any thread reads without a lock: a slot's
+/// revision is written last, and arrays are replaced rather than shortened in place.
 /// <para>
-/// A reader may meet a history that was pruned meanwhile. Pruning for a compaction at C changes nothing that a reader at
-/// C or later sees, so a reader only has to check afterwards that its revision is not below the compact revision.
+/// The history may be pruned during a read. Compacting at revision C does not affect reads at C or later, so a reader
+/// only has to check afterwards that its revision is not below the compact revision.
 /// </para>
-/// <para>A key that was put once (most keys) keeps its only version in the object itself: 48 bytes plus the key.</para>
+/// <para>
+/// Most keys are put only once. Their single version is stored in this object, which takes 48 bytes plus the key.
+/// </para>
 /// </summary>
 internal sealed class KeyHistory
 {
@@ -17,7 +19,8 @@ internal sealed class KeyHistory
     private const int DroppedShift = 29;
     private const uint DroppedMask = 3u << DroppedShift;
 
-    // A compaction may prune most keys. With a new array for each of them the garbage collector would stop everybody to move the arrays.
+    // Up to this many versions are dropped in place. A compaction may prune most keys, and allocating a new array for
+    // each would cause long GC pauses.
     private const int DroppedMax = 2;
 
     private const long Removed = -1;
@@ -25,13 +28,14 @@ internal sealed class KeyHistory
     private readonly VersionTable _table;
     private readonly uint _firstSub;
 
-    // Revision and size of the only version; then, with the bits of NoVersion, the number of the array in the table; in the end Removed.
+    // Initially the revision and size of the only version. Later the NoVersion bits plus the array's index in the
+    // version table, and finally Removed.
     private long _firstOrNumber;
 
-    // Places in use, how many of the first ones hold a change that was removed, and whether the key is queued.
+    // Packs the number of used slots, the number of leading slots that were dropped, and the queued flag.
     private uint _state;
 
-    /// <summary>A key with one change.</summary>
+    /// <summary>Creates a history with one version.</summary>
     public KeyHistory(byte[] key, in KeyVersion first, VersionTable table)
     {
         Key = key;
@@ -48,33 +52,33 @@ internal sealed class KeyHistory
         Replace(items, 1);
     }
 
-    /// <summary>The key; never changed.</summary>
+    /// <summary>The key. The array must not be modified.</summary>
     public byte[] Key { get; }
 
-    /// <summary>Changes that are left. Writer only.</summary>
+    /// <summary>The number of versions that have not been dropped. Writer thread only.</summary>
     public int Count => Places - Dropped;
 
-    /// <summary>Waits in the compactor's queue. Writer only.</summary>
+    /// <summary>True while the key is in the compactor's queue. Writer thread only.</summary>
     public bool IsQueued
     {
         get => (_state & QueuedFlag) != 0;
         set => _state = value ? _state | QueuedFlag : _state & ~QueuedFlag;
     }
 
-    /// <summary>Newest change, visible to readers or not. Writer only.</summary>
+    /// <summary>The newest version, even if it is not yet visible to readers. Writer thread only.</summary>
     public KeyVersion Last => At(Count - 1);
 
-    /// <summary>A compaction far enough would find something to prune. Writer only.</summary>
+    /// <summary>True if a future compaction could remove a version of this key. Writer thread only.</summary>
     public bool IsPrunable => Count > 1 || Last.IsTombstone;
 
-    /// <summary>A change by its place. Writer only.</summary>
+    /// <summary>Returns the version at an index. Writer thread only.</summary>
     public KeyVersion At(int index) => ReadItems(out long first) is { } items ? items[Dropped + index].Unpack(items[Dropped + index].MainAndSize) : First(first);
 
     private int Places => (int)(_state & ~(QueuedFlag | DroppedMask));
 
     private int Dropped => (int)((_state & DroppedMask) >> DroppedShift);
 
-    /// <summary>Newest change at or before a main revision. Any thread.</summary>
+    /// <summary>Gets the newest version at or before a main revision. Thread-safe.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public bool TryGet(long revision, out KeyVersion version)
     {
@@ -89,7 +93,7 @@ internal sealed class KeyHistory
         return index >= 0;
     }
 
-    /// <summary>True when the key exists at a main revision. Any thread.</summary>
+    /// <summary>Returns true if the key exists at a main revision. Thread-safe.</summary>
     public bool IsLiveAt(long revision)
     {
         PackedVersion[]? items = ReadItems(out long first);
@@ -99,10 +103,10 @@ internal sealed class KeyHistory
         return index >= 0 && !items[index].IsTombstone;
     }
 
-    /// <summary>A stable view for readers that walk through the changes. Any thread.</summary>
+    /// <summary>A stable view of the versions, for iteration. Thread-safe.</summary>
     public VersionList Versions => ReadItems(out long first) is { } items ? new(items, default) : new(null, First(first));
 
-    /// <summary>Adds a change. Invisible to readers whose revision is older. Writer only.</summary>
+    /// <summary>Appends a version, which readers at older revisions do not see. Writer thread only.</summary>
     public void Append(in KeyVersion version)
     {
         Invariant.Check(Last.Revision < version.Revision);
@@ -118,16 +122,22 @@ internal sealed class KeyHistory
             Resize(count);
     }
 
-    /// <summary>The pair before the newest change, see <see cref="VersionList.PairBefore"/>. Writer only.</summary>
+    /// <summary>
+    /// The revision of the value before the newest version; see <see cref="VersionList.PairBefore"/>. Writer thread
+    /// only.
+    /// </summary>
     public Revision? PairBeforeLast => Versions.PairBefore(Places - 1);
 
-    /// <summary>How many of the oldest changes a compaction at a revision removes. Writer only.</summary>
+    /// <summary>
+    /// Returns how many of the oldest versions a compaction at the revision removes. Writer thread only.
+    /// </summary>
     public int PrunableAt(long compactRevision) =>
         ReadItems(out _) is { } items ? PrunableAt(new VersionList(items, default), compactRevision) - Dropped : 0;
 
     /// <summary>
-    /// The rule of compaction, in places: the newest change at or before it stays, unless it is a tombstone; a tombstone exactly at
-    /// the compact revision stays too, so that a watcher that starts there still sees the delete (etcd since 3.5.16).
+    /// Returns how many leading slots a compaction removes. The newest version at or before the compact revision is
+    /// kept unless it is a tombstone. A tombstone exactly at the compact revision is also kept, so that a watcher
+    /// starting there sees the delete (as in etcd since 3.5.16).
     /// </summary>
     public static int PrunableAt(in VersionList versions, long compactRevision)
     {
@@ -138,7 +148,7 @@ internal sealed class KeyHistory
         return version.IsTombstone && version.Main < compactRevision ? newest + 1 : newest;
     }
 
-    /// <summary>Removes the oldest changes; at least one must stay. Writer only.</summary>
+    /// <summary>Removes the oldest versions. At least one must remain. Writer thread only.</summary>
     public void Drop(int count)
     {
         int left = Count - count;
@@ -156,7 +166,9 @@ internal sealed class KeyHistory
         _state += (uint)count << DroppedShift;
     }
 
-    /// <summary>A compaction has removed all changes. Who still finds the key in an older tree sees none. Writer only.</summary>
+    /// <summary>
+    /// Removes all versions. Readers that still find the key in an older tree see an empty history. Writer thread only.
+    /// </summary>
     public void Remove()
     {
         long number = _firstOrNumber;
@@ -167,7 +179,10 @@ internal sealed class KeyHistory
 
     private static bool IsNumber(long word) => (word & PackedVersion.NoVersion) == PackedVersion.NoVersion;
 
-    /// <summary>The changes; null while there is only a first one, of which <paramref name="word"/> then has revision and size.</summary>
+    /// <summary>
+    /// Returns the version array, or null if the only version is stored inline. In that case, <paramref name="word"/>
+    /// holds its revision and size.
+    /// </summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private PackedVersion[]? ReadItems(out long word)
     {
@@ -175,7 +190,7 @@ internal sealed class KeyHistory
         if (!IsNumber(word))
             return null;
         PackedVersion[]? items = word == Removed ? null : _table[(int)word];
-        // The number may have gone to another key meanwhile.
+        // The table index may have been reassigned to another key in the meantime.
         return Volatile.Read(ref _firstOrNumber) == Removed ? [] : items;
     }
 
@@ -186,7 +201,7 @@ internal sealed class KeyHistory
     private PackedVersion[] Grow(in KeyVersion next)
     {
         int count = Count;
-        // Deleting keys is the way out of low memory, so a key with a short history gets no spare slot for it.
+        // Users delete keys to recover from low memory, so a tombstone adds no spare slot to a short history.
         return Resize(count < 4 ? count + (next.IsTombstone ? 1 : 2) : count + (count >> 1));
     }
 
@@ -233,19 +248,21 @@ internal sealed class KeyHistory
         return low - 1;
     }
 
-    /// <summary>The changes of a key as one reader sees them; never changes under it except by growing at the end.</summary>
+    /// <summary>A reader's view of a key's versions. It can change only by growing at the end.</summary>
     public readonly struct VersionList(PackedVersion[]? items, KeyVersion first)
     {
-        /// <summary>A change by its place; the place must have come from <see cref="LastAtOrBefore"/> or be below such a one.</summary>
+        /// <summary>
+        /// Gets the version at an index, which must not exceed a result of <see cref="LastAtOrBefore"/>.
+        /// </summary>
         public KeyVersion this[int index] => items is null ? first : items[index].Unpack(Volatile.Read(ref items[index].MainAndSize));
 
-        /// <summary>Place of the newest change at or before a revision, −1 for none.</summary>
+        /// <summary>Returns the index of the newest version at or before a revision, or −1.</summary>
         public int LastAtOrBefore(long revision) =>
             items is null ? (first.Main <= revision ? 0 : -1) : KeyHistory.LastAtOrBefore(items, revision);
 
         /// <summary>
-        /// The pair that a watcher is told as the one before a change: that of the main revision before, whatever the same transaction
-        /// did to the key earlier; none before a put that created the key (as etcd: prev_kv is read at mod_revision − 1).
+        /// Returns the revision of the prev_kv for a watch event. As in etcd, this is the value at mod_revision − 1, so
+        /// earlier changes in the same transaction are ignored. Returns null for a put that created the key.
         /// </summary>
         public Revision? PairBefore(int index)
         {

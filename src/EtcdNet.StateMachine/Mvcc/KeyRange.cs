@@ -1,8 +1,8 @@
 namespace EtcdNet.StateMachine.Mvcc;
 
 /// <summary>
-/// The keys a request names. An empty end means the one key, a single zero byte all keys from the start on,
-/// anything else the half-open interval (which is empty when the end is not above the start).
+/// The keys that a request addresses. An empty end means a single key, and one zero byte means no upper bound. Any
+/// other end gives a half-open interval, which is empty unless the end is greater than the start.
 /// </summary>
 public readonly struct KeyRange
 {
@@ -14,31 +14,31 @@ public readonly struct KeyRange
         IsOpen = isOpen;
     }
 
-    /// <summary>All keys.</summary>
+    /// <summary>The range of all keys.</summary>
     public static KeyRange All { get; } = new(default, default, isSingle: false, isOpen: true);
 
-    /// <summary>First key.</summary>
+    /// <summary>The first key of the range.</summary>
     public ReadOnlyMemory<byte> Start { get; }
 
-    /// <summary>First key that is not in the range; without meaning when the range is open or one key.</summary>
+    /// <summary>The exclusive end of the range. It is unused for open and single-key ranges.</summary>
     public ReadOnlyMemory<byte> End { get; }
 
-    /// <summary>The range is the key <see cref="Start"/>.</summary>
+    /// <summary>True if the range contains only <see cref="Start"/>.</summary>
     public bool IsSingle { get; }
 
-    /// <summary>The range has no end.</summary>
+    /// <summary>True if the range has no upper bound.</summary>
     public bool IsOpen { get; }
 
-    /// <summary>True when the range names a key.</summary>
+    /// <summary>Returns true if the key is in the range.</summary>
     public bool Contains(ReadOnlySpan<byte> key) =>
         IsSingle
             ? Start.Span.SequenceEqual(key)
             : Start.Span.SequenceCompareTo(key) <= 0 && (IsOpen || key.SequenceCompareTo(End.Span) < 0);
 
-    /// <summary>The rest of a range of several keys, starting at one of its keys.</summary>
+    /// <summary>Returns the remainder of a multi-key range, starting at one of its keys.</summary>
     internal KeyRange From(ReadOnlyMemory<byte> key) => new(key, End, IsSingle, IsOpen);
 
-    /// <summary>Reads the two fields of a request.</summary>
+    /// <summary>Creates a range from the key and range_end fields of a request.</summary>
     public static KeyRange Of(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> rangeEnd)
     {
         if (rangeEnd.IsEmpty)

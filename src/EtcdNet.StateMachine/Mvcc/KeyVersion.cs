@@ -1,31 +1,33 @@
 namespace EtcdNet.StateMachine.Mvcc;
 
-/// <summary>One change of one key, as the index knows it without reading the record.</summary>
-/// <param name="Main">Main revision of the change (mod_revision).</param>
-/// <param name="Sub">Place within that revision.</param>
-/// <param name="Create">Revision that began this life of the key; 0 for a tombstone.</param>
-/// <param name="Version">Puts in this life, counted from 1; 0 for a tombstone.</param>
-/// <param name="HasLease">The record names a lease (which one stands in the record).</param>
-/// <param name="Size">Bytes of the record; 0 when it has to be asked, as for those of 16 KiB and more.</param>
+/// <summary>The index's metadata for one version of a key, available without reading the record.</summary>
+/// <param name="Main">The main revision (mod_revision).</param>
+/// <param name="Sub">The position within the main revision.</param>
+/// <param name="Create">The revision at which the key was last created; 0 for a tombstone.</param>
+/// <param name="Version">The number of puts since the key was created; 0 for a tombstone.</param>
+/// <param name="HasLease">True if the key has a lease. The lease ID is stored only in the record.</param>
+/// <param name="Size">The record size in bytes; 0 if it is unknown, as for records of 16 KiB or more.</param>
 internal readonly record struct KeyVersion(long Main, int Sub, long Create, long Version, bool HasLease, int Size = 0)
 {
     public bool IsTombstone => Version == 0;
 
-    /// <summary>A compaction has removed the change, and its place is still there (<see cref="PackedVersion.Drop"/>).</summary>
+    /// <summary>
+    /// True if compaction has removed this version but its slot remains (<see cref="PackedVersion.Drop"/>).
+    /// </summary>
     public bool IsDropped => IsTombstone && Create != 0;
 
     public Revision Revision => new(Main, Sub);
 }
 
 /// <summary>
-/// A <see cref="KeyVersion"/> in 24 bytes. Revisions have 50 bits (35 years at a million a second), versions 46, sub revisions 30, sizes 14.
-/// <see cref="MainAndSize"/> is written last: 0 means that the slot is not filled yet.
+/// A <see cref="KeyVersion"/> packed into 24 bytes. Revisions take 50 bits (35 years at a million per second), versions
+/// 46, sub-revisions 30 and sizes 14. <see cref="MainAndSize"/> is written last; 0 means that the slot is still empty.
 /// </summary>
 internal struct PackedVersion
 {
     public const long MaxRevision = (1L << 50) - 1;
 
-    /// <summary>All bits of the size in a word of revision and size: no version has them all.</summary>
+    /// <summary>A marker with all size bits set, which no real version has.</summary>
     public const long NoVersion = ~MaxRevision;
 
     public const int MaxSub = (1 << 30) - 1;
@@ -40,12 +42,12 @@ internal struct PackedVersion
     private uint _subAndFlags;
     private uint _versionLow;
 
-    /// <summary>Whether a version that was read from a file is within the limits of this type.</summary>
+    /// <summary>Returns true if a version that was read from a file is within the limits of this type.</summary>
     public static bool CanHold(in KeyVersion version) =>
         version is { Main: > 0 and <= MaxRevision, Sub: >= 0 and <= MaxSub, Version: <= MaxVersion }
         && version.Create <= version.Main;
 
-    /// <summary>Fills all but <see cref="MainAndSize"/>.</summary>
+    /// <summary>Sets all fields except <see cref="MainAndSize"/>.</summary>
     public void SetRest(in KeyVersion version)
     {
         Invariant.Check(version.Main <= MaxRevision && version.Create <= version.Main && version.Version <= MaxVersion);
@@ -55,8 +57,8 @@ internal struct PackedVersion
     }
 
     /// <summary>
-    /// The change is gone, and only its place stays: from now on it reads as a tombstone, which has a creation, as no real one has. Whoever
-    /// may still find it there found a tombstone before.
+    /// Marks the version as removed while keeping its slot. It then reads as a tombstone with a create revision, which
+    /// no real tombstone has. Any valid read that can still reach this slot found a tombstone before.
     /// </summary>
     public void Drop()
     {

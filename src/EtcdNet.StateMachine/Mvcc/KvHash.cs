@@ -5,21 +5,21 @@ using EtcdNet.StateMachine.Mvcc.Index;
 namespace EtcdNet.StateMachine.Mvcc;
 
 /// <summary>A hash of the key space.</summary>
-/// <param name="Hash">CRC-32C.</param>
-/// <param name="Revision">Revision that was hashed.</param>
-/// <param name="CompactRevision">Compact revision at that time; −1 for none.</param>
-/// <param name="CurrentRevision">Revision of the view that was hashed.</param>
+/// <param name="Hash">The CRC-32C value.</param>
+/// <param name="Revision">The revision that was hashed.</param>
+/// <param name="CompactRevision">The compact revision at that time, or −1.</param>
+/// <param name="CurrentRevision">The current revision of the view that was hashed.</param>
 public readonly record struct KvHashResult(uint Hash, long Revision, long CompactRevision, long CurrentRevision);
 
 /// <summary>
-/// The number that etcd 3.6 gives for HashKV: CRC-32C over the word "key" and then, in revision order, the 17-byte
-/// revision key (18 with the tombstone mark) and the stored bytes of every row that counts. Rows up to the compact
-/// revision count only when they are the newest of a key that exists at the hashed revision, so the number does not
-/// depend on how far the physical compaction has come.
+/// Computes the same HashKV value as etcd 3.6: a CRC-32C over the word "key", followed by each row's 17-byte revision
+/// key (18 with the tombstone mark) and stored bytes, in revision order. A row at or below the compact revision is
+/// included only if it is the newest row of a key that exists at the hashed revision. The hash is therefore independent
+/// of the progress of physical compaction.
 /// </summary>
 internal sealed class KvHash(MvccStore store, RecordReader records)
 {
-    /// <summary>Hashes everything up to a revision (0: the newest). Any thread.</summary>
+    /// <summary>Hashes the key space up to a revision, or up to the newest revision for 0. Thread-safe.</summary>
     /// <exception cref="EtcdException">Compacted, FutureRev.</exception>
     /// <exception cref="OperationCanceledException">Cancelled.</exception>
     public KvHashResult Hash(long revision, CancellationToken cancellation)
@@ -37,7 +37,7 @@ internal sealed class KvHash(MvccStore store, RecordReader records)
         }
     }
 
-    /// <summary>Hashes a revision of a view whose past is pinned.</summary>
+    /// <summary>Hashes a revision of a view whose history is pinned.</summary>
     /// <exception cref="OperationCanceledException">Cancelled.</exception>
     public uint Hash(ReadView view, long revision, CancellationToken cancellation)
     {
@@ -51,7 +51,7 @@ internal sealed class KvHash(MvccStore store, RecordReader records)
         }
     }
 
-    /// <returns>False when a compaction was applied meanwhile: the number belongs to none of both.</returns>
+    /// <summary>Computes the hash. Returns false if a concurrent compaction has invalidated the result.</summary>
     private bool TryHash(ReadView view, long revision, CancellationToken cancellation, out uint hash)
     {
         List<Row> rows = CollectRows(view, revision);
@@ -93,7 +93,7 @@ internal sealed class KvHash(MvccStore store, RecordReader records)
         var collector = new Collector(revision, view.CompactRevision);
         IndexReader.Visit(view.Root, KeyRange.All, ref collector);
         List<Row> rows = collector.Rows;
-        // etcd skips old rows by a set of those to keep; when that set is empty it skips none.
+        // etcd skips old rows that are not in its keep set, but skips nothing if that set is empty.
         if (collector.AnyKept)
             rows.RemoveAll(row => row.OnlyIfNothingKept);
         rows.Sort(static (left, right) => left.Revision.CompareTo(right.Revision));
@@ -116,7 +116,7 @@ internal sealed class KvHash(MvccStore store, RecordReader records)
                 return true;
             bool lives = !versions[newest].IsTombstone;
             AnyKept |= lives;
-            // What a finished compaction would have removed does not count, removed or not.
+            // Skip compacted versions, even if they have not been physically removed yet.
             for (int i = KeyHistory.PrunableAt(versions, compactRevision); i <= newest; i++)
             {
                 KeyVersion version = versions[i];

@@ -2,12 +2,12 @@ using EtcdNet.StateMachine.Mvcc.Index;
 
 namespace EtcdNet.StateMachine.Mvcc;
 
-/// <summary>Hashing, and filling the store from a checkpoint or a leader's snapshot.</summary>
+/// <summary>Hashes the store, and loads it from a checkpoint or snapshot.</summary>
 public sealed partial class MvccStore
 {
     private int _adoptions;
 
-    /// <summary>Hash of the key space at a revision (0: now), the number etcd gives. Any thread.</summary>
+    /// <summary>Returns etcd's HashKV value at a revision, or at the current revision for 0. Thread-safe.</summary>
     /// <exception cref="Errors.EtcdException">Compacted, FutureRev.</exception>
     /// <exception cref="OperationCanceledException">Cancelled.</exception>
     public KvHashResult Hash(long revision, CancellationToken cancellation = default) =>
@@ -15,15 +15,15 @@ public sealed partial class MvccStore
             ? kept with { CurrentRevision = CurrentRevision }
             : new KvHash(this, _records).Hash(revision, cancellation);
 
-    /// <summary>Hashes of compactions, for those whose past is gone.</summary>
+    /// <summary>The hashes of recent compactions, which can no longer be recomputed.</summary>
     public CompactionHashes Hashes { get; } = new();
 
-    /// <summary>How often a leader's state took the place of this one.</summary>
+    /// <summary>The number of times that a snapshot has replaced this store's state.</summary>
     internal int Adoptions => Volatile.Read(ref _adoptions);
 
     /// <summary>
-    /// Hashes a revision of a view by the rule of a compact revision, whose records are all still there, and keeps the hash, unless a leader's
-    /// state has taken the place of what is hashed since.
+    /// Hashes a view at a revision and stores the result, unless a snapshot has replaced the state in the meantime. All
+    /// records that are live at the given compact revision must still exist.
     /// </summary>
     internal void KeepHash(ReadView view, int adoptions, long revision, long compactRevision, CancellationToken cancellation)
     {
@@ -31,7 +31,9 @@ public sealed partial class MvccStore
             Hashes.Add(new KvHashResult(hash, revision, compactRevision, view.CurrentRevision));
     }
 
-    /// <summary>Hashes a revision of a view that is pinned; null when a leader's state has taken its place since.</summary>
+    /// <summary>
+    /// Hashes a revision of a pinned view. Returns null if a snapshot has replaced the state in the meantime.
+    /// </summary>
     internal uint? Hash(ReadView view, int adoptions, long revision, CancellationToken cancellation)
     {
         Invariant.Check(view.CurrentRevision >= revision);
@@ -42,12 +44,12 @@ public sealed partial class MvccStore
         }
         catch (BackendDamagedException) when (Adoptions != adoptions)
         {
-            // What is missing in the leader's state was compacted.
+            // The record is missing because it was compacted in the snapshot's state.
             return null;
         }
     }
 
-    /// <summary>Builds the index from the records of a checkpoint, and proves that they are those that it counted.</summary>
+    /// <summary>Builds the index from a checkpoint's records, and verifies their count and checksum sum.</summary>
     internal void Load(StateImage image, long compactRevision, IRecordSource source)
     {
         IndexBuilder builder = BuildIndex(
@@ -62,8 +64,8 @@ public sealed partial class MvccStore
     }
 
     /// <summary>
-    /// Builds the index from the records of an etcd, which counts nothing: what is there is taken for all. As etcd does at its start, keys
-    /// whose lease is gone are kept, and what a compaction left behind is released.
+    /// Builds the index from the records of an etcd database, which has no count or checksum to verify. As at etcd's
+    /// startup, keys whose lease no longer exists are kept, and records left over from a compaction are released.
     /// </summary>
     internal void Import(StateImage image, long compactRevision, IRecordSource source)
     {
@@ -94,7 +96,9 @@ public sealed partial class MvccStore
         Changed();
     }
 
-    /// <summary>Goes on from another store that nothing was written to since it was loaded. Its records are in the backend already.</summary>
+    /// <summary>
+    /// Takes over the state of a freshly loaded, unmodified store. Its records must already be in the backend.
+    /// </summary>
     internal void Adopt(MvccStore other)
     {
         PruneQueue.Clear();

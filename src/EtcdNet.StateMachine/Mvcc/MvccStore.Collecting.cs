@@ -4,13 +4,13 @@ using Google.Protobuf;
 
 namespace EtcdNet.StateMachine.Mvcc;
 
-/// <summary>What the backend asks before it takes space back.</summary>
+/// <summary>Provides the liveness check for the backend's garbage collection.</summary>
 public sealed partial class MvccStore
 {
     /// <summary>
-    /// True while the index refers to a record: it must be kept. The key is found in the record's own bytes. Applier's
-    /// thread, outside of a batch and of a compactor's pass: within one, the index has let go of records that a
-    /// checkpoint still counts.
+    /// Returns true if the index refers to a record, so that the backend must keep it. Call it on the applier thread,
+    /// outside a batch and outside a compactor pass. During a pass, the index has dropped records that a checkpoint
+    /// still counts.
     /// </summary>
     public bool IsReferenced(Revision revision, ReadOnlySpan<byte> keyValue)
     {
@@ -18,7 +18,7 @@ public sealed partial class MvccStore
         return Contains(KeyOf(keyValue), revision);
     }
 
-    /// <summary>The key stands first in every record (<see cref="RecordCodec"/> writes it so).</summary>
+    /// <summary>Returns the key of a record. <see cref="RecordCodec"/> always writes it as the first field.</summary>
     private static ReadOnlySpan<byte> KeyOf(ReadOnlySpan<byte> keyValue)
     {
         var reader = new FieldReader(keyValue);

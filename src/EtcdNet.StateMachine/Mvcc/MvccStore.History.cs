@@ -1,6 +1,6 @@
 namespace EtcdNet.StateMachine.Mvcc;
 
-/// <summary>The past, for watchers that are behind.</summary>
+/// <summary>Provides past events to lagging watchers.</summary>
 public sealed partial class MvccStore
 {
     /// <inheritdoc/>
@@ -11,6 +11,8 @@ public sealed partial class MvccStore
         ThrowIfCompacted(from);
         return new HistoryCursor(this, _records, KeyRange.Of(key, rangeEnd), from, to);
     }
-    /// <summary>Every record in revision order, pinned. Applier's thread, outside of a batch.</summary>
+    /// <summary>
+    /// Pins the history for reading all records in revision order. Call it on the applier thread, outside a batch.
+    /// </summary>
     internal PinnedHistory PinHistory() => new(this, _records);
 }

@@ -3,57 +3,57 @@ using EtcdNet.StateMachine.Mvcc.Index;
 
 namespace EtcdNet.StateMachine.Mvcc;
 
-/// <summary>The applier's side: transactions, batches, publishing. One thread.</summary>
+/// <summary>Implements write transactions, batching and publishing. Applier thread only.</summary>
 public sealed partial class MvccStore
 {
-    // Who takes them does so between any two batches; if nobody does, nothing must grow.
+    // A consumer normally drains the queue between batches. This limit bounds it when there is no consumer.
     private const int ScheduledMax = 10;
 
     private readonly List<List<StoreEvent>> _pendingEvents = [];
     private readonly Queue<(long Revision, long Before)> _scheduled = new();
     private readonly Stack<List<StoreEvent>> _spareLists = new();
-    private long _skipped; // the last revision, if it has no events and the sink has yet to hear of it; else 0
+    private long _skipped; // the last revision, if it was skipped and not yet reported to the sink; otherwise 0
     private bool _inBatch;
     private bool _dirty;
 
-    /// <summary>Told of revisions after they were published; null for nobody.</summary>
+    /// <summary>Optional receiver of each revision's events, called after the revision is published.</summary>
     public IWatchSink? WatchSink { get; set; }
 
-    /// <summary>Revision of the last transaction, published or not.</summary>
+    /// <summary>The revision of the last transaction, even if it is not yet published.</summary>
     internal long WorkingRevision { get; private set; } = 1;
 
-    /// <summary>Latest compaction, published or not; −1 for none.</summary>
+    /// <summary>The latest compact revision, even if it is not yet published; −1 if there is none.</summary>
     internal long WorkingCompactRevision { get; private set; } = -1;
 
-    /// <summary>Where new keys keep their versions.</summary>
+    /// <summary>The table that holds the version arrays of new keys.</summary>
     internal VersionTable VersionTable { get; private set; } = new();
 
-    /// <summary>Keys that a compaction may find something to prune in.</summary>
+    /// <summary>The keys that may have versions to prune.</summary>
     internal Queue<KeyHistory> PruneQueue { get; } = new();
 
-    /// <summary>Target of the last pass of the compactor that has begun; −1 for none.</summary>
+    /// <summary>The target revision of the most recently started compactor pass, or −1.</summary>
     internal long PrunedTo { get; set; } = -1;
 
-    /// <summary>A compactor's pass is under way.</summary>
+    /// <summary>True while a compactor pass is in progress.</summary>
     internal bool IsPruning { get; set; }
 
-    /// <summary>Records that are live by the rule of the finished compaction.</summary>
+    /// <summary>The number of records that are live as of the last finished compaction.</summary>
     internal long RecordCount { get; set; }
 
-    /// <summary>Sum of their checksums.</summary>
+    /// <summary>The sum of the live records' checksums.</summary>
     internal ulong RecordCrcSum { get; set; }
 
-    /// <summary>Starts a write transaction; end it before the next one starts.</summary>
+    /// <summary>Starts a write transaction. Only one may be open at a time.</summary>
     internal WriteTxn BeginTxn()
     {
         _txn.Start(WorkingRevision, WatchSink is { WantsEvents: true } ? SpareList() : null);
         return _txn;
     }
 
-    /// <summary>The state as the writer sees it, unpublished changes included.</summary>
+    /// <summary>Returns the writer's view, which includes unpublished changes.</summary>
     internal ReadView WorkingView() => new(Index.Root, WorkingRevision, WorkingCompactRevision);
 
-    /// <summary>Holds publishing back until <see cref="EndBatch"/>: readers see all of the batch or nothing.</summary>
+    /// <summary>Defers publishing until <see cref="EndBatch"/>, so that readers see the batch atomically.</summary>
     internal void BeginBatch()
     {
         Invariant.Check(!_inBatch);
@@ -88,7 +88,7 @@ public sealed partial class MvccStore
             _spareLists.Push(events);
     }
 
-    /// <summary>Moves the compact revision.</summary>
+    /// <summary>Advances the compact revision.</summary>
     /// <exception cref="EtcdException">Compacted, FutureRev.</exception>
     internal void ScheduleCompaction(long revision)
     {
@@ -104,22 +104,24 @@ public sealed partial class MvccStore
     }
 
     /// <summary>
-    /// The next compaction that was applied since the last call and whose pass has not begun; null for none. The compactor waits
-    /// until it is disposed. Applier's thread, outside of a batch and before the compactor's next step.
+    /// Dequeues the next applied compaction whose pass has not started, or returns null. The compactor waits until the
+    /// result is disposed. Call it on the applier thread, outside a batch and before the compactor's next step.
     /// </summary>
     public ScheduledCompaction? TakeScheduled()
     {
         Invariant.Check(IsPublished);
         while (_scheduled.TryDequeue(out (long Revision, long Before) next))
         {
-            // What a pass has begun to prune cannot be hashed any more.
+            // A state that the compactor has started to prune can no longer be hashed.
             if (next.Before >= PrunedTo)
                 return new ScheduledCompaction(this, next.Revision, next.Before);
         }
         return null;
     }
 
-    /// <summary>The index was changed outside of a transaction.</summary>
+    /// <summary>
+    /// Publishes an index change that was made outside a transaction, or defers it to the end of the batch.
+    /// </summary>
     internal void Changed()
     {
         _dirty = true;
@@ -127,7 +129,7 @@ public sealed partial class MvccStore
             Publish();
     }
 
-    /// <summary>Puts a key into the compactor's queue when it may have something to prune.</summary>
+    /// <summary>Queues a key for the compactor if it may have versions to prune.</summary>
     internal void QueueForPruning(KeyHistory item)
     {
         if (item.IsQueued || !item.IsPrunable)
@@ -136,7 +138,7 @@ public sealed partial class MvccStore
         PruneQueue.Enqueue(item);
     }
 
-    /// <summary>Everything up to the last applied entry is visible to readers.</summary>
+    /// <summary>True if all applied entries are visible to readers.</summary>
     internal bool IsPublished => !_inBatch && !_dirty;
 
     private void Publish()

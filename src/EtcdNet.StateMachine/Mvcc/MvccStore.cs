@@ -7,12 +7,14 @@ using EtcdNet.StateMachine.Mvcc.Index;
 namespace EtcdNet.StateMachine.Mvcc;
 
 /// <summary>
-/// The keys and their history. One thread, the applier's, writes; any thread reads through <see cref="View"/>, without a lock.
+/// The multi-version key-value store. Only the applier thread writes; any thread reads through <see cref="View"/>
+/// without a lock.
 /// <para>
-/// Readers and compaction: a compaction is published (<see cref="ReadView.CompactRevision"/> moves) before anything is
-/// pruned, and pruning for C changes nothing that a read at C or later sees. So a read looks once more at the compact
-/// revision after it has its answer: not below it, the answer is right; below it, the answer is thrown away and the reader
-/// gets Compacted, or, when it had asked for "now", a newer view. No counters, no waiting, on either side.
+/// Readers and the compactor do not wait for each other. A compaction is published in
+/// <see cref="ReadView.CompactRevision"/> before anything is pruned, and pruning for revision C does not affect reads
+/// at C or later. Each read therefore rechecks the compact revision when it has finished. If its revision is now
+/// compacted, it discards the result and fails with Compacted, or retries on a newer view if it asked for the current
+/// revision.
 /// </para>
 /// </summary>
 public sealed partial class MvccStore : IHistory
@@ -27,7 +29,7 @@ public sealed partial class MvccStore : IHistory
     private ReadView _view;
     private long _rangeTotal;
 
-    /// <summary>An empty store at revision 1.</summary>
+    /// <summary>Creates an empty store at revision 1.</summary>
     public MvccStore(IBackend backend, LeaseStore leases)
     {
         _backend = backend;
@@ -39,7 +41,7 @@ public sealed partial class MvccStore : IHistory
         _txn = new WriteTxn(this, backend);
     }
 
-    /// <summary>Newest published state. Any thread.</summary>
+    /// <summary>The newest published state. Thread-safe.</summary>
     public ReadView View => Volatile.Read(ref _view);
 
     /// <inheritdoc/>
@@ -48,34 +50,36 @@ public sealed partial class MvccStore : IHistory
     /// <inheritdoc/>
     public long CompactRevision => Math.Max(0, View.CompactRevision);
 
-    /// <summary>Keys that exist.</summary>
+    /// <summary>The number of keys at the current revision.</summary>
     public long LiveKeys => View.LiveKeys;
 
-    /// <summary>What the store keeps in memory. Any thread; the counts may be from different moments.</summary>
+    /// <summary>
+    /// The counts that determine the store's memory use. Thread-safe, but the counts are not read atomically.
+    /// </summary>
     public StoreFootprint Footprint =>
         new(Index.KeyCount, LiveKeys, Index.KeyBytes, RecordCount, Leases.Totals.Leases, Leases.Totals.Keys);
 
-    /// <summary>Puts applied since the start.</summary>
+    /// <summary>The number of puts since startup.</summary>
     public long PutTotal { get; internal set; }
 
-    /// <summary>Keys deleted since the start.</summary>
+    /// <summary>The number of keys deleted since startup.</summary>
     public long DeleteTotal { get; internal set; }
 
-    /// <summary>Ranges answered since the start.</summary>
+    /// <summary>The number of range reads since startup.</summary>
     public long RangeTotal => Interlocked.Read(ref _rangeTotal);
 
-    /// <summary>Transactions of more than one operation since the start.</summary>
+    /// <summary>The number of transactions with more than one operation since startup.</summary>
     public long TxnTotal { get; internal set; }
 
-    /// <summary>Bytes of keys and values put since the start.</summary>
+    /// <summary>The total bytes of keys and values put since startup.</summary>
     public long PutBytesTotal { get; internal set; }
 
-    /// <summary>Long reads, which the compactor waits for.</summary>
+    /// <summary>The long-running reads that the compactor must wait for.</summary>
     public ReadPins Pins { get; } = new();
 
     /// <summary>
-    /// Most memory for the pairs of one answer that has to be in memory as a whole: that of a transaction, the previous pairs of a deletion, a
-    /// range that is sorted by value. Members may differ in it.
+    /// The memory limit for a response that must be built entirely in memory: a transaction, the previous values of a
+    /// delete, or a range sorted by value. Members may use different limits.
     /// </summary>
     public long AnswerBytesMax { get; set; } = DefaultAnswerBytesMax;
 
@@ -85,8 +89,10 @@ public sealed partial class MvccStore : IHistory
 
     internal RangeReader Ranges => _ranges;
 
-    /// <summary>Answers a range on the newest state. Any thread.</summary>
-    /// <exception cref="EtcdException">FutureRev, Compacted; ResourceExhausted when it cannot be sorted by value within <see cref="AnswerBytesMax"/>.</exception>
+    /// <summary>Reads a range from the newest state. Thread-safe.</summary>
+    /// <exception cref="EtcdException">
+    /// FutureRev, Compacted; ResourceExhausted when it cannot be sorted by value within <see cref="AnswerBytesMax"/>.
+    /// </exception>
     public RangeResponse Range(RangeRequest request)
     {
         while (true)
@@ -100,12 +106,12 @@ public sealed partial class MvccStore : IHistory
             }
             catch (EtcdException) when (IsOvertaken(view))
             {
-                // What was asked for may still be there in a newer view.
+                // A compaction passed the view. Retry, because a newer view may still satisfy the request.
             }
         }
     }
 
-    /// <summary>Answers a range on a view. Any thread.</summary>
+    /// <summary>Reads a range from the given view. Thread-safe.</summary>
     /// <exception cref="EtcdException">FutureRev, Compacted (also when a compaction passed the view).</exception>
     public RangeResponse Range(RangeRequest request, ReadView view) => Range(request, view, budget: null);
 
@@ -126,7 +132,9 @@ public sealed partial class MvccStore : IHistory
         return response;
     }
 
-    /// <summary>Opens a range to be read piece by piece on the newest state; any order but that of the values. Any thread.</summary>
+    /// <summary>
+    /// Opens a range on the newest state for reading in chunks. Sorting by value is not supported. Thread-safe.
+    /// </summary>
     /// <exception cref="EtcdException">FutureRev, Compacted.</exception>
     public PinnedRange OpenRange(RangeRequest request)
     {
@@ -134,24 +142,32 @@ public sealed partial class MvccStore : IHistory
         return new PinnedRange(this, _records, request);
     }
 
-    /// <summary>Keys that exist in a range now; cheap.</summary>
+    /// <summary>Counts the keys in a range at the current revision, using only the index.</summary>
     public long CountNow(RangeRequest request)
     {
         ReadView view = View;
         return IndexReader.Count(view.Root, KeyRange.Of(request.Key.Memory, request.RangeEnd.Memory), view.CurrentRevision);
     }
 
-    /// <summary>Whether the index knows a key now and not the size of its record: that is a large one. Cheap.</summary>
+    /// <summary>
+    /// Returns true if a key exists and its record is too large for the index to store its size. It uses only the
+    /// index.
+    /// </summary>
     public bool IsLargeNow(ReadOnlySpan<byte> key)
     {
         ReadView view = View;
         return RangeReader.TryFind(view, key, view.CurrentRevision, out RangeReader.Found found) && found.Version.Size == 0;
     }
 
-    /// <summary>A compaction passed the view: reads of "now" on it cannot be trusted any more.</summary>
+    /// <summary>
+    /// Returns true if a compaction has passed the view's current revision, which makes reads on it unreliable.
+    /// </summary>
     public bool IsOvertaken(ReadView view) => view.CurrentRevision < View.CompactRevision;
 
-    /// <summary>A record that is missing was compacted away under the reader, or else it is lost.</summary>
+    /// <summary>
+    /// Returns the exception for a missing record: Compacted if the read revision was compacted, and otherwise a
+    /// corruption error.
+    /// </summary>
     internal Exception Explain(RecordMissingException missing, long revision) =>
         revision < View.CompactRevision
             ? EtcdError.Compacted.ToException()
@@ -167,8 +183,8 @@ public sealed partial class MvccStore : IHistory
     public KeyValue? Read(Revision revision) => _records.TryRead(revision);
 
     /// <summary>
-    /// True when the index refers to the record. Outside of a compactor's pass these are exactly the records that a
-    /// checkpoint counts, so a scan for a snapshot can leave the others out. Any thread.
+    /// Returns true if the index refers to the record. Outside a compactor pass, these are exactly the records that a
+    /// checkpoint counts, so a snapshot scan can skip all others. Thread-safe.
     /// </summary>
     public bool Contains(ReadOnlySpan<byte> key, Revision revision)
     {

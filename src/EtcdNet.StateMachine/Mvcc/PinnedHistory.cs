@@ -4,13 +4,13 @@ using EtcdNet.StateMachine.Mvcc.Index;
 namespace EtcdNet.StateMachine.Mvcc;
 
 /// <summary>
-/// Every record of a view in revision order, as often as wanted, always with the same outcome: what a finished compaction at
-/// <see cref="CompactRevision"/> leaves, up to <see cref="Revision"/>. The past is pinned until <see cref="Dispose"/> or
-/// <see cref="Unpin"/>. Not for several threads at once, but for these two.
+/// Reads all records of a view in revision order, repeatably: the records up to <see cref="Revision"/> that survive
+/// compaction at <see cref="CompactRevision"/>. The history stays pinned until <see cref="Dispose"/> or
+/// <see cref="Unpin"/>. Only those two methods are thread-safe.
 /// </summary>
 /// <remarks>
-/// The index is in key order, so revisions are collected from it a window at a time: 16 bytes each, twice the window while it is
-/// collected. A window is a share of the whole, so that a large store is not walked through too often.
+/// The index is in key order, so revisions are collected from it one window at a time. Each takes 16 bytes, and
+/// collecting needs twice the window size. The window grows with the store to limit the number of index scans.
 /// </remarks>
 public sealed class PinnedHistory : IDisposable
 {
@@ -24,13 +24,13 @@ public sealed class PinnedHistory : IDisposable
     private readonly int _windowRows;
     private readonly List<Row> _window;
 
-    // Not given back to its pool: who disposes this may be another thread than the one that reads.
+    // Never returned to its pool, because Dispose may run on a different thread than the reader.
     private readonly RecordBuffer _record = new();
     private int _next;
     private Row _last;
     private Row _windowEnd;
 
-    /// <summary>Pins the newest published view. Applier's thread.</summary>
+    /// <summary>Pins the newest published view. Applier thread only.</summary>
     internal PinnedHistory(MvccStore store, RecordReader records, int? windowRows = null)
     {
         _store = store;
@@ -39,26 +39,26 @@ public sealed class PinnedHistory : IDisposable
         _view = store.View;
         _pin.Settle(Math.Max(0, _view.CompactRevision));
         _windowRows = windowRows ?? (int)Math.Clamp(store.RecordCount / WindowsMax, WindowRowsMin, Array.MaxLength / 4);
-        // All at once: what is outgrown would stay in memory for a while.
+        // Allocate the full capacity now, because arrays discarded during growth would linger in memory.
         _window = new List<Row>((int)Math.Min(store.RecordCount, 2L * _windowRows));
     }
 
-    /// <summary>Newest main revision.</summary>
+    /// <summary>The newest main revision in the view.</summary>
     public long Revision => _view.CurrentRevision;
 
-    /// <summary>Latest compaction; −1 when there never was one.</summary>
+    /// <summary>The view's compact revision, or −1 if it was never compacted.</summary>
     public long CompactRevision => _view.CompactRevision;
 
-    /// <summary>The record that was read last, a marshalled KeyValue.</summary>
+    /// <summary>The most recently read record, as a serialized KeyValue.</summary>
     public ReadOnlyMemory<byte> Record => _record.WrittenMemory;
 
-    /// <summary>Lets go of the past: reading goes on for as long as there is no other compaction. Any thread.</summary>
+    /// <summary>Releases the pin. Reading can continue until the next compaction. Thread-safe.</summary>
     public void Unpin() => _pin.Dispose();
 
     /// <inheritdoc/>
     public void Dispose() => _pin.Dispose();
 
-    /// <summary>Begins again with the oldest record.</summary>
+    /// <summary>Restarts at the oldest record.</summary>
     public void Rewind()
     {
         _window.Clear();
@@ -66,10 +66,12 @@ public sealed class PinnedHistory : IDisposable
         _last = _windowEnd = default;
     }
 
-    /// <summary>Reads the next record; it is in <see cref="Record"/> until the next call.</summary>
-    /// <returns>False behind the newest one.</returns>
-    /// <exception cref="Errors.EtcdException">Compacted, only after <see cref="Unpin"/> or when a leader's state took the place of this one.</exception>
-    /// <exception cref="BackendDamagedException">The record is damaged or missing.</exception>
+    /// <summary>Reads the next record into <see cref="Record"/>, where it stays valid until the next call.</summary>
+    /// <returns>False if there are no more records.</returns>
+    /// <exception cref="Errors.EtcdException">
+    /// Compacted; only after <see cref="Unpin"/> or after a snapshot has replaced the state.
+    /// </exception>
+    /// <exception cref="BackendDamagedException">The record is corrupted or missing.</exception>
     public bool TryReadNext(out Revision revision, out bool isTombstone)
     {
         _record.Clear();
@@ -86,7 +88,7 @@ public sealed class PinnedHistory : IDisposable
         {
             throw _store.Explain(missing, _view.CompactRevision);
         }
-        // Only now: what was read before the check is what it vouches for.
+        // Check after the read, because the check validates only data that was read before it.
         ThrowIfGone();
         return true;
     }
@@ -97,7 +99,7 @@ public sealed class PinnedHistory : IDisposable
             _store.ThrowIfCompacted(_view.CompactRevision);
     }
 
-    /// <summary>Collects the oldest records behind what was read.</summary>
+    /// <summary>Fills the window with the oldest unread records.</summary>
     private bool FillWindow()
     {
         var end = new Row(_view.CurrentRevision, uint.MaxValue);
@@ -111,7 +113,7 @@ public sealed class PinnedHistory : IDisposable
         return _window.Count > 0;
     }
 
-    /// <summary>A revision and whether it is a tombstone, in 16 bytes.</summary>
+    /// <summary>A revision and its tombstone flag, packed into 16 bytes.</summary>
     private readonly record struct Row(long Main, uint SubAndTombstone) : IComparable<Row>
     {
         public Row(in KeyVersion version)
@@ -144,7 +146,7 @@ public sealed class PinnedHistory : IDisposable
         public bool Visit(KeyHistory item)
         {
             KeyHistory.VersionList versions = item.Versions;
-            // What a finished compaction would have removed does not count, removed or not.
+            // Skip compacted versions, even if they have not been physically removed yet.
             int first = KeyHistory.PrunableAt(versions, _compactRevision);
             for (int i = versions.LastAtOrBefore(_end.Main); i >= first; i--)
             {
@@ -160,7 +162,7 @@ public sealed class PinnedHistory : IDisposable
             return true;
         }
 
-        /// <summary>Sorts what was collected, and tells up to where it is all there is.</summary>
+        /// <summary>Sorts the collected rows and returns the position up to which they are complete.</summary>
         public Row Finish()
         {
             Cut();

@@ -8,10 +8,9 @@ using Google.Protobuf;
 namespace EtcdNet.StateMachine.Mvcc;
 
 /// <summary>
-/// A range that is read piece by piece, as often as wanted, always with the same outcome: the state is pinned until
-/// <see cref="Dispose"/> or <see cref="Unpin"/>. What comes out are the bytes of the <c>kvs</c> fields of a RangeResponse, for
-/// the most part copies of the stored records, so that neither the answer nor its pairs are ever in memory as a whole.
-/// Not for several threads at once, but for <see cref="Unpin"/>.
+/// Reads a range in chunks, repeatably. The state stays pinned until <see cref="Dispose"/> or <see cref="Unpin"/>. The
+/// output is the encoded <c>kvs</c> fields of a RangeResponse, usually copied directly from the stored records, so the
+/// complete response is never in memory. Only <see cref="Unpin"/> is thread-safe.
 /// </summary>
 public sealed class PinnedRange : IDisposable
 {
@@ -64,25 +63,27 @@ public sealed class PinnedRange : IDisposable
         }
     }
 
-    /// <summary>Revision of the view, for the header.</summary>
+    /// <summary>The view's current revision, for the response header.</summary>
     public long CurrentRevision => _view.CurrentRevision;
 
-    /// <summary>Keys in the range, whatever limit and filters say.</summary>
+    /// <summary>The number of keys in the range, ignoring the limit and filters.</summary>
     public long Count { get; }
 
-    /// <summary>Pairs that will be read.</summary>
+    /// <summary>The number of key-value pairs in the response.</summary>
     public long Pairs { get; }
 
-    /// <summary>The limit leaves some out.</summary>
+    /// <summary>True if the limit excludes some pairs.</summary>
     public bool More { get; }
 
-    /// <summary>Pairs that were read.</summary>
+    /// <summary>The number of pairs read so far.</summary>
     public long PairsRead => _read;
 
-    /// <summary>All pairs were read.</summary>
+    /// <summary>True if all pairs have been read.</summary>
     public bool IsAtEnd => _read == Pairs;
 
-    /// <summary>Lets go of the state: reading goes on for as long as no compaction passes. Any thread.</summary>
+    /// <summary>
+    /// Releases the pin. Reading can continue until a compaction passes the read revision. Thread-safe.
+    /// </summary>
     public void Unpin() => _pin.Dispose();
 
     /// <inheritdoc/>
@@ -92,7 +93,7 @@ public sealed class PinnedRange : IDisposable
         _record.Dispose();
     }
 
-    /// <summary>Begins again with the first pair.</summary>
+    /// <summary>Restarts at the first pair.</summary>
     public void Rewind()
     {
         _read = 0;
@@ -101,7 +102,9 @@ public sealed class PinnedRange : IDisposable
         _from = _request.Key.Memory;
     }
 
-    /// <summary>Appends the next pairs: at most so many, and no more once so many bytes were added.</summary>
+    /// <summary>
+    /// Appends the next pairs, stopping after <c>pairsMax</c> pairs or once <c>bytesEnough</c> bytes have been added.
+    /// </summary>
     /// <returns>How many bytes were added; 0 at the end.</returns>
     /// <exception cref="Errors.EtcdException">Compacted, only after <see cref="Unpin"/>.</exception>
     /// <exception cref="BackendDamagedException">A record is damaged or missing.</exception>
@@ -119,14 +122,15 @@ public sealed class PinnedRange : IDisposable
             pairs += read;
             _read += read;
         }
-        // Only now: what was read before the check is what it vouches for.
+        // Check after the read, because the check validates only data that was read before it.
         if (_pin.IsReleased)
             _store.ThrowIfCompacted(_revision);
         return bytes;
     }
 
     /// <summary>
-    /// Goes over the next pairs as <see cref="ReadNext"/> does, but only to learn how many bytes they are; for the most part the index knows.
+    /// Advances like <see cref="ReadNext"/>, but only returns the encoded size. Most sizes come from the index without
+    /// a read.
     /// </summary>
     /// <exception cref="Errors.EtcdException">Compacted, only after <see cref="Unpin"/>.</exception>
     /// <exception cref="BackendDamagedException">A record is damaged or missing.</exception>
@@ -164,7 +168,7 @@ public sealed class PinnedRange : IDisposable
         }
     }
 
-    /// <summary>The next pairs in one go, while their records are small and in order; 0 when the next one needs care.</summary>
+    /// <summary>Reads a batch of small records. Returns 0 if the next pair must be read individually.</summary>
     private int ReadMany(IBufferWriter<byte> destination, int pairsMax, long bytesEnough, ref long bytes)
     {
         if (_request.KeysOnly)
@@ -174,7 +178,7 @@ public sealed class PinnedRange : IDisposable
         ReadOnlySpan<RangeReader.Found> next = CollectionsMarshal.AsSpan(_ordered ?? _look)[_place..];
         Span<Revision> revisions = stackalloc Revision[PairsPerRead];
         int count = 0;
-        // Records of which the index knows the size are small.
+        // The index stores sizes only for small records.
         for (long size = 0; count < Math.Min(pairsMax, Math.Min(PairsPerRead, next.Length)) && size < bytesEnough && next[count].Version.Size > 0; count++)
         {
             revisions[count] = next[count].Version.Revision;
@@ -265,7 +269,7 @@ public sealed class PinnedRange : IDisposable
         }
     }
 
-    /// <summary>Copies records into the answer, straight from the store.</summary>
+    /// <summary>Copies records directly from the store into the response.</summary>
     private sealed class Taker(List<RangeReader.Found> found, int place, IBufferWriter<byte> destination) : IRecordTaker
     {
         public long Bytes { get; private set; }

@@ -10,18 +10,20 @@ using SortTarget = EtcdNet.Protocol.Etcdserverpb.RangeRequest.Types.SortTarget;
 namespace EtcdNet.StateMachine.Mvcc;
 
 /// <summary>
-/// Answers a RangeRequest on a view. Counting, filtering and sorting work on the index; a record is only read when its
-/// value (or lease) is part of the answer or of the order.
+/// Evaluates a RangeRequest on a view. Counting, filtering and sorting use the index. A record is read only if its
+/// value or lease is needed for the response or the sort order.
 /// </summary>
 internal sealed class RangeReader(RecordReader records)
 {
     /// <summary>A key that exists at the read revision.</summary>
     internal record struct Found(KeyHistory Item, KeyVersion Version);
 
-    /// <summary>Answers a request. The caller checks afterwards that compaction has not overtaken the view.</summary>
-    /// <param name="request">What is asked.</param>
-    /// <param name="view">Where it is read.</param>
-    /// <param name="budget">Room for the pairs; when it does not do, some are missing. Null: as much as it takes.</param>
+    /// <summary>Evaluates a request. The caller must check afterwards that no compaction has passed the view.</summary>
+    /// <param name="request">The range request.</param>
+    /// <param name="view">The view to read from.</param>
+    /// <param name="budget">
+    /// The memory limit, or null for no limit. If it is exceeded, the response is incomplete.
+    /// </param>
     public RangeResponse Range(RangeRequest request, ReadView view, AnswerBudget? budget = null)
     {
         long revision = view.Resolve(request.Revision);
@@ -59,7 +61,9 @@ internal sealed class RangeReader(RecordReader records)
         return response;
     }
 
-    /// <summary>The newest version of a key at a revision, when the key exists then.</summary>
+    /// <summary>
+    /// Finds the version of a key at a revision. Returns false if the key does not exist at that revision.
+    /// </summary>
     public static bool TryFind(ReadView view, ReadOnlySpan<byte> key, long revision, out Found found)
     {
         KeyHistory? item = IndexReader.Find(view.Root, key);
@@ -72,7 +76,7 @@ internal sealed class RangeReader(RecordReader records)
         return false;
     }
 
-    /// <summary>The keys of a range that exist at a revision, in byte order, at most so many.</summary>
+    /// <summary>Returns up to <c>most</c> keys in a range that exist at a revision, in byte order.</summary>
     public static List<Found> Collect(IndexNode root, in KeyRange range, long revision, long most = long.MaxValue)
     {
         var found = new List<Found>();
@@ -80,17 +84,19 @@ internal sealed class RangeReader(RecordReader records)
         return found;
     }
 
-    /// <summary>The same, into an empty list of the caller's.</summary>
+    /// <summary>Collects up to <c>most</c> keys in a range that exist at a revision into an empty list.</summary>
     public static void Collect(IndexNode root, in KeyRange range, long revision, long most, List<Found> found)
     {
         var collector = new Collector(revision, most, found);
         IndexReader.Visit(root, range, ref collector);
     }
 
-    /// <summary>The pairs of the answer are the first ones of the range, in the order of their keys.</summary>
+    /// <summary>Returns true if the request has no filter and uses ascending key order.</summary>
     public static bool IsInKeyOrder(RangeRequest request) => !HasFilter(request) && !HasOwnOrder(request);
 
-    /// <summary>What passes the filters of a request, in its order, which must not be that of the values.</summary>
+    /// <summary>
+    /// Returns the keys that pass the request's filters, in the requested order. Sorting by value is not supported.
+    /// </summary>
     public static List<Found> Order(RangeRequest request, IndexNode root, in KeyRange range, long revision)
     {
         Invariant.Check(request.SortTarget != SortTarget.Value);
@@ -100,13 +106,15 @@ internal sealed class RangeReader(RecordReader records)
         return HasOwnOrder(request) ? [.. Sort(found, request.SortTarget, request.SortOrder == SortOrder.Descend)] : found;
     }
 
-    /// <summary>The pair of a key found.</summary>
+    /// <summary>Reads the key-value pair for an index entry.</summary>
     public KeyValue Read(in Found found, bool withValue = true) => records.Read(found.Item, found.Version, withValue);
 
-    /// <summary>Bytes of the record of a key found, which is only read when the index does not know.</summary>
+    /// <summary>
+    /// Returns the size of a key's record, reading the record only if the index does not store its size.
+    /// </summary>
     public int SizeOf(in Found found) => found.Version.Size > 0 ? found.Version.Size : records.SizeOf(found.Version.Revision);
 
-    /// <summary>Reads the pairs of keys found for as long as there is room.</summary>
+    /// <summary>Reads the key-value pairs for index entries until the budget is exceeded.</summary>
     public void ReadAll(List<Found> found, ICollection<KeyValue> pairs, AnswerBudget? budget)
     {
         foreach (Found entry in found)
@@ -125,7 +133,7 @@ internal sealed class RangeReader(RecordReader records)
         bool descending = request.SortOrder == SortOrder.Descend;
         if (request.SortTarget == SortTarget.Value)
         {
-            // They have to be in memory to be sorted, those too that are not part of the answer.
+            // Sorting by value needs all pairs in memory, including those beyond the limit.
             var all = new List<KeyValue>(found.Count);
             ReadAll(found, all, budget);
             foreach (KeyValue pair in SortByValue(all, descending).Take(take))
@@ -165,7 +173,7 @@ internal sealed class RangeReader(RecordReader records)
             SortTarget.Create => static entry => entry.Version.Create,
             _ => static entry => entry.Version.Main,
         };
-        // Stable, so equal targets stay in key order.
+        // The sort is stable, so ties stay in key order.
         return descending ? found.OrderByDescending(by) : found.OrderBy(by);
     }
 
@@ -195,7 +203,7 @@ internal sealed class RangeReader(RecordReader records)
         {
             if (item.TryGet(revision, out KeyVersion version) && !version.IsTombstone)
             {
-                // Filled in place: a copy of the whole would go through the garbage collector's slow barrier.
+                // Set the fields in place. Copying the whole struct would use the GC's slow write barrier.
                 CollectionsMarshal.SetCount(found, found.Count + 1);
                 ref Found added = ref CollectionsMarshal.AsSpan(found)[^1];
                 added.Item = item;

@@ -1,9 +1,9 @@
 namespace EtcdNet.StateMachine.Mvcc;
 
 /// <summary>
-/// Reads that take longer than a moment. The next pass of the compactor waits until none of them reads below its target; one
-/// that is under way is never disturbed, since whoever pins then sees the compaction that it works for. So a read that began
-/// goes on as it began, and reads that come later hold nothing up. Any thread.
+/// Tracks long-running reads. The compactor does not start a pass while any read is pinned below its target. A running
+/// pass is not affected, because new pins already see its compaction. Pinned reads therefore stay consistent, and later
+/// reads do not delay the pass. Thread-safe.
 /// </summary>
 public sealed class ReadPins
 {
@@ -11,10 +11,10 @@ public sealed class ReadPins
     private readonly HashSet<Pin> _pins = [];
     private long _oldest = long.MaxValue;
 
-    /// <summary>Oldest revision that is read; <see cref="long.MaxValue"/> for none.</summary>
+    /// <summary>The oldest pinned revision, or <see cref="long.MaxValue"/> if nothing is pinned.</summary>
     public long Oldest => Volatile.Read(ref _oldest);
 
-    /// <summary>Reads that are under way.</summary>
+    /// <summary>The number of pinned reads.</summary>
     public int Count
     {
         get
@@ -24,7 +24,9 @@ public sealed class ReadPins
         }
     }
 
-    /// <summary>Pins everything. To be called before the view is taken, and settled when the revision is known.</summary>
+    /// <summary>
+    /// Adds a pin on all revisions. Call it before taking the view, and narrow the pin once the revision is known.
+    /// </summary>
     internal Pin Add()
     {
         var pin = new Pin(this);
@@ -44,18 +46,18 @@ public sealed class ReadPins
         Volatile.Write(ref _oldest, oldest);
     }
 
-    /// <summary>One read.</summary>
+    /// <summary>The pin of one read.</summary>
     internal sealed class Pin(ReadPins owner) : IDisposable
     {
         private bool _released;
 
-        /// <summary>What is read; 0 while it is not known.</summary>
+        /// <summary>The pinned revision; 0 until it is known.</summary>
         public long Revision { get; private set; }
 
-        /// <summary>What is read may disappear.</summary>
+        /// <summary>True once the pin is released, after which compaction may remove the data.</summary>
         public bool IsReleased => Volatile.Read(ref _released);
 
-        /// <summary>Only this revision and later ones are needed.</summary>
+        /// <summary>Narrows the pin to this revision and later ones.</summary>
         public void Settle(long revision)
         {
             lock (owner._gate)

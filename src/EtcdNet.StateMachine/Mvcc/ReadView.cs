@@ -3,8 +3,8 @@ using EtcdNet.StateMachine.Mvcc.Index;
 namespace EtcdNet.StateMachine.Mvcc;
 
 /// <summary>
-/// The store at one moment: immutable, taken with one volatile read, never waited for. It stays readable until a
-/// compaction passes <see cref="CurrentRevision"/>.
+/// An immutable snapshot of the store, obtained with one volatile read. It stays readable until a compaction passes
+/// <see cref="CurrentRevision"/>.
 /// </summary>
 public sealed class ReadView
 {
@@ -15,18 +15,20 @@ public sealed class ReadView
         CompactRevision = compactRevision;
     }
 
-    /// <summary>Newest main revision in the view.</summary>
+    /// <summary>The newest main revision in the view.</summary>
     public long CurrentRevision { get; }
 
-    /// <summary>Latest compaction; −1 when there never was one.</summary>
+    /// <summary>The compact revision, or −1 if the store was never compacted.</summary>
     public long CompactRevision { get; }
 
-    /// <summary>Keys that exist.</summary>
+    /// <summary>The number of keys at the view's current revision.</summary>
     public long LiveKeys => Root.Live;
 
     internal IndexNode Root { get; }
 
-    /// <summary>The revision a request reads at: 0 or less means now.</summary>
+    /// <summary>
+    /// Validates a requested revision and returns the revision to read. Zero or less means the current revision.
+    /// </summary>
     /// <exception cref="Errors.EtcdException">FutureRev, Compacted.</exception>
     public long Resolve(long revision)
     {

@@ -2,23 +2,26 @@ using System.Buffers;
 
 namespace EtcdNet.StateMachine.Mvcc;
 
-/// <summary>Room for one record, from the pool of arrays: a large record leaves no garbage. Usable again after <see cref="Dispose"/>. Not thread-safe.</summary>
+/// <summary>
+/// A buffer for one record. It uses pooled arrays, so large records create no garbage. It can be reused after
+/// <see cref="Dispose"/>. Not thread-safe.
+/// </summary>
 internal sealed class RecordBuffer : IBufferWriter<byte>, IDisposable
 {
     private const int SmallestCapacity = 1024;
     private byte[] _bytes = [];
     private int _written;
 
-    /// <summary>What was written since <see cref="Clear"/>.</summary>
+    /// <summary>The bytes written since <see cref="Clear"/>.</summary>
     public ReadOnlySpan<byte> WrittenSpan => _bytes.AsSpan(0, _written);
 
-    /// <summary>The same, as memory; to be used before the buffer is.</summary>
+    /// <summary>The written bytes as memory, valid until the buffer is next used.</summary>
     public ReadOnlyMemory<byte> WrittenMemory => _bytes.AsMemory(0, _written);
 
-    /// <summary>Bytes held.</summary>
+    /// <summary>The size of the underlying array.</summary>
     public int Capacity => _bytes.Length;
 
-    /// <summary>Forgets what was written.</summary>
+    /// <summary>Discards the written bytes.</summary>
     public void Clear() => _written = 0;
 
     /// <inheritdoc/>
@@ -36,14 +39,14 @@ internal sealed class RecordBuffer : IBufferWriter<byte>, IDisposable
     /// <inheritdoc/>
     public Span<byte> GetSpan(int sizeHint = 0) => GetMemory(sizeHint).Span;
 
-    /// <summary>Gives what was written to another writer, with the room that it is in.</summary>
+    /// <summary>Transfers the written bytes and their array to another writer.</summary>
     public void MoveTo(IPooledBufferWriter destination)
     {
         destination.Append(_bytes, _written);
         (_bytes, _written) = ([], 0);
     }
 
-    /// <summary>Gives the room back.</summary>
+    /// <summary>Returns the array to the pool.</summary>
     public void Dispose()
     {
         if (_bytes.Length > 0)

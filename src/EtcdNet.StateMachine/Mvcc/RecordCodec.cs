@@ -18,15 +18,17 @@ internal ref struct RecordFields
 }
 
 /// <summary>
-/// Reads and writes a marshalled mvccpb.KeyValue without making a message of it: the key is in the index already, and the value is
-/// copied once instead of twice.
+/// Reads and writes a serialized mvccpb.KeyValue without creating a message object. This avoids copying the key, which
+/// is already in the index, and copies the value only once.
 /// </summary>
 internal static class RecordCodec
 {
-    // Six tags, and a length or a number behind each.
+    // Six tags, each followed by a length or a number.
     private const int NumbersBytesMax = 6 * (1 + FieldReader.VarintBytesMax);
 
-    /// <summary>Writes the bytes that generated code would: hashes of the store are compared with those of other members.</summary>
+    /// <summary>
+    /// Encodes a record. The bytes must match those of generated code, because members compare hashes of their stores.
+    /// </summary>
     public static void Encode(in RecordFields fields, ArrayBufferWriter<byte> record)
     {
         var writer = new FieldWriter(record.GetSpan(fields.Key.Length + fields.Value.Length + NumbersBytesMax));
@@ -39,7 +41,7 @@ internal static class RecordCodec
         record.Advance(writer.Position);
     }
 
-    /// <returns>False when the bytes are no KeyValue.</returns>
+    /// <summary>Decodes a record. Returns false if the bytes are not a valid KeyValue.</summary>
     public static bool TryDecode(ReadOnlySpan<byte> record, out RecordFields fields)
     {
         fields = default;
@@ -57,7 +59,7 @@ internal static class RecordCodec
             }
             else
             {
-                // All that are not bytes are numbers.
+                // All other KeyValue fields are varints.
                 if (WireFormat.GetTagWireType(tag) != WireFormat.WireType.Varint || !reader.TryReadVarint(out ulong number))
                     return false;
                 SetNumber(ref fields, field, (long)number);
@@ -67,7 +69,8 @@ internal static class RecordCodec
     }
 
     /// <summary>
-    /// Whether a record is a version of a key, with its fields in the order in which they are always written. Quicker than <see cref="TryDecode"/>, which also takes other orders.
+    /// Returns true if a record holds the given version of a key, with its fields in canonical order. It is faster than
+    /// <see cref="TryDecode"/>, which accepts any order.
     /// </summary>
     public static bool IsExactly(ReadOnlySpan<byte> record, ReadOnlySpan<byte> key, in KeyVersion version)
     {
@@ -92,7 +95,9 @@ internal static class RecordCodec
     private static bool IsLease(FieldReader rest) =>
         rest.TryReadTag(out uint tag) && tag == KeyValue.LeaseFieldNumber << 3 && rest.TryReadVarint(out ulong lease) && lease != 0 && rest.AtEnd;
 
-    /// <summary>The position behind a tag and a number; −1 when they are not at a position, or that is −1.</summary>
+    /// <summary>
+    /// Returns the position after the expected tag and varint, or −1 if they do not match or <c>at</c> is −1.
+    /// </summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private static int SkipField(ReadOnlySpan<byte> record, int at, int tag, long number)
     {

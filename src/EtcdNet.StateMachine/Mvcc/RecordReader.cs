@@ -3,18 +3,20 @@ using Google.Protobuf;
 
 namespace EtcdNet.StateMachine.Mvcc;
 
-/// <summary>Reads records and checks that they are those the index means. Any thread.</summary>
+/// <summary>Reads records and verifies that they match the index. Thread-safe.</summary>
 internal sealed class RecordReader(IBackend backend)
 {
-    // What is larger goes back to the pool at once.
+    // Larger buffers are returned to the pool immediately.
     private const int LargestKeptBuffer = 64 << 10;
 
     [ThreadStatic]
     private static RecordBuffer? s_buffer;
 
-    /// <summary>The pair of a version that is no tombstone.</summary>
-    /// <exception cref="RecordMissingException">It is not there, as happens to readers that compaction overtook.</exception>
-    /// <exception cref="BackendDamagedException">It is not what the index says.</exception>
+    /// <summary>Reads the key-value pair of a version, which must not be a tombstone.</summary>
+    /// <exception cref="RecordMissingException">
+    /// The record is missing, for example after a concurrent compaction.
+    /// </exception>
+    /// <exception cref="BackendDamagedException">The record does not match the index.</exception>
     public KeyValue Read(KeyHistory item, in KeyVersion version, bool withValue = true)
     {
         var pair = new KeyValue
@@ -35,7 +37,9 @@ internal sealed class RecordReader(IBackend backend)
         return pair;
     }
 
-    /// <summary>A record by its revision alone; null when it is not there.</summary>
+    /// <summary>
+    /// Reads the key-value pair at a revision. Returns null if the record is missing or is a tombstone.
+    /// </summary>
     public KeyValue? TryRead(Revision revision)
     {
         RecordBuffer buffer = TakeBuffer();
@@ -53,8 +57,10 @@ internal sealed class RecordReader(IBackend backend)
         }
     }
 
-    /// <summary>How long the stored bytes of a put are.</summary>
-    /// <exception cref="RecordMissingException">It is not there, as happens to readers that compaction overtook.</exception>
+    /// <summary>Returns the stored size of a put record.</summary>
+    /// <exception cref="RecordMissingException">
+    /// The record is missing, for example after a concurrent compaction.
+    /// </exception>
     public int SizeOf(Revision revision)
     {
         RecordBuffer buffer = TakeBuffer();
@@ -64,7 +70,7 @@ internal sealed class RecordReader(IBackend backend)
         return size;
     }
 
-    /// <summary>The stored bytes of a record, appended to a buffer.</summary>
+    /// <summary>Appends the stored bytes of a record to a buffer.</summary>
     public void ReadBytes(Revision revision, bool tombstone, RecordBuffer buffer)
     {
         if (!backend.TryRead(revision, buffer, out RecordInfo info))
@@ -73,16 +79,17 @@ internal sealed class RecordReader(IBackend backend)
             throw new BackendDamagedException(revision, "put and tombstone are confused");
     }
 
-    /// <summary>Appends a stored record, which is a marshalled KeyValue, after the same checks as <see cref="Read"/>; the buffer must be empty.</summary>
+    /// <summary>Reads a serialized KeyValue into an empty buffer, with the same checks as <see cref="Read"/>.</summary>
     public void Verify(KeyHistory item, in KeyVersion version, RecordBuffer buffer) => ReadFields(item, version, buffer);
 
     /// <summary>
-    /// Reads the records of several puts for a taker that judges each with <see cref="IsMeant"/>; <see cref="Verify"/> has the last word on one that it refuses.
+    /// Passes several put records to a visitor, which checks each with <see cref="IsMeant"/>. Use <see cref="Verify"/>
+    /// for a definitive check of a record that the visitor rejects.
     /// </summary>
-    /// <returns>How many the taker has taken.</returns>
+    /// <returns>The number of records that the visitor accepted.</returns>
     public int ReadMany(ReadOnlySpan<Revision> revisions, IRecordTaker taker) => backend.ReadMany(revisions, taker);
 
-    /// <summary>Whether a stored record is the put that the index means.</summary>
+    /// <summary>Returns true if a stored record is the put that the index refers to.</summary>
     public static bool IsMeant(KeyHistory item, in KeyVersion version, bool isTombstone, ReadOnlySpan<byte> record) =>
         !isTombstone && RecordCodec.IsExactly(record, item.Key, version);
 
@@ -91,7 +98,7 @@ internal sealed class RecordReader(IBackend backend)
         ReadBytes(version.Revision, tombstone: false, buffer);
         if (!RecordCodec.TryDecode(buffer.WrittenSpan, out RecordFields fields))
             throw new BackendDamagedException(version.Revision, "it is no KeyValue");
-        // The pair that moves the revision on after a restore, see IndexBuilder.
+        // Also accept the empty record that bumps the revision after a restore; see IndexBuilder.
         bool matches = Matches(item, version, fields) || (item.Key.Length == 0 && buffer.WrittenSpan.IsEmpty);
         return matches ? fields : throw new BackendDamagedException(version.Revision, "it is not the record that the index means");
     }
@@ -101,7 +108,7 @@ internal sealed class RecordReader(IBackend backend)
         && fields.Version == version.Version && (fields.Lease != 0) == version.HasLease
         && fields.Key.SequenceEqual(item.Key);
 
-    // Not cleared before it is overwritten: that counts with values of a megabyte.
+    // Skip zeroing the array, which is a significant cost for megabyte-sized values.
     private static ByteString Copy(ReadOnlySpan<byte> value)
     {
         byte[] copy = GC.AllocateUninitializedArray<byte>(value.Length);

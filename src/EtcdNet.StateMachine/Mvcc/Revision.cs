@@ -1,8 +1,8 @@
 namespace EtcdNet.StateMachine.Mvcc;
 
 /// <summary>
-/// A point in the history of the store. All operations of one write transaction share <paramref name="Main"/>;
-/// <paramref name="Sub"/> counts them from 0 in event order. An empty store is at main revision 1.
+/// A position in the store's history. All changes of one write transaction share <paramref name="Main"/>, and
+/// <paramref name="Sub"/> numbers them from 0 in event order. An empty store is at main revision 1.
 /// </summary>
 public readonly record struct Revision(long Main, int Sub) : IComparable<Revision>
 {
@@ -13,16 +13,12 @@ public readonly record struct Revision(long Main, int Sub) : IComparable<Revisio
         return byMain != 0 ? byMain : Sub.CompareTo(other.Sub);
     }
 
-    /// <summary>Earlier than.</summary>
     public static bool operator <(Revision left, Revision right) => left.CompareTo(right) < 0;
 
-    /// <summary>Later than.</summary>
     public static bool operator >(Revision left, Revision right) => left.CompareTo(right) > 0;
 
-    /// <summary>Not later than.</summary>
     public static bool operator <=(Revision left, Revision right) => left.CompareTo(right) <= 0;
 
-    /// <summary>Not earlier than.</summary>
     public static bool operator >=(Revision left, Revision right) => left.CompareTo(right) >= 0;
 
     /// <inheritdoc/>

@@ -1,11 +1,12 @@
 namespace EtcdNet.StateMachine.Mvcc;
 
 /// <summary>
-/// Holds the arrays of versions for all keys, which know theirs by a number. One thread writes, any thread reads.
+/// Holds the version arrays of all keys; each key refers to its array by index. One thread writes, and any thread may
+/// read.
 /// </summary>
 /// <remarks>
-/// Each collection of young objects looks for the old ones that refer to them. To find one among millions of small keys cost as much as the rest of a put;
-/// the slots of a few large arrays are found at once.
+/// Every gen0 collection scans old objects that refer to young ones. With direct references from millions of small key
+/// objects, that scan costs as much as the rest of a put. A few large arrays are much cheaper to scan.
 /// </remarks>
 internal sealed class VersionTable
 {
@@ -16,14 +17,14 @@ internal sealed class VersionTable
     private PackedVersion[]?[][] _chunks = [];
     private int _used;
 
-    /// <summary>The array of a number; null, or that of another key, once the number was freed.</summary>
+    /// <summary>Gets or sets the array at an index. A freed index yields null or another key's array.</summary>
     public PackedVersion[]? this[int number]
     {
         get => Volatile.Read(ref Volatile.Read(ref _chunks)[number >> ChunkBits][number & ChunkMask]);
         set => Volatile.Write(ref _chunks[number >> ChunkBits][number & ChunkMask], value);
     }
 
-    /// <summary>Gives an array a number.</summary>
+    /// <summary>Stores an array and returns its index.</summary>
     public int Add(PackedVersion[] items)
     {
         int number = _free.TryPop(out int free) ? free : NextNumber();
@@ -31,7 +32,7 @@ internal sealed class VersionTable
         return number;
     }
 
-    /// <summary>Takes a number back.</summary>
+    /// <summary>Frees an index for reuse.</summary>
     public void Free(int number)
     {
         Invariant.Check(this[number] is not null);

@@ -7,8 +7,8 @@ using Found = EtcdNet.StateMachine.Mvcc.RangeReader.Found;
 namespace EtcdNet.StateMachine.Mvcc;
 
 /// <summary>
-/// The changes of one main revision. Everything that can refuse a request is asked before the first change:
-/// once a change was made the transaction goes through, and a failing backend ends the process.
+/// Writes the changes of one main revision. All checks that can reject a request must run before the first change,
+/// because there is no rollback. A backend failure terminates the process.
 /// </summary>
 internal sealed class WriteTxn(MvccStore store, IBackend backend)
 {
@@ -20,15 +20,17 @@ internal sealed class WriteTxn(MvccStore store, IBackend backend)
     private int _changes;
     private int _operations;
 
-    /// <summary>Newest revision that reads inside the transaction see: its own once it changed something.</summary>
+    /// <summary>
+    /// The revision that reads in this transaction see. It advances with the transaction's first change.
+    /// </summary>
     public long Revision => _changes > 0 ? _begin + 1 : _begin;
 
-    /// <summary>The state with the transaction's own changes.</summary>
+    /// <summary>A view that includes this transaction's changes.</summary>
     public ReadView View => new(store.Index.Root, Revision, store.WorkingCompactRevision);
 
-    /// <summary>Starts over; the object is used again for every transaction.</summary>
-    /// <param name="revision">The last one before it.</param>
-    /// <param name="events">Gets its events; null when nobody wants them.</param>
+    /// <summary>Starts a new transaction. The same object is reused for all transactions.</summary>
+    /// <param name="revision">The store's revision before the transaction.</param>
+    /// <param name="events">The list that receives the events, or null if they are not needed.</param>
     public void Start(long revision, List<StoreEvent>? events)
     {
         _begin = revision;
@@ -37,14 +39,16 @@ internal sealed class WriteTxn(MvccStore store, IBackend backend)
         _events = events;
     }
 
-    /// <summary>Counts a range, for the metrics.</summary>
+    /// <summary>Counts a range read in the metrics.</summary>
     public void NoteRange()
     {
         _operations++;
         store.CountRange();
     }
 
-    /// <summary>The pair of a key as the transaction sees it; null when it does not exist.</summary>
+    /// <summary>
+    /// Returns a key's current key-value pair in this transaction, or null if the key does not exist.
+    /// </summary>
     public KeyValue? Get(ReadOnlySpan<byte> key)
     {
         KeyHistory? item = store.Index.Find(key);
@@ -81,14 +85,14 @@ internal sealed class WriteTxn(MvccStore store, IBackend backend)
         store.PutBytesTotal += key.Length + value.Length;
     }
 
-    /// <summary>Deletes the keys of a range that exist.</summary>
-    /// <param name="range">The keys.</param>
-    /// <param name="previous">Gets their pairs.</param>
-    /// <param name="budget">Room for the pairs; null: nobody wants them.</param>
-    /// <returns>Number of keys deleted.</returns>
+    /// <summary>Deletes the keys in a range.</summary>
+    /// <param name="range">The range to delete.</param>
+    /// <param name="previous">Receives the deleted key-value pairs.</param>
+    /// <param name="budget">The memory limit for the deleted pairs, or null if they are not needed.</param>
+    /// <returns>The number of keys deleted.</returns>
     public long DeleteRange(in KeyRange range, ICollection<KeyValue>? previous = null, AnswerBudget? budget = null)
     {
-        // Deleting is the way out of low memory, so it proceeds in batches unless the response needs all pairs.
+        // Users delete keys to recover from low memory, so work in batches unless the response needs all pairs.
         bool readsPrevious = previous is not null && budget is not null;
         long batchSize = readsPrevious ? long.MaxValue : DeleteBatchKeys;
         var found = new List<Found>();
@@ -152,7 +156,7 @@ internal sealed class WriteTxn(MvccStore store, IBackend backend)
         return item;
     }
 
-    /// <returns>Bytes of the record.</returns>
+    /// <summary>Writes a record and returns its size in bytes.</summary>
     private int WriteRecord(in KeyVersion version, in RecordFields fields)
     {
         _record.ResetWrittenCount();

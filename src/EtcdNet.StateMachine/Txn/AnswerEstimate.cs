@@ -7,8 +7,8 @@ using SortTarget = EtcdNet.Protocol.Etcdserverpb.RangeRequest.Types.SortTarget;
 namespace EtcdNet.StateMachine.Txn;
 
 /// <summary>
-/// What the answer to a transaction that writes will take, before it is proposed: never less than when it is applied to the same state.
-/// For the most part the index knows the sizes, so that little is read, and nothing is kept.
+/// Estimates the response size of a write transaction before it is proposed. For the same state, the estimate is never
+/// below the actual size. Most sizes come from the index, so it reads few records and retains none.
 /// </summary>
 internal sealed class AnswerEstimate(RangeReader ranges, ReadView view, AnswerBudget budget)
 {
@@ -16,13 +16,17 @@ internal sealed class AnswerEstimate(RangeReader ranges, ReadView view, AnswerBu
     private readonly AnswerBudget _budget = budget;
     private static readonly Comparer<Own> s_order = Comparer<Own>.Create(static (left, right) => left.Key.Span.SequenceCompareTo(right.Key.Span));
 
-    /// <summary>What the transaction itself has put so far.</summary>
+    /// <summary>The puts of the transaction so far.</summary>
     private readonly SortedSet<Own> _puts = new(s_order);
 
-    /// <summary>What it has put or deleted so far: there the state before it does not count any more.</summary>
+    /// <summary>
+    /// The keys that the transaction has put or deleted so far. Their earlier values no longer count.
+    /// </summary>
     private readonly KeyRangeSet _changed = new();
 
-    /// <summary>Takes room for everything that the transaction would return, until there is none left.</summary>
+    /// <summary>
+    /// Charges everything that the transaction would return to the budget, until the budget is exceeded.
+    /// </summary>
     public void Add(TxnRequest request, Queue<bool> path)
     {
         foreach (RequestOp op in path.Dequeue() ? request.Success : request.Failure)
@@ -50,11 +54,12 @@ internal sealed class AnswerEstimate(RangeReader ranges, ReadView view, AnswerBu
         if (request.CountOnly || _budget.IsExceeded)
             return;
         KeyRange range = KeyRange.Of(request.Key.Memory, request.RangeEnd.Memory);
-        // A revision that is named does not show what the transaction does. Whether it is there is judged when the transaction is applied.
+        // A read at an explicit revision does not see the transaction's writes. The revision is validated at apply
+        // time.
         bool isPast = request.Revision > 0;
         long revision = isPast ? Math.Min(request.Revision, view.CurrentRevision) : view.CurrentRevision;
         var pairs = new Pairs(this, request, revision, isPast);
-        // To be sorted by value, all of them have to be read.
+        // Sorting by value requires reading every pair in the range.
         if (request.SortTarget == SortTarget.Value || RangeReader.IsInKeyOrder(request))
             IndexReader.Visit(view.Root, range, ref pairs);
         else
@@ -114,7 +119,7 @@ internal sealed class AnswerEstimate(RangeReader ranges, ReadView view, AnswerBu
 
     private readonly record struct Own(ReadOnlyMemory<byte> Key, int ValueBytes);
 
-    /// <summary>The pairs of one range that the transaction has not changed.</summary>
+    /// <summary>Visits the key-value pairs in a range that the transaction has not changed.</summary>
     private struct Pairs(AnswerEstimate estimate, RangeRequest request, long revision, bool isPast) : IKeyVisitor
     {
         private long _count;

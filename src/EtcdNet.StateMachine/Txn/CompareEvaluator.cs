@@ -7,10 +7,12 @@ using Target = EtcdNet.Protocol.Etcdserverpb.Compare.Types.CompareTarget;
 
 namespace EtcdNet.StateMachine.Txn;
 
-/// <summary>Evaluates the compares of a transaction on a view. Records are only read for values and leases.</summary>
+/// <summary>
+/// Evaluates a transaction's comparisons on a view. It reads records only to compare values and leases.
+/// </summary>
 internal sealed class CompareEvaluator(RangeReader ranges)
 {
-    /// <summary>True when every compare holds for every key it names.</summary>
+    /// <summary>Returns true if every comparison holds for every key in its range.</summary>
     public bool HoldsAll(ReadOnlySpan<Compare> compares, ReadView view)
     {
         foreach (Compare compare in compares)
@@ -25,7 +27,7 @@ internal sealed class CompareEvaluator(RangeReader ranges)
     {
         var keys = new Keys(this, compare, view.CurrentRevision);
         IndexReader.Visit(view.Root, KeyRange.Of(compare.Key.Memory, compare.RangeEnd.Memory), ref keys);
-        // Of a key that is not there only the value compares false; everything else is 0.
+        // For a missing key, value comparisons fail and all other targets are treated as 0.
         return keys.AnyFound ? keys.AllHold : compare.Target != Target.Value && Matches(compare.Result, 0L.CompareTo(Wanted(compare)));
     }
 
@@ -39,7 +41,7 @@ internal sealed class CompareEvaluator(RangeReader ranges)
         _ => 0,
     };
 
-    /// <summary>What to compare with; 0 when the union holds something else than the target says.</summary>
+    /// <summary>Returns the comparison's operand, or 0 if the oneof field does not match the target.</summary>
     private static long Wanted(Compare compare) => compare.Target switch
     {
         Target.Version => compare.Version,
@@ -58,7 +60,7 @@ internal sealed class CompareEvaluator(RangeReader ranges)
         _ => true,
     };
 
-    /// <summary>Compares key by key, up to the first one for which it does not hold.</summary>
+    /// <summary>Evaluates a comparison for each key and stops at the first failure.</summary>
     private struct Keys(CompareEvaluator evaluator, Compare compare, long revision) : IKeyVisitor
     {
         public bool AnyFound { get; private set; }

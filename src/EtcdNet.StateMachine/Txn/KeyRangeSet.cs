@@ -3,8 +3,8 @@ using EtcdNet.StateMachine.Mvcc;
 namespace EtcdNet.StateMachine.Txn;
 
 /// <summary>
-/// A growing set of keys, kept as disjoint ranges in byte order: what overlaps or touches becomes one range. Adding a range and
-/// looking a key up are O(log n).
+/// An add-only set of keys, stored as sorted, disjoint ranges. Overlapping and adjacent ranges are merged. Insertion
+/// and lookup take O(log n).
 /// </summary>
 internal sealed class KeyRangeSet
 {
@@ -15,10 +15,10 @@ internal sealed class KeyRangeSet
     /// <summary>Number of disjoint ranges.</summary>
     public int Count => _parts.Count;
 
-    /// <summary>The ranges, ascending. An end that is null: there is none.</summary>
+    /// <summary>The ranges in ascending order. A null end means no upper bound.</summary>
     public IEnumerable<(ReadOnlyMemory<byte> Start, ReadOnlyMemory<byte>? End)> Ranges => _parts.Select(static part => (part.Start, part.End));
 
-    /// <summary>Adds what a request names.</summary>
+    /// <summary>Adds the key range of a request.</summary>
     public void Add(in KeyRange range)
     {
         if (range.IsSingle)
@@ -32,7 +32,7 @@ internal sealed class KeyRangeSet
     /// <summary>Adds one key.</summary>
     public void Add(ReadOnlyMemory<byte> key) => Add(key, (byte[])[.. key.Span, 0]);
 
-    /// <summary>Adds the keys from a start on, up to an end that is not among them; a range that ends where it starts, or before, is empty.</summary>
+    /// <summary>Adds the keys in [start, end). Does nothing if the end is at or before the start.</summary>
     public void Add(ReadOnlyMemory<byte> start, ReadOnlyMemory<byte>? end)
     {
         if (end is { } limit && start.Span.SequenceCompareTo(limit.Span) >= 0)

@@ -8,18 +8,22 @@ using Google.Protobuf.Collections;
 namespace EtcdNet.StateMachine.Txn;
 
 /// <summary>
-/// What can be said against a request without knowing the state, in etcd's order. The services ask before they propose
-/// or read, so that a senseless request never reaches the log.
+/// Performs the request validation that needs no state, in the same order as etcd. The services call it before they
+/// propose or read, so invalid requests never reach the log.
 /// </summary>
 public static class RequestChecks
 {
     /// <summary>Default of <c>--max-txn-ops</c>.</summary>
     public const int DefaultMaxTxnOps = 128;
 
-    /// <summary>Longest name of a user or role in UTF-8: bbolt, which etcd's database is made with, has no longer keys.</summary>
+    /// <summary>
+    /// The maximum length of a user or role name in UTF-8 bytes. It is the key size limit of bbolt, etcd's database.
+    /// </summary>
     public const int NameBytesMax = 32_768;
 
-    /// <summary>Most transactions in each other, whatever <c>--max-txn-ops</c> says: whoever looks at them needs stack for each.</summary>
+    /// <summary>
+    /// The maximum nesting depth of transactions, regardless of <c>--max-txn-ops</c>. Each level uses stack space.
+    /// </summary>
     public const int NestedTxnsMax = 512;
 
     /// <exception cref="EtcdException">EmptyKey, InvalidSortOption.</exception>
@@ -49,8 +53,8 @@ public static class RequestChecks
             throw EtcdError.EmptyKey.ToException();
     }
 
-    /// <summary>Checks the name of a user or role that is to be made: it becomes a key of etcd's database, in every backup.</summary>
-    /// <exception cref="EtcdException">InvalidArgument: it is too long.</exception>
+    /// <summary>Validates the name of a new user or role, which becomes a bbolt key in every backup.</summary>
+    /// <exception cref="EtcdException">InvalidArgument: the name is too long.</exception>
     public static void CheckName(string kind, string name)
     {
         int bytes = Encoding.UTF8.GetByteCount(name);
@@ -58,7 +62,9 @@ public static class RequestChecks
             throw new EtcdException(GrpcStatus.InvalidArgument, $"etcdserver: {kind} name is too long: {bytes} bytes, at most {NameBytesMax}");
     }
 
-    /// <exception cref="EtcdException">TooManyOps, EmptyKey, KeyNotFound (an op with nothing in it), the errors of the ops, DuplicateKey.</exception>
+    /// <exception cref="EtcdException">
+    /// TooManyOps, EmptyKey, KeyNotFound (an empty operation), DuplicateKey, or an operation's own error.
+    /// </exception>
     public static void Check(TxnRequest request, int maxTxnOps = DefaultMaxTxnOps)
     {
         CheckOps(request, maxTxnOps);
@@ -66,19 +72,23 @@ public static class RequestChecks
         TxnIntervals.Check(request.Failure);
     }
 
-    /// <summary>True when no op of any branch writes.</summary>
+    /// <summary>Returns true if no branch contains a write.</summary>
     public static bool IsReadOnly(TxnRequest request) => !AnyOp(request, static op => !IsReadOnly(op));
 
-    /// <summary>True when every range of every branch may be answered from local state.</summary>
+    /// <summary>
+    /// Returns true if all operations in all branches are serializable reads, which local state can serve.
+    /// </summary>
     public static bool IsSerializable(TxnRequest request) => !AnyOp(request, static op => !IsSerializable(op));
 
-    /// <summary>True when a range of any branch is asked for at a revision.</summary>
+    /// <summary>Returns true if any branch reads a range at an explicit revision.</summary>
     public static bool NamesRevision(TxnRequest request) => AnyOp(request, NamesRevision);
 
-    /// <summary>True when any branch has a put, which needs space.</summary>
+    /// <summary>Returns true if any branch contains a put, which needs storage space.</summary>
     public static bool HasPut(TxnRequest request) => AnyOp(request, HasPut);
 
-    /// <summary>Most pairs that a transaction can return, whatever branches it takes; null when that depends on the state.</summary>
+    /// <summary>
+    /// Returns an upper bound on the key-value pairs that a transaction returns, or null if that depends on the state.
+    /// </summary>
     public static long? ReturnedPairs(TxnRequest request) => ReturnedPairs(request.Success) + ReturnedPairs(request.Failure);
 
     private static bool AnyOp(TxnRequest request, Func<RequestOp, bool> holds) => AnyOp(request.Success, holds) || AnyOp(request.Failure, holds);

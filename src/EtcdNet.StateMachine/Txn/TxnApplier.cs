@@ -8,11 +8,11 @@ using Google.Protobuf.Collections;
 namespace EtcdNet.StateMachine.Txn;
 
 /// <summary>
-/// What the key-value requests do. All compares of a transaction, nested ones included, are judged on the state before
-/// it; then everything that could be refused is checked; only then the first write happens.
+/// Executes key-value requests. It first evaluates all comparisons, including nested ones, on the state before the
+/// transaction. It then runs every check that can reject the request, and only then writes.
 /// <para>
-/// Keys and values are only read for an answer that somebody waits for: a write without an <see cref="AnswerBudget"/> reads what it needs to
-/// write, and its answer lacks ranges and previous pairs.
+/// Response data is read only if a client is waiting. A write without an <see cref="AnswerBudget"/> reads only what the
+/// write needs, and its response omits ranges and previous values.
 /// </para>
 /// </summary>
 public sealed class TxnApplier
@@ -22,15 +22,16 @@ public sealed class TxnApplier
     private readonly MvccStore _store;
     private readonly TxnChecks _checks;
 
-    /// <summary>Works on a store.</summary>
     public TxnApplier(MvccStore store)
     {
         _store = store;
         _checks = new TxnChecks(store);
     }
 
-    /// <summary>Answers a read-only transaction on the newest state. Any thread.</summary>
-    /// <exception cref="EtcdException">FutureRev, Compacted; ResourceExhausted for an answer above <see cref="MvccStore.AnswerBytesMax"/>.</exception>
+    /// <summary>Executes a read-only transaction on the newest state. Thread-safe.</summary>
+    /// <exception cref="EtcdException">
+    /// FutureRev, Compacted; ResourceExhausted if the response exceeds <see cref="MvccStore.AnswerBytesMax"/>.
+    /// </exception>
     public TxnResponse Read(TxnRequest request)
     {
         while (true)
@@ -42,13 +43,15 @@ public sealed class TxnApplier
             }
             catch (EtcdException) when (_store.IsOvertaken(view))
             {
-                // What was asked for may still be there in a newer view.
+                // A compaction passed the view. Retry, because a newer view may still satisfy the request.
             }
         }
     }
 
-    /// <summary>Answers a read-only transaction on a view. Any thread.</summary>
-    /// <exception cref="EtcdException">As <see cref="Read(TxnRequest)"/>; Compacted also when a compaction passed the view.</exception>
+    /// <summary>Executes a read-only transaction on the given view. Thread-safe.</summary>
+    /// <exception cref="EtcdException">
+    /// As <see cref="Read(TxnRequest)"/>; Compacted also when a compaction passed the view.
+    /// </exception>
     public TxnResponse Read(TxnRequest request, ReadView view)
     {
         TxnResponse response;
@@ -71,17 +74,15 @@ public sealed class TxnApplier
     }
 
     /// <summary>
-    /// False when the answer to a write is within <see cref="MvccStore.AnswerBytesMax"/> whatever the state is: it returns so few pairs, or none,
-    /// that it need not be checked.
+    /// Returns false if a transaction returns so few key-value pairs that its response can never exceed
+    /// <see cref="MvccStore.AnswerBytesMax"/>, given the largest possible pair size.
     /// </summary>
-    /// <param name="request">What is to be proposed.</param>
-    /// <param name="pairBytesMax">Largest pair.</param>
     public bool NeedsAnswerCheck(TxnRequest request, int pairBytesMax) =>
         RequestChecks.ReturnedPairs(request) is not { } pairs || pairs * pairBytesMax > _store.AnswerBytesMax;
 
     /// <summary>
-    /// Refuses a write that would be answered with more than <see cref="MvccStore.AnswerBytesMax"/> if it were applied now: what is refused
-    /// later was done already. Any thread.
+    /// Rejects a write whose response would exceed <see cref="MvccStore.AnswerBytesMax"/> on the current state. Call it
+    /// before proposing, because an error at apply time cannot undo the write. Thread-safe.
     /// </summary>
     /// <exception cref="EtcdException">ResourceExhausted.</exception>
     public void CheckAnswer(TxnRequest request)
@@ -94,13 +95,16 @@ public sealed class TxnApplier
         }
         catch (RecordMissingException missing) when (_store.Explain(missing, view.CurrentRevision) is EtcdException)
         {
-            // Compacted meanwhile. The budget is kept when the request is applied, too.
+            // A concurrent compaction removed a record. The budget is enforced again at apply time.
         }
         if (budget.IsExceeded)
             throw budget.Refusal(Advice);
     }
 
-    /// <summary>Refuses a transaction as <see cref="StateMachine.Apply"/> would if it were applied now. Any thread.</summary>
+    /// <summary>
+    /// Throws the error that <see cref="StateMachine.Apply"/> would return for a transaction on the current state.
+    /// Thread-safe.
+    /// </summary>
     /// <exception cref="EtcdException">KeyNotFound, LeaseNotFound, FutureRev, Compacted.</exception>
     public void Check(TxnRequest request)
     {
@@ -118,13 +122,15 @@ public sealed class TxnApplier
         if (request.IgnoreValue || request.IgnoreLease)
             TxnChecks.RequireKey(request, _store.WorkingView());
         WriteTxn txn = _store.BeginTxn();
-        // One pair is no more than a request.
+        // No limit is needed, because a single pair is no larger than a request.
         PutResponse response = Put(txn, request, isAwaited && request.PrevKv ? new AnswerBudget(long.MaxValue) : null);
         txn.End();
         return response;
     }
 
-    /// <exception cref="EtcdException">ResourceExhausted: it was done, but the answer is too large.</exception>
+    /// <exception cref="EtcdException">
+    /// ResourceExhausted: the delete was applied, but the response is too large.
+    /// </exception>
     internal DeleteRangeResponse DeleteRange(DeleteRangeRequest request, bool isAwaited)
     {
         AnswerBudget? budget = isAwaited && request.PrevKv ? _store.NewBudget() : null;
@@ -135,7 +141,8 @@ public sealed class TxnApplier
     }
 
     /// <exception cref="EtcdException">
-    /// KeyNotFound, LeaseNotFound, FutureRev, Compacted. ResourceExhausted: it was done, but the answer is too large.
+    /// KeyNotFound, LeaseNotFound, FutureRev, Compacted. ResourceExhausted: the transaction was applied, but the
+    /// response is too large.
     /// </exception>
     internal TxnResponse Txn(TxnRequest request, bool isAwaited)
     {

@@ -6,14 +6,14 @@ using EtcdNet.StateMachine.Mvcc;
 namespace EtcdNet.StateMachine.Txn;
 
 /// <summary>
-/// Which way a transaction takes, and everything that can refuse it on that way, judged on the state before it: no member may come to
-/// another outcome, whether a client waits there or not.
+/// Chooses a transaction's branches and validates their operations against the state before the transaction. The
+/// outcome must be the same on every member, whether or not a client is waiting there.
 /// </summary>
 internal sealed class TxnChecks(MvccStore store)
 {
     private readonly CompareEvaluator _compares = new(store.Ranges);
 
-    /// <summary>Which branch each transaction takes, parents before their children.</summary>
+    /// <summary>Evaluates the comparisons and returns the branch that each transaction takes, in pre-order.</summary>
     public Queue<bool> Judge(TxnRequest request, ReadView view)
     {
         var path = new Queue<bool>();
@@ -36,10 +36,10 @@ internal sealed class TxnChecks(MvccStore store)
         CheckRangesOn(ref steps, request, view);
     }
 
-    /// <summary>The operations that follow from the compares.</summary>
+    /// <summary>Returns the operations of the success or failure branch.</summary>
     public static ReadOnlySpan<RequestOp> Branch(TxnRequest request, bool succeeded) => (succeeded ? request.Success : request.Failure).AsSpan();
 
-    /// <summary>Demands the key of a put that keeps the value or lease it has.</summary>
+    /// <summary>Requires the key to exist, for a put that keeps the current value or lease.</summary>
     /// <exception cref="EtcdException">KeyNotFound.</exception>
     public static void RequireKey(PutRequest request, ReadView view)
     {
@@ -85,7 +85,7 @@ internal sealed class TxnChecks(MvccStore store)
         if (request.IgnoreValue || request.IgnoreLease)
         {
             RequireKey(request, view);
-            // The check of conflicts does not see a deletion without an end, as in etcd, which ends with a panic here.
+            // As in etcd, the duplicate-key check misses open-ended deletes. etcd panics in this case.
             if (deleted is not null && deleted.Contains(request.Key.Memory))
                 throw EtcdError.KeyNotFound.ToException();
         }
@@ -104,7 +104,9 @@ internal sealed class TxnChecks(MvccStore store)
         }
     }
 
-    /// <summary>Inside a transaction a negative revision is one that was compacted, not "now" (etcd does so).</summary>
+    /// <summary>
+    /// Validates a read revision. As in etcd, a negative revision in a transaction counts as compacted, not as current.
+    /// </summary>
     private static void CheckRevision(long revision, ReadView view)
     {
         if (revision > view.CurrentRevision)

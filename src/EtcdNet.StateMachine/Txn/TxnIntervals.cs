@@ -4,11 +4,10 @@ using EtcdNet.StateMachine.Errors;
 namespace EtcdNet.StateMachine.Txn;
 
 /// <summary>
-/// The keys that one branch of a transaction writes. A key put twice, or put and deleted, in one branch is refused,
-/// nested transactions included; what only one of two nested branches can do does not clash.
+/// Detects conflicting writes in one branch of a transaction, including nested transactions. A branch may not put a key
+/// twice, or both put and delete it. The two branches of a nested transaction do not conflict with each other.
 /// <para>
-/// Sets are joined by adding the smaller one to the larger one, and compared by looking up the smaller one in the larger one, so that n
-/// operations cost O(n log² n) however deep they are nested.
+/// Merges and comparisons always iterate over the smaller set, so n operations cost O(n log² n) at any nesting depth.
 /// </para>
 /// </summary>
 internal sealed class TxnIntervals
@@ -22,7 +21,7 @@ internal sealed class TxnIntervals
     /// <exception cref="EtcdException">DuplicateKey.</exception>
     public static void Check(IReadOnlyList<RequestOp> branch)
     {
-        // One operation clashes with nothing, and many transactions have no more.
+        // Fast path: many transactions have a single operation, which cannot conflict.
         if (branch.Count > 1 || (branch.Count == 1 && branch[0].RequestCase == RequestOp.RequestOneofCase.RequestTxn))
             Of(branch);
     }
@@ -48,7 +47,10 @@ internal sealed class TxnIntervals
         return all;
     }
 
-    /// <summary>The end of all keys, a zero byte, is taken as the key that it looks like: such a deletion clashes with nothing, as in etcd.</summary>
+    /// <summary>
+    /// Adds a delete. As in etcd, a range end of one zero byte is treated as a literal key, so an open-ended delete
+    /// never conflicts.
+    /// </summary>
     private void AddDelete(DeleteRangeRequest request)
     {
         if (request.RangeEnd.IsEmpty)
@@ -58,7 +60,8 @@ internal sealed class TxnIntervals
     }
 
     /// <summary>
-    /// Adds a nested transaction. Its puts are held against the deletions before it, but its deletions not against the puts before it, as in etcd.
+    /// Adds a nested transaction. As in etcd, its puts are checked against earlier deletes, but its deletes are not
+    /// checked against earlier puts.
     /// </summary>
     private void AddNested(TxnIntervals success, TxnIntervals failure)
     {

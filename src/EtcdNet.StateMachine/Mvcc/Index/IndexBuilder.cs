@@ -3,8 +3,8 @@ using EtcdNet.StateMachine.Errors;
 namespace EtcdNet.StateMachine.Mvcc.Index;
 
 /// <summary>
-/// Makes the index from records in any order. Records are kept as small structs, chained by key; when all are there each
-/// key's chain is put in order, cleared of what comes twice or is dead, and becomes a history.
+/// Builds the key index from records that arrive in any order. Records are first stored as small structs in one linked
+/// list per key. Each list is then sorted, stripped of duplicates and dead records, and converted to a key history.
 /// </summary>
 internal sealed class IndexBuilder(long currentRevision, long finishedCompactRevision)
 {
@@ -15,19 +15,20 @@ internal sealed class IndexBuilder(long currentRevision, long finishedCompactRev
     private readonly Dictionary<int, long> _leases = [];
     private readonly List<int> _chain = [];
 
-    /// <summary>Live records found.</summary>
+    /// <summary>The number of live records found.</summary>
     public long RecordCount { get; private set; }
 
-    /// <summary>Sum of their checksums.</summary>
+    /// <summary>The sum of the live records' checksums.</summary>
     public ulong RecordCrcSum { get; private set; }
 
     /// <summary>
-    /// Where to note the records that a finished compaction should have removed. With it a key may hang on a lease that is gone: both are found
-    /// in stores that etcd wrote. Null where they would be damage or are known to the backend.
+    /// Collects the records that a finished compaction should have removed. Setting it also allows keys whose lease no
+    /// longer exists; etcd databases can contain both. Leave it null if such records indicate corruption or the backend
+    /// already knows them.
     /// </summary>
     public ICollection<Revision>? Dead { get; init; }
 
-    /// <summary>Takes a record of a scan.</summary>
+    /// <summary>Adds a record from a backend scan.</summary>
     public void Add(Revision revision, RecordInfo info, ReadOnlySpan<byte> keyValue)
     {
         RecordFields fields = Read(revision, info, keyValue);
@@ -50,7 +51,8 @@ internal sealed class IndexBuilder(long currentRevision, long finishedCompactRev
 
     private static RecordFields Read(Revision revision, RecordInfo info, ReadOnlySpan<byte> keyValue)
     {
-        // etcd's "snapshot restore --bump-revision" moves the revision on with a record that is empty: a pair under a key that nobody can ask for.
+        // etcd's "snapshot restore --bump-revision" advances the revision with an empty record. Treat it as a put of
+        // the empty key, which no client can request.
         if (keyValue.IsEmpty && !info.Tombstone)
             return new RecordFields { CreateRevision = revision.Main, ModRevision = revision.Main, Version = 1 };
         if (!RecordCodec.TryDecode(keyValue, out RecordFields fields) || fields.Key.IsEmpty)
@@ -128,7 +130,7 @@ internal sealed class IndexBuilder(long currentRevision, long finishedCompactRev
         return history;
     }
 
-    /// <summary>The rows of a key, oldest first, each once.</summary>
+    /// <summary>Collects the rows of a key, oldest first and without duplicates.</summary>
     private void CollectChain(int newest)
     {
         _chain.Clear();
@@ -153,7 +155,10 @@ internal sealed class IndexBuilder(long currentRevision, long finishedCompactRev
         _chain.RemoveRange(kept, _chain.Count - kept);
     }
 
-    /// <summary>How many of the chain the finished compaction removed: the rule of <see cref="KeyHistory.PrunableAt(int)"/>.</summary>
+    /// <summary>
+    /// Returns how many rows of the chain the finished compaction removed, using the same rule as
+    /// <see cref="KeyHistory.PrunableAt(int)"/>.
+    /// </summary>
     private int DeadInChain()
     {
         int newest = _chain.Count - 1;
@@ -215,7 +220,7 @@ internal sealed class IndexBuilder(long currentRevision, long finishedCompactRev
         public KeyVersion Version => Packed.Unpack(Packed.MainAndSize);
     }
 
-    /// <summary>Compares arrays by content, and looks them up by spans.</summary>
+    /// <summary>Compares byte arrays by content and supports lookup by span.</summary>
     private sealed class BytesComparer : IEqualityComparer<byte[]>, IAlternateEqualityComparer<ReadOnlySpan<byte>, byte[]>
     {
         public static BytesComparer Instance { get; } = new();

@@ -3,26 +3,30 @@ using System.Runtime.CompilerServices;
 namespace EtcdNet.StateMachine.Mvcc.Index;
 
 /// <summary>
-/// A node of the copy-on-write tree. A node made in the batch in progress is changed in place; once published it is frozen.
+/// A node of the copy-on-write tree. Nodes created in the current batch are modified in place; published nodes are
+/// immutable.
 /// </summary>
 internal abstract class IndexNode
 {
-    /// <summary>Most slots of a node.</summary>
+    /// <summary>The maximum number of slots in a node.</summary>
     public const int Capacity = 64;
 
-    /// <summary>Batch that made the node.</summary>
+    /// <summary>The batch that created this node.</summary>
     public long Batch;
 
-    /// <summary>Newest revision at which a key below was created or deleted: at this revision and later <see cref="Live"/> is exact.</summary>
+    /// <summary>
+    /// The newest revision at which a key in this subtree was created or deleted. <see cref="Live"/> is exact for this
+    /// and later revisions.
+    /// </summary>
     public long LastChange;
 
-    /// <summary>Slots in use.</summary>
+    /// <summary>The number of slots in use.</summary>
     public int Count;
 
-    /// <summary>Keys below that exist now.</summary>
+    /// <summary>The number of live keys in this subtree.</summary>
     public int Live;
 
-    /// <summary>A changeable copy for a batch.</summary>
+    /// <summary>Returns a mutable copy that belongs to the given batch.</summary>
     public IndexNode Copy(long batch)
     {
         var copy = (IndexNode)MemberwiseClone();
@@ -30,21 +34,23 @@ internal abstract class IndexNode
         return copy;
     }
 
-    /// <summary>Puts an item into a slot, and moves those from there on up.</summary>
+    /// <summary>Inserts an item at a slot and shifts the following items up.</summary>
     protected void Insert<T>(Span<T> slots, int slot, T item)
     {
         slots[slot..Count].CopyTo(slots[(slot + 1)..]);
         slots[slot] = item;
     }
 
-    /// <summary>Moves the items behind a slot down.</summary>
+    /// <summary>Removes the item at a slot and shifts the following items down.</summary>
     protected void Remove<T>(Span<T> slots, int slot)
     {
         slots[(slot + 1)..Count].CopyTo(slots[slot..]);
         slots[Count - 1] = default!;
     }
 
-    /// <summary>Inside the node: in a large tree a search waits for memory at each object that it meets.</summary>
+    /// <summary>
+    /// An array stored inline in the node. In a large tree, each separate object would cost a search a cache miss.
+    /// </summary>
     [InlineArray(Capacity)]
     internal struct Slots<T>
     {

@@ -3,11 +3,11 @@ namespace EtcdNet.StateMachine.Mvcc.Index;
 /// <summary>Receives keys in byte order.</summary>
 internal interface IKeyVisitor
 {
-    /// <returns>False to stop.</returns>
+    /// <summary>Visits a key. Returns false to stop the iteration.</summary>
     bool Visit(KeyHistory item);
 }
 
-/// <summary>Reads a published tree. Any thread.</summary>
+/// <summary>Searches a published index tree. Thread-safe.</summary>
 internal static class IndexReader
 {
     public static KeyHistory? Find(IndexNode node, ReadOnlySpan<byte> key)
@@ -19,8 +19,8 @@ internal static class IndexReader
     }
 
     /// <summary>
-    /// Keys of a range that exist at a revision. O(log n) at the newest one; at an older one only subtrees in which
-    /// a key came or went since then are looked into.
+    /// Counts the keys in a range that exist at a revision. It takes O(log n) at the newest revision. At an older
+    /// revision, it also descends into subtrees in which keys have since been created or deleted.
     /// </summary>
     public static long Count(IndexNode root, in KeyRange range, long revision)
     {
@@ -31,7 +31,7 @@ internal static class IndexReader
         return Count(root, range, revision, hasStart: true, hasEnd: !range.IsOpen);
     }
 
-    /// <summary>Visits the keys of a range, dead ones included.</summary>
+    /// <summary>Visits the keys in a range, including deleted keys.</summary>
     public static void Visit<TVisitor>(IndexNode root, in KeyRange range, ref TVisitor visitor)
         where TVisitor : struct, IKeyVisitor
     {

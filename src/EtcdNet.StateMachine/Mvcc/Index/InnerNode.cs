@@ -4,24 +4,24 @@ using System.Runtime.Intrinsics;
 namespace EtcdNet.StateMachine.Mvcc.Index;
 
 /// <summary>
-/// Children in byte order. Child i holds keys in [Lower[i], Lower[i + 1]); Lower[0] is not looked at.
+/// An inner node of the index tree. Child i holds the keys in [Lower[i], Lower[i + 1]); Lower[0] is ignored.
 /// </summary>
 internal sealed class InnerNode : IndexNode
 {
     public Slots<IndexNode> Children;
 
-    // What all lower bounds begin with, and the next four bytes of each as a number: most searches need no more of them.
-    // A prefix that does not fit into the node is read from a bound.
+    // The common prefix of all lower bounds, and the next four bytes of each bound as an integer. Most searches need
+    // nothing else. A prefix that is too long for the node is read from one of the bounds.
     private int _prefixLength;
     private Slots<byte> _shortPrefix;
     private Slots<uint> _heads;
 
-    // Shared with copies, most of which only get another child: replaced, never changed.
+    // Shared with copies of this node, which usually change only a child. Replace the array; never modify it.
     private byte[][] _lower = [];
 
     public ReadOnlySpan<byte[]> Lower => _lower;
 
-    /// <summary>The child that a key belongs to.</summary>
+    /// <summary>Returns the index of the child that covers a key.</summary>
     public int ChildOf(ReadOnlySpan<byte> key)
     {
         ReadOnlySpan<byte> prefix = _prefixLength <= Capacity ? _shortPrefix[.._prefixLength] : _lower[1].AsSpan(0, _prefixLength);
@@ -63,7 +63,7 @@ internal sealed class InnerNode : IndexNode
         SetLower([.. _lower, .. lower]);
     }
 
-    /// <summary>Keeps only the first children.</summary>
+    /// <summary>Removes all but the first <c>count</c> children.</summary>
     public void Truncate(int count)
     {
         Children[count..Count].Clear();
@@ -76,7 +76,7 @@ internal sealed class InnerNode : IndexNode
         _prefixLength = Count < 2 ? 0 : lower[1].AsSpan().CommonPrefixLength(lower[^1]);
         if (_prefixLength is > 0 and <= Capacity)
             lower[1].AsSpan(0, _prefixLength).CopyTo(_shortPrefix);
-        // The first slot and those that are not in use are below no key.
+        // The first slot and unused slots get the maximum value, so they never compare below a key.
         for (int slot = 0; slot < Capacity; slot++)
             _heads[slot] = slot > 0 && slot < Count ? HeadOf(lower[slot]) : uint.MaxValue;
     }
@@ -91,7 +91,7 @@ internal sealed class InnerNode : IndexNode
         return head;
     }
 
-    // All at once: a binary search would wait for their lines of memory one after the other.
+    // Compare all heads with SIMD. A binary search would incur its cache misses one after another.
     private int CountHeadsBelow(uint head)
     {
         Vector128<uint> counts = Vector128<uint>.Zero;

@@ -1,9 +1,8 @@
 namespace EtcdNet.StateMachine.Mvcc.Index;
 
 /// <summary>
-/// Which keys there are: a copy-on-write B+tree in byte order. One thread changes it; a root that was handed out
-/// (<see cref="Seal"/>) never changes again and is read by any number of threads.
-/// Overwriting a live key does not touch the tree.
+/// The key index: a copy-on-write B+tree in byte order, with a single writer. After <see cref="Seal"/>, the root is
+/// immutable and any number of threads may read it. Overwriting a live key does not modify the tree.
 /// </summary>
 internal sealed class KeyIndex
 {
@@ -12,7 +11,7 @@ internal sealed class KeyIndex
 
     private long _batch = 1;
 
-    /// <summary>The tree as the writer sees it.</summary>
+    /// <summary>The root of the writer's working tree.</summary>
     public IndexNode Root { get; private set; } = new LeafNode();
 
     /// <summary>Number of keys in the tree, including deleted ones.</summary>
@@ -21,20 +20,20 @@ internal sealed class KeyIndex
     /// <summary>Total length of the keys in the tree.</summary>
     public long KeyBytes { get; private set; }
 
-    /// <summary>Freezes everything made so far: the root may be given to readers.</summary>
+    /// <summary>Makes all existing nodes immutable, so that the root can be shared with readers.</summary>
     public void Seal() => _batch++;
 
-    /// <summary>Puts a tree in place that was built from a checkpoint.</summary>
+    /// <summary>Replaces the tree with one that was built from a checkpoint.</summary>
     public void Load(IndexNode root, long keyCount, long keyBytes)
     {
         (Root, KeyCount, KeyBytes) = (root, keyCount, keyBytes);
         Seal();
     }
 
-    /// <summary>The history of a key, dead or live.</summary>
+    /// <summary>Returns the history of a live or deleted key, or null.</summary>
     public KeyHistory? Find(ReadOnlySpan<byte> key) => IndexReader.Find(Root, key);
 
-    /// <summary>Adds a key that is not in the tree and lives from a revision on.</summary>
+    /// <summary>Inserts a new key that was created at the given revision.</summary>
     public void Insert(KeyHistory item, long revision)
     {
         IndexNode root = Own(Root);
@@ -52,7 +51,7 @@ internal sealed class KeyIndex
         KeyBytes += item.Key.Length;
     }
 
-    /// <summary>Notes that a key of the tree came to life (+1) or died (−1) at a revision.</summary>
+    /// <summary>Records that a key in the tree was recreated (+1) or deleted (−1) at a revision.</summary>
     public void ChangeLiveness(ReadOnlySpan<byte> key, int delta, long revision)
     {
         Root = Own(Root);
@@ -69,7 +68,7 @@ internal sealed class KeyIndex
         }
     }
 
-    /// <summary>Takes a dead key out.</summary>
+    /// <summary>Removes a deleted key from the tree.</summary>
     public void Remove(ReadOnlySpan<byte> key)
     {
         Root = Own(Root);
@@ -107,7 +106,7 @@ internal sealed class KeyIndex
             leaf.InsertAt(slot, item);
             return null;
         }
-        // Ascending keys fill their leaves: a full leaf stays full when the new key goes behind its end.
+        // When the new key sorts last, leave the full leaf intact, so that ascending inserts produce full leaves.
         int keep = slot == leaf.Count ? leaf.Count : leaf.Count / 2;
         var right = new LeafNode { Batch = _batch, LastChange = leaf.LastChange };
         right.Append(leaf, keep);
@@ -194,7 +193,7 @@ internal sealed class KeyIndex
         return live;
     }
 
-    /// <summary>Sums up the children of an inner node.</summary>
+    /// <summary>Recomputes an inner node's live count and last change from its children.</summary>
     public static void Recount(InnerNode inner)
     {
         inner.Live = 0;

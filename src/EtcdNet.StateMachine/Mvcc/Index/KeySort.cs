@@ -3,21 +3,22 @@ using System.Buffers.Binary;
 namespace EtcdNet.StateMachine.Mvcc.Index;
 
 /// <summary>
-/// Sorts histories by key bytes, several times faster than by comparing keys: skip what all keys of a run have in common,
-/// sort by the next eight bytes as a number, and go on likewise inside runs that are still equal. Where that does not divide a run, as with
-/// keys that are each other's beginnings, keys are compared after all: so there are no more than a few looks at each key for each halving.
+/// Sorts key histories by key, several times faster than a comparison sort. It skips the common prefix of a run, sorts
+/// by the next eight bytes as an integer, and recurses into runs that are still equal. If a run does not shrink, as
+/// when keys are prefixes of each other, it falls back to a comparison sort. Each key is therefore examined only a few
+/// times per halving.
 /// </summary>
 internal static class KeySort
 {
     private const int CompareBelow = 16;
 
-    /// <summary>Looks at a run that has not shrunk to half its length.</summary>
+    /// <summary>The maximum number of passes over a run that has not shrunk by half.</summary>
     private const int LooksMax = 8;
 
-    /// <summary>Sorts keys.</summary>
+    /// <summary>Sorts the histories in the byte order of their keys.</summary>
     public static void Sort(Span<KeyHistory> keys) => Sort(keys, depth: 0, looks: 0);
 
-    /// <summary>Sorts a run whose keys are equal up to a depth.</summary>
+    /// <summary>Sorts a run of keys that share their first <c>depth</c> bytes.</summary>
     private static void Sort(Span<KeyHistory> run, int depth, int looks)
     {
         if (run.Length < CompareBelow || looks == LooksMax)
@@ -42,8 +43,8 @@ internal static class KeySort
     }
 
     /// <summary>
-    /// Keys whose next eight bytes look equal. Zero bytes at the end of a key look like its end, so keys that end here are
-    /// sorted by comparison.
+    /// Sorts keys whose next eight bytes are equal. Trailing zero bytes cannot be distinguished from padding, so the
+    /// run is sorted by comparison if any key ends within these bytes.
     /// </summary>
     private static void SortEqual(Span<KeyHistory> run, int depth, int looks)
     {
@@ -78,7 +79,7 @@ internal static class KeySort
         return BinaryPrimitives.ReadUInt64BigEndian(padded);
     }
 
-    /// <summary>Compares keys that are equal up to a depth.</summary>
+    /// <summary>Compares keys that share their first <c>depth</c> bytes.</summary>
     private readonly struct ByRest(int depth) : IComparer<KeyHistory>
     {
         public int Compare(KeyHistory? left, KeyHistory? right) => left!.Key.AsSpan(depth).SequenceCompareTo(right!.Key.AsSpan(depth));

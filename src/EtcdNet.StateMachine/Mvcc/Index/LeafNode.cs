@@ -1,9 +1,11 @@
 namespace EtcdNet.StateMachine.Mvcc.Index;
 
-/// <summary>Keys in byte order, dead ones included until compaction removes them.</summary>
+/// <summary>
+/// A leaf of the index tree. It holds keys in byte order, including deleted keys until they are compacted.
+/// </summary>
 internal sealed class LeafNode : IndexNode
 {
-    // A byte of each key's hash, so that a search for one key rarely looks at another.
+    // One byte of each key's hash, so that a lookup rarely has to compare other keys.
     private Slots<byte> _fingerprints;
     private Slots<KeyHistory> _items;
 
@@ -11,7 +13,7 @@ internal sealed class LeafNode : IndexNode
 
     public static byte FingerprintOf(ReadOnlySpan<byte> key) => (byte)Crc32C.Compute(key);
 
-    /// <summary>The history of a key; null when it is not here.</summary>
+    /// <summary>Returns the history of a key, or null if this leaf does not contain it.</summary>
     public KeyHistory? Find(ReadOnlySpan<byte> key, byte fingerprint)
     {
         for (int slot = 0, skipped; (skipped = _fingerprints[slot..Count].IndexOf(fingerprint)) >= 0; slot++)
@@ -23,7 +25,7 @@ internal sealed class LeafNode : IndexNode
         return null;
     }
 
-    /// <summary>First slot whose key is not below.</summary>
+    /// <summary>Returns the first slot whose key is greater than or equal to the given key.</summary>
     public int LowerBound(ReadOnlySpan<byte> key, out bool equal)
     {
         int low = 0;
@@ -60,7 +62,7 @@ internal sealed class LeafNode : IndexNode
         Count--;
     }
 
-    /// <summary>Appends the keys of another leaf from a slot on.</summary>
+    /// <summary>Appends the keys of another leaf, starting at the given slot.</summary>
     public void Append(LeafNode other, int from)
     {
         other.Items[from..].CopyTo(_items[Count..]);
@@ -68,7 +70,7 @@ internal sealed class LeafNode : IndexNode
         Count += other.Count - from;
     }
 
-    /// <summary>Keeps only the first keys.</summary>
+    /// <summary>Removes all but the first <c>count</c> keys.</summary>
     public void Truncate(int count)
     {
         _items[count..Count].Clear();
