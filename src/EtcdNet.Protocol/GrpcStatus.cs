@@ -1,6 +1,6 @@
 namespace EtcdNet.Protocol;
 
-/// <summary>The status codes of gRPC, with the names that etcd prints.</summary>
+/// <summary>The gRPC status codes, named as etcd prints them.</summary>
 public enum GrpcStatus
 {
     OK = 0,

@@ -1,15 +1,15 @@
 namespace EtcdNet.Raft;
 
 /// <summary>
-/// Who votes and who only listens. While <see cref="VotersOutgoing"/> is not empty the configuration is joint
-/// (Raft paper §6): a decision needs a majority of both voter sets.
+/// The voters and learners of a Raft group. While <see cref="VotersOutgoing"/> is not empty, the configuration is joint
+/// (Raft paper §6), and decisions need a majority of both voter sets.
 /// </summary>
 public sealed record ConfState
 {
     /// <summary>Voters of the (incoming) configuration, ascending.</summary>
     public IReadOnlyList<ulong> Voters { get; init; } = [];
 
-    /// <summary>Members that get the log but do not vote, ascending.</summary>
+    /// <summary>Members that replicate the log but do not vote, in ascending order.</summary>
     public IReadOnlyList<ulong> Learners { get; init; } = [];
 
     /// <summary>Voters of the configuration being left, ascending; empty unless joint.</summary>
@@ -18,7 +18,7 @@ public sealed record ConfState
     /// <summary>Members that become learners when the joint configuration is left.</summary>
     public IReadOnlyList<ulong> LearnersNext { get; init; } = [];
 
-    /// <summary>The leader proposes the leave by itself.</summary>
+    /// <summary>True if the leader automatically proposes leaving the joint configuration.</summary>
     public bool AutoLeave { get; init; }
 
     /// <inheritdoc/>

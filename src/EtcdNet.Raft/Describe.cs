@@ -3,22 +3,24 @@ using EtcdNet.Raft.Tracking;
 
 namespace EtcdNet.Raft;
 
-/// <summary>Texts for logs and traces, in the words of etcd so that traces can be compared.</summary>
+/// <summary>
+/// Formats Raft values for logs and traces. The output matches etcd's, so that traces can be compared.
+/// </summary>
 public static class Describe
 {
-    /// <summary>What a caller is told when a proposal is dropped.</summary>
+    /// <summary>The error message for a dropped proposal.</summary>
     public const string ProposalDropped = "raft proposal dropped";
 
-    /// <summary>How the payload of a normal entry is shown.</summary>
+    /// <summary>Formats the payload of a normal entry.</summary>
     public delegate string EntryFormatter(ReadOnlyMemory<byte> data);
 
-    /// <summary><c>MsgApp</c>.</summary>
+    /// <summary>Formats a message type, such as <c>MsgApp</c>.</summary>
     public static string Type(MessageType type) => $"Msg{type}";
 
-    /// <summary><c>StateLeader</c>.</summary>
+    /// <summary>Formats a role, such as <c>StateLeader</c>.</summary>
     public static string Role(RaftRole role) => $"State{role}";
 
-    /// <summary>A member id in hex, or the name of a local worker.</summary>
+    /// <summary>Formats a member ID in hex, or returns the name of a local worker.</summary>
     public static string Target(ulong id) => id switch
     {
         0 => "None",
@@ -27,14 +29,14 @@ public static class Describe
         _ => $"{id:x}",
     };
 
-    /// <summary><c>Term:1 Vote:2 Commit:3</c>.</summary>
+    /// <summary>Formats a hard state, such as <c>Term:1 Vote:2 Commit:3</c>.</summary>
     public static string HardState(HardState state) =>
         $"Term:{state.Term}{(state.Vote != 0 ? $" Vote:{state.Vote}" : "")} Commit:{state.Commit}";
 
-    /// <summary><c>Lead:1 State:StateLeader</c>.</summary>
+    /// <summary>Formats a soft state, such as <c>Lead:1 State:StateLeader</c>.</summary>
     public static string SoftState(SoftState state) => $"Lead:{state.Leader} State:{Role(state.Role)}";
 
-    /// <summary><c>Voters:[1 2] VotersOutgoing:[] …</c>.</summary>
+    /// <summary>Formats a configuration, such as <c>Voters:[1 2] VotersOutgoing:[] …</c>.</summary>
     public static string ConfState(ConfState state)
     {
         ArgumentNullException.ThrowIfNull(state);
@@ -42,7 +44,7 @@ public static class Describe
             + $"LearnersNext:{Ids(state.LearnersNext)} AutoLeave:{Bool(state.AutoLeave)}";
     }
 
-    /// <summary><c>Index:4 Term:1 ConfState:…</c>.</summary>
+    /// <summary>Formats a snapshot, such as <c>Index:4 Term:1 ConfState:…</c>.</summary>
     public static string Snapshot(Snapshot snapshot)
     {
         ArgumentNullException.ThrowIfNull(snapshot);
@@ -50,14 +52,14 @@ public static class Describe
         return $"Index:{metadata.Index} Term:{metadata.Term} ConfState:{ConfState(metadata.ConfState)}";
     }
 
-    /// <summary><c>1/4 EntryNormal "foo"</c>.</summary>
+    /// <summary>Formats an entry, such as <c>1/4 EntryNormal "foo"</c>.</summary>
     public static string Entry(in Entry entry, EntryFormatter? formatter = null)
     {
         var payload = entry.Type == EntryType.Normal ? (formatter ?? Quoted)(entry.Data) : Changes(entry);
         return $"{entry.Term}/{entry.Index} Entry{entry.Type}{(payload.Length > 0 ? " " : "")}{payload}";
     }
 
-    /// <summary><c>v1 l2 r3 u4</c>: voter, learner, remove, update.</summary>
+    /// <summary>Formats changes, such as <c>v1 l2 r3 u4</c> for voter, learner, remove and update.</summary>
     public static string Changes(IReadOnlyList<ConfChangeSingle> changes)
     {
         ArgumentNullException.ThrowIfNull(changes);
@@ -67,7 +69,9 @@ public static class Describe
         return string.Join(' ', parts);
     }
 
-    /// <summary>The changes of an entry; the bare bytes if they are none, since describing a message must never fail.</summary>
+    /// <summary>
+    /// Formats an entry's configuration changes. It falls back to the raw bytes, because formatting must never fail.
+    /// </summary>
     private static string Changes(in Entry entry)
     {
         try
@@ -80,7 +84,7 @@ public static class Describe
         }
     }
 
-    /// <summary>The change in an entry as protobuf text.</summary>
+    /// <summary>Formats an entry's configuration change in protobuf text format.</summary>
     public static string ConfChange(in Entry entry)
     {
         if (entry.Type == EntryType.ConfChange)
@@ -96,7 +100,7 @@ public static class Describe
         return text.Append(Context(change.Context)).ToString();
     }
 
-    /// <summary>A message and, indented, the answers it carries.</summary>
+    /// <summary>Formats a message, followed by its attached responses, indented.</summary>
     public static string Message(Message message, EntryFormatter? formatter = null)
     {
         ArgumentNullException.ThrowIfNull(message);
@@ -105,7 +109,9 @@ public static class Describe
         return text.ToString();
     }
 
-    /// <summary>A whole <see cref="Raft.Ready"/>, several lines, ending with a line break when not empty.</summary>
+    /// <summary>
+    /// Formats a <see cref="Raft.Ready"/> on several lines. Unless it is empty, the result ends with a line break.
+    /// </summary>
     public static string Ready(Ready ready, EntryFormatter? formatter = null)
     {
         ArgumentNullException.ThrowIfNull(ready);
@@ -127,11 +133,11 @@ public static class Describe
         return text.Length == 0 ? "<empty Ready>" : $"Ready MustSync={Bool(ready.MustSync)}:\n{text}";
     }
 
-    /// <summary>One entry a line.</summary>
+    /// <summary>Formats entries, one per line.</summary>
     public static string Entries(IReadOnlyList<Entry> entries, EntryFormatter? formatter = null) =>
         string.Join('\n', entries.Select(e => Entry(e, formatter)));
 
-    /// <summary><c>StateProbe match=0 next=1 paused inactive</c>.</summary>
+    /// <summary>Formats a member's progress, such as <c>StateProbe match=0 next=1 paused inactive</c>.</summary>
     public static string Progress(ProgressStatus progress)
     {
         var text = new StringBuilder($"State{progress.State} match={progress.Match} next={progress.Next}");

@@ -1,6 +1,6 @@
 namespace EtcdNet.Raft;
 
-/// <summary>Weight of a log line, ascending.</summary>
+/// <summary>The severity of a log message, in ascending order.</summary>
 public enum RaftLogLevel
 {
     /// <summary>Details of replication.</summary>
@@ -9,19 +9,21 @@ public enum RaftLogLevel
     /// <summary>Elections, configurations, snapshots.</summary>
     Info,
 
-    /// <summary>Something was refused that should not have been asked.</summary>
+    /// <summary>A request that should not have been made was rejected.</summary>
     Warn,
 
-    /// <summary>A message that makes no sense.</summary>
+    /// <summary>An invalid message was received.</summary>
     Error,
 }
 
-/// <summary>Receives the core's log lines on the thread that owns the node. Must not call back into it.</summary>
+/// <summary>
+/// Receives Raft's log messages on the thread that owns the node. Implementations must not call back into the node.
+/// </summary>
 public interface IRaftLogger
 {
-    /// <summary>False lets the core skip building the text.</summary>
+    /// <summary>Returns true if the level is logged. Raft skips formatting messages for other levels.</summary>
     bool IsEnabled(RaftLogLevel level);
 
-    /// <summary>Takes one line without line break.</summary>
+    /// <summary>Writes one message, which contains no line break.</summary>
     void Write(RaftLogLevel level, string text);
 }

@@ -1,12 +1,12 @@
 namespace EtcdNet.Raft;
 
 /// <summary>
-/// The stable part of the log, as Raft reads it. Only entries whose append was reported complete may be visible here.
-/// Called on the thread that owns the <c>RaftNode</c>; implementations must not do IO in these calls.
+/// Gives Raft read access to the stable part of the log. It may expose only entries whose append has been reported as
+/// complete. It is called on the thread that owns the <c>RaftNode</c> and must not perform I/O.
 /// </summary>
 public interface IRaftStorage
 {
-    /// <summary>State to start from.</summary>
+    /// <summary>Returns the persisted state that the node starts from.</summary>
     (HardState HardState, ConfState ConfState) InitialState();
 
     /// <summary>Index of the first entry that can be read with <see cref="Entries"/>; older ones are in the snapshot.</summary>
@@ -16,7 +16,8 @@ public interface IRaftStorage
     ulong LastIndex { get; }
 
     /// <summary>
-    /// Entries [<paramref name="low"/>, <paramref name="high"/>) as far as <paramref name="maxBytes"/> of payload allow, at least one.
+    /// Returns the entries in [<paramref name="low"/>, <paramref name="high"/>), limited to <paramref name="maxBytes"/>
+    /// of payload but always at least one entry.
     /// </summary>
     /// <exception cref="LogCompactedException"><paramref name="low"/> &lt; <see cref="FirstIndex"/>.</exception>
     /// <exception cref="LogUnavailableException"><paramref name="high"/> &gt; <see cref="LastIndex"/> + 1.</exception>
@@ -27,16 +28,18 @@ public interface IRaftStorage
     /// <exception cref="LogUnavailableException">The index is after that range.</exception>
     ulong Term(ulong index);
 
-    /// <summary>The newest snapshot, for a member that needs entries which are gone.</summary>
-    /// <exception cref="SnapshotTemporarilyUnavailableException">It is being made; ask again later.</exception>
+    /// <summary>Returns the newest snapshot, for a member that needs compacted entries.</summary>
+    /// <exception cref="SnapshotTemporarilyUnavailableException">
+    /// The snapshot is still being created; retry later.
+    /// </exception>
     Snapshot Snapshot();
 }
 
-/// <summary>The entry is older than the log's first one.</summary>
+/// <summary>Thrown when the requested entry has been compacted.</summary>
 public sealed class LogCompactedException() : Exception("requested index is unavailable due to compaction");
 
-/// <summary>The entry is newer than the log's last one.</summary>
+/// <summary>Thrown when the requested entry is beyond the end of the log.</summary>
 public sealed class LogUnavailableException() : Exception("requested entry at index is unavailable");
 
-/// <summary>A snapshot is being made.</summary>
+/// <summary>Thrown when the requested snapshot is still being created.</summary>
 public sealed class SnapshotTemporarilyUnavailableException() : Exception("snapshot is temporarily unavailable");

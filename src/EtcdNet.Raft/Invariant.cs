@@ -4,12 +4,14 @@ using System.Runtime.CompilerServices;
 namespace EtcdNet.Raft;
 
 /// <summary>
-/// A rule that Raft's safety rests on was found broken: by a bug, by lost data, or by misuse. The node must not be used any more;
-/// going on could lose acknowledged writes.
+/// Thrown when a Raft safety invariant is violated by a bug, data loss or API misuse. The node must not be used
+/// afterwards, because continuing could lose acknowledged writes.
 /// </summary>
 public sealed class RaftInvariantException(string message) : Exception(message);
 
-/// <summary>Checks that stay on in production. The table in README.md says where each rule comes from.</summary>
+/// <summary>
+/// Assertions that stay enabled in production. docs/internals/raft.md lists the source of each invariant.
+/// </summary>
 internal static class Invariant
 {
     /// <summary>Throws <see cref="RaftInvariantException"/> unless <paramref name="holds"/>.</summary>
@@ -21,7 +23,7 @@ internal static class Invariant
     }
 }
 
-/// <summary>The text about a broken rule, formatted only when it is broken.</summary>
+/// <summary>An invariant's error message, which is formatted only if the invariant is violated.</summary>
 [InterpolatedStringHandler]
 internal ref struct BrokenRule
 {

@@ -1,17 +1,18 @@
 namespace EtcdNet.Raft;
 
 /// <summary>
-/// Addresses of the two local workers when <see cref="RaftOptions.AsyncStorageWrites"/> is on. Messages to one address are
-/// handled in order. A transport must refuse messages from outside that claim to come from here.
+/// The addresses of the two local workers when <see cref="RaftOptions.AsyncStorageWrites"/> is enabled. Each worker
+/// handles its messages in order. The transport must reject incoming messages that claim one of these addresses as
+/// their sender.
 /// </summary>
 public static class LocalThreads
 {
-    /// <summary>Makes entries, hard state and snapshots durable.</summary>
+    /// <summary>The worker that persists entries, hard state and snapshots.</summary>
     public const ulong Append = ulong.MaxValue;
 
-    /// <summary>Applies committed entries to the state machine.</summary>
+    /// <summary>The worker that applies committed entries to the state machine.</summary>
     public const ulong Apply = ulong.MaxValue - 1;
 
-    /// <summary>True when <paramref name="id"/> is one of the two.</summary>
+    /// <summary>Returns true if <paramref name="id"/> is the address of a local worker.</summary>
     public static bool Contains(ulong id) => id >= Apply;
 }

@@ -1,21 +1,22 @@
 namespace EtcdNet.Raft;
 
 /// <summary>
-/// What members, and a member's own workers, say to each other. Immutable; the meaning of the fields depends on
-/// <see cref="Type"/> and is that of raftpb.Message.
+/// An immutable message between members, or between a member and its local workers. As in raftpb.Message, the meaning
+/// of the fields depends on <see cref="Type"/>.
 /// </summary>
 public sealed class Message
 {
-    /// <summary>What it is about.</summary>
     public MessageType Type { get; init; }
 
     /// <summary>Receiver: a member id or one of <see cref="LocalThreads"/>.</summary>
     public ulong To { get; init; }
 
-    /// <summary>Sender, 0 for the caller of this node.</summary>
+    /// <summary>The sender, or 0 if the message comes from this node's caller.</summary>
     public ulong From { get; init; }
 
-    /// <summary>Term of the sender (for votes: of the election); 0 for local messages and forwarded requests.</summary>
+    /// <summary>
+    /// The sender's term, or the election term for votes. It is 0 for local messages and forwarded requests.
+    /// </summary>
     public ulong Term { get; init; }
 
     /// <summary>Term of the entry at <see cref="Index"/>, or of the reject hint.</summary>
@@ -24,10 +25,10 @@ public sealed class Message
     /// <summary>App: index before the entries. AppResp: matched index. Vote: last index. ReadIndexResp: the read index.</summary>
     public ulong Index { get; init; }
 
-    /// <summary>The entries carried.</summary>
+    /// <summary>The log entries in the message.</summary>
     public IReadOnlyList<Entry> Entries { get; init; } = [];
 
-    /// <summary>The sender's commit index as far as it concerns the receiver.</summary>
+    /// <summary>The commit index for the receiver, which may be lower than the sender's.</summary>
     public ulong Commit { get; init; }
 
     /// <summary>StorageAppend only: the vote to make durable together with <see cref="Term"/> and <see cref="Commit"/>.</summary>
@@ -36,16 +37,18 @@ public sealed class Message
     /// <summary>Snap, StorageAppend, StorageAppendResp: the snapshot.</summary>
     public Snapshot? Snapshot { get; init; }
 
-    /// <summary>An answer that says no.</summary>
+    /// <summary>True if this response rejects the request.</summary>
     public bool Reject { get; init; }
 
     /// <summary>The highest index at which the logs could still match.</summary>
     public ulong RejectHint { get; init; }
 
-    /// <summary>Heartbeat: the read it confirms. Vote: the reason of the campaign.</summary>
+    /// <summary>Heartbeat: identifies the read to confirm. Vote: the reason for the campaign.</summary>
     public ReadOnlyMemory<byte> Context { get; init; }
 
-    /// <summary>StorageAppend, StorageApply: to be delivered, in order, when the work is done (durable or applied).</summary>
+    /// <summary>
+    /// StorageAppend, StorageApply: the messages to deliver, in order, once the entries are durable or applied.
+    /// </summary>
     public IReadOnlyList<Message> Responses { get; init; } = [];
 
     /// <summary>StorageAppend: the hard state to write; empty when it does not change.</summary>

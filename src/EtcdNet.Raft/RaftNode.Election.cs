@@ -5,7 +5,9 @@ namespace EtcdNet.Raft;
 /// <summary>Elections: Raft paper §5.2 and §5.4.1, thesis §4.2.3 (lease), §3.10 (transfer), §9.6 (pre-vote).</summary>
 public sealed partial class RaftNode
 {
-    /// <summary>Vote request context that overrides the lease: the old leader itself asked for this election.</summary>
+    /// <summary>
+    /// The vote request context that overrides the leader lease, because the leader itself requested the election.
+    /// </summary>
     private static readonly byte[] TransferContext = "CampaignTransfer"u8.ToArray();
 
     private enum CampaignKind
@@ -15,7 +17,7 @@ public sealed partial class RaftNode
         Transfer,
     }
 
-    /// <summary>A voter of the configuration whose state is complete; others would win elections nobody can use.</summary>
+    /// <summary>True if this member may campaign: it is a voter and has no snapshot waiting to be applied.</summary>
     private bool IsPromotable => _tracker.Find(_id) is { IsLearner: false } && !_log.HasSnapshot;
 
     private void TickElection()
@@ -29,9 +31,10 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// The process of <paramref name="id"/> is known to have ended: its connections closed and it takes no new ones. If it led, the
-    /// members that know this need not wait for the election timeout. They forget it, so that they may vote, and campaign one after
-    /// the other, a tick apart, so that their votes do not split. The rules of voting are unchanged: being wrong costs a leader at worst.
+    /// Reports that the process of member <paramref name="id"/> has exited: its connections closed and it accepts no
+    /// new ones. If it was the leader, followers need not wait for the election timeout. They forget the leader so that
+    /// they can vote, and campaign one tick apart to avoid a split vote. The voting rules are unchanged, so a false
+    /// report causes at worst a leader change.
     /// </summary>
     public void ReportGone(ulong id)
     {
@@ -52,7 +55,9 @@ public sealed partial class RaftNode
         (_electionElapsed, _randomizedElectionTimeout) = (0, Math.Min(rank, _randomizedElectionTimeout));
     }
 
-    /// <summary>One early attempt is enough; from there on, or when a leader is heard, the usual timeout counts.</summary>
+    /// <summary>
+    /// Restores the normal election timeout after one early campaign, or after contact with a leader.
+    /// </summary>
     private void EndHaste()
     {
         if (_randomizedElectionTimeout < _options.ElectionTick)
@@ -75,7 +80,7 @@ public sealed partial class RaftNode
             return;
         }
 
-        // A leader must know the newest committed configuration, else it could count a majority that is none any more.
+        // A candidate must know the newest committed configuration, or it could count votes from an outdated majority.
         if (HasUnappliedConfChanges())
         {
             _trace.Write(RaftLogLevel.Warn, $"{_id:x} cannot campaign at term {_term} since there are still pending configuration changes to apply");
@@ -100,7 +105,7 @@ public sealed partial class RaftNode
         {
             if (id == _id)
             {
-                // The own vote counts when it is durable, like any other: it comes back as a message.
+                // Like any other vote, the node's own vote counts only once it is durable, so it is sent as a message.
                 Send(new Message { Type = ResponseTo(type), To = id, From = _id, Term = term });
                 continue;
             }
@@ -115,8 +120,8 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// A member that heard its leader within the minimum election timeout neither votes nor raises its term (thesis §4.2.3):
-    /// so removed or cut-off members cannot disturb a healthy cluster.
+    /// Returns true if a vote request must be ignored because this member heard from its leader within the minimum
+    /// election timeout (thesis §4.2.3). This keeps removed or partitioned members from disrupting a healthy cluster.
     /// </summary>
     private bool IgnoresVoteInLease(Message message)
     {
@@ -135,8 +140,8 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// Grants at most one real vote a term, to a candidate whose log is at least as good (Raft paper §5.2, §5.4.1). Learners vote
-    /// too: one that was promoted without knowing it yet may be needed.
+    /// Grants at most one real vote per term, and only to a candidate whose log is at least as up to date (Raft paper
+    /// §5.2, §5.4.1). Learners also vote, because a learner may have been promoted without knowing it yet.
     /// </summary>
     private void HandleVoteRequest(Message message)
     {
@@ -149,7 +154,7 @@ public sealed partial class RaftNode
             return;
         }
 
-        // The answer carries the term asked for: that of a pre-vote is ahead of ours, and the candidate ignores lower ones.
+        // Respond with the request's term. A pre-vote's term is ahead of ours, and the candidate ignores lower terms.
         LogVote("cast", message);
         Send(new Message { Type = ResponseTo(message.Type), To = message.From, From = _id, Term = message.Term });
         if (message.Type == MessageType.Vote)
@@ -160,8 +165,9 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// A member that was removed tells what it knows to be committed. The candidate may not know yet that the removal is, and so ask
-    /// a majority that cannot answer any more; without this hint it could do so for ever. (Goes beyond etcd, whose members ignore it.)
+    /// Creates a vote rejection. A removed member includes its commit index, because the candidate may not know that
+    /// the removal is committed. Without this hint, it could wait indefinitely for a majority that no longer exists.
+    /// This is an extension that etcd members ignore.
     /// </summary>
     private Message Rejection(Message request)
     {
@@ -179,7 +185,7 @@ public sealed partial class RaftNode
         switch (message.Type)
         {
             case MessageType.App or MessageType.Heartbeat or MessageType.Snap:
-                // Somebody else won this term.
+                // Another member won the election for this term.
                 BecomeFollower(message.Term, message.From);
                 StepFollower(message);
                 break;
@@ -194,7 +200,7 @@ public sealed partial class RaftNode
 
     private void CountVote(Message message)
     {
-        // Committed anywhere is committed: an entry of the same term and index in our log is that entry (log matching, §5.3).
+        // If our log has an entry with this term and index, it is the committed entry (log matching, §5.3).
         if (message.Reject)
             _log.TryCommit(new EntryId(message.LogTerm, message.Index));
         var type = Describe.Type(message.Type);
@@ -211,15 +217,15 @@ public sealed partial class RaftNode
                 StartCampaign(CampaignKind.Election);
                 break;
             case VoteResult.Won when !_tracker.HasVoteOf(_id):
-                // Term and own vote are not durable yet. Leading now, crashing and forgetting the term, this member could win the
-                // same term again and put other entries where the first ones were.
+                // Wait until the term and our own vote are durable. Otherwise this member could lead, crash, forget the
+                // term, win it again and write different entries at the same indexes.
                 break;
             case VoteResult.Won:
                 BecomeLeader();
                 BroadcastAppend();
                 break;
             case VoteResult.Lost:
-                // The message of a pre-vote carries a future term, so stay at ours.
+                // A pre-vote message carries a future term, so keep the current term.
                 BecomeFollower(_term, 0);
                 break;
         }
@@ -242,7 +248,7 @@ public sealed partial class RaftNode
         _trace.Write(RaftLogLevel.Info, $"{_id:x} became candidate at term {_term}");
     }
 
-    /// <summary>Changes neither term nor vote: nothing to take back if the answer is no (thesis §9.6).</summary>
+    /// <summary>Starts a pre-vote. The term and vote stay unchanged, so losing has no effect (thesis §9.6).</summary>
     private void BecomePreCandidate()
     {
         Invariant.Holds(_role != RaftRole.Leader, $"invalid transition [leader -> pre-candidate]");

@@ -2,10 +2,10 @@ using EtcdNet.Raft.Membership;
 
 namespace EtcdNet.Raft;
 
-/// <summary>A follower takes what the leader sends: Raft paper §5.3 (entries) and §7 (snapshots).</summary>
+/// <summary>Follower behavior: accepts entries (Raft paper §5.3) and snapshots (§7) from the leader.</summary>
 public sealed partial class RaftNode
 {
-    /// <summary>A snapshot that waits until the entries handed out before it are applied, null for none.</summary>
+    /// <summary>A snapshot message that is deferred until all entries being applied have finished, or null.</summary>
     private Message? _heldSnapshot;
 
     private void StepFollower(Message message)
@@ -37,7 +37,7 @@ public sealed partial class RaftNode
                 HandleForgetLeader();
                 break;
             case MessageType.TimeoutNow:
-                // No pre-vote: the leader itself asked, so there is nobody to disturb (thesis §3.10).
+                // Skip the pre-vote, because the leader itself requested this election (thesis §3.10).
                 _trace.Write(RaftLogLevel.Info, $"{_id:x} [term {_term}] received MsgTimeoutNow from {message.From:x} and starts an election to get leadership.");
                 Hup(CampaignKind.Transfer);
                 break;
@@ -59,7 +59,7 @@ public sealed partial class RaftNode
             return;
         }
 
-        // A transfer carries a term like any message between members; a read does not, so that a term change cannot drop it.
+        // A transfer carries the term, like other peer messages. A read does not, so that a term change cannot drop it.
         Send(message.Forward(_id, _lead, message.Type == MessageType.ReadIndex ? 0 : _term));
     }
 
@@ -67,7 +67,7 @@ public sealed partial class RaftNode
     {
         if (message.Index < _log.Committed)
         {
-            // Old news: everything committed matches anyway, so tell the leader how far that is.
+            // The append is stale. Committed entries always match, so report the commit index to the leader.
             Send(AppendResponse(message.From, _log.Committed));
             return;
         }
@@ -81,8 +81,8 @@ public sealed partial class RaftNode
 
         _trace.Write(RaftLogLevel.Debug, $"{_id:x} [logterm: {_log.TermOrZero(message.Index)}, index: {message.Index}] rejected MsgApp [logterm: {message.LogTerm}, index: {message.Index}] from {message.From:x}");
 
-        // Do not only say no: say where the logs may match at most. All entries with a term above the leader's at that point
-        // cannot match, so skip them in one step (Raft paper §5.3, end).
+        // Add a hint for the highest index at which the logs may match. Entries with a term above the leader's at that
+        // point cannot match, so they are skipped in one step (Raft paper, end of §5.3).
         var hint = _log.FindConflictByTerm(Math.Min(message.Index, _log.LastIndex), message.LogTerm);
         Send(new Message
         {
@@ -91,7 +91,9 @@ public sealed partial class RaftNode
         });
     }
 
-    /// <summary>Entries of one append follow each other without gaps and never go back in term.</summary>
+    /// <summary>
+    /// Returns the entries of an append after checking that indexes are contiguous and terms never decrease.
+    /// </summary>
     private static EntrySlice CheckedEntries(Message message)
     {
         var slice = EntrySlice.From(message.Entries);
@@ -121,8 +123,8 @@ public sealed partial class RaftNode
         var (index, term) = (snapshot.Metadata.Index, snapshot.Metadata.Term);
         if (index > _log.Committed && _log.Applying > _log.Applied)
         {
-            // The snapshot brings its configuration. A change among the entries that are being applied right now would then be
-            // applied on top of that, although the snapshot contains it already.
+            // Defer the snapshot. Otherwise a configuration change that is being applied now could be applied a second
+            // time, on top of the snapshot's configuration.
             _heldSnapshot = message;
             return;
         }
@@ -147,7 +149,9 @@ public sealed partial class RaftNode
         Handle(held);
     }
 
-    /// <summary>Replaces log and configuration; false when the snapshot brings nothing new or is not for this member.</summary>
+    /// <summary>
+    /// Replaces the log and configuration. Returns false if the snapshot is not needed or does not include this member.
+    /// </summary>
     private bool RestoreSnapshot(Snapshot snapshot)
     {
         var (state, index, term) = snapshot.Metadata;
@@ -156,7 +160,7 @@ public sealed partial class RaftNode
         Invariant.Holds(_role == RaftRole.Follower, $"{_id:x} attempted to restore snapshot as {_role}");
         if (!state.Voters.Contains(_id) && !state.Learners.Contains(_id) && !state.VotersOutgoing.Contains(_id))
         {
-            // A member that is not in the configuration could never leave this state by itself.
+            // A member that is not in its own configuration could never recover by itself.
             _trace.Write(RaftLogLevel.Warn, $"{_id:x} attempted to restore snapshot but it is not in the ConfState {Describe.ConfState(state)}; should never happen");
             return false;
         }
@@ -185,7 +189,7 @@ public sealed partial class RaftNode
 
     private void HandleForgetLeader()
     {
-        // A lease holder's reads rely on nobody voting before the lease is over.
+        // Lease-based reads require that no member votes before the lease expires.
         if (_options.ReadOnlyOption == ReadOnlyOption.LeaseBased)
         {
             _trace.Write(RaftLogLevel.Error, $"ignoring MsgForgetLeader due to ReadOnlyLeaseBased");

@@ -2,16 +2,19 @@ using EtcdNet.Raft.Tracking;
 
 namespace EtcdNet.Raft;
 
-/// <summary>A leader orders proposals and keeps its lease: Raft paper §5.3, thesis §3.10 (transfer), §6.2 (stepping down).</summary>
+/// <summary>
+/// Leader behavior: orders proposals (Raft paper §5.3), transfers leadership (thesis §3.10) and steps down (§6.2).
+/// </summary>
 public sealed partial class RaftNode
 {
     private ulong _leadTransferee;
     private ulong _uncommittedBytes;
 
     /// <summary>
-    /// Appends the batch as one write and one message per member, or forwards it to the leader. All or nothing.
+    /// Appends a batch with one write and one message per member, or forwards it to the leader. The batch is accepted
+    /// or dropped as a unit.
     /// </summary>
-    /// <param name="batch">Payloads, at least one; must not be changed afterwards.</param>
+    /// <param name="batch">One or more payloads, which must not be modified afterwards.</param>
     public ProposeResult Propose(IReadOnlyList<ReadOnlyMemory<byte>> batch)
     {
         ArgumentNullException.ThrowIfNull(batch);
@@ -24,17 +27,17 @@ public sealed partial class RaftNode
         return ForwardProposal(_id, new EntrySlice(entries, 0, entries.Length));
     }
 
-    /// <summary>Proposes a change of the members, in the form every etcd understands.</summary>
+    /// <summary>Proposes a single-member configuration change, in the format that all etcd versions support.</summary>
     public ProposeResult ProposeConfChange(ConfChange change) =>
         ProposeConfChange(EntryType.ConfChange, ConfChangeCodec.Encode(change));
 
-    /// <summary>Proposes a change of the members, possibly through a joint configuration.</summary>
+    /// <summary>Proposes a configuration change that may use joint consensus.</summary>
     public ProposeResult ProposeConfChange(ConfChangeV2 change) =>
         ProposeConfChange(EntryType.ConfChangeV2, ConfChangeCodec.Encode(change));
 
     /// <summary>
-    /// Proposes an already encoded change. A change that does not fit the state (one is pending, wrong joint state) is replaced by
-    /// an empty entry and still answered <see cref="ProposeResult.Accepted"/>.
+    /// Proposes an encoded configuration change. If another change is pending or the joint state does not allow it, it
+    /// is replaced by an empty entry, and the result is still <see cref="ProposeResult.Accepted"/>.
     /// </summary>
     public ProposeResult ProposeConfChange(EntryType type, ReadOnlyMemory<byte> change)
     {
@@ -63,7 +66,7 @@ public sealed partial class RaftNode
         return ProposeResult.Accepted;
     }
 
-    /// <summary>The hot path: writes the entries straight into the log.</summary>
+    /// <summary>Appends proposals directly to the log. This is the hot path.</summary>
     private ProposeResult ProposeAsLeader(IReadOnlyList<ReadOnlyMemory<byte>> batch)
     {
         if (CheckLeaderAccepts() is var refused and not ProposeResult.Accepted)
@@ -111,8 +114,8 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// Gives the entries term and index and appends them; false when the uncommitted tail is too large. Only adds, never
-    /// overwrites: the leader append-only property (Raft paper figure 3).
+    /// Assigns terms and indexes to entries and appends them. Returns false if the uncommitted tail is too large. It
+    /// never overwrites entries (the leader append-only property, Raft paper figure 3).
     /// </summary>
     private bool TryAppendOwn(EntrySlice entries)
     {
@@ -126,12 +129,14 @@ public sealed partial class RaftNode
         return true;
     }
 
-    /// <summary>The leader counts itself for the quorum like any member: when its own write is durable, by a message to itself.</summary>
+    /// <summary>
+    /// Sends the leader its own acknowledgement, so that it counts toward the quorum only once its write is durable.
+    /// </summary>
     private void AcknowledgeSelf() => Send(AppendResponse(_id, _log.LastIndex));
 
     /// <summary>
-    /// Bounds the tail that no quorum has taken. The first proposal always passes, whatever its size, and empty entries always do:
-    /// a new leader and a joint configuration must be able to go on.
+    /// Enforces the size limit on uncommitted entries. The first proposal is accepted at any size. Empty entries are
+    /// always accepted, because new leaders and joint configurations need them to make progress.
     /// </summary>
     private bool TryIncreaseUncommitted(ulong bytes)
     {
@@ -145,7 +150,9 @@ public sealed partial class RaftNode
         return true;
     }
 
-    /// <summary>Entries of earlier leaders were never counted, so the counter may reach zero early.</summary>
+    /// <summary>
+    /// Reduces the uncommitted size. It stops at zero, because entries from earlier leaders were never counted.
+    /// </summary>
     private void ReduceUncommitted(ulong bytes) => _uncommittedBytes -= Math.Min(bytes, _uncommittedBytes);
 
     private void BecomeLeader()
@@ -159,10 +166,10 @@ public sealed partial class RaftNode
         self.BecomeReplicate();
         self.IsActive = true;
 
-        // A change may be anywhere in the tail; treat all of it as pending rather than search it.
+        // The tail may contain a configuration change. Assume that it does instead of scanning it.
         _pendingConfIndex = _log.LastIndex;
 
-        // An entry of the own term commits everything before it (Raft paper §5.4.2, §8).
+        // Committing an entry of the new term also commits all earlier entries (Raft paper §5.4.2, §8).
         var appended = TryAppendOwn(new EntrySlice([default], 0, 1));
         Invariant.Holds(appended, $"empty entry was dropped");
         _trace.Write(RaftLogLevel.Info, $"{_id:x} became leader at term {_term}");
@@ -178,7 +185,7 @@ public sealed partial class RaftNode
             if (_options.CheckQuorum)
                 CheckQuorum();
 
-            // A transfer that takes longer than this failed; accept proposals again (thesis §3.10).
+            // Abort any transfer that has outlasted an election timeout, and accept proposals again (thesis §3.10).
             _leadTransferee = 0;
         }
 
@@ -188,7 +195,10 @@ public sealed partial class RaftNode
         BroadcastHeartbeat();
     }
 
-    /// <summary>A leader without a quorum must not go on answering (thesis §6.2), and its lease is over (thesis §6.4.1).</summary>
+    /// <summary>
+    /// Steps down if no quorum is active. Such a leader must stop serving (thesis §6.2), and its lease has expired
+    /// (§6.4.1).
+    /// </summary>
     private void CheckQuorum()
     {
         if (!_tracker.IsQuorumActive())

@@ -4,18 +4,21 @@ using EtcdNet.Raft.Tracking;
 
 namespace EtcdNet.Raft;
 
-/// <summary>Changing who belongs to the group: Raft paper §6, thesis chapter 4. A change takes effect when it is applied.</summary>
+/// <summary>Membership changes (Raft paper §6, thesis chapter 4). A change takes effect when it is applied.</summary>
 public sealed partial class RaftNode
 {
     private const ulong ScanBytes = 1 << 20;
 
-    /// <summary>At most one change may be between proposed and applied: the log index below which one may be pending.</summary>
+    /// <summary>
+    /// The highest index that may hold an unapplied configuration change. Only one change may be pending at a time.
+    /// </summary>
     private ulong _pendingConfIndex;
 
     /// <summary>
-    /// To be called for every committed change, in order, when it is applied; a refused change is applied with member 0.
+    /// Applies a configuration change. Call it for every committed change, in order; pass a rejected change with member
+    /// ID 0.
     /// </summary>
-    /// <returns>The configuration now in force, to be stored with the next snapshot.</returns>
+    /// <returns>The new configuration, which must be stored with the next snapshot.</returns>
     public ConfState ApplyConfChange(ConfChangeV2 change)
     {
         ArgumentNullException.ThrowIfNull(change);
@@ -26,7 +29,7 @@ public sealed partial class RaftNode
         }
         catch (ConfChangeException e)
         {
-            // Committed, so all members have it, and none can go on from here.
+            // The change is committed, so no member can skip it and continue.
             throw new RaftInvariantException(e.Message);
         }
     }
@@ -47,7 +50,7 @@ public sealed partial class RaftNode
             return state;
         if (_tracker.Find(_id) is not { IsLearner: false })
         {
-            // It may lead on until the change is everywhere (thesis §4.2.2), without counting itself.
+            // A removed leader may keep leading while the change replicates, without counting itself (thesis §4.2.2).
             if (_options.StepDownOnRemoval)
                 BecomeFollower(_term, 0);
             return state;
@@ -55,7 +58,7 @@ public sealed partial class RaftNode
 
         if (TryCommit())
         {
-            // A smaller quorum may have committed more.
+            // A smaller quorum may have advanced the commit index.
             ReleaseReadsBeforeFirstCommit();
             BroadcastAppend();
         }
@@ -73,7 +76,7 @@ public sealed partial class RaftNode
         return state;
     }
 
-    /// <summary>Replaces changes that do not fit by empty entries, so that indexes promised to nobody are simply used up.</summary>
+    /// <summary>Replaces invalid configuration changes with empty entries, which occupy the same indexes.</summary>
     private EntrySlice CheckConfChanges(EntrySlice entries)
     {
         Entry[]? changed = null;
@@ -103,7 +106,9 @@ public sealed partial class RaftNode
         return changed is null ? entries : new EntrySlice(changed, 0, changed.Length);
     }
 
-    /// <summary>Bytes that no member could apply must not get into the log, whoever sent them.</summary>
+    /// <summary>
+    /// Decodes a configuration change. Undecodable payloads must never enter the log, regardless of their sender.
+    /// </summary>
     private static bool TryDecode(in Entry entry, [NotNullWhen(true)] out ConfChangeV2? change)
     {
         try
@@ -130,8 +135,8 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// Tries the change out. Nothing else changes the configuration before it is applied, so a change that fails here would fail on
-    /// every member once committed, when it is too late to refuse it.
+    /// Performs a dry run of a change and returns its error, or null. The configuration cannot change before it is
+    /// applied, so a failure here would recur on every member after the commit, when it is too late to reject it.
     /// </summary>
     private string? WhyNotApplicable(ConfChangeV2 change)
     {
@@ -153,8 +158,8 @@ public sealed partial class RaftNode
         if (_role != RaftRole.Leader || !_tracker.Configuration.AutoLeave || applied < _pendingConfIndex)
             return;
 
-        // The joint configuration is in force everywhere it has to be; leave it. No data means the empty change. If this is
-        // dropped because of a transfer, the next applied entry tries again, here or at the next leader.
+        // The joint configuration has been applied, so propose the empty change to leave it. If a leadership transfer
+        // drops the proposal, this or the next leader retries after the next applied entry.
         var result = ProposeConfChange(EntryType.ConfChangeV2, default);
         if (result == ProposeResult.Accepted)
             _trace.Write(RaftLogLevel.Info, $"initiating automatic transition out of joint configuration {_tracker.Configuration}");

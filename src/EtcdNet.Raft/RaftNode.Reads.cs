@@ -8,11 +8,13 @@ public sealed partial class RaftNode
     private readonly List<Message> _readsBeforeFirstCommit = [];
 
     /// <summary>
-    /// Asks for a read index. The answer comes as a <see cref="ReadState"/> with the same context; it may never come (no leader,
-    /// a lost message), so ask again after a while.
+    /// Requests a read index, which is returned as a <see cref="ReadState"/> with the same context. If there is no
+    /// leader or a message is lost, no result arrives, so the caller must retry after a timeout.
     /// </summary>
-    /// <param name="context">Names the request; unique among those that wait, best a counter with the member's id.</param>
-    /// <exception cref="ArgumentException">The context is empty, so no answer could be matched to it.</exception>
+    /// <param name="context">
+    /// Identifies the request. It must be unique among pending requests, such as a counter plus the member ID.
+    /// </param>
+    /// <exception cref="ArgumentException">The context is empty.</exception>
     public void ReadIndex(ReadOnlyMemory<byte> context)
     {
         if (context.IsEmpty)
@@ -21,7 +23,8 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// Before the leader has committed in its own term it cannot know the newest commit index (thesis §6.4 step 1).
+    /// True once the leader has committed an entry in its term. Until then, its commit index may be stale (thesis §6.4,
+    /// step 1).
     /// </summary>
     private bool HasCommittedInTerm => _log.TermOrZero(_log.Committed) == _term;
 

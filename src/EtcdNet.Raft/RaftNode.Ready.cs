@@ -1,13 +1,13 @@
 namespace EtcdNet.Raft;
 
-/// <summary>Handing work to the caller and hearing that it is done.</summary>
+/// <summary>Passes pending work to the caller and processes its completion.</summary>
 public sealed partial class RaftNode
 {
     private List<Message> _messages = [];
 
     /// <summary>
-    /// Messages that promise something durable (votes and acknowledgements): they may leave, or be handled here, only when
-    /// everything handed out up to and including the next <see cref="Ready"/> is on disk (Raft paper §5.1, §5.3).
+    /// Votes and acknowledgements, which depend on durable state. They may be sent or handled locally only after all
+    /// writes up to and including the next <see cref="Ready"/> are on disk (Raft paper §5.1, §5.3).
     /// </summary>
     private List<Message> _messagesAfterAppend = [];
 
@@ -17,16 +17,19 @@ public sealed partial class RaftNode
     private HardState _previousHardState;
     private bool _isReadyAccepted;
 
-    /// <summary>True when <see cref="Ready"/> has something to say.</summary>
+    /// <summary>True if <see cref="Ready"/> would return any work.</summary>
     public bool HasReady => _messages.Count > 0 || _messagesAfterAppend.Count > 0 || _readStates.Count > 0
         || _log.Unstable.HasNextEntries || _log.Unstable.NextSnapshot is not null || _log.HasNextCommitted(AllowUnstable)
         || HardState != _previousHardState || SoftState != _previousSoftState;
 
-    /// <summary>In sync mode entries are durable before they are applied, as the caller writes first; they need not be so here.</summary>
+    /// <summary>
+    /// True in sync mode, where unstable entries may be returned for applying because the caller writes them first.
+    /// </summary>
     private bool AllowUnstable => !_options.AsyncStorageWrites;
 
     /// <summary>
-    /// The work there is, which thereby counts as taken. In sync mode finish it and call <see cref="Advance"/> before the next one.
+    /// Returns the pending work and marks it as in progress. In sync mode, complete it and call <see cref="Advance"/>
+    /// before calling this again.
     /// </summary>
     public Ready Ready()
     {
@@ -56,7 +59,9 @@ public sealed partial class RaftNode
         return ready;
     }
 
-    /// <summary>Sync mode: everything in the last <see cref="Ready"/> is durable, sent and applied.</summary>
+    /// <summary>
+    /// Reports that all work in the last <see cref="Ready"/> has been persisted, sent and applied. Sync mode only.
+    /// </summary>
     public void Advance()
     {
         Invariant.Holds(!_options.AsyncStorageWrites, $"Advance must not be called when using AsyncStorageWrites");
@@ -79,7 +84,7 @@ public sealed partial class RaftNode
         _isReadyAccepted = !_options.AsyncStorageWrites;
     }
 
-    /// <summary>Async mode: the writes and applies as messages to the local workers.</summary>
+    /// <summary>Converts writes and applies into messages for the local workers. Async mode only.</summary>
     private void AddStorageMessages(StorageWork work)
     {
         if (work.HardState is not null || work.Entries.Count > 0 || work.Snapshot is not null || _messagesAfterAppend.Count > 0)
@@ -96,8 +101,8 @@ public sealed partial class RaftNode
 
     private Message StorageAppend(StorageWork work)
     {
-        // The answers to others and to oneself come first and the note about stable entries last: the answers then still find
-        // their entries in memory.
+        // Put the stable-entries notification last, so that the other responses are handled while their entries are
+        // still in memory.
         var responses = Taken(ref _messagesAfterAppend);
         if (NeedsAppendResponse(work))
             responses.Add(StorageAppended(work));
@@ -109,7 +114,10 @@ public sealed partial class RaftNode
         };
     }
 
-    /// <summary>Sync mode: the caller writes before it sends, so what waits for the write can be handed out with it.</summary>
+    /// <summary>
+    /// Releases the messages that wait for the write. In sync mode this is safe, because the caller writes before it
+    /// sends.
+    /// </summary>
     private void AddMessagesAfterAppend(StorageWork work)
     {
         foreach (var message in _messagesAfterAppend)
@@ -129,14 +137,14 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// Entries in progress count too: an earlier confirmation is ignored when the term moved on meanwhile, so every later write
-    /// repeats it for all that is written by then.
+    /// Returns true if the write needs a completion message. Entries in progress count too: a completion from an
+    /// earlier term is ignored, so each write must confirm all entries written so far.
     /// </summary>
     private bool NeedsAppendResponse(StorageWork work) => _log.Unstable.Count > 0 || work.Snapshot is not null;
 
     /// <summary>
-    /// Names the last entry by term and index, and the current term, so that a confirmation that was overtaken by a new leader's
-    /// entries is recognised: an entry could be overwritten and overwritten back meanwhile.
+    /// Creates the completion message for a write. It carries the last entry's ID and the current term to detect stale
+    /// completions, because new leaders could overwrite an entry and then restore it (the ABA problem).
     /// </summary>
     private Message StorageAppended(StorageWork work)
     {
@@ -177,7 +185,9 @@ public sealed partial class RaftNode
         AppliedTo(snapshot.Metadata.Index, 0);
     }
 
-    /// <summary>Messages that carry a promise wait for the disk, the rest may leave at once.</summary>
+    /// <summary>
+    /// Queues a message. Votes and acknowledgements wait for the disk write; other messages can be sent immediately.
+    /// </summary>
     private void Send(Message message)
     {
         if (message.Type is MessageType.AppResp or MessageType.VoteResp or MessageType.PreVoteResp)
@@ -190,7 +200,7 @@ public sealed partial class RaftNode
         _messages.Add(message);
     }
 
-    /// <summary>Hands a list over for good: the node goes on with a new one and never touches what the caller holds.</summary>
+    /// <summary>Transfers ownership of a list to the caller and replaces it with a new, empty one.</summary>
     private static List<T> Taken<T>(ref List<T> list)
     {
         var taken = list;

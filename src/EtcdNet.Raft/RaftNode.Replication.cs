@@ -2,7 +2,7 @@ using EtcdNet.Raft.Tracking;
 
 namespace EtcdNet.Raft;
 
-/// <summary>Bringing every member's log to the leader's: Raft paper §5.3, §5.4.2, §7; pipelining thesis §10.2.1.</summary>
+/// <summary>Log replication (Raft paper §5.3, §5.4.2, §7) with pipelining (thesis §10.2.1).</summary>
 public sealed partial class RaftNode
 {
     private void BroadcastAppend()
@@ -15,9 +15,10 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// Sends the next entries, or a snapshot when they are gone. An empty message still carries the commit index and checks the log.
+    /// Sends the next entries, or a snapshot if they are compacted. An empty append still carries the commit index and
+    /// checks log consistency.
     /// </summary>
-    /// <returns>True when something was sent.</returns>
+    /// <returns>True if a message was sent.</returns>
     private bool SendAppend(Progress member, bool sendIfEmpty)
     {
         if (member.IsPaused)
@@ -25,7 +26,7 @@ public sealed partial class RaftNode
         if (!_log.TryTerm(member.Next - 1, out var previousTerm))
             return SendCompacted(member, sendIfEmpty);
 
-        // On a full window send no entries, yet an empty append: if everything on its way was lost, the answer to this one shows it.
+        // If the window is full, send an empty append. Its response reveals whether the in-flight messages were lost.
         var entries = EntrySlice.Empty;
         if (member.State != ProgressState.Replicate || !member.Inflights.IsFull)
         {
@@ -103,7 +104,8 @@ public sealed partial class RaftNode
             if (member.Id == _id)
                 continue;
 
-            // Never beyond what the member is known to hold: it may not have received more, or hold something else there.
+            // Cap the commit index at the member's match index. Beyond it, the member may have missing or conflicting
+            // entries.
             var commit = Math.Min(member.Match, _log.Committed);
             Send(new Message
             {
@@ -125,7 +127,7 @@ public sealed partial class RaftNode
         Invariant.Holds(message.Index <= _log.LastIndex,
             $"{member.Id:x} acknowledged entry {message.Index} of term {_term}, but its leader's last is {_log.LastIndex}");
 
-        // The same index again is news for a probed member: it shows that the logs match there, so replication can go on.
+        // While probing, a repeated index is still useful: it confirms that the logs match, so replication can resume.
         if (!member.TryUpdate(message.Index) && !(member.Match == message.Index && member.State == ProgressState.Probe))
             return;
         ResumeReplication(member, message.Index);
@@ -136,7 +138,7 @@ public sealed partial class RaftNode
         }
         else if (member.Id != _id && member.CanRaiseCommit(_log.Committed))
         {
-            // Its commit index would move with the next heartbeat anyway, but later.
+            // Send the commit index now instead of waiting for the next heartbeat.
             SendAppend(member, sendIfEmpty: true);
         }
 
@@ -144,7 +146,7 @@ public sealed partial class RaftNode
             return;
         while (SendAppend(member, sendIfEmpty: false))
         {
-            // The answer may have made room for several messages.
+            // The response may have freed window space for several messages.
         }
 
         if (_leadTransferee == member.Id && member.Match == _log.LastIndex)
@@ -165,7 +167,7 @@ public sealed partial class RaftNode
                 member.Inflights.FreeTo(acknowledged);
                 break;
             case ProgressState.Snapshot when member.Match + 1 >= _log.FirstIndex:
-                // It can go on from the log, by whatever way it got there; the pending snapshot does not matter any more.
+                // The member can now catch up from the log, so the pending snapshot is no longer needed.
                 _trace.Write(RaftLogLevel.Debug, $"{_id:x} recovered from needing snapshot, resumed sending replication messages to {member.Id:x} [{member}]");
                 member.BecomeProbe();
                 member.BecomeReplicate();
@@ -177,7 +179,8 @@ public sealed partial class RaftNode
     {
         _trace.Write(RaftLogLevel.Debug, $"{_id:x} received MsgAppResp(rejected, hint: (index {message.RejectHint}, term {message.LogTerm})) from {member.Id:x} for index {message.Index}");
 
-        // The member's term at the hint lets us skip all our entries with a higher term: they cannot match (Raft paper §5.3, end).
+        // Skip our entries with a higher term than the member's at the hint; they cannot match (Raft paper, end of
+        // §5.3).
         var probe = message.LogTerm > 0 ? _log.FindConflictByTerm(message.RejectHint, message.LogTerm).Index : message.RejectHint;
         if (!member.TryDecrease(message.Index, probe))
             return;
@@ -192,7 +195,8 @@ public sealed partial class RaftNode
         member.IsActive = true;
         member.IsFlowPaused = false;
 
-        // It answers, so try again if it lags. A probed member gets an empty append, whose answer lets replication go on.
+        // The member is reachable, so retry if it lags. In the probe state, the response to an empty append resumes
+        // replication.
         if (member.Match < _log.LastIndex || member.State == ProgressState.Probe)
             SendAppend(member, sendIfEmpty: true);
         ConfirmReads(member.Id, message.Context);
@@ -208,13 +212,13 @@ public sealed partial class RaftNode
             member.SnapshotFailed();
         _trace.Write(RaftLogLevel.Debug, $"{_id:x} snapshot {(ok ? "succeeded" : "failed")}, resumed sending replication messages to {member.Id:x} [{member}]");
 
-        // Arrived: its answer comes next. Failed: wait for a heartbeat before trying again.
+        // On success, wait for the member's append response. On failure, wait for a heartbeat before retrying.
         member.IsFlowPaused = true;
     }
 
     private void HandleUnreachable(Progress member)
     {
-        // With many messages on their way it is likely that some are lost.
+        // Some of the in-flight messages were probably lost, so go back to probing.
         if (member.State == ProgressState.Replicate)
             member.BecomeProbe();
         _trace.Write(RaftLogLevel.Debug, $"{_id:x} failed to send message to {member.Id:x} because it is unreachable [{member}]");

@@ -5,11 +5,12 @@ using EtcdNet.Raft.Tracking;
 namespace EtcdNet.Raft;
 
 /// <summary>
-/// One member's Raft state machine (Raft paper, extended by thesis and etcd practice). Pure: no clock, thread, disk or network.
-/// The caller feeds events (<see cref="Tick"/>, <see cref="Step"/>, <see cref="Propose"/>, …) and does the work that
-/// <see cref="Ready"/> asks for. Not thread-safe: one owner calls in. README.md writes the owner's loop out.
+/// The Raft state machine of one member, based on the Raft paper and thesis and on etcd's implementation. It uses no
+/// clock, threads, disk or network. The caller supplies events (<see cref="Tick"/>, <see cref="Step"/>,
+/// <see cref="Propose"/>) and performs the work that <see cref="Ready"/> returns; docs/internals/raft.md describes this
+/// loop. Not thread-safe.
 /// </summary>
-/// <remarks>A <see cref="RaftInvariantException"/> from any call means the node must be stopped.</remarks>
+/// <remarks>If any call throws <see cref="RaftInvariantException"/>, the node must be stopped.</remarks>
 public sealed partial class RaftNode
 {
     private readonly RaftOptions _options;
@@ -27,7 +28,7 @@ public sealed partial class RaftNode
     private int _heartbeatElapsed;
     private int _randomizedElectionTimeout;
 
-    /// <summary>Starts from what storage holds, as a follower.</summary>
+    /// <summary>Creates a follower from the state in storage.</summary>
     /// <exception cref="ArgumentException">An option is out of range.</exception>
     public RaftNode(RaftOptions options, IRaftStorage storage)
     {
@@ -44,7 +45,7 @@ public sealed partial class RaftNode
         LoadHardState(hardState);
         if (options.Applied > 0)
         {
-            // What was applied was committed, even if the stored commit index does not say so yet.
+            // Applied entries are committed, even if the stored commit index lags.
             _log.CommitTo(options.Applied);
             _log.AppliedTo(options.Applied, 0);
         }
@@ -55,16 +56,16 @@ public sealed partial class RaftNode
         LogStart();
     }
 
-    /// <summary>This member.</summary>
+    /// <summary>This member's ID.</summary>
     public ulong Id => _id;
 
     /// <summary>Current term.</summary>
     public ulong Term => _term;
 
-    /// <summary>Leader of the current term as known here, 0 for none.</summary>
+    /// <summary>The leader of the current term, or 0 if it is unknown.</summary>
     public ulong Leader => _lead;
 
-    /// <summary>What this member is.</summary>
+    /// <summary>This member's current role.</summary>
     public RaftRole Role => _role;
 
     /// <summary>Highest index known to be committed.</summary>
@@ -76,13 +77,13 @@ public sealed partial class RaftNode
     /// <summary>Index of the last entry of the log, durable or not.</summary>
     public ulong LastIndex => _log.LastIndex;
 
-    /// <summary>A received snapshot waits until the entries handed out before it are applied.</summary>
+    /// <summary>True while a received snapshot is deferred until the entries being applied have finished.</summary>
     public bool HoldsSnapshot => _heldSnapshot is not null;
 
-    /// <summary>The member that this leader is handing over to, 0 for none.</summary>
+    /// <summary>The target of the leadership transfer in progress, or 0.</summary>
     public ulong LeadTransferee => _leadTransferee;
 
-    /// <summary>A copy of the state; progress only when leading.</summary>
+    /// <summary>A copy of the node's state. It includes progress only on the leader.</summary>
     public RaftStatus Status => new()
     {
         Id = _id, Term = _term, Vote = _vote, Commit = _log.Committed, Applied = _log.Applied, Lead = _lead, Role = _role,
@@ -98,7 +99,7 @@ public sealed partial class RaftNode
 
     private HardState HardState => new(_term, _vote, _log.Committed);
 
-    /// <summary>Time moves by one tick.</summary>
+    /// <summary>Advances the logical clock by one tick.</summary>
     public void Tick()
     {
         if (_role == RaftRole.Leader)
@@ -107,11 +108,13 @@ public sealed partial class RaftNode
             TickElection();
     }
 
-    /// <summary>Start an election now (a pre-election when <see cref="RaftOptions.PreVote"/> is on).</summary>
+    /// <summary>
+    /// Starts an election now, beginning with a pre-vote if <see cref="RaftOptions.PreVote"/> is enabled.
+    /// </summary>
     public void Campaign() => Hup(_options.PreVote ? CampaignKind.PreElection : CampaignKind.Election);
 
     /// <summary>
-    /// Takes a message from another member, or an answer of a local worker. Old, duplicate and unknown messages do no harm.
+    /// Processes a message from another member or a local worker. Stale, duplicate and unknown messages are harmless.
     /// </summary>
     public StepResult Step(Message message)
     {
@@ -126,14 +129,19 @@ public sealed partial class RaftNode
         return Handle(message);
     }
 
-    /// <summary>A message to <paramref name="id"/> could not be delivered: go back to probing it.</summary>
+    /// <summary>
+    /// Reports that a message to <paramref name="id"/> could not be delivered. The leader goes back to probing it.
+    /// </summary>
     public void ReportUnreachable(ulong id)
     {
         if (_role == RaftRole.Leader && _tracker.Find(id) is { } member)
             HandleUnreachable(member);
     }
 
-    /// <summary>How sending a snapshot to <paramref name="id"/> went. Must be called, or nothing more is sent to it.</summary>
+    /// <summary>
+    /// Reports the result of sending a snapshot to <paramref name="id"/>. Replication to that member stays paused until
+    /// this is called.
+    /// </summary>
     public void ReportSnapshot(ulong id, bool ok)
     {
         if (_role == RaftRole.Leader && _tracker.Find(id) is { } member)
@@ -150,20 +158,25 @@ public sealed partial class RaftNode
             probes = false;
     }
 
-    /// <summary>A follower forgets its leader, so that it may vote without waiting; refused with lease based reads.</summary>
+    /// <summary>
+    /// Makes a follower forget its leader, so that it can vote immediately. It is ignored with lease-based reads.
+    /// </summary>
     public void ForgetLeader()
     {
         if (_role == RaftRole.Follower)
             HandleForgetLeader();
     }
 
-    /// <summary>Asks the leader to hand over to <paramref name="transferee"/>; given up after an election timeout.</summary>
+    /// <summary>
+    /// Requests a leadership transfer to <paramref name="transferee"/>. The transfer is aborted after an election
+    /// timeout.
+    /// </summary>
     public void TransferLeader(ulong transferee) =>
         Handle(new Message { Type = MessageType.TransferLeader, From = transferee });
 
     internal void SetRandomizedElectionTimeout(int ticks) => _randomizedElectionTimeout = ticks;
 
-    /// <summary>Compares terms (Raft paper §5.1), then acts by type and role.</summary>
+    /// <summary>Checks the message's term (Raft paper §5.1), then dispatches it by type and role.</summary>
     private StepResult Handle(Message message)
     {
         if (message.Term > _term)
@@ -215,8 +228,8 @@ public sealed partial class RaftNode
 
     private void FollowHigherTerm(Message message)
     {
-        // A pre-vote is about a term that may never come, so it changes nothing here. A granted pre-vote carries that same future
-        // term; a rejection carries the term of the rejecting member, which is real.
+        // Pre-vote requests and grants carry a hypothetical future term, which must not change ours. A rejection
+        // carries the sender's real term.
         if (message.Type == MessageType.PreVote || (message.Type == MessageType.PreVoteResp && !message.Reject))
             return;
         _trace.Write(RaftLogLevel.Info, $"{_id:x} [term: {_term}] received a {Describe.Type(message.Type)} message with higher term from {message.From:x} [term: {message.Term}]");
@@ -229,17 +242,18 @@ public sealed partial class RaftNode
         switch (message.Type)
         {
             case MessageType.Heartbeat or MessageType.App when _options.CheckQuorum || _options.PreVote:
-                // The sender leads an old term and would never hear of the new one: with pre-vote or a lease this member cannot
-                // disturb it by campaigning. An answer at our term makes it step down.
+                // The sender is a stale leader. With pre-vote or leases, our campaigns would never show it the new
+                // term, so respond with our term to make it step down.
                 Send(new Message { Type = MessageType.AppResp, To = message.From, From = _id, Term = _term });
                 break;
             case MessageType.PreVote:
-                // Tell the candidate our term, else it could ask in vain for ever.
+                // Send our term to the candidate, or it could retry indefinitely.
                 LogVote("rejected", message);
                 Send(new Message { Type = MessageType.PreVoteResp, To = message.From, From = _id, Term = _term, Reject = true });
                 break;
             case MessageType.StorageAppendResp:
-                // What became durable under an old term may have been overwritten since. A snapshot is committed state: still good.
+                // Entries written in an earlier term may have been overwritten. A snapshot is committed state, so it
+                // stays valid.
                 if (message.Index != 0)
                     _trace.Write(RaftLogLevel.Info, $"{_id:x} [term: {_term}] ignored entry appends from a {Describe.Type(message.Type)} message with lower term [term: {message.Term}]");
                 if (message.Snapshot is not null)
@@ -258,7 +272,7 @@ public sealed partial class RaftNode
         if (state.IsEmpty)
             return;
 
-        // A stored commit index may lag behind the snapshot, as it need not be synced; it may never be ahead of the log.
+        // The stored commit index need not be synced, so it may lag the snapshot. It must never exceed the last index.
         Invariant.Holds(state.Commit <= _log.LastIndex,
             $"state.commit {state.Commit} is out of range [{_log.Committed}, {_log.LastIndex}]");
         _log.CommitTo(state.Commit);

@@ -1,19 +1,21 @@
 namespace EtcdNet.Raft;
 
-/// <summary>How the leader proves that it still leads before a read is served (Raft thesis §6.4).</summary>
+/// <summary>How the leader confirms its leadership before serving a read (Raft thesis §6.4).</summary>
 public enum ReadOnlyOption
 {
-    /// <summary>One heartbeat round to a quorum; correct whatever the clocks do.</summary>
+    /// <summary>Confirms it with a round of heartbeats to a quorum. This does not depend on clocks.</summary>
     Safe = 0,
 
-    /// <summary>Trusts the lease that <see cref="RaftOptions.CheckQuorum"/> keeps; needs clocks that run at like speed.</summary>
+    /// <summary>
+    /// Relies on the lease from <see cref="RaftOptions.CheckQuorum"/>. This requires bounded clock drift.
+    /// </summary>
     LeaseBased = 1,
 }
 
-/// <summary>Settings of one <see cref="RaftNode"/>. Sizes are bytes, times are ticks.</summary>
+/// <summary>The settings of a <see cref="RaftNode"/>. Sizes are in bytes and times in ticks.</summary>
 public sealed class RaftOptions
 {
-    /// <summary>This member; neither 0 nor one of <see cref="LocalThreads"/>.</summary>
+    /// <summary>This member's ID. It must not be 0 or one of <see cref="LocalThreads"/>.</summary>
     public required ulong Id { get; init; }
 
     /// <summary>Ticks without a leader before an election; the real timeout is random in [this, 2 × this).</summary>
@@ -22,55 +24,67 @@ public sealed class RaftOptions
     /// <summary>Ticks between heartbeats; less than <see cref="ElectionTick"/>.</summary>
     public int HeartbeatTick { get; init; } = 1;
 
-    /// <summary>Index already applied to the state machine before this start; 0 for unknown.</summary>
+    /// <summary>The index that the state machine had applied before startup, or 0 if it is unknown.</summary>
     public ulong Applied { get; init; }
 
-    /// <summary>Storage work comes as messages and is acknowledged by messages.</summary>
+    /// <summary>If true, storage work is requested and acknowledged through messages.</summary>
     public bool AsyncStorageWrites { get; init; }
 
-    /// <summary>Most bytes of entries in one append message; at least one entry is sent. etcd: 1 MiB.</summary>
+    /// <summary>
+    /// The maximum size of the entries in one append message, but at least one entry is sent. etcd uses 1 MiB.
+    /// </summary>
     public ulong MaxSizePerMessage { get; init; } = 1 << 20;
 
-    /// <summary>Most bytes of committed entries handed out and not yet applied; 0 means <see cref="MaxSizePerMessage"/>.</summary>
+    /// <summary>
+    /// The maximum size of committed entries being applied at once; 0 means <see cref="MaxSizePerMessage"/>.
+    /// </summary>
     public ulong MaxCommittedSizePerReady { get; init; }
 
-    /// <summary>Most bytes of payload in the uncommitted tail of the leader's log; 0 means no limit.</summary>
+    /// <summary>The maximum payload size of the leader's uncommitted entries; 0 means no limit.</summary>
     public ulong MaxUncommittedEntriesSize { get; init; }
 
-    /// <summary>Most append messages on the way to one member. etcd: 512.</summary>
+    /// <summary>The maximum number of in-flight append messages per member. etcd uses 512.</summary>
     public int MaxInflightMessages { get; init; } = 512;
 
-    /// <summary>Most payload bytes on the way to one member; 0 means no limit, else at least <see cref="MaxSizePerMessage"/>.</summary>
+    /// <summary>
+    /// The maximum in-flight payload size per member. It must be 0 (no limit) or at least
+    /// <see cref="MaxSizePerMessage"/>.
+    /// </summary>
     public ulong MaxInflightBytes { get; init; }
 
     /// <summary>Supplies compacted entries to members that would otherwise need a snapshot; null for none.</summary>
     public IRetainedLog? RetainedLog { get; init; }
 
     /// <summary>
-    /// The most append messages in flight to a member that is served from <see cref="RetainedLog"/>. Unlike other
-    /// entries, these occupy memory only because they are being sent.
+    /// The maximum number of in-flight append messages to a member that is served from <see cref="RetainedLog"/>.
+    /// Unlike other entries, these occupy memory only because they are being sent.
     /// </summary>
     public int MaxInflightRetainedMessages { get; init; } = 8;
 
-    /// <summary>A leader that hears no quorum for an election timeout steps down; votes honour the leader's lease.</summary>
+    /// <summary>
+    /// If true, a leader steps down after an election timeout without contact with a quorum, and voters respect the
+    /// leader's lease.
+    /// </summary>
     public bool CheckQuorum { get; init; }
 
-    /// <summary>Ask before raising the term (Raft thesis §9.6).</summary>
+    /// <summary>If true, a member runs a pre-vote before it increments its term (Raft thesis §9.6).</summary>
     public bool PreVote { get; init; }
 
     /// <summary>How reads are confirmed. <see cref="Raft.ReadOnlyOption.LeaseBased"/> needs <see cref="CheckQuorum"/>.</summary>
     public ReadOnlyOption ReadOnlyOption { get; init; }
 
-    /// <summary>A follower drops proposals instead of sending them to the leader.</summary>
+    /// <summary>If true, a follower drops proposals instead of forwarding them to the leader.</summary>
     public bool DisableProposalForwarding { get; init; }
 
-    /// <summary>Let configuration changes into the log unchecked; the caller checks when applying.</summary>
+    /// <summary>
+    /// If true, configuration changes enter the log without validation. The caller must validate them when applying.
+    /// </summary>
     public bool DisableConfChangeValidation { get; init; }
 
-    /// <summary>A leader that is removed or made a learner steps down at once.</summary>
+    /// <summary>If true, a leader steps down immediately when it is removed or demoted to a learner.</summary>
     public bool StepDownOnRemoval { get; init; }
 
-    /// <summary>Source of election timeouts; seeded by the caller so that a run can be repeated.</summary>
+    /// <summary>The source of randomized election timeouts. The caller seeds it to make runs reproducible.</summary>
     public required Random Random { get; init; }
 
     /// <summary>Receives log lines; null for none.</summary>

@@ -5,7 +5,7 @@ namespace EtcdNet.Raft;
 /// <summary>A copy of a node's state at one moment.</summary>
 public sealed record RaftStatus
 {
-    /// <summary>This member.</summary>
+    /// <summary>The member's ID.</summary>
     public ulong Id { get; init; }
 
     /// <summary>Current term.</summary>
@@ -20,18 +20,18 @@ public sealed record RaftStatus
     /// <summary>Highest index reported as applied.</summary>
     public ulong Applied { get; init; }
 
-    /// <summary>Leader as known here, 0 for none.</summary>
+    /// <summary>The current leader, or 0 if it is unknown.</summary>
     public ulong Lead { get; init; }
 
-    /// <summary>Member that the leadership is being handed to, 0 for none.</summary>
+    /// <summary>The target of the leadership transfer in progress, or 0.</summary>
     public ulong LeadTransferee { get; init; }
 
-    /// <summary>What this member is.</summary>
+    /// <summary>The member's role.</summary>
     public RaftRole Role { get; init; }
 
-    /// <summary>The configuration in force here.</summary>
+    /// <summary>The member's current configuration.</summary>
     public required ConfState Config { get; init; }
 
-    /// <summary>Every member as the leader sees it, ascending by id; empty when not leading.</summary>
+    /// <summary>The replication progress of every member, sorted by ID. It is empty except on the leader.</summary>
     public IReadOnlyList<ProgressStatus> Progress { get; init; } = [];
 }

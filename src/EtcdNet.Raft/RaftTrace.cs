@@ -2,7 +2,7 @@ using System.Runtime.CompilerServices;
 
 namespace EtcdNet.Raft;
 
-/// <summary>The core's way to its <see cref="IRaftLogger"/>: text is only built when somebody wants the line.</summary>
+/// <summary>Wraps an optional <see cref="IRaftLogger"/> and formats a message only if its level is enabled.</summary>
 internal sealed class RaftTrace(IRaftLogger? logger)
 {
     public bool IsEnabled(RaftLogLevel level) => logger is not null && logger.IsEnabled(level);

@@ -1,24 +1,24 @@
 namespace EtcdNet.Raft;
 
-/// <summary>What a member is. Numbers are those of etcd's StateType.</summary>
+/// <summary>The role of a member. The values match etcd's StateType.</summary>
 public enum RaftRole
 {
-    /// <summary>Answers, and waits for a leader.</summary>
+    /// <summary>Responds to leaders and candidates.</summary>
     Follower = 0,
 
-    /// <summary>Asks for votes.</summary>
+    /// <summary>Requests votes to become the leader.</summary>
     Candidate = 1,
 
-    /// <summary>Orders the log.</summary>
+    /// <summary>Orders proposals and replicates the log.</summary>
     Leader = 2,
 
-    /// <summary>Asks whether it would get votes (Raft thesis §9.6).</summary>
+    /// <summary>Checks whether it could win an election (Raft thesis §9.6).</summary>
     PreCandidate = 3,
 }
 
-/// <summary>State that need not be stored.</summary>
-/// <param name="Leader">Leader of the current term as known here, 0 for none.</param>
-/// <param name="Role">What this member is.</param>
+/// <summary>Volatile state that is not persisted.</summary>
+/// <param name="Leader">The leader of the current term, or 0 if it is unknown.</param>
+/// <param name="Role">This member's role.</param>
 public readonly record struct SoftState(ulong Leader, RaftRole Role);
 
 /// <summary>A read may be served once everything up to <paramref name="Index"/> is applied (Raft thesis §6.4).</summary>
@@ -27,25 +27,28 @@ public readonly record struct SoftState(ulong Leader, RaftRole Role);
 public readonly record struct ReadState(ulong Index, ReadOnlyMemory<byte> Context);
 
 /// <summary>
-/// Work for the caller. In sync mode: write <see cref="Entries"/>, <see cref="HardState"/> and <see cref="Snapshot"/> durably,
-/// send <see cref="Messages"/>, apply <see cref="CommittedEntries"/>, call <see cref="RaftNode.Advance"/>.
-/// In async mode the writes and applies are messages to <see cref="LocalThreads"/>; the other fields are then information only.
+/// Pending work for the caller. In sync mode, persist <see cref="Entries"/>, <see cref="HardState"/> and
+/// <see cref="Snapshot"/>, send <see cref="Messages"/>, apply <see cref="CommittedEntries"/>, and then call
+/// <see cref="RaftNode.Advance"/>. In async mode, writes and applies are messages to <see cref="LocalThreads"/>, and
+/// the corresponding fields are only informational.
 /// </summary>
 public sealed class Ready
 {
-    /// <summary>Set when leader or role changed.</summary>
+    /// <summary>The new soft state, or null if the leader and role are unchanged.</summary>
     public SoftState? SoftState { get; init; }
 
-    /// <summary>Set when it changed; durable before <see cref="Messages"/> leave (sync mode).</summary>
+    /// <summary>
+    /// The new hard state, or null if it is unchanged. In sync mode, persist it before sending <see cref="Messages"/>.
+    /// </summary>
     public HardState? HardState { get; init; }
 
     /// <summary>Reads whose index is now known.</summary>
     public IReadOnlyList<ReadState> ReadStates { get; init; } = [];
 
-    /// <summary>Entries to append; overwrite whatever the log holds from the first one's index on.</summary>
+    /// <summary>The entries to append. They replace any stored entries from their first index onward.</summary>
     public IReadOnlyList<Entry> Entries { get; init; } = [];
 
-    /// <summary>Snapshot that replaces log and state machine.</summary>
+    /// <summary>A snapshot that replaces the log and the state machine.</summary>
     public Snapshot? Snapshot { get; init; }
 
     /// <summary>Entries to apply, in order, after <see cref="Snapshot"/>.</summary>
@@ -54,6 +57,6 @@ public sealed class Ready
     /// <summary>Messages for other members and, in async mode, for the local workers.</summary>
     public IReadOnlyList<Message> Messages { get; init; } = [];
 
-    /// <summary>False when losing the write in a crash would break no promise, so that fsync may be skipped.</summary>
+    /// <summary>True if the write must be fsynced. If false, losing the write in a crash is safe.</summary>
     public bool MustSync { get; init; }
 }

@@ -1,15 +1,21 @@
 namespace EtcdNet.Raft;
 
-/// <summary>What became of a proposal. Anything but <see cref="Accepted"/> means: not in any log, try again later.</summary>
+/// <summary>
+/// The result of a proposal. Any result except <see cref="Accepted"/> means that it is not in any log and can be
+/// retried.
+/// </summary>
 public enum ProposeResult
 {
-    /// <summary>Appended to the leader's log, or sent towards the leader. It may still be lost with the leader.</summary>
+    /// <summary>
+    /// The proposal was appended to the leader's log or forwarded to the leader. It can still be lost if the leader
+    /// fails.
+    /// </summary>
     Accepted = 0,
 
     /// <summary>No leader is known.</summary>
     DroppedNoLeader,
 
-    /// <summary>The leader is about to hand over.</summary>
+    /// <summary>A leadership transfer is in progress.</summary>
     DroppedTransfer,
 
     /// <summary><see cref="RaftOptions.MaxUncommittedEntriesSize"/> would be exceeded.</summary>
@@ -22,21 +28,21 @@ public enum ProposeResult
     DroppedForwardingDisabled,
 }
 
-/// <summary>What became of a message given to <see cref="RaftNode.Step"/>.</summary>
+/// <summary>The result of passing a message to <see cref="RaftNode.Step"/>.</summary>
 public enum StepResult
 {
-    /// <summary>Handled (which includes being ignored as old).</summary>
+    /// <summary>The message was processed, or ignored as stale.</summary>
     Handled = 0,
 
-    /// <summary>An answer from somebody outside the configuration.</summary>
+    /// <summary>The message is a response from a member outside the configuration.</summary>
     PeerNotFound,
 
-    /// <summary>A local message type that came from outside.</summary>
+    /// <summary>The message has a local type but did not come from a local worker.</summary>
     LocalMessageRefused,
 
-    /// <summary>A forwarded proposal that could not be taken.</summary>
+    /// <summary>The message is a forwarded proposal that was dropped.</summary>
     ProposalDropped,
 
-    /// <summary>Term or sender are missing where Raft needs them.</summary>
+    /// <summary>The message lacks a required term or sender.</summary>
     Malformed,
 }

@@ -1,14 +1,16 @@
 namespace EtcdNet.Protocol.Wire;
 
-/// <summary>Proves of a message that was just marshalled that reading it gives the same message again, for a few nanoseconds a field.</summary>
+/// <summary>
+/// Checks that a newly serialized message would parse back to the same message. It takes a few nanoseconds per field.
+/// </summary>
 public static class ExactForm
 {
     /// <summary>
-    /// True when every field is known, and no text contains U+FFFD: half a surrogate pair, which is no text, is written as that.
-    /// False proves nothing; then only reading the bytes tells what they mean.
+    /// Returns true if every field is known and no string contains U+FFFD, which is how an unpaired surrogate is
+    /// serialized. False is inconclusive: the caller must then parse the bytes.
     /// </summary>
-    /// <param name="message">What generated code has written.</param>
-    /// <param name="shape">The type of the message.</param>
+    /// <param name="message">The output of the generated serializer.</param>
+    /// <param name="shape">The message's schema.</param>
     public static bool IsProven(ReadOnlySpan<byte> message, MessageShape shape)
     {
         var reader = new FieldReader(message);

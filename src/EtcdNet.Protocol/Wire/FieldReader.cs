@@ -3,25 +3,24 @@ using Google.Protobuf;
 namespace EtcdNet.Protocol.Wire;
 
 /// <summary>
-/// Walks over the fields of a marshalled message without making objects. What is malformed gives false, and leaves the reader anywhere.
-/// No recursion: groups are passed over however deep they are nested.
+/// Reads the fields of a serialized protobuf message without allocating. On malformed input, methods return false and
+/// leave the position undefined. Groups are skipped without recursion, at any nesting depth.
 /// </summary>
-/// <param name="bytes">The message.</param>
 public ref struct FieldReader(ReadOnlySpan<byte> bytes)
 {
-    /// <summary>Most bytes of a number.</summary>
+    /// <summary>The maximum length of a varint in bytes.</summary>
     public const int VarintBytesMax = 10;
 
     private readonly ReadOnlySpan<byte> _bytes = bytes;
     private int _position;
 
-    /// <summary>Bytes that were passed.</summary>
+    /// <summary>The number of bytes consumed.</summary>
     public readonly int Position => _position;
 
-    /// <summary>True behind the last field.</summary>
+    /// <summary>True once all fields have been read.</summary>
     public readonly bool AtEnd => _position == _bytes.Length;
 
-    /// <summary>Reads a tag: the number of a field and its wire type.</summary>
+    /// <summary>Reads a tag, which holds a field number and a wire type.</summary>
     public bool TryReadTag(out uint tag)
     {
         bool read = TryReadVarint(out ulong value);
@@ -29,7 +28,7 @@ public ref struct FieldReader(ReadOnlySpan<byte> bytes)
         return read && WireFormat.GetTagFieldNumber(tag) > 0;
     }
 
-    /// <summary>Reads a number.</summary>
+    /// <summary>Reads a varint.</summary>
     public bool TryReadVarint(out ulong value)
     {
         // Most tags, lengths and numbers are one byte.
@@ -43,7 +42,7 @@ public ref struct FieldReader(ReadOnlySpan<byte> bytes)
         return TryReadLongVarint(out value);
     }
 
-    /// <summary>Reads a length and the bytes that it counts.</summary>
+    /// <summary>Reads a length-delimited value.</summary>
     public bool TryReadBytes(out ReadOnlySpan<byte> value)
     {
         value = default;
@@ -54,8 +53,10 @@ public ref struct FieldReader(ReadOnlySpan<byte> bytes)
         return true;
     }
 
-    /// <summary>Passes the value of a field. As in etcd, the end of a group need not name the field that began it.</summary>
-    /// <param name="tag">The tag of the field, which was read.</param>
+    /// <summary>
+    /// Skips the value of the field whose tag was just read. As in etcd, a group's end tag may have a different field
+    /// number than its start tag.
+    /// </summary>
     public bool TrySkip(uint tag)
     {
         int groups = 0;

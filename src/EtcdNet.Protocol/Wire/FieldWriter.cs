@@ -4,18 +4,17 @@ using Google.Protobuf;
 namespace EtcdNet.Protocol.Wire;
 
 /// <summary>
-/// Marshals fields without a message object, into the same bytes as generated code: a field that is zero or empty is left out.
-/// The caller writes fields in the order of their numbers.
+/// Serializes protobuf fields without a message object. Like generated code, it omits zero and empty fields. The caller
+/// must write fields in field number order and supply a buffer that is large enough.
 /// </summary>
-/// <param name="room">Large enough for all of them.</param>
 public ref struct FieldWriter(Span<byte> room)
 {
     private readonly Span<byte> _room = room;
 
-    /// <summary>Bytes that were written.</summary>
+    /// <summary>The number of bytes written.</summary>
     public int Position { readonly get; private set; }
 
-    /// <summary>Writes a field that is a varint.</summary>
+    /// <summary>Writes a varint field.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public void WriteNumber(int field, ulong value)
     {
@@ -25,7 +24,7 @@ public ref struct FieldWriter(Span<byte> room)
         WriteVarint(value);
     }
 
-    /// <summary>Writes a field of bytes.</summary>
+    /// <summary>Writes a length-delimited field.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public void WriteBytes(int field, ReadOnlySpan<byte> value)
     {

@@ -6,20 +6,21 @@ using Google.Protobuf.Reflection;
 namespace EtcdNet.Protocol.Wire;
 
 /// <summary>
-/// Reads messages as etcd's members do: fields that are not known are passed over, whatever is in them, and known messages may be nested
-/// deeper than the hundred levels of generated code. Those fields are dropped: what is kept and sent on has to be readable for everybody.
-/// Text that is no UTF-8 is read with U+FFFD in the place of what is wrong.
-/// Thread-safe.
+/// Parses protobuf messages as leniently as etcd does. Known messages may be nested deeper than generated code's limit
+/// of 100 levels. Unknown fields are dropped regardless of their content, so that any member can parse what is stored
+/// or forwarded. Invalid UTF-8 in strings is replaced with U+FFFD. Thread-safe.
 /// </summary>
-/// <param name="type">The type of the messages.</param>
-/// <param name="levelsMax">Most messages inside of each other, the outermost one counted; each takes up to a kilobyte of stack.</param>
+/// <param name="type">The message type.</param>
+/// <param name="levelsMax">
+/// The maximum nesting depth, including the outermost message. Each level uses up to 1 KB of stack.
+/// </param>
 public sealed class MessageReader(MessageDescriptor type, int levelsMax)
 {
     private readonly MessageParser _parser = type.Parser.WithDiscardUnknownFields(true);
 
-    /// <summary>Reads a message.</summary>
-    /// <exception cref="InvalidProtocolBufferException">It is malformed.</exception>
-    /// <exception cref="MessageTooDeepException">Too many messages are nested in it.</exception>
+    /// <summary>Parses a message.</summary>
+    /// <exception cref="InvalidProtocolBufferException">The message is malformed.</exception>
+    /// <exception cref="MessageTooDeepException">The message is nested too deeply.</exception>
     public IMessage Read(in ReadOnlySequence<byte> message)
     {
         InvalidProtocolBufferException refusal;
@@ -34,9 +35,9 @@ public sealed class MessageReader(MessageDescriptor type, int levelsMax)
         return ReadUnusual(message.ToArray(), refusal);
     }
 
-    /// <summary>Reads a message.</summary>
-    /// <exception cref="InvalidProtocolBufferException">It is malformed.</exception>
-    /// <exception cref="MessageTooDeepException">Too many messages are nested in it.</exception>
+    /// <summary>Parses a message.</summary>
+    /// <exception cref="InvalidProtocolBufferException">The message is malformed.</exception>
+    /// <exception cref="MessageTooDeepException">The message is nested too deeply.</exception>
     public IMessage Read(ReadOnlySpan<byte> message)
     {
         InvalidProtocolBufferException refusal;
@@ -51,7 +52,7 @@ public sealed class MessageReader(MessageDescriptor type, int levelsMax)
         return ReadUnusual(message.ToArray(), refusal);
     }
 
-    // Not in the catch block: the stack of what failed is only free behind it.
+    // Call this outside the catch block, because the failed parse's stack frames are freed only when that block exits.
     private IMessage ReadUnusual(byte[] message, InvalidProtocolBufferException refusal)
     {
         MessageShape shape = MessageShape.Of(type);

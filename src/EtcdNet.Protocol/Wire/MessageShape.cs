@@ -4,12 +4,12 @@ using Google.Protobuf.Reflection;
 
 namespace EtcdNet.Protocol.Wire;
 
-/// <summary>What may stand in a message of one type, as a descriptor that is quick to ask.</summary>
+/// <summary>Describes the fields of a message type, with faster lookups than a protobuf descriptor.</summary>
 public sealed class MessageShape
 {
     private static readonly ConcurrentDictionary<MessageDescriptor, MessageShape> s_shapes = new();
 
-    // Numbers below it have a tag of one byte, the shortest there is.
+    // Field numbers below this value have a one-byte tag.
     private const int ShortNumbers = 16;
 
     private readonly Field?[] _fields;
@@ -23,13 +23,13 @@ public sealed class MessageShape
         FreeNumber = Enumerable.Range(1, ShortNumbers - 1).FirstOrDefault(number => number >= _fields.Length || _fields[number] is null);
     }
 
-    /// <summary>The number of no field, with a tag of one byte; 0 when all such numbers are taken.</summary>
+    /// <summary>An unused field number with a one-byte tag, or 0 if all such numbers are in use.</summary>
     internal int FreeNumber { get; }
 
-    /// <summary>The shape of a type of message.</summary>
+    /// <summary>Returns the cached schema of a message type.</summary>
     public static MessageShape Of(MessageDescriptor type) => s_shapes.GetOrAdd(type, static type => new MessageShape(type));
 
-    /// <summary>The field that a tag means; null when the type has none with this number and wire type.</summary>
+    /// <summary>Returns the field for a tag, or null if no field has that number and wire type.</summary>
     internal Field? Find(uint tag)
     {
         int number = WireFormat.GetTagFieldNumber(tag);
@@ -43,13 +43,15 @@ public sealed class MessageShape
         private readonly bool _isMessage = descriptor.FieldType == FieldType.Message;
         private MessageShape? _message;
 
-        /// <summary>True for text: the only thing that may be read as something else than what was written.</summary>
+        /// <summary>True for string fields, the only type that may change in a serialization round trip.</summary>
         public bool IsText { get; } = descriptor.FieldType == FieldType.String;
 
-        /// <summary>The shape of the message in this field; null when it holds none.</summary>
+        /// <summary>The schema of the nested message, or null if this is not a message field.</summary>
         public MessageShape? Message => _isMessage ? _message ??= Of(descriptor.MessageType) : null;
 
-        /// <summary>Repeated numbers may be packed or not, and are read either way.</summary>
+        /// <summary>
+        /// Returns true if the field accepts the wire type. Repeated numbers may be packed or unpacked.
+        /// </summary>
         public bool IsWrittenAs(WireFormat.WireType type) =>
             type == _wireType || (type == WireFormat.WireType.LengthDelimited && descriptor.IsRepeated);
 

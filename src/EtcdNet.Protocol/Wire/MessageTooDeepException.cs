@@ -1,4 +1,6 @@
 namespace EtcdNet.Protocol.Wire;
 
-/// <summary>More messages are nested in a message than its reader takes. Only transactions can be nested at will.</summary>
+/// <summary>
+/// Thrown when a message exceeds its reader's nesting limit. Only transactions can be nested to any depth.
+/// </summary>
 public sealed class MessageTooDeepException() : IOException("too many messages are nested in each other");

@@ -2,20 +2,22 @@ using Google.Protobuf;
 
 namespace EtcdNet.Protocol.Wire;
 
-/// <summary>Writes what stands before a message that is a field of another one, for those that are written one by one.</summary>
+/// <summary>
+/// Writes the tag and length that precede a nested message, for callers that serialize such messages one at a time.
+/// </summary>
 public static class NestedField
 {
-    /// <summary>Most bytes of a prefix.</summary>
+    /// <summary>The maximum length of a prefix in bytes.</summary>
     public const int PrefixBytesMax = 1 + 5;
 
-    /// <summary>Length of the prefix of a message of so many bytes.</summary>
+    /// <summary>Returns the prefix length for a message of the given size.</summary>
     public static int PrefixSize(int size) => 1 + CodedOutputStream.ComputeUInt32Size((uint)size);
 
     /// <summary>Writes the tag and the length.</summary>
-    /// <param name="destination">Where to.</param>
-    /// <param name="field">The field's number, below 16: its tag is one byte.</param>
-    /// <param name="size">Bytes of the message.</param>
-    /// <returns>How many bytes were written.</returns>
+    /// <param name="destination">The output buffer.</param>
+    /// <param name="field">The field number. It must be below 16, so that the tag fits in one byte.</param>
+    /// <param name="size">The size of the nested message in bytes.</param>
+    /// <returns>The number of bytes written.</returns>
     public static int WritePrefix(Span<byte> destination, int field, int size)
     {
         destination[0] = (byte)WireFormat.MakeTag(field, WireFormat.WireType.LengthDelimited);

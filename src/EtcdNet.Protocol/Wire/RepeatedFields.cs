@@ -3,9 +3,9 @@ using Google.Protobuf.Collections;
 
 namespace EtcdNet.Protocol.Wire;
 
-/// <summary>Goes through repeated fields without their enumerator, which is an object on the heap.</summary>
+/// <summary>Iterates over repeated fields without allocating an enumerator.</summary>
 public static class RepeatedFields
 {
-    /// <summary>The items, for as long as the field is not changed.</summary>
+    /// <summary>Returns the items as a span, which is valid until the field is modified.</summary>
     public static ReadOnlySpan<T> AsSpan<T>(this RepeatedField<T> field) => UnsafeCollectionOperations.AsSpan(field);
 }

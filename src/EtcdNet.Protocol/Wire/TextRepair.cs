@@ -6,13 +6,15 @@ using Google.Protobuf;
 namespace EtcdNet.Protocol.Wire;
 
 /// <summary>
-/// Replaces what is no UTF-8 in the text fields of a message. etcd takes and logs any bytes there, generated code refuses the whole message.
+/// Replaces invalid UTF-8 in a message's string fields. etcd accepts any bytes there and writes them to its Raft log,
+/// but generated code would reject the whole message.
 /// </summary>
 internal static class TextRepair
 {
-    /// <summary>The message with U+FFFD in the place of each invalid sequence; the same bytes when there is none.</summary>
-    /// <param name="message">A well-formed message.</param>
-    /// <param name="shape">The type of the message.</param>
+    /// <summary>
+    /// Returns a well-formed message with each invalid sequence replaced by U+FFFD, or the same array if all strings
+    /// are valid.
+    /// </summary>
     public static byte[] Repair(byte[] message, MessageShape shape)
     {
         var sizes = new List<int>();
@@ -25,7 +27,9 @@ internal static class TextRepair
         return repaired.WrittenSpan.ToArray();
     }
 
-    /// <summary>The size of the repaired message. Those of the messages in it are added in the order in which they begin.</summary>
+    /// <summary>
+    /// Returns the size of the sanitized message, and appends the sizes of nested messages to the list in pre-order.
+    /// </summary>
     private static int Measure(ReadOnlySpan<byte> message, MessageShape shape, List<int> sizes, out bool isValid)
     {
         isValid = true;
@@ -90,7 +94,9 @@ internal static class TextRepair
 
     private static ReadOnlySpan<byte> ReadBytes(ref FieldReader reader) => reader.TryReadBytes(out ReadOnlySpan<byte> value) ? value : throw Malformed();
 
-    /// <summary>The position behind a value that stays as it is; that of a text was read already.</summary>
+    /// <summary>
+    /// Skips an unchanged value and returns the position after it. The caller has already consumed string values.
+    /// </summary>
     private static int PassValue(ref FieldReader reader, MessageShape.Field? field, uint tag) =>
         field is { IsText: true } || reader.TrySkip(tag) ? reader.Position : throw Malformed();
 

@@ -3,17 +3,17 @@ using Google.Protobuf;
 namespace EtcdNet.Protocol.Wire;
 
 /// <summary>
-/// Turns the groups that a message has in unknown fields into byte strings of the same length, in place. Generated code passes over those in
-/// one step, while it goes into a group by recursion and gives up at a depth that etcd does not mind.
+/// Rewrites unknown groups in place as length-delimited fields of the same size. Generated code skips such fields in
+/// one step, whereas it recurses into groups and fails at depths that etcd accepts.
 /// </summary>
 internal static class UnknownGroups
 {
-    /// <summary>Rewrites a message and measures it. False when it is malformed.</summary>
-    /// <param name="message">The bytes, which are changed.</param>
-    /// <param name="shape">The type of the message.</param>
-    /// <param name="levelsMax">Most messages inside of each other.</param>
-    /// <param name="levels">How many there are.</param>
-    /// <exception cref="MessageTooDeepException">There are more.</exception>
+    /// <summary>Rewrites a message and measures its nesting depth. Returns false if it is malformed.</summary>
+    /// <param name="message">The serialized message, which is modified in place.</param>
+    /// <param name="shape">The message's schema.</param>
+    /// <param name="levelsMax">The maximum nesting depth.</param>
+    /// <param name="levels">The actual nesting depth.</param>
+    /// <exception cref="MessageTooDeepException">The message is nested too deeply.</exception>
     public static bool TryFlatten(Span<byte> message, MessageShape shape, int levelsMax, out int levels)
     {
         levels = 0;
@@ -48,7 +48,9 @@ internal static class UnknownGroups
         return true;
     }
 
-    /// <summary>What was the content and the end of a group becomes a length, of as many bytes as it takes, and that many bytes.</summary>
+    /// <summary>
+    /// Overwrites the start of a group's body with a varint that counts the remaining bytes, including the end tag.
+    /// </summary>
     private static void WriteLength(Span<byte> rest)
     {
         int bytes = 1;
@@ -57,7 +59,7 @@ internal static class UnknownGroups
         Write(rest[..bytes], (uint)(rest.Length - bytes));
     }
 
-    /// <summary>Writes a number so that it fills the place.</summary>
+    /// <summary>Writes a varint, padded to fill the span exactly.</summary>
     private static void Write(Span<byte> place, uint number)
     {
         for (int i = 0; i < place.Length; i++, number >>= 7)

@@ -2,10 +2,15 @@ using System.Numerics;
 
 namespace EtcdNet.Raft;
 
-/// <summary>Sizes of entries in bytes. Limits on messages count encoded bytes, limits on payload count <see cref="Entry.Data"/>.</summary>
+/// <summary>
+/// Computes entry sizes in bytes. Message limits use the encoded size; payload limits use the length of
+/// <see cref="Entry.Data"/>.
+/// </summary>
 internal static class EntrySize
 {
-    /// <summary>Bytes of the entry as a protobuf message, as etcd counts them, so that entries without data have a size too.</summary>
+    /// <summary>
+    /// Returns the entry's protobuf size as etcd computes it, which is nonzero even for an empty entry.
+    /// </summary>
     public static ulong Encoded(in Entry entry)
     {
         var size = 4 + Varint(entry.Term) + Varint(entry.Index);
@@ -29,7 +34,9 @@ internal static class EntrySize
         return size;
     }
 
-    /// <summary>The longest prefix within <paramref name="maxBytes"/> encoded bytes, at least one entry.</summary>
+    /// <summary>
+    /// Returns the longest prefix that fits in <paramref name="maxBytes"/> encoded bytes, but at least one entry.
+    /// </summary>
     public static EntrySlice Limit(EntrySlice entries, ulong maxBytes)
     {
         if (entries.Count <= 1)

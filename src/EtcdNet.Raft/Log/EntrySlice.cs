@@ -3,15 +3,15 @@ using System.Collections;
 namespace EtcdNet.Raft;
 
 /// <summary>
-/// A view of entries that never change: the slots of the array behind it are written once. Consumers on a hot path take
-/// <see cref="Span"/> instead of the interface.
+/// An immutable view of log entries. Each slot of the underlying array is written only once. On hot paths, use
+/// <see cref="Span"/> instead of the list interface.
 /// </summary>
 public sealed class EntrySlice : IReadOnlyList<Entry>
 {
     private readonly Entry[] _array;
     private readonly int _start;
 
-    /// <summary>Views <paramref name="count"/> entries of <paramref name="array"/>.</summary>
+    /// <summary>Creates a view of <paramref name="count"/> entries of <paramref name="array"/>.</summary>
     /// <exception cref="ArgumentOutOfRangeException">The range is not within the array.</exception>
     public EntrySlice(Entry[] array, int start, int count)
     {
@@ -22,7 +22,7 @@ public sealed class EntrySlice : IReadOnlyList<Entry>
         (_array, _start, Count) = (array, start, count);
     }
 
-    /// <summary>No entries.</summary>
+    /// <summary>The empty slice.</summary>
     public static EntrySlice Empty { get; } = new([], 0, 0);
 
     internal Entry[] Array => _array;
@@ -32,16 +32,16 @@ public sealed class EntrySlice : IReadOnlyList<Entry>
     /// <inheritdoc/>
     public int Count { get; }
 
-    /// <summary>The entries.</summary>
+    /// <summary>The entries as a span.</summary>
     public ReadOnlySpan<Entry> Span => new(_array, _start, Count);
 
     /// <inheritdoc/>
     public Entry this[int index] => Span[index];
 
-    /// <summary>The first <paramref name="count"/> entries.</summary>
+    /// <summary>Returns the first <paramref name="count"/> entries.</summary>
     public EntrySlice Take(int count) => Range(0, count);
 
-    /// <summary><paramref name="count"/> entries from position <paramref name="start"/> on.</summary>
+    /// <summary>Returns <paramref name="count"/> entries, beginning at <paramref name="start"/>.</summary>
     /// <exception cref="ArgumentOutOfRangeException">The range is not within this slice.</exception>
     public EntrySlice Range(int start, int count)
     {
@@ -50,7 +50,9 @@ public sealed class EntrySlice : IReadOnlyList<Entry>
         return count == Count ? this : new EntrySlice(_array, _start + start, count);
     }
 
-    /// <summary>Entries as a slice: the same object if it is one, else a copy.</summary>
+    /// <summary>
+    /// Converts a list to a slice. It copies the entries unless the list is already a slice or an array.
+    /// </summary>
     public static EntrySlice From(IReadOnlyList<Entry> entries)
     {
         ArgumentNullException.ThrowIfNull(entries);

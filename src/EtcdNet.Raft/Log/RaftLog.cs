@@ -1,8 +1,8 @@
 namespace EtcdNet.Raft;
 
 /// <summary>
-/// The whole log: what storage holds and the unstable end. Always
-/// <c>applied ≤ applying ≤ committed ≤ last index</c> (Raft paper figure 2).
+/// The Raft log: the entries in stable storage followed by the unstable tail. Invariant: <c>applied ≤ applying ≤
+/// committed ≤ last index</c> (Raft paper figure 2).
 /// </summary>
 internal sealed class RaftLog
 {
@@ -17,16 +17,16 @@ internal sealed class RaftLog
         (_storage, _maxApplyingBytes, _trace) = (storage, maxApplyingBytes, trace);
         Unstable = new UnstableLog(storage.LastIndex + 1, trace);
 
-        // A snapshot is committed and applied by definition; anything beyond is learnt from the hard state and the caller.
+        // A snapshot is committed and applied by definition. The hard state and the caller advance these indexes later.
         Committed = Applying = Applied = storage.FirstIndex - 1;
     }
 
     public UnstableLog Unstable { get; }
 
-    /// <summary>Highest index known to be on a quorum.</summary>
+    /// <summary>The highest index known to be stored on a quorum.</summary>
     public ulong Committed { get; private set; }
 
-    /// <summary>Highest index handed out for applying.</summary>
+    /// <summary>The highest index that has been passed to the caller to apply.</summary>
     public ulong Applying { get; private set; }
 
     /// <summary>Highest index reported as applied.</summary>
@@ -48,7 +48,7 @@ internal sealed class RaftLog
         }
     }
 
-    /// <summary>False when the entry is compacted away or does not exist.</summary>
+    /// <summary>Gets the term of an entry. Returns false if the entry is compacted or does not exist.</summary>
     public bool TryTerm(ulong index, out ulong term)
     {
         if (Unstable.TryTerm(index, out term))
@@ -66,12 +66,12 @@ internal sealed class RaftLog
         }
     }
 
-    /// <summary>Term of an entry, 0 when it is not there.</summary>
+    /// <summary>Returns the term of an entry, or 0 if the entry is unavailable.</summary>
     public ulong TermOrZero(ulong index) => TryTerm(index, out var term) ? term : 0;
 
     public bool Matches(EntryId id) => TryTerm(id.Index, out var term) && term == id.Term;
 
-    /// <summary>The voter's side of the election restriction (Raft paper §5.4.1).</summary>
+    /// <summary>Returns true if a candidate's log is at least as up to date as this one (Raft paper §5.4.1).</summary>
     public bool IsUpToDate(EntryId candidate)
     {
         var last = LastId;
@@ -79,7 +79,8 @@ internal sealed class RaftLog
     }
 
     /// <summary>
-    /// The follower's side of the consistency check (Raft paper §5.3): false when the entry before is missing or different.
+    /// Appends the leader's entries on a follower. Returns false if the preceding entry is missing or has a different
+    /// term (the consistency check, Raft paper §5.3).
     /// </summary>
     public bool TryAppend(EntryId previous, EntrySlice entries, ulong leaderCommit, out ulong lastNew)
     {
@@ -108,8 +109,8 @@ internal sealed class RaftLog
     }
 
     /// <summary>
-    /// Going down from <paramref name="index"/>, the first entry whose term is at most <paramref name="term"/>: below it the two logs
-    /// may match, above they cannot. Term 0 when that entry is not here.
+    /// Returns the last entry at or before <paramref name="index"/> whose term is at most <paramref name="term"/>. The
+    /// two logs cannot match after that entry. The returned term is 0 if the entry is unavailable.
     /// </summary>
     public EntryId FindConflictByTerm(ulong index, ulong term)
     {
@@ -133,7 +134,9 @@ internal sealed class RaftLog
         Committed = index;
     }
 
-    /// <summary>Commits by counting, only ever an entry of the leader's own term (Raft paper §5.4.2).</summary>
+    /// <summary>
+    /// Commits an index that a quorum has stored, but only if its entry is from the leader's term (Raft paper §5.4.2).
+    /// </summary>
     public bool TryCommit(EntryId id)
     {
         if (id.Term == 0 || id.Index <= Committed || !Matches(id))
@@ -144,7 +147,7 @@ internal sealed class RaftLog
 
     public bool HasNextCommitted(bool allowUnstable) => !_isApplyingPaused && !HasSnapshot && Applying < MaxAppliable(allowUnstable);
 
-    /// <summary>Entries to apply next, within what may be outstanding.</summary>
+    /// <summary>Returns the next entries to apply, within the limit on outstanding bytes.</summary>
     public EntrySlice NextCommitted(bool allowUnstable)
     {
         if (!HasNextCommitted(allowUnstable))
@@ -160,7 +163,8 @@ internal sealed class RaftLog
         Applying = index;
         _applyingBytes += bytes;
 
-        // When the size limit cut the batch short, wait for it to be applied, even if it is below the limit by itself.
+        // If the size limit truncated the batch, pause until it is applied, even if the batch itself is below the
+        // limit.
         _isApplyingPaused = _applyingBytes >= _maxApplyingBytes || index < MaxAppliable(allowUnstable);
     }
 
@@ -174,7 +178,9 @@ internal sealed class RaftLog
         _isApplyingPaused = _applyingBytes >= _maxApplyingBytes;
     }
 
-    /// <summary>True while a received snapshot is not yet applied; nothing after it may be applied before.</summary>
+    /// <summary>
+    /// True while a received snapshot is waiting to be applied. No later entry may be applied before it.
+    /// </summary>
     public bool HasSnapshot => Unstable.Snapshot is not null;
 
     public Snapshot Snapshot() => Unstable.Snapshot ?? _storage.Snapshot();
@@ -187,10 +193,16 @@ internal sealed class RaftLog
         Unstable.Restore(snapshot);
     }
 
-    /// <summary>Entries from <paramref name="low"/> to the end within <paramref name="maxBytes"/>; null when compacted.</summary>
+    /// <summary>
+    /// Returns the entries from <paramref name="low"/> onward, up to <paramref name="maxBytes"/>, or null if they are
+    /// compacted.
+    /// </summary>
     public EntrySlice? From(ulong low, ulong maxBytes) => low > LastIndex ? EntrySlice.Empty : Slice(low, LastIndex + 1, maxBytes);
 
-    /// <summary>Entries [low, high) within <paramref name="maxBytes"/>, at least one; null when the first is compacted away.</summary>
+    /// <summary>
+    /// Returns the entries in [low, high), limited to <paramref name="maxBytes"/> but at least one. Returns null if the
+    /// first is compacted.
+    /// </summary>
     public EntrySlice? Slice(ulong low, ulong high, ulong maxBytes)
     {
         Invariant.Holds(low <= high && high <= LastIndex + 1, $"slice[{low},{high}) out of bound [{FirstIndex},{LastIndex}]");
@@ -255,6 +267,9 @@ internal sealed class RaftLog
         return entries.Length;
     }
 
-    /// <summary>In async mode an entry is applied only once it is durable here, so that a crash never takes back what was applied.</summary>
+    /// <summary>
+    /// Returns the highest index that may be applied. In async mode, entries must first be durable locally, so that a
+    /// crash cannot lose an applied entry.
+    /// </summary>
     private ulong MaxAppliable(bool allowUnstable) => allowUnstable ? Committed : Math.Min(Committed, Unstable.Offset - 1);
 }

@@ -1,8 +1,9 @@
 namespace EtcdNet.Raft;
 
 /// <summary>
-/// The end of the log that storage has not confirmed yet, and possibly a snapshot before it. "In progress" is the part that was
-/// handed out in a <see cref="Ready"/>. Array slots are written once and never again, so that slices handed out stay valid.
+/// Holds the entries, and possibly a preceding snapshot, that storage has not yet confirmed as durable. They are "in
+/// progress" once they have been returned in a <see cref="Ready"/>. Array slots are written only once, so returned
+/// slices stay valid.
 /// </summary>
 internal sealed class UnstableLog(ulong offset, RaftTrace trace)
 {
@@ -11,13 +12,15 @@ internal sealed class UnstableLog(ulong offset, RaftTrace trace)
     private Entry[] _buffer = [];
     private int _start;
 
-    /// <summary>Slots before this one are ours. Those behind it may belong to the log that an adopted slice came from.</summary>
+    /// <summary>
+    /// The end of the slots that this log owns. Later slots may belong to the log that an adopted slice came from.
+    /// </summary>
     private int _end;
 
-    /// <summary>Index of the first unstable entry (also when there is none).</summary>
+    /// <summary>The index of the first unstable entry, or of the next entry if there are no unstable entries.</summary>
     public ulong Offset { get; private set; } = offset;
 
-    /// <summary>Index of the first entry that was not handed out yet; within [Offset, Offset + Count].</summary>
+    /// <summary>The index of the first entry that is not yet in progress; within [Offset, Offset + Count].</summary>
     public ulong OffsetInProgress { get; private set; } = offset;
 
     public int Count { get; private set; }
@@ -27,15 +30,15 @@ internal sealed class UnstableLog(ulong offset, RaftTrace trace)
 
     public bool SnapshotInProgress { get; private set; }
 
-    /// <summary>The snapshot, unless it was handed out already.</summary>
+    /// <summary>The snapshot, unless it is already in progress.</summary>
     public Snapshot? NextSnapshot => SnapshotInProgress ? null : Snapshot;
 
     public bool HasNextEntries => OffsetInProgress < Offset + (ulong)Count;
 
-    /// <summary>Index of the last entry or snapshot here, 0 when there is neither.</summary>
+    /// <summary>The index of the last unstable entry or of the snapshot; 0 if there is neither.</summary>
     public ulong LastIndex => Count > 0 ? Offset + (ulong)Count - 1 : Snapshot?.Metadata.Index ?? 0;
 
-    /// <summary>Index of the first entry after the snapshot here, 0 when there is no snapshot.</summary>
+    /// <summary>The index of the first entry after the unstable snapshot; 0 if there is no snapshot.</summary>
     public ulong FirstIndex => Snapshot is null ? 0 : Snapshot.Metadata.Index + 1;
 
     public bool TryTerm(ulong index, out ulong term)
@@ -57,7 +60,7 @@ internal sealed class UnstableLog(ulong offset, RaftTrace trace)
 
     public EntrySlice NextEntries() => Slice(OffsetInProgress, Offset + (ulong)Count);
 
-    /// <summary>Everything here was handed out.</summary>
+    /// <summary>Marks all entries and the snapshot as in progress.</summary>
     public void AcceptInProgress()
     {
         OffsetInProgress = Offset + (ulong)Count;
@@ -65,8 +68,8 @@ internal sealed class UnstableLog(ulong offset, RaftTrace trace)
     }
 
     /// <summary>
-    /// Storage holds everything up to <paramref name="id"/>. Ignored when the entry was overwritten meanwhile: what is durable is
-    /// then not what the log says (Raft paper §5.3).
+    /// Marks the entries up to <paramref name="id"/> as durable. Does nothing if that entry has since been overwritten,
+    /// because storage then holds an outdated entry (Raft paper §5.3).
     /// </summary>
     public void StableTo(EntryId id)
     {
@@ -104,7 +107,7 @@ internal sealed class UnstableLog(ulong offset, RaftTrace trace)
         SnapshotInProgress = false;
     }
 
-    /// <summary>The snapshot replaces everything here.</summary>
+    /// <summary>Replaces all unstable entries with a snapshot.</summary>
     public void Restore(Snapshot snapshot)
     {
         Offset = OffsetInProgress = snapshot.Metadata.Index + 1;
@@ -113,9 +116,7 @@ internal sealed class UnstableLog(ulong offset, RaftTrace trace)
         SnapshotInProgress = false;
     }
 
-    /// <summary>
-    /// Room for <paramref name="count"/> entries directly after the last one, to be filled by the caller at once.
-    /// </summary>
+    /// <summary>Appends <paramref name="count"/> slots, which the caller must fill immediately.</summary>
     public Span<Entry> Extend(int count)
     {
         if (_start + Count + count > _end)
@@ -125,7 +126,10 @@ internal sealed class UnstableLog(ulong offset, RaftTrace trace)
         return room;
     }
 
-    /// <summary>Puts entries at their index, dropping what was there and after. They are taken over without a copy if nothing is here.</summary>
+    /// <summary>
+    /// Appends entries, replacing any existing entries from their first index onward. If this log is empty, it adopts
+    /// the slice without copying.
+    /// </summary>
     public void TruncateAndAppend(EntrySlice entries)
     {
         var from = entries.Span[0].Index;
@@ -148,7 +152,7 @@ internal sealed class UnstableLog(ulong offset, RaftTrace trace)
     {
         if (from <= Offset)
         {
-            // Storage holds entries at and after this index; the next write replaces them there.
+            // Storage already has entries from this index onward. The next write overwrites them.
             trace.Write(RaftLogLevel.Info, $"replace the unstable entries from index {from}");
             Offset = OffsetInProgress = from;
             Release();
@@ -158,7 +162,7 @@ internal sealed class UnstableLog(ulong offset, RaftTrace trace)
         trace.Write(RaftLogLevel.Info, $"truncate the unstable entries before index {from}");
         Invariant.Holds(from <= Offset + (ulong)Count, $"append at {from} leaves a gap after {Offset + (ulong)Count - 1}");
 
-        // The dropped slots may be on their way to storage: keep them as they are and go on in a new array.
+        // Storage may still be writing the dropped entries, so leave their slots intact and continue in a new array.
         Move((int)(from - Offset), 0);
         OffsetInProgress = Math.Min(OffsetInProgress, from);
     }
@@ -173,7 +177,7 @@ internal sealed class UnstableLog(ulong offset, RaftTrace trace)
 
     private void Release() => (_buffer, _start, _end, Count) = ([], 0, 0, 0);
 
-    /// <summary>Lets go of payloads that storage holds, at a cost that is constant per entry.</summary>
+    /// <summary>Releases the payloads of stable entries, at amortized constant cost per entry.</summary>
     private void Shrink()
     {
         if (Count == 0 && 2 * _start >= _end)

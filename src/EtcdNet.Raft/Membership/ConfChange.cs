@@ -1,76 +1,83 @@
 namespace EtcdNet.Raft;
 
-/// <summary>What happens to a member. Numbers are those of raftpb.ConfChangeType.</summary>
+/// <summary>The kind of membership change. The values match raftpb.ConfChangeType.</summary>
 public enum ConfChangeType
 {
-    /// <summary>Becomes a voter (also: promote a learner).</summary>
+    /// <summary>Adds a voter or promotes a learner.</summary>
     AddNode = 0,
 
-    /// <summary>Leaves.</summary>
+    /// <summary>Removes a member.</summary>
     RemoveNode = 1,
 
-    /// <summary>Nothing for Raft; carries the caller's context.</summary>
+    /// <summary>Has no effect in Raft; it only carries the caller's context.</summary>
     UpdateNode = 2,
 
-    /// <summary>Becomes a learner (also: demote a voter).</summary>
+    /// <summary>Adds a learner or demotes a voter.</summary>
     AddLearnerNode = 3,
 }
 
-/// <summary>How a <see cref="ConfChangeV2"/> passes through the joint configuration. Numbers are those of raftpb.</summary>
+/// <summary>Controls how a <see cref="ConfChangeV2"/> uses joint consensus. The values match raftpb.</summary>
 public enum ConfChangeTransition
 {
-    /// <summary>Joint only if more than one member changes, and then left automatically.</summary>
+    /// <summary>Uses a joint configuration only if more than one member changes, and leaves it automatically.</summary>
     Auto = 0,
 
-    /// <summary>Always joint, left automatically.</summary>
+    /// <summary>Always uses a joint configuration, and leaves it automatically.</summary>
     JointImplicit = 1,
 
-    /// <summary>Always joint, left by an empty <see cref="ConfChangeV2"/>.</summary>
+    /// <summary>
+    /// Always uses a joint configuration. The caller leaves it by proposing an empty <see cref="ConfChangeV2"/>.
+    /// </summary>
     JointExplicit = 2,
 }
 
-/// <summary>One member's part of a change.</summary>
-/// <param name="Type">What happens.</param>
-/// <param name="NodeId">To whom; 0 is skipped, which is how a refused change is applied.</param>
+/// <summary>A change to one member.</summary>
+/// <param name="Type">The kind of change.</param>
+/// <param name="NodeId">The affected member. ID 0 is skipped, which is how a rejected change is applied.</param>
 public readonly record struct ConfChangeSingle(ConfChangeType Type, ulong NodeId);
 
-/// <summary>Change of one member, the only kind etcd proposes (raftpb.ConfChange).</summary>
+/// <summary>A single-member configuration change (raftpb.ConfChange), the only kind that etcd proposes.</summary>
 public sealed record ConfChange
 {
-    /// <summary>Chosen by the caller to find its answer; Raft ignores it.</summary>
+    /// <summary>An ID that the caller uses to match the result to its request. Raft ignores it.</summary>
     public ulong Id { get; init; }
 
-    /// <summary>What happens.</summary>
+    /// <summary>The kind of change.</summary>
     public ConfChangeType Type { get; init; }
 
-    /// <summary>To whom.</summary>
+    /// <summary>The affected member.</summary>
     public ulong NodeId { get; init; }
 
-    /// <summary>Opaque to Raft (in etcd: the member as JSON).</summary>
+    /// <summary>Caller data that is opaque to Raft. etcd stores the member as JSON here.</summary>
     public ReadOnlyMemory<byte> Context { get; init; }
 
-    /// <summary>The same change as a <see cref="ConfChangeV2"/>.</summary>
+    /// <summary>Converts this change to a <see cref="ConfChangeV2"/>.</summary>
     public ConfChangeV2 AsV2() => new() { Changes = [new ConfChangeSingle(Type, NodeId)], Context = Context };
 }
 
-/// <summary>Change of any number of members (raftpb.ConfChangeV2; Raft paper §6).</summary>
+/// <summary>A configuration change for any number of members (raftpb.ConfChangeV2; Raft paper §6).</summary>
 public sealed record ConfChangeV2
 {
-    /// <summary>Passage through the joint configuration.</summary>
+    /// <summary>Controls whether a joint configuration is used and how it is left.</summary>
     public ConfChangeTransition Transition { get; init; }
 
-    /// <summary>The changes, applied in order; empty (with <see cref="ConfChangeTransition.Auto"/>) leaves the joint configuration.</summary>
+    /// <summary>
+    /// The changes, applied in order. An empty list with <see cref="ConfChangeTransition.Auto"/> leaves the joint
+    /// configuration.
+    /// </summary>
     public IReadOnlyList<ConfChangeSingle> Changes { get; init; } = [];
 
-    /// <summary>Opaque to Raft.</summary>
+    /// <summary>Caller data that is opaque to Raft.</summary>
     public ReadOnlyMemory<byte> Context { get; init; }
 
-    /// <summary>True when this is the way out of the joint configuration.</summary>
+    /// <summary>True if this change leaves the joint configuration.</summary>
     public bool LeavesJoint => Transition == ConfChangeTransition.Auto && Changes.Count == 0;
 
-    /// <summary>True when this goes through a joint configuration: asked for, or needed since several members change.</summary>
+    /// <summary>
+    /// True if this change enters a joint configuration, either on request or because several members change.
+    /// </summary>
     public bool EntersJoint => Transition != ConfChangeTransition.Auto || Changes.Count > 1;
 
-    /// <summary>The leader leaves the joint configuration by itself.</summary>
+    /// <summary>True if the leader leaves the joint configuration automatically.</summary>
     public bool AutoLeave => Transition != ConfChangeTransition.JointExplicit;
 }

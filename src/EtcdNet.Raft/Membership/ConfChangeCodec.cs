@@ -1,13 +1,13 @@
 namespace EtcdNet.Raft;
 
 /// <summary>
-/// protobuf bytes of <see cref="ConfChange"/> and <see cref="ConfChangeV2"/>, as entries hold them. Written by hand since this
-/// project has no package. Encodes byte for byte as etcd up to 3.6 does (scalars always written, empty context left out), so that
-/// members of both kinds hold the same log.
+/// Encodes and decodes <see cref="ConfChange"/> and <see cref="ConfChangeV2"/> entry payloads without a protobuf
+/// library, because this project has no dependencies. The bytes match those of etcd up to 3.6 (scalars always written,
+/// empty context omitted), so that etcd and EtcdNet members store identical logs.
 /// </summary>
 public static class ConfChangeCodec
 {
-    /// <summary>Bytes of a V1 change, for an entry of type <see cref="EntryType.ConfChange"/>.</summary>
+    /// <summary>Encodes the payload of an <see cref="EntryType.ConfChange"/> entry.</summary>
     public static byte[] Encode(ConfChange change)
     {
         ArgumentNullException.ThrowIfNull(change);
@@ -20,7 +20,7 @@ public static class ConfChangeCodec
         return writer.ToArray();
     }
 
-    /// <summary>Bytes of a V2 change, for an entry of type <see cref="EntryType.ConfChangeV2"/>.</summary>
+    /// <summary>Encodes the payload of an <see cref="EntryType.ConfChangeV2"/> entry.</summary>
     public static byte[] Encode(ConfChangeV2 change)
     {
         ArgumentNullException.ThrowIfNull(change);
@@ -39,7 +39,7 @@ public static class ConfChangeCodec
         return writer.ToArray();
     }
 
-    /// <summary>Reads a V1 change; absent fields are zero, unknown ones skipped.</summary>
+    /// <summary>Decodes a V1 change. Absent fields are zero, and unknown fields are skipped.</summary>
     /// <exception cref="FormatException">The bytes are not a protobuf message.</exception>
     public static ConfChange Decode(ReadOnlyMemory<byte> data)
     {
@@ -60,7 +60,7 @@ public static class ConfChangeCodec
         return change;
     }
 
-    /// <summary>Reads a V2 change; no bytes at all are the empty change, which leaves a joint configuration.</summary>
+    /// <summary>Decodes a V2 change. Empty input is the empty change, which leaves a joint configuration.</summary>
     /// <exception cref="FormatException">The bytes are not a protobuf message.</exception>
     public static ConfChangeV2 DecodeV2(ReadOnlyMemory<byte> data)
     {
@@ -89,7 +89,7 @@ public static class ConfChangeCodec
         return change with { Changes = singles };
     }
 
-    /// <summary>The change that an entry holds, as V2, or null when it holds none.</summary>
+    /// <summary>Decodes an entry's configuration change as V2. Returns null for other entry types.</summary>
     /// <exception cref="FormatException">The bytes are not a protobuf message.</exception>
     public static ConfChangeV2? DecodeEntry(in Entry entry) => entry.Type switch
     {

@@ -3,12 +3,14 @@ using EtcdNet.Raft.Tracking;
 
 namespace EtcdNet.Raft.Membership;
 
-/// <summary>A configuration change that the rules forbid. Every member refuses it alike, since all apply the same log.</summary>
+/// <summary>
+/// Thrown for an invalid configuration change. All members apply the same log, so they all reject the same changes.
+/// </summary>
 public sealed class ConfChangeException(string message) : Exception(message);
 
 /// <summary>
-/// Computes the configuration that follows from changes (Raft paper §6), without touching the one in force. Operations are
-/// idempotent: adding a voter twice or removing a stranger does nothing.
+/// Computes the configuration that results from changes (Raft paper §6), without modifying the current one. Operations
+/// are idempotent: adding an existing voter or removing an unknown member does nothing.
 /// </summary>
 internal sealed class ConfChanger
 {
@@ -35,8 +37,8 @@ internal sealed class ConfChanger
         CheckInvariants();
     }
 
-    /// <summary>Applies a committed change. <paramref name="lastIndex"/> is where probing of new members starts.</summary>
-    /// <exception cref="ConfChangeException">The change does not fit the configuration in force.</exception>
+    /// <summary>Applies a committed change. Probing of new members starts at <paramref name="lastIndex"/>.</summary>
+    /// <exception cref="ConfChangeException">The change is invalid for the current configuration.</exception>
     public static (Configuration Configuration, Progress[] Members) Apply(ProgressTracker tracker, ulong lastIndex, ConfChangeV2 change)
     {
         if (change.LeavesJoint)
@@ -59,7 +61,10 @@ internal sealed class ConfChanger
         return next.Build();
     }
 
-    /// <summary>The voters in force become the outgoing set; the changes make the incoming one.</summary>
+    /// <summary>
+    /// Enters a joint configuration. The current voters become the outgoing set, and the changes produce the incoming
+    /// set.
+    /// </summary>
     public static (Configuration Configuration, Progress[] Members) EnterJoint(
         ProgressTracker tracker, ulong lastIndex, bool autoLeave, IReadOnlyList<ConfChangeSingle> changes)
     {
@@ -74,7 +79,7 @@ internal sealed class ConfChanger
         return next.Build();
     }
 
-    /// <summary>Only the incoming set remains.</summary>
+    /// <summary>Leaves the joint configuration, keeping only the incoming voters.</summary>
     public static (Configuration Configuration, Progress[] Members) LeaveJoint(ProgressTracker tracker, ulong lastIndex)
     {
         if (!tracker.Configuration.IsJoint)
@@ -107,7 +112,7 @@ internal sealed class ConfChanger
     {
         foreach (var change in changes)
         {
-            // etcd applies a refused change with member 0, so that all members agree that nothing happened.
+            // etcd applies a rejected change with member ID 0, which is a no-op on all members.
             if (change.NodeId != 0)
                 Apply(change);
         }
@@ -159,7 +164,7 @@ internal sealed class ConfChanger
             return;
         Remove(id);
 
-        // A voter of the outgoing set keeps voting until the joint configuration is left, and cannot be a learner before.
+        // An outgoing voter keeps voting, and becomes a learner only when the joint configuration is left.
         if (_outgoing.Contains(id))
         {
             _learnersNext.Add(id);
@@ -186,7 +191,7 @@ internal sealed class ConfChanger
     private Progress NewMember(ulong id, bool isLearner) =>
         new(id, Math.Max(_lastIndex, 1), isLearner, _tracker.NewInflights())
         {
-            // A new member counts as active, so that CheckQuorum gives it time to answer.
+            // A new member starts as active, so that CheckQuorum gives it time to respond.
             IsActive = true,
         };
 

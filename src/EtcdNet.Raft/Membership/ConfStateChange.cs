@@ -2,11 +2,16 @@ using EtcdNet.Raft.Tracking;
 
 namespace EtcdNet.Raft.Membership;
 
-/// <summary>What a committed change makes of a configuration, without a node: for whoever stores the configuration.</summary>
+/// <summary>
+/// Computes the result of a committed configuration change without a Raft node, for code that persists the
+/// configuration.
+/// </summary>
 public static class ConfStateChange
 {
-    /// <summary>The configuration after <paramref name="change"/>; the same that <c>RaftNode.ApplyConfChange</c> answers.</summary>
-    /// <exception cref="ConfChangeException">The change does not fit <paramref name="before"/>.</exception>
+    /// <summary>
+    /// Returns the configuration after <paramref name="change"/>, as <c>RaftNode.ApplyConfChange</c> would.
+    /// </summary>
+    /// <exception cref="ConfChangeException">The change is invalid for <paramref name="before"/>.</exception>
     public static ConfState After(ConfState before, ConfChangeV2 change)
     {
         var tracker = new ProgressTracker(maxInflightMessages: 1, maxInflightBytes: 0);

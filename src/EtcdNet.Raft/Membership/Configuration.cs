@@ -2,14 +2,14 @@ using EtcdNet.Raft.Quorum;
 
 namespace EtcdNet.Raft.Membership;
 
-/// <summary>Who votes and who learns, in the form that decisions are made on. Immutable.</summary>
+/// <summary>An immutable set of voters and learners, in the form used for quorum decisions.</summary>
 internal sealed record Configuration
 {
     public static Configuration Empty { get; } = new();
 
     public JointQuorum Voters { get; init; } = new(MajorityQuorum.Empty, MajorityQuorum.Empty);
 
-    /// <summary>Members without vote, disjoint from both voter sets.</summary>
+    /// <summary>The non-voting members. They are in neither voter set.</summary>
     public SortedSet<ulong> Learners { get; init; } = [];
 
     /// <summary>Outgoing voters that become learners on leaving the joint configuration.</summary>
@@ -28,7 +28,7 @@ internal sealed record Configuration
         AutoLeave = AutoLeave,
     };
 
-    /// <summary>As in logs: <c>voters=(1 2)&amp;&amp;(1) learners=(3) autoleave</c>.</summary>
+    /// <summary>Formats the configuration for logs: <c>voters=(1 2)&amp;&amp;(1) learners=(3) autoleave</c>.</summary>
     public override string ToString() =>
         $"voters={Voters}"
         + (Learners.Count > 0 ? $" learners=({string.Join(' ', Learners)})" : "")

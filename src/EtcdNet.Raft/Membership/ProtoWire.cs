@@ -28,7 +28,9 @@ internal readonly struct ProtoWriter()
     }
 }
 
-/// <summary>Reads protobuf fields one after another; strict about lengths since the bytes may come from other members.</summary>
+/// <summary>
+/// Reads protobuf fields sequentially. It validates all lengths, because the input may come from other members.
+/// </summary>
 internal ref struct ProtoReader(ReadOnlySpan<byte> data)
 {
     private ReadOnlySpan<byte> _rest = data;

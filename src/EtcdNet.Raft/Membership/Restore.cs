@@ -2,12 +2,13 @@ using EtcdNet.Raft.Tracking;
 
 namespace EtcdNet.Raft.Membership;
 
-/// <summary>Builds the configuration that a snapshot or the storage describes.</summary>
+/// <summary>Rebuilds a configuration from a snapshot or from storage.</summary>
 internal static class Restore
 {
     /// <summary>
-    /// Replays <paramref name="state"/> as changes on an empty tracker: first the outgoing voters one by one, then one joint step to
-    /// the rest. So a restored configuration has passed the same checks as one that grew.
+    /// Replays <paramref name="state"/> as changes on an empty tracker: first the outgoing voters one at a time, then
+    /// the rest in one joint step. A restored configuration therefore passes the same checks as one built from live
+    /// changes.
     /// </summary>
     public static (Configuration Configuration, Progress[] Members) From(ProgressTracker empty, ulong lastIndex, ConfState state)
     {

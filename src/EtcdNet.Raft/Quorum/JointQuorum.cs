@@ -1,9 +1,12 @@
 namespace EtcdNet.Raft.Quorum;
 
-/// <summary>Both majorities have to agree (Raft paper §6). With an empty outgoing set this is the incoming majority alone.</summary>
+/// <summary>
+/// A quorum that requires majorities of both voter sets (Raft paper §6). If the outgoing set is empty, only the
+/// incoming majority counts.
+/// </summary>
 public sealed class JointQuorum(MajorityQuorum incoming, MajorityQuorum outgoing)
 {
-    /// <summary>Voters of the configuration being entered (or in force).</summary>
+    /// <summary>The voters of the new configuration, or of the current one if it is not joint.</summary>
     public MajorityQuorum Incoming { get; } = incoming;
 
     /// <summary>Voters of the configuration being left; empty unless joint.</summary>
@@ -12,7 +15,7 @@ public sealed class JointQuorum(MajorityQuorum incoming, MajorityQuorum outgoing
     /// <summary>Voters of either set, ascending.</summary>
     public ulong[] Ids { get; } = Union(incoming, outgoing);
 
-    /// <summary>True while between two configurations.</summary>
+    /// <summary>True if the configuration is joint.</summary>
     public bool IsJoint => Outgoing.Count > 0;
 
     /// <summary>True when <paramref name="id"/> votes in either set.</summary>
@@ -22,7 +25,7 @@ public sealed class JointQuorum(MajorityQuorum incoming, MajorityQuorum outgoing
     public ulong Committed<T>(T acknowledged)
         where T : IAcknowledged => Math.Min(Incoming.Committed(acknowledged), Outgoing.Committed(acknowledged));
 
-    /// <summary>Won only when both are won, lost as soon as one is lost.</summary>
+    /// <summary>Tallies votes. The vote is won if both sets are won, and lost as soon as either is lost.</summary>
     public VoteResult Vote(IReadOnlyDictionary<ulong, bool> votes)
     {
         var (first, second) = (Incoming.Vote(votes), Outgoing.Vote(votes));
@@ -31,7 +34,7 @@ public sealed class JointQuorum(MajorityQuorum incoming, MajorityQuorum outgoing
         return first == VoteResult.Lost || second == VoteResult.Lost ? VoteResult.Lost : VoteResult.Pending;
     }
 
-    /// <summary>As in logs: <c>(1 2 3)&amp;&amp;(1)</c>.</summary>
+    /// <summary>Formats the quorum for logs: <c>(1 2 3)&amp;&amp;(1)</c>.</summary>
     public override string ToString() => IsJoint ? $"{Incoming}&&{Outgoing}" : Incoming.ToString();
 
     private static ulong[] Union(MajorityQuorum a, MajorityQuorum b)

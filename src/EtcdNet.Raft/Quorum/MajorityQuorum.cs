@@ -3,38 +3,40 @@ namespace EtcdNet.Raft.Quorum;
 /// <summary>Outcome of a vote.</summary>
 public enum VoteResult
 {
-    /// <summary>Open: the missing votes decide.</summary>
+    /// <summary>The outcome depends on votes that have not arrived yet.</summary>
     Pending = 1,
 
-    /// <summary>A quorum said no, or so many that yes cannot win any more.</summary>
+    /// <summary>Enough voters rejected the request that it can no longer win.</summary>
     Lost = 2,
 
-    /// <summary>A quorum said yes.</summary>
+    /// <summary>A quorum granted its votes.</summary>
     Won = 3,
 }
 
-/// <summary>Knows how far each voter has acknowledged the log.</summary>
+/// <summary>Provides the highest log index that each voter has acknowledged.</summary>
 public interface IAcknowledged
 {
-    /// <summary>False when nothing is known of the voter, which counts as 0.</summary>
+    /// <summary>Gets a voter's acknowledged index. Returns false for an unknown voter, which counts as 0.</summary>
     bool TryGet(ulong id, out ulong index);
 }
 
-/// <summary>A set of voters that decides by majority. The empty set agrees to everything, which makes it neutral in a joint quorum.</summary>
+/// <summary>
+/// A set of voters that decides by majority. The empty set accepts everything, so it is neutral in a joint quorum.
+/// </summary>
 public sealed class MajorityQuorum
 {
     private const int MaxOnStack = 16;
 
     private readonly ulong[] _ids;
 
-    /// <summary>Any order, no duplicates.</summary>
+    /// <summary>Creates a quorum from distinct IDs in any order.</summary>
     public MajorityQuorum(IEnumerable<ulong> ids)
     {
         _ids = [.. ids];
         Array.Sort(_ids);
     }
 
-    /// <summary>Nobody.</summary>
+    /// <summary>The quorum with no voters.</summary>
     public static MajorityQuorum Empty { get; } = new([]);
 
     /// <summary>The voters, ascending.</summary>
@@ -58,11 +60,11 @@ public sealed class MajorityQuorum
             sorted[i] = acknowledged.TryGet(_ids[i], out var index) ? index : 0;
         sorted.Sort();
 
-        // The upper (n / 2 + 1) members have at least this index.
+        // A majority (n / 2 + 1) of the voters has at least this index.
         return sorted[n - ((n / 2) + 1)];
     }
 
-    /// <summary>Counts votes; who is missing in <paramref name="votes"/> has not voted.</summary>
+    /// <summary>Tallies votes. Voters that are absent from <paramref name="votes"/> have not voted yet.</summary>
     public VoteResult Vote(IReadOnlyDictionary<ulong, bool> votes)
     {
         ArgumentNullException.ThrowIfNull(votes);
@@ -83,6 +85,6 @@ public sealed class MajorityQuorum
         return granted + missing >= needed ? VoteResult.Pending : VoteResult.Lost;
     }
 
-    /// <summary>As in logs: <c>(1 2 3)</c>.</summary>
+    /// <summary>Formats the quorum for logs: <c>(1 2 3)</c>.</summary>
     public override string ToString() => $"({string.Join(' ', _ids)})";
 }

@@ -3,22 +3,24 @@ using System.Buffers.Binary;
 namespace EtcdNet.Raft.Reads;
 
 /// <summary>
-/// Reads that wait until a quorum confirms the leader (Raft thesis §6.4), oldest first. A confirmation of one read confirms all
-/// before it, since it came later.
+/// Queues reads until a quorum confirms the leader (Raft thesis §6.4). Confirming one read also confirms all earlier
+/// reads.
 /// </summary>
 /// <remarks>
-/// Heartbeats carry a number that the leader gives to each read, not the name that its caller gave it. A name may come again when its read is answered, and an
-/// old answer to a heartbeat would then confirm newer reads.
+/// Heartbeats carry a sequence number that the leader assigns, not the caller's context. Callers may reuse a context,
+/// and a delayed heartbeat response would then wrongly confirm newer reads.
 /// </remarks>
 internal sealed class ReadOnlyQueue
 {
     private readonly List<Pending> _queue = [];
     private ulong _lastNumber;
 
-    /// <summary>Context of the newest read; a heartbeat with it confirms everything that waits.</summary>
+    /// <summary>The heartbeat context of the newest read. Confirming it confirms all pending reads.</summary>
     public ReadOnlyMemory<byte> LastContext => _queue.Count == 0 ? default : _queue[^1].Context;
 
-    /// <summary>Adds a read at the commit index of this moment, unless one of its name waits already.</summary>
+    /// <summary>
+    /// Queues a read at the current commit index, unless a read with the same caller context is pending.
+    /// </summary>
     public void Add(ulong index, Message request)
     {
         foreach (var waiting in _queue)
@@ -32,7 +34,10 @@ internal sealed class ReadOnlyQueue
         _queue.Add(new Pending(request, index, context));
     }
 
-    /// <summary>Notes that <paramref name="id"/> confirmed; the votes so far, or null when no such read waits.</summary>
+    /// <summary>
+    /// Records an acknowledgement from <paramref name="id"/>. Returns all acknowledgements of the read, or null if it
+    /// is not pending.
+    /// </summary>
     public IReadOnlyDictionary<ulong, bool>? Acknowledge(ulong id, ReadOnlyMemory<byte> context)
     {
         var at = Find(context.Span);
@@ -42,7 +47,7 @@ internal sealed class ReadOnlyQueue
         return _queue[at].Votes;
     }
 
-    /// <summary>Takes out the confirmed read and all before it.</summary>
+    /// <summary>Removes and returns the confirmed read and all earlier reads.</summary>
     public IReadOnlyList<(Message Request, ulong Index)> Release(ReadOnlyMemory<byte> context)
     {
         var count = Find(context.Span) + 1;

@@ -1,8 +1,8 @@
 namespace EtcdNet.Raft.Tracking;
 
 /// <summary>
-/// Append messages on the way to one member, oldest first, bounded in number and bytes (Raft thesis §10.2.1). A ring that grows on
-/// demand, since most members never need the full window.
+/// Tracks the in-flight append messages to one member, limited by count and bytes (Raft thesis §10.2.1). The ring
+/// buffer grows on demand, because most members never need the full window.
 /// </summary>
 internal sealed class Inflights(int maxMessages, ulong maxBytes)
 {
@@ -12,10 +12,10 @@ internal sealed class Inflights(int maxMessages, ulong maxBytes)
 
     public int Count { get; private set; }
 
-    /// <summary>No further message may be added. The byte limit may be overshot by the last message.</summary>
+    /// <summary>True if no more messages may be added. The last message may exceed the byte limit.</summary>
     public bool IsFull => Count == maxMessages || (maxBytes != 0 && _bytes >= maxBytes);
 
-    /// <summary>Notes a message whose last entry is <paramref name="index"/>.</summary>
+    /// <summary>Records a sent message whose last entry is <paramref name="index"/>.</summary>
     public void Add(ulong index, ulong bytes)
     {
         Invariant.Holds(!IsFull, $"cannot add into a full inflights");
@@ -26,7 +26,7 @@ internal sealed class Inflights(int maxMessages, ulong maxBytes)
         _bytes += bytes;
     }
 
-    /// <summary>Everything up to <paramref name="index"/> arrived.</summary>
+    /// <summary>Removes the messages that are acknowledged up to <paramref name="index"/>.</summary>
     public void FreeTo(ulong index)
     {
         while (Count > 0 && _ring[_start].Index <= index)

@@ -1,26 +1,26 @@
 namespace EtcdNet.Raft.Tracking;
 
-/// <summary>How the leader sends entries to a member. Numbers are those of etcd's StateType.</summary>
+/// <summary>How the leader replicates to a member. The values match etcd's StateType.</summary>
 public enum ProgressState
 {
-    /// <summary>Looking for the point where the logs match: one message at a time.</summary>
+    /// <summary>The leader sends one message at a time to find the last matching index.</summary>
     Probe = 0,
 
-    /// <summary>The point is known: many messages at once.</summary>
+    /// <summary>The match index is known, and the leader pipelines messages.</summary>
     Replicate = 1,
 
-    /// <summary>A snapshot is on its way: nothing else is sent.</summary>
+    /// <summary>A snapshot is in flight, and appends are paused.</summary>
     Snapshot = 2,
 }
 
-/// <summary>What the leader knows of one member's log. Always <c>match &lt; next</c>.</summary>
+/// <summary>The leader's view of one member's replication progress. Invariant: <c>match &lt; next</c>.</summary>
 internal sealed class Progress(ulong id, ulong next, bool isLearner, Inflights inflights)
 {
     private ulong _sentCommit;
 
     public ulong Id { get; } = id;
 
-    /// <summary>The member is known to hold the leader's log up to here.</summary>
+    /// <summary>The highest index at which the member's log is known to match the leader's.</summary>
     public ulong Match { get; private set; }
 
     /// <summary>Next index to send.</summary>
@@ -28,13 +28,13 @@ internal sealed class Progress(ulong id, ulong next, bool isLearner, Inflights i
 
     public ProgressState State { get; private set; }
 
-    /// <summary>Index of the snapshot on its way, 0 for none.</summary>
+    /// <summary>The index of the in-flight snapshot, or 0.</summary>
     public ulong PendingSnapshot { get; private set; }
 
-    /// <summary>Heard of within the last election timeout.</summary>
+    /// <summary>True if the member has responded within the last election timeout.</summary>
     public bool IsActive { get; set; }
 
-    /// <summary>Wait for an answer or a heartbeat before the next append.</summary>
+    /// <summary>True if the next append must wait for an append or heartbeat response.</summary>
     public bool IsFlowPaused { get; set; }
 
     public bool IsLearner { get; init; } = isLearner;
@@ -43,14 +43,16 @@ internal sealed class Progress(ulong id, ulong next, bool isLearner, Inflights i
 
     public bool IsPaused => State == ProgressState.Snapshot || IsFlowPaused;
 
-    /// <summary>The same member with another role; the flow state is shared.</summary>
+    /// <summary>Returns a copy as a learner or voter. The copy shares the in-flight window.</summary>
     public Progress As(bool learner) => new(Id, Next, learner, Inflights)
     {
         Match = Match, State = State, PendingSnapshot = PendingSnapshot, IsActive = IsActive, IsFlowPaused = IsFlowPaused,
         _sentCommit = _sentCommit,
     };
 
-    /// <summary>Starts over with a new leader (Raft paper §5.3: next index is the leader's last + 1).</summary>
+    /// <summary>
+    /// Resets the progress for a new leader. The next index follows the leader's last index (Raft paper §5.3).
+    /// </summary>
     public void Reset(ulong match, ulong next)
     {
         ResetState(ProgressState.Probe);
@@ -59,7 +61,7 @@ internal sealed class Progress(ulong id, ulong next, bool isLearner, Inflights i
 
     public void BecomeProbe()
     {
-        // A snapshot that was sent counts as arrived; if it did not, the probe is rejected and goes back.
+        // Assume that a sent snapshot arrived. If it did not, the probe is rejected and the next index moves back.
         var afterSnapshot = State == ProgressState.Snapshot ? PendingSnapshot + 1 : 0;
         ResetState(ProgressState.Probe);
         Next = Math.Max(Match + 1, afterSnapshot);
@@ -78,15 +80,15 @@ internal sealed class Progress(ulong id, ulong next, bool isLearner, Inflights i
         (PendingSnapshot, Next, _sentCommit) = (index, index + 1, index);
     }
 
-    /// <summary>The snapshot did not arrive.</summary>
+    /// <summary>Returns to probing after a snapshot could not be delivered.</summary>
     public void SnapshotFailed()
     {
-        // Forget the snapshot first, else probing would start after it.
+        // Clear the pending snapshot first, or probing would start after its index.
         PendingSnapshot = 0;
         BecomeProbe();
     }
 
-    /// <summary>An append message with these entries was sent.</summary>
+    /// <summary>Records that an append message was sent.</summary>
     public void Sent(int entries, ulong bytes)
     {
         Invariant.Holds(State != ProgressState.Snapshot, $"sending append to {Id} in state {State}");
@@ -102,16 +104,16 @@ internal sealed class Progress(ulong id, ulong next, bool isLearner, Inflights i
             Inflights.Add(Next - 1, bytes);
         }
 
-        // A message on a full window is a probe: it gets an answer, or the next heartbeat lifts the pause.
+        // If the window is full, pause until the member responds to an append or a heartbeat.
         IsFlowPaused = Inflights.IsFull;
     }
 
-    /// <summary>True when sending this commit index now can move the member's own.</summary>
+    /// <summary>Returns true if sending this commit index could advance the member's commit index.</summary>
     public bool CanRaiseCommit(ulong commit) => commit > _sentCommit && _sentCommit < Next - 1;
 
     public void SentCommit(ulong commit) => _sentCommit = commit;
 
-    /// <summary>The member acknowledged everything up to <paramref name="index"/>; false when that is old news.</summary>
+    /// <summary>Records an acknowledgement up to <paramref name="index"/>. Returns false if it is stale.</summary>
     public bool TryUpdate(ulong index)
     {
         if (index <= Match)
@@ -123,8 +125,8 @@ internal sealed class Progress(ulong id, ulong next, bool isLearner, Inflights i
     }
 
     /// <summary>
-    /// The member rejected an append after <paramref name="rejected"/>; <paramref name="hint"/> is where the logs may match.
-    /// False when the answer is old.
+    /// Lowers the next index after the member rejected an append following <paramref name="rejected"/>.
+    /// <paramref name="hint"/> is the highest index that may match. Returns false if the rejection is stale.
     /// </summary>
     public bool TryDecrease(ulong rejected, ulong hint)
     {
@@ -136,7 +138,7 @@ internal sealed class Progress(ulong id, ulong next, bool isLearner, Inflights i
         }
         else
         {
-            // Only one message is under way here, so an answer to another one is old.
+            // Only one probe is in flight, so a rejection of any other index is stale.
             if (Next - 1 != rejected)
                 return false;
             Next = Math.Max(Math.Min(rejected, hint + 1), Match + 1);
@@ -158,17 +160,17 @@ internal sealed class Progress(ulong id, ulong next, bool isLearner, Inflights i
     }
 }
 
-/// <summary>A copy of what the leader knows of one member.</summary>
-/// <param name="Id">The member.</param>
-/// <param name="Match">Its log equals the leader's up to here.</param>
-/// <param name="Next">Next index to send.</param>
-/// <param name="State">How entries are sent.</param>
-/// <param name="IsLearner">Does not vote.</param>
-/// <param name="IsActive">Heard of within the last election timeout.</param>
-/// <param name="IsPaused">Nothing is sent until an answer comes.</param>
-/// <param name="PendingSnapshot">Index of the snapshot on its way, 0 for none.</param>
-/// <param name="Inflight">Append messages on their way.</param>
-/// <param name="IsInflightFull">No more fit.</param>
+/// <summary>A copy of one member's replication progress.</summary>
+/// <param name="Id">The member's ID.</param>
+/// <param name="Match">The highest index known to match the leader's log.</param>
+/// <param name="Next">The next index to send.</param>
+/// <param name="State">The replication mode.</param>
+/// <param name="IsLearner">True if the member does not vote.</param>
+/// <param name="IsActive">True if the member has responded within the last election timeout.</param>
+/// <param name="IsPaused">True if appends are paused until the member responds.</param>
+/// <param name="PendingSnapshot">The index of the in-flight snapshot, or 0.</param>
+/// <param name="Inflight">The number of in-flight append messages.</param>
+/// <param name="IsInflightFull">True if the in-flight window is full.</param>
 public readonly record struct ProgressStatus(
     ulong Id, ulong Match, ulong Next, ProgressState State, bool IsLearner, bool IsActive, bool IsPaused,
     ulong PendingSnapshot, int Inflight, bool IsInflightFull);

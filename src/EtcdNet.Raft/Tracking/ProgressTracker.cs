@@ -3,17 +3,19 @@ using EtcdNet.Raft.Quorum;
 
 namespace EtcdNet.Raft.Tracking;
 
-/// <summary>The configuration, the leader's knowledge of every member in it, and the votes of an election.</summary>
+/// <summary>
+/// Tracks the current configuration, each member's replication progress and the votes of an election.
+/// </summary>
 internal sealed class ProgressTracker(int maxInflightMessages, ulong maxInflightBytes) : IAcknowledged
 {
     private readonly Dictionary<ulong, bool> _votes = [];
 
     public Configuration Configuration { get; private set; } = Configuration.Empty;
 
-    /// <summary>All members, ascending by id: the order of broadcasts.</summary>
+    /// <summary>All members, sorted by ID. Broadcasts use this order.</summary>
     public Progress[] Members { get; private set; } = [];
 
-    /// <summary>Highest index on a quorum.</summary>
+    /// <summary>The highest index that a quorum has acknowledged.</summary>
     public ulong Committed => Configuration.Voters.Committed(this);
 
     public Inflights NewInflights() => new(maxInflightMessages, maxInflightBytes);
@@ -22,7 +24,7 @@ internal sealed class ProgressTracker(int maxInflightMessages, ulong maxInflight
 
     public Progress? Find(ulong id)
     {
-        // A handful of members: cheaper than a dictionary.
+        // There are few members, so a linear search is faster than a dictionary.
         foreach (var member in Members)
         {
             if (member.Id == id)
@@ -53,7 +55,7 @@ internal sealed class ProgressTracker(int maxInflightMessages, ulong maxInflight
 
     public void ResetVotes() => _votes.Clear();
 
-    /// <summary>The first vote of a member counts.</summary>
+    /// <summary>Records a member's vote. Only its first vote counts.</summary>
     public void RecordVote(ulong id, bool granted) => _votes.TryAdd(id, granted);
 
     public bool HasVoteOf(ulong id) => _votes.ContainsKey(id);
