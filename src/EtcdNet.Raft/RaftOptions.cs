@@ -106,7 +106,7 @@ public sealed class RaftOptions
         Check(MaxInflightBytes == 0 || MaxInflightBytes >= MaxSizePerMessage, nameof(MaxInflightBytes),
             "must be 0 or at least the message size");
         Check(ReadOnlyOption != ReadOnlyOption.LeaseBased || CheckQuorum, nameof(CheckQuorum), "must be on for lease based reads");
-        Check(Random is not null, nameof(Random), "is needed");
+        Check(Random is not null, nameof(Random), "is required");
     }
 
     private static void Check(bool valid, string name, string rule)

@@ -33,7 +33,8 @@ internal sealed class AnswerBudget(long bytesMax)
     /// <summary>Creates the error for a request that was applied but whose response is too large to return.</summary>
     /// <param name="revision">The revision at which the request was applied.</param>
     public EtcdException Regret(long revision) =>
-        Error($"the request was applied at revision {revision}, but its answer takes more than {bytesMax >> 20} MiB of memory; do not repeat it");
+        Error($"the request was applied at revision {revision}, but its response needs more than "
+            + $"{bytesMax >> 20} MiB of memory; do not repeat it");
 
     private static EtcdException Error(string detail) => new(GrpcStatus.ResourceExhausted, $"etcdserver: response is too large: {detail}");
 }

@@ -77,7 +77,7 @@ public sealed class ExchangeableBackend : IBackend
     /// only.
     /// </summary>
     internal Retired Retire() =>
-        new(Interlocked.Exchange(ref _previous, null) ?? throw new InvalidOperationException("nothing was exchanged"));
+        new(Interlocked.Exchange(ref _previous, null) ?? throw new InvalidOperationException("no backend to retire"));
 
     private static bool TryReadIn(
         Slot slot, ref Slot? place, Revision revision, IBufferWriter<byte> destination, out RecordInfo info, out bool entered)

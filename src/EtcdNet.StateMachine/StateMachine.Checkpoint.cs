@@ -58,7 +58,8 @@ public sealed partial class StateMachine
         Invariant.Check(_index == 0 && Store.WorkingRevision == 1 && Store.LiveKeys == 0);
         SmallState small = ParseSmallState(image.SmallState);
         if (Math.Max(0, small.CompactRevision) != image.CompactRevision)
-            throw new StateDamagedException($"compact revision {image.CompactRevision} of the image, {small.CompactRevision} of the small state");
+            throw new StateDamagedException(
+                $"compact revision is {image.CompactRevision} in the image but {small.CompactRevision} in SmallState");
         foreach (Protocol.Leasepb.Lease lease in small.Leases)
             Leases.Restore(lease.ID, lease.TTL, lease.RemainingTTL);
         foreach (AlarmMember alarm in small.Alarms)

@@ -39,7 +39,7 @@ public sealed partial class StateMachine
         if (request.Compaction is not null)
             return Compact(request.Compaction);
         return DispatchLease(request) ?? DispatchCluster(index, request) ?? DispatchAuth(index, caller, request)
-            ?? throw new UnknownEntryException(index, "it contains no request that is known");
+            ?? throw new UnknownEntryException(index, "it contains no known request type");
     }
 
     private ApplyResult? DispatchLease(InternalRaftRequest request)

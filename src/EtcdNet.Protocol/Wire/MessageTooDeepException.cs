@@ -3,4 +3,4 @@ namespace EtcdNet.Protocol.Wire;
 /// <summary>
 /// Thrown when a message exceeds its reader's nesting limit. Only transactions can be nested to any depth.
 /// </summary>
-public sealed class MessageTooDeepException() : IOException("too many messages are nested in each other");
+public sealed class MessageTooDeepException() : IOException("the message is nested too deeply");

@@ -237,7 +237,7 @@ internal sealed class RaftLog
 
         var slice = EntrySlice.From(entries);
         Invariant.Holds(slice.Count > 0 && (ulong)slice.Count <= high - low && slice[0].Index == low,
-            $"storage answered {slice.Count} entries for [{low},{high})");
+            $"storage returned {slice.Count} entries for [{low},{high})");
         return EntrySize.Limit(slice, maxBytes);
     }
 

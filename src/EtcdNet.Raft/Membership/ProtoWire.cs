@@ -91,13 +91,13 @@ internal ref struct ProtoReader(ReadOnlySpan<byte> data)
     private readonly void Expect(int wireType)
     {
         if (_wireType != wireType)
-            throw new FormatException($"protobuf wire type {_wireType} where {wireType} belongs");
+            throw new FormatException($"expected protobuf wire type {wireType}, found {_wireType}");
     }
 
     private ReadOnlySpan<byte> Take(ulong length)
     {
         if (length > (ulong)_rest.Length)
-            throw new FormatException("protobuf message is cut off");
+            throw new FormatException("protobuf message is truncated");
         var taken = _rest[..(int)length];
         _rest = _rest[(int)length..];
         return taken;
@@ -109,7 +109,7 @@ internal ref struct ProtoReader(ReadOnlySpan<byte> data)
         for (var shift = 0; shift < 70; shift += 7)
         {
             if (_rest.IsEmpty)
-                throw new FormatException("protobuf message is cut off");
+                throw new FormatException("protobuf message is truncated");
             var b = _rest[0];
             _rest = _rest[1..];
             value |= (ulong)(b & 0x7f) << shift;

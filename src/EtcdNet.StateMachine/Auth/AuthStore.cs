@@ -226,7 +226,8 @@ public sealed class AuthStore
     private static ReadOnlyMemory<byte> HashOf(string password, string hash)
     {
         if (password.Length > 0 && hash.Length == 0)
-            throw new EtcdException(GrpcStatus.Unknown, "etcdserver: passwords that members before 3.5 propose are not supported");
+            throw new EtcdException(
+                GrpcStatus.Unknown, "etcdserver: passwords proposed by members older than 3.5 are not supported");
         byte[] bytes = new byte[Encoding.UTF8.GetMaxByteCount(hash.Length)];
         // .NET's Base64 decoder skips spaces and tabs, but Go's rejects them.
         return hash.AsSpan().IndexOfAny(' ', '\t') < 0 && Convert.TryFromBase64String(hash, bytes, out int length)

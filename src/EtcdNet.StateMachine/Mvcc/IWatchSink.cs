@@ -25,7 +25,7 @@ public interface IWatchSink
     /// available only from the history. Skipped revisions that precede a revision with events may appear as a gap
     /// instead.
     /// </summary>
-    void OnSkipped(long revision) => throw new NotSupportedException("a sink that skips events has to hear of it");
+    void OnSkipped(long revision) => throw new NotSupportedException("a sink that skips events must implement this");
 }
 
 /// <summary>A change to one key.</summary>

@@ -76,7 +76,7 @@ internal sealed class RecordReader(IBackend backend)
         if (!backend.TryRead(revision, buffer, out RecordInfo info))
             throw new RecordMissingException(revision);
         if (info.Tombstone != tombstone)
-            throw new BackendDamagedException(revision, "put and tombstone are confused");
+            throw new BackendDamagedException(revision, "its tombstone flag does not match the index");
     }
 
     /// <summary>Reads a serialized KeyValue into an empty buffer, with the same checks as <see cref="Read"/>.</summary>
@@ -97,10 +97,10 @@ internal sealed class RecordReader(IBackend backend)
     {
         ReadBytes(version.Revision, tombstone: false, buffer);
         if (!RecordCodec.TryDecode(buffer.WrittenSpan, out RecordFields fields))
-            throw new BackendDamagedException(version.Revision, "it is no KeyValue");
+            throw new BackendDamagedException(version.Revision, "it is not a valid KeyValue");
         // Also accept the empty record that bumps the revision after a restore; see IndexBuilder.
         bool matches = Matches(item, version, fields) || (item.Key.Length == 0 && buffer.WrittenSpan.IsEmpty);
-        return matches ? fields : throw new BackendDamagedException(version.Revision, "it is not the record that the index means");
+        return matches ? fields : throw new BackendDamagedException(version.Revision, "it does not match the index");
     }
 
     private static bool Matches(KeyHistory item, in KeyVersion version, in RecordFields fields) =>

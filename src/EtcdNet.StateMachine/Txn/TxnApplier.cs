@@ -17,7 +17,7 @@ namespace EtcdNet.StateMachine.Txn;
 /// </summary>
 public sealed class TxnApplier
 {
-    private const string Advice = "set limits, or read large ranges in requests of their own";
+    private const string Advice = "set limits, or read large ranges in separate requests";
 
     private readonly MvccStore _store;
     private readonly TxnChecks _checks;
@@ -193,7 +193,7 @@ public sealed class TxnApplier
             {
                 RequestOp.RequestOneofCase.RequestRange => new ResponseOp { ResponseRange = _store.Range(op.RequestRange, view, budget) },
                 RequestOp.RequestOneofCase.RequestTxn => new ResponseOp { ResponseTxn = ReadBranch(op.RequestTxn, view, path, budget) },
-                _ => throw new InvariantException("a transaction that writes was taken for one that reads"),
+                _ => throw new InvariantException("a write transaction was executed as read-only"),
             });
         }
         return response;

@@ -48,7 +48,9 @@ internal sealed class TxnChecks(MvccStore store)
     }
 
     private static ReadOnlySpan<RequestOp> NextBranch(TxnRequest request, scoped ref Queue<bool>.Enumerator path) =>
-        path.MoveNext() ? Branch(request, path.Current) : throw new InvariantException("a transaction was checked that had not been judged");
+        path.MoveNext()
+            ? Branch(request, path.Current)
+            : throw new InvariantException("a transaction was checked before its comparisons were evaluated");
 
     private void Judge(TxnRequest request, ReadView view, Queue<bool> path)
     {

@@ -56,10 +56,10 @@ internal sealed class IndexBuilder(long currentRevision, long finishedCompactRev
         if (keyValue.IsEmpty && !info.Tombstone)
             return new RecordFields { CreateRevision = revision.Main, ModRevision = revision.Main, Version = 1 };
         if (!RecordCodec.TryDecode(keyValue, out RecordFields fields) || fields.Key.IsEmpty)
-            throw new BackendDamagedException(revision, "it is no KeyValue");
+            throw new BackendDamagedException(revision, "it is not a valid KeyValue");
         return info.Tombstone || (fields.ModRevision == revision.Main && fields.Version > 0 && fields.CreateRevision > 0)
             ? fields
-            : throw new BackendDamagedException(revision, "it says that it belongs elsewhere");
+            : throw new BackendDamagedException(revision, "its revision or version fields are inconsistent");
     }
 
     /// <summary>Loads the store's index, attaches keys to their leases and fills the prune queue.</summary>
@@ -178,7 +178,7 @@ internal sealed class IndexBuilder(long currentRevision, long finishedCompactRev
         }
         catch (EtcdException)
         {
-            throw new StateDamagedException($"a key hangs on lease {lease:x16}, which is not there");
+            throw new StateDamagedException($"a key is attached to lease {lease:x16}, which does not exist");
         }
     }
 
