@@ -15,13 +15,13 @@ using Serilog;
 namespace EtcdNet.Host;
 
 /// <summary>
-/// Decides what a start is: a member with data goes on whatever the flags say; one without founds the cluster that the flags
-/// describe, or joins the one that they lead to. Everything is checked before the first file is written.
+/// Decides how a member starts. A member with data restarts regardless of the flags. A member without data bootstraps a
+/// new cluster or joins an existing one. All checks run before any file is written.
 /// </summary>
 /// <param name="options">The options.</param>
-/// <param name="log">Log of the process.</param>
-/// <param name="tls">Makes the settings of one connection to another member; null: the platform's.</param>
-/// <param name="comparison">Compares names with addresses; null: with the system's resolver.</param>
+/// <param name="log">The logger.</param>
+/// <param name="tls">Creates the TLS settings of a peer connection; null for the platform's defaults.</param>
+/// <param name="comparison">Compares peer URLs; null to use the system's resolver.</param>
 internal sealed class Bootstrap(EtcdOptions options, ILogger log, Func<SslClientAuthenticationOptions>? tls = null, PeerUrlComparison? comparison = null)
 {
     private readonly ConnectTimeouts _connect = new(options.ElectionTimeout, TimeProvider.System);
@@ -32,8 +32,8 @@ internal sealed class Bootstrap(EtcdOptions options, ILogger log, Func<SslClient
     /// <summary>Called when SRV discovery has found members with TLS, before any of them is contacted.</summary>
     public Action? DiscoveredTlsPeers { get; init; }
 
-    /// <summary>The settings of the member that is to start.</summary>
-    /// <exception cref="ConfigurationException">With etcd's text.</exception>
+    /// <summary>Runs the bootstrap checks and returns the options to open the member with.</summary>
+    /// <exception cref="ConfigurationException">A check failed. The message is etcd's.</exception>
     public async Task<MemberOptions> PrepareAsync(CancellationToken cancellation)
     {
         WalMetadata? joins = null;
@@ -41,7 +41,7 @@ internal sealed class Bootstrap(EtcdOptions options, ILogger log, Func<SslClient
             || await new EarlierFounding(options, log).GivesWayAsync(() => AskAsync(FounderPatience, LogLevelOfSilence.Debug, cancellation)).ConfigureAwait(false);
         if (isFirstStart)
         {
-            // Without it nobody could be asked; a member that has data may wait for its address instead.
+            // Bootstrapping needs this address to contact peers. A member with data can wait for it to appear.
             if (options.PeerLocalAddress is { } local)
                 BoundDialer.Check(local);
             if (options.DiscoverySrv.Length > 0)
@@ -62,7 +62,8 @@ internal sealed class Bootstrap(EtcdOptions options, ILogger log, Func<SslClient
             _log.ForContext("data-dir", options.DataDir).Warning("discovery token is ignored since cluster already initialized; valid logs are found");
         }
         MemberOptions settings = MemberSettings.From(options, _cluster, joins, _log);
-        // The id of a founder is made of the URLs that the others know it by, which may name the hosts that it advertises by address.
+        // An initial member's ID is derived from its URLs in the initial cluster, which may use host names where the
+        // advertised URLs use addresses.
         return isFirstStart ? settings with { IsFirstStart = true, PeerUrls = [.. OwnUrls.Select(static url => url.Text)] } : settings;
     }
 
@@ -92,8 +93,8 @@ internal sealed class Bootstrap(EtcdOptions options, ILogger log, Func<SslClient
     private ulong IdOf(IReadOnlyList<EtcdUrl> urls) => MemberIds.OfMember(urls.Select(static url => url.Text), options.InitialClusterToken);
 
     /// <summary>
-    /// A founder that lost its data must not come back under its old id: it would not know any more what it has voted for and
-    /// acknowledged. The others know whether it has run before.
+    /// Fails if the peers report that this member has run before. A member that lost its data must not return under its
+    /// old ID, because it has forgotten its votes and the entries that it acknowledged.
     /// </summary>
     private async Task RefuseSecondFoundingAsync(CancellationToken cancellation)
     {
@@ -107,7 +108,10 @@ internal sealed class Bootstrap(EtcdOptions options, ILogger log, Func<SslClient
             _log.With(("peer-urls", others)).Information("no other member is reachable; bootstrapping a new cluster. If this member lost its data, stop it now");
     }
 
-    /// <summary>Ids of this founder in a cluster whose members kept its URLs in another spelling, like a scheme in capitals, and made its id of that.</summary>
+    /// <summary>
+    /// Returns the IDs that this member has in a cluster that derived them from another spelling of its URLs, such as
+    /// an upper-case scheme.
+    /// </summary>
     private IEnumerable<ulong> FormerIds(IEnumerable<RunningCluster> answers) => answers.SelectMany(static cluster => cluster.Members)
         .Where(member => member.Id == MemberIds.OfMember(member.PeerUrls, options.InitialClusterToken)
             && EtcdUrl.TryParseList(member.PeerUrls, out IReadOnlyList<EtcdUrl> urls) is null && urls.SequenceEqual(OwnUrls))
@@ -119,14 +123,17 @@ internal sealed class Bootstrap(EtcdOptions options, ILogger log, Func<SslClient
             throw Fatal($"member {self:x} has already been bootstrapped; its data is not in {options.DataDir}: remove the member from the cluster and add it again (etcdctl member remove, member add)");
     }
 
-    /// <summary>Before anything is written: what this member writes into the shared log would end older ones for good.</summary>
+    /// <summary>
+    /// Fails if the cluster has an etcd that is too old. This member's Raft entries would crash it permanently, so the
+    /// check runs before anything is written.
+    /// </summary>
     private static void RefuseOldReleases(IReadOnlyList<RunningCluster> answers)
     {
         foreach (RunningCluster answer in answers)
         {
             if (EtcdVersion.IsTooOld(answer.ServerVersion))
                 throw Fatal(new IncompatibleMemberException(answer.Answering, answer.ServerVersion!).Message);
-            // "3.0.0" stands for a cluster that has not heard of all its members yet.
+            // A cluster reports "3.0.0" until it knows the versions of all its members.
             if (EtcdVersion.IsTooOld(answer.ClusterVersion) && EtcdVersion.Minor(answer.ClusterVersion) > new Version(3, 0))
                 throw Fatal($"the version of the cluster is {answer.ClusterVersion}, so one of its members runs an etcd below {EtcdVersion.OldestPeer}, the oldest that works together with EtcdNet: upgrade all members first");
         }
@@ -146,11 +153,11 @@ internal sealed class Bootstrap(EtcdOptions options, ILogger log, Func<SslClient
         return new WalMetadata(self.Id, running.ClusterId);
     }
 
-    /// <summary>The flags must describe the cluster as it is, or this member would not find its way in it.</summary>
+    /// <summary>Finds this member in the running cluster, whose membership must match the flags.</summary>
     private async Task<(RunningCluster Running, Member Self)> FindSelfAsync(IReadOnlyList<RunningCluster> answers, CancellationToken cancellation)
     {
         string? misfit = null;
-        // One that lags behind does not know this member yet.
+        // A lagging peer may not know this member yet.
         foreach (RunningCluster running in answers.OrderBy(static cluster => cluster.ServerVersion is null))
         {
             string? why = await MisfitAsync(running, cancellation).ConfigureAwait(false);
@@ -198,10 +205,13 @@ internal sealed class Bootstrap(EtcdOptions options, ILogger log, Func<SslClient
         }
     }
 
-    /// <summary>etcd lists the names of founders that have yet to start; their client URLs they tell themselves.</summary>
+    /// <summary>
+    /// Checks the client URLs, which a member publishes at startup. etcd lists the names of initial members even before
+    /// they start.
+    /// </summary>
     private static bool HasStarted(Member member) => member.ClientUrls.Count > 0;
 
-    /// <summary>The member with these URLs; one side may have names where the other has addresses.</summary>
+    /// <summary>Finds the member with these peer URLs. A host name matches the addresses that it resolves to.</summary>
     private async Task<Member?> FindAsync(RunningCluster running, IReadOnlyList<EtcdUrl> urls, CancellationToken cancellation)
     {
         if (running.Members.FirstOrDefault(member => member.PeerUrls.ToHashSet().SetEquals(urls.Select(static url => url.Text))) is { } same)

@@ -20,8 +20,8 @@ using Serilog;
 namespace EtcdNet.Host;
 
 /// <summary>
-/// One run of a member: recovers it, opens the listeners, says that it is ready, waits for a signal, and stops in peace.
-/// A start that cannot succeed ends with one fatal line that names the reason, and exit code 1.
+/// Runs a member: recovers it, opens the listeners, reports readiness, waits for a signal and shuts down gracefully. A
+/// failed startup logs one fatal line with the reason and returns exit code 1.
 /// </summary>
 internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
 {
@@ -31,19 +31,19 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
     private readonly TaskCompletionSource<Exception> _fatal = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private bool _isStopping;
 
-    /// <summary>Why the exit code is not 0.</summary>
+    /// <summary>The cause of a nonzero exit code.</summary>
     public Exception? Failure { get; private set; }
 
-    /// <summary>Ends a member that serves as <c>kill -9</c> would end its process.</summary>
+    /// <summary>Stops a running member abruptly, as <c>kill -9</c> would.</summary>
     public void Kill() => _fatal.TrySetResult(new MemberKilledException());
 
-    /// <summary>Runs until its owner stops it, or until the member cannot go on. Returns the exit code.</summary>
+    /// <summary>Runs until the owner stops the member or the member fails. Returns the exit code.</summary>
     public async Task<int> RunAsync(IMemberOwner owner)
     {
         try
         {
             int code = await ServeAsync(owner).ConfigureAwait(false);
-            // The stop itself may fail, at the last checkpoint for instance.
+            // The shutdown itself can fail, for example in the final checkpoint.
             if (code != 0 || _fatal.Task.IsCompleted)
                 return Failed(await _fatal.Task.ConfigureAwait(false));
             Identified().Information("closed etcd server");
@@ -67,7 +67,7 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
         }
         catch (Exception error)
         {
-            // A defect of ours: the trace is wanted.
+            // This is a bug, so log the stack trace.
             _log.Fatal(error, "unexpected error");
             return Failed(error);
         }
@@ -91,7 +91,7 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
             MemoryLock.LockAll();
         // An embedded member does not pass through Program.
         HomeDirectory.EnsureKnown();
-        // Whatever can fail comes before the first byte of a new member: a start that failed must leave no trace.
+        // Run all checks before a new member writes any data, so that a failed startup leaves no files.
         MemberTls tls = MemberTls.Load(options, TimeProvider.System, serverLog.Logger);
         using var addresses = ListenAddresses.Bind(options, tls);
         int connections = Listeners.ConnectionsMax();
@@ -116,8 +116,9 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
             LogPeers();
             Task removed = WaitRemovedAsync(member);
             Task started = member.StartAsync(owner.Token);
-            // A member that finds no leader serves what it can after a while: its state, reads that need no leader, and errors that
-            // say what is wrong. One that has just joined has nothing to serve, and one that compares its data first must not.
+            // Without a leader, serve clients after a timeout anyway, so that they get status, serializable reads and
+            // useful errors. This does not apply to a joining member, which has no data yet, or during the initial
+            // corruption check.
             Task patience = Task.Delay(ReadyTimeout, owner.Token);
             Task first = await FirstAsync(started, removed, _fatal.Task, patience).ConfigureAwait(false);
             WarnIfClusterIsIgnored(settings, member);
@@ -130,7 +131,7 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
             }
             if (first == patience)
             {
-                // systemd would end a start that takes long, and begin it again, for ever.
+                // Otherwise systemd would time out the startup and restart the service indefinitely.
                 owner.Notify(SystemdNotifier.Ready);
                 first = await FirstAsync(started, removed, _fatal.Task).ConfigureAwait(false);
             }
@@ -177,7 +178,9 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
         return 1;
     }
 
-    /// <summary>When a thread of the member is dead, what it owned must not be touched again, least of all written.</summary>
+    /// <summary>
+    /// Closes the member. After a failure, the state that a dead thread owned must not be used or written.
+    /// </summary>
     private async Task EndAsync(RunningMember member, bool hasFailed, IMemberOwner owner)
     {
         if (!hasFailed)
@@ -186,7 +189,9 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
             _log.Error("a thread of the member does not end; its memory is lost to this process");
     }
 
-    /// <summary>Prepares the end after a removal or a signal. False when the member failed meanwhile.</summary>
+    /// <summary>
+    /// Prepares for shutdown after a removal or a signal. Returns false if the member fails meanwhile.
+    /// </summary>
     private async Task<bool> LeaveAsync(RunningMember member, bool isRemoved, IMemberOwner owner)
     {
         owner.Notify(SystemdNotifier.Stopping);
@@ -202,8 +207,8 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
     }
 
     /// <summary>
-    /// The data of an etcd, or the state of another member, may take minutes to come over: systemd would end that after a while, and the next start
-    /// would begin again.
+    /// Opens the member while extending systemd's startup timeout. Importing etcd's data or fetching a peer's state can
+    /// take minutes, and a restart would begin it again.
     /// </summary>
     private RunningMember OpenPatiently(MemberOptions settings, ListenAddresses addresses, ServerMetrics metrics, IMemberOwner owner)
     {
@@ -230,7 +235,9 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
             new EarlierFounding(options, serverLog.Logger).WarnIfIgnored(member.Status.Current.ClusterId, member.Machine.Members.Members, member.Machine.Members.Removed);
     }
 
-    /// <summary>A member serves without it as well: its disk may be full, which must not keep it from starting.</summary>
+    /// <summary>
+    /// Updates the directory's markers. A failure only logs a warning, because a full disk must not prevent startup.
+    /// </summary>
     private void UpdateDirectoryLayout()
     {
         try
@@ -256,7 +263,9 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
 
     private static async Task<Task> FirstAsync(params Task[] tasks) => await Task.WhenAny(tasks).ConfigureAwait(false);
 
-    /// <summary>The others may have to hear from a member that leaves that its removal is committed.</summary>
+    /// <summary>
+    /// Waits for the removal, then lingers, because peers may need this member to tell them that it is committed.
+    /// </summary>
     private async Task WaitRemovedAsync(RunningMember member)
     {
         await member.Removed.ConfigureAwait(false);
@@ -270,7 +279,7 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
         await done.Task.ConfigureAwait(false);
     }
 
-    /// <summary>Once, however far the start had come.</summary>
+    /// <summary>Logs the shutdown once, at whatever stage of startup it occurs.</summary>
     private void LogStop(IMemberOwner owner)
     {
         if (_isStopping)
@@ -280,7 +289,7 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
         Identified().Information("closing etcd server");
     }
 
-    /// <summary>For lines that stand alone in a log of several members.</summary>
+    /// <summary>Returns a logger whose lines identify this member in a log shared by several members.</summary>
     private ILogger Identified() => _log.With(
         ("name", options.Name), ("data-dir", options.DataDir),
         ("advertise-peer-urls", Texts(options.InitialAdvertisePeerUrls)), ("advertise-client-urls", Texts(options.AdvertiseClientUrls)));

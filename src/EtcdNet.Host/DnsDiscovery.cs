@@ -7,9 +7,9 @@ using Serilog;
 namespace EtcdNet.Host;
 
 /// <summary>
-/// Finds the members of a new cluster in DNS (<c>--discovery-srv</c>): the targets of <c>_etcd-server-ssl._tcp</c> and
-/// <c>_etcd-server._tcp</c>. Members other than this one are numbered; this one is known by the URLs that it advertises.
-/// As in etcd, a record whose target does not resolve is skipped, because that member could never vote.
+/// Finds the initial members in the SRV records <c>_etcd-server-ssl._tcp</c> and <c>_etcd-server._tcp</c>
+/// (<c>--discovery-srv</c>). This member is recognized by its advertised URLs, and the others get numbers as names. As
+/// in etcd, a record whose target does not resolve is skipped, because that member could never vote.
 /// </summary>
 /// <param name="dns">Looks up the SRV records.</param>
 /// <param name="resolve">Addresses of a host; none when it cannot be resolved.</param>
@@ -23,14 +23,14 @@ internal sealed class DnsDiscovery(
     private readonly ILogger _log = log.ForContext<DnsDiscovery>();
     private readonly List<string> _problems = [];
 
-    /// <summary>With the system's resolver.</summary>
+    /// <summary>Uses the system's resolver.</summary>
     public DnsDiscovery(ILogger log)
         : this(new DnsLookup(ResolverConfiguration.Read()), HostNames.AddressesAsync, log)
     {
     }
 
-    /// <summary>The members as <c>--initial-cluster</c> would name them.</summary>
-    /// <exception cref="ConfigurationException">There are none, or this member is not among them.</exception>
+    /// <summary>Returns the initial members.</summary>
+    /// <exception cref="ConfigurationException">There are no records, or none matches this member.</exception>
     public async Task<InitialCluster> FindAsync(EtcdOptions options, CancellationToken cancellation)
     {
         string suffix = options.DiscoverySrvName.Length > 0 ? $"-{options.DiscoverySrvName}" : "";

@@ -9,18 +9,22 @@ using Serilog;
 namespace EtcdNet.Host;
 
 /// <summary>
-/// A data directory whose member was founded under another <c>--initial-cluster</c> than this start has. As in etcd the flag is ignored, but
-/// not in silence; and a founding that no other member has heard of gives way to it, so that a corrected configuration needs no cleaning up.
+/// Handles a data directory that was bootstrapped with a different <c>--initial-cluster</c>. As in etcd the flag is
+/// ignored, but a warning is logged. If the earlier bootstrap never reached another member, it is discarded instead, so
+/// that correcting the configuration needs no manual cleanup.
 /// </summary>
 internal sealed class EarlierFounding(EtcdOptions options, ILogger log)
 {
     private readonly ILogger _log = log.ForContext<EarlierFounding>();
 
-    /// <summary>True when the member of the directory has never taken part in anything, and the flags describe another cluster.</summary>
-    /// <param name="ask">Asks the other members of <c>--initial-cluster</c> which cluster they are.</param>
+    /// <summary>
+    /// Whether to discard the earlier bootstrap: its member never took part in a cluster, and the flags describe a
+    /// different one.
+    /// </summary>
+    /// <param name="ask">Queries the other members of <c>--initial-cluster</c> for their cluster.</param>
     public async Task<bool> GivesWayAsync(Func<Task<IReadOnlyList<RunningCluster>>> ask)
     {
-        // Without the flag the founding stands: once a member has run, it needs none.
+        // A restart does not need the flag, so its absence does not invalidate the bootstrap.
         if (!options.NamesInitialCluster || options.ForceNewCluster || !options.InitialCluster.Members.TryGetValue(options.Name, out IReadOnlyList<EtcdUrl>? own))
             return false;
         if (UnusedFounding.Find(FileDisk.Create(), options.DataDir, options.WalDir) is not { } founded
@@ -30,7 +34,7 @@ internal sealed class EarlierFounding(EtcdOptions options, ILogger log)
         bool isSomebodyElse = founded.MemberId != IdOf(own) && MembersOfFlags.Contains(founded.MemberId);
         if (answers.Any(cluster => cluster.ClusterId == founded.ClusterId) && !isSomebodyElse)
             return false;
-        // One that joined has its identity from the cluster; while nobody answers there is no better one.
+        // A joined member got its ID from the cluster. Keep it while no peer responds.
         if (!options.IsNewCluster && answers.Count == 0)
             return false;
         _log.ForContext("data-dir", options.DataDir).ForContext("cluster-id", $"{founded.ClusterId:x}").ForContext("local-member-id", $"{founded.MemberId:x}")
@@ -39,10 +43,13 @@ internal sealed class EarlierFounding(EtcdOptions options, ILogger log)
         return true;
     }
 
-    /// <summary>Says that <c>--initial-cluster</c> is ignored when it describes neither the founding nor what ordinary changes of the members made of it.</summary>
-    /// <param name="clusterId">Of the member that runs.</param>
-    /// <param name="members">Its cluster, with the log applied.</param>
-    /// <param name="removed">Ids of its former members.</param>
+    /// <summary>
+    /// Warns that <c>--initial-cluster</c> is ignored if it matches neither the initial cluster nor the result of
+    /// normal membership changes.
+    /// </summary>
+    /// <param name="clusterId">The ID of the running cluster.</param>
+    /// <param name="members">The current members, after the log is applied.</param>
+    /// <param name="removed">The IDs of removed members.</param>
     public void WarnIfIgnored(ulong clusterId, IReadOnlyList<Member> members, IReadOnlyList<ulong> removed)
     {
         if (!options.NamesInitialCluster || ClusterOfFlags == clusterId || members.Count == 0 || AreTheSame(members) || IsOrdinary(members, removed))
@@ -59,14 +66,17 @@ internal sealed class EarlierFounding(EtcdOptions options, ILogger log)
 
     private ulong IdOf(IReadOnlyList<EtcdUrl> urls) => MemberIds.OfMember(urls.Select(static url => url.Text), options.InitialClusterToken);
 
-    /// <summary>Releases that kept the scheme of a URL in capitals made other ids of it.</summary>
+    /// <summary>
+    /// Compares members by URL, because releases that kept an upper-case URL scheme derived different IDs.
+    /// </summary>
     private bool AreTheSame(IReadOnlyList<Member> members) =>
         members.Count == options.InitialCluster.Members.Count
         && members.All(member => EtcdUrl.TryParseList(member.PeerUrls, out IReadOnlyList<EtcdUrl> known) is null && options.InitialCluster.Members.Values.Any(known.SequenceEqual));
 
     /// <summary>
-    /// Operators keep the flag as it was, or in step with the members, or somewhere between. A member of it that is unknown may be one that was
-    /// added and removed since; a founder that is missing from it although it was never removed shows another cluster.
+    /// Whether membership changes explain the flag, which operators may or may not keep up to date. An unknown member
+    /// in the flag may have been added and removed since. An initial member that is missing from the flag but was never
+    /// removed indicates a different cluster.
     /// </summary>
     private bool IsOrdinary(IReadOnlyList<Member> members, IReadOnlyList<ulong> removed)
     {

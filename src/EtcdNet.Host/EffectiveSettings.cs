@@ -3,12 +3,12 @@ using EtcdNet.Host.Configuration;
 namespace EtcdNet.Host;
 
 /// <summary>
-/// What is in force when a member starts, by the names and in the forms of etcd's line "starting an etcd server": by it operators, and the tests,
-/// see how a configuration was read.
+/// The settings logged at startup, with the field names and formats of etcd's "starting an etcd server" line. Operators
+/// and tests use them to see how the configuration was interpreted.
 /// </summary>
 internal static class EffectiveSettings
 {
-    /// <summary>Name and value of each.</summary>
+    /// <summary>Returns the name and value of each setting.</summary>
     public static (string Name, object? Value)[] Of(EtcdOptions options) =>
     [
         ("name", options.Name),

@@ -5,10 +5,10 @@ using Serilog;
 
 namespace EtcdNet.Host.Backups;
 
-/// <summary>The places for backups that the options name.</summary>
+/// <summary>Creates the backup destinations from the options.</summary>
 internal static class BackupTargets
 {
-    /// <summary>What the member is to do; null: nothing.</summary>
+    /// <summary>Returns the backup plan, or null if automatic backups are disabled.</summary>
     public static BackupPlan? Plan(string member, BackupOptions options, ILogger log)
     {
         if (options.Interval == TimeSpan.Zero)

@@ -2,7 +2,7 @@ using EtcdNet.Host.Configuration;
 
 namespace EtcdNet.Host.Checking;
 
-/// <summary>Mistakes in the shape of the cluster and its timing.</summary>
+/// <summary>Finds risky cluster sizes and timing settings.</summary>
 internal static class ClusterRisks
 {
     private const int RecommendedTicks = 10;

@@ -5,26 +5,31 @@ using Serilog.Core;
 
 namespace EtcdNet.Host.Checking;
 
-/// <summary>What a configuration comes to, and what is wrong with it. Made without writing a file, opening a port or asking another machine.</summary>
-/// <param name="File">The configuration file; empty when there is none.</param>
-/// <param name="Settings">What is in force.</param>
-/// <param name="Findings">What is wrong; errors first.</param>
+/// <summary>
+/// The effective settings of a configuration and its problems. Creating a report writes no files, opens no ports and
+/// contacts no other machine.
+/// </summary>
+/// <param name="File">The configuration file; empty if there is none.</param>
+/// <param name="Settings">The effective settings.</param>
+/// <param name="Findings">The problems, errors first.</param>
 internal sealed record ConfigurationReport(string File, IReadOnlyList<Setting> Settings, IReadOnlyList<Finding> Findings)
 {
-    /// <summary>Shown even when nobody set them: mistakes are mostly that one of these is not what somebody thinks.</summary>
+    /// <summary>Settings that are shown even when not set, because their defaults cause most mistakes.</summary>
     private static readonly string[] s_essential =
         ["name", "data-dir", "listen-peer-urls", "listen-client-urls", "initial-advertise-peer-urls", "initial-cluster", "advertise-client-urls"];
 
     /// <summary>True when the server would not start.</summary>
     public bool HasErrors => Findings.Any(static finding => finding.IsError);
 
-    /// <summary>For scripts: 0 when all is well, 1 when the server would not start, 3 when it would, with warnings; 2 is for flags that cannot be read.</summary>
+    /// <summary>
+    /// The exit code: 0 for no problems, 1 for errors, 3 for only warnings. Code 2 is reserved for invalid flags.
+    /// </summary>
     public int ExitCode => HasErrors ? 1 : Findings.Count > 0 ? 3 : 0;
 
-    /// <summary>Reads everything as the server does.</summary>
+    /// <summary>Loads the configuration as the server does, and checks it.</summary>
     /// <param name="commandLine">The flags.</param>
-    /// <param name="environment">The variables.</param>
-    /// <param name="withDefaults">Show all settings that were not given as well.</param>
+    /// <param name="environment">The environment variables.</param>
+    /// <param name="withDefaults">Whether to include the settings that were left at their defaults.</param>
     public static ConfigurationReport Of(FlagValues commandLine, IReadOnlyDictionary<string, string> environment, bool withDefaults)
     {
         var sink = new FindingSink();
@@ -70,11 +75,16 @@ internal sealed record ConfigurationReport(string File, IReadOnlyList<Setting> S
             yield return new Setting("first user", $"{root.Name}:{ShownValue.Hidden}", new ValueOrigin(ValueSource.Variable, RootReader.PasswordVariable));
     }
 
-    /// <summary>When the configuration could not be read to its end, nobody knows what would be a default.</summary>
+    /// <summary>
+    /// Whether to show a flag that was not set. Defaults are unknown if the configuration failed to load.
+    /// </summary>
     private static bool IsShownAsDefault(Flag flag, EtcdOptions? options, bool withDefaults) =>
         options is not null && (s_essential.Contains(flag.Name) || (withDefaults && flag is { Status: FlagStatus.Built, Group: not FlagGroup.Deprecated }));
 
-    /// <summary>Nothing else says so: whoever sets a flag beside a file wonders why it does nothing.</summary>
+    /// <summary>
+    /// Warns about flags and variables that are ignored because a configuration file is used. The server does not list
+    /// them.
+    /// </summary>
     private static IEnumerable<Finding> Outranked(FlagValues commandLine, IReadOnlyDictionary<string, string> environment, string file)
     {
         const string PathFlag = "config-file";

@@ -7,7 +7,7 @@ using Serilog;
 
 namespace EtcdNet.Host.Checking;
 
-/// <summary>Places that lose data, are too small, or are open to others.</summary>
+/// <summary>Finds storage that is volatile, too small, or accessible to other users.</summary>
 internal static class DiskRisks
 {
     public static IEnumerable<Finding> Find(EtcdOptions options, string configurationFile, ILogger log)
@@ -35,7 +35,7 @@ internal static class DiskRisks
     {
         if (VolumeOf(options.DataDir) is not { } volume)
             return [];
-        // What a member has already counts for it.
+        // The space that an existing member already uses counts toward its quota.
         long room = DataDirectory.HasMember(FileDisk.Create(), options.DataDir)
             ? volume.TotalSize
             : volume.AvailableFreeSpace;

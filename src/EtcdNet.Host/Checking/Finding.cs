@@ -4,25 +4,25 @@ using Serilog.Events;
 
 namespace EtcdNet.Host.Checking;
 
-/// <summary>Something that is wrong with a configuration.</summary>
-/// <param name="IsError">The server would not start; otherwise it starts, but an operator should know.</param>
-/// <param name="Text">What it is, without secrets.</param>
+/// <summary>A problem with a configuration.</summary>
+/// <param name="IsError">True if the server would not start; false for a warning.</param>
+/// <param name="Text">The description, with secrets redacted.</param>
 internal sealed record Finding(bool IsError, string Text)
 {
-    /// <summary>The server starts.</summary>
+    /// <summary>Creates a finding that does not prevent startup.</summary>
     public static Finding Warning(string text) => new(false, ShownValue.Of(text));
 
-    /// <summary>The server would refuse to start.</summary>
+    /// <summary>Creates a finding that prevents startup.</summary>
     public static Finding Error(string text) => new(true, ShownValue.Of(text));
 
-    /// <summary>What the server would log before it ends.</summary>
+    /// <summary>Creates an error with the message that the server would log before it exits.</summary>
     public static Finding Of(ConfigurationException error) => Error(error.FieldName == "error" ? error.Message : $"{error.LogMessage}: {error.Message}");
 }
 
-/// <summary>Takes the warnings that the server would log.</summary>
+/// <summary>Collects the warnings that the server would log.</summary>
 internal sealed class FindingSink : ILogEventSink
 {
-    /// <summary>In their order.</summary>
+    /// <summary>The warnings, in the order in which they were logged.</summary>
     public List<Finding> Findings { get; } = [];
 
     /// <inheritdoc/>

@@ -3,7 +3,7 @@ using EtcdNet.Host.Configuration;
 
 namespace EtcdNet.Host.Checking;
 
-/// <summary>Addresses that others can reach and should not, or cannot reach and should.</summary>
+/// <summary>Finds URLs that are exposed without protection, or that other machines cannot reach.</summary>
 internal static class NetworkRisks
 {
     public static IEnumerable<Finding> Find(EtcdOptions options)
@@ -33,7 +33,7 @@ internal static class NetworkRisks
     {
         foreach (EtcdUrl url in advertised.Where(static url => IsUnspecified(url)))
             yield return Finding.Warning($"{flag} has {url}, to which nobody can connect; give the address or name of this machine");
-        // One that only this machine knows is fine beside another one.
+        // A local URL is harmless if a reachable one is advertised too.
         if (advertised.All(static url => IsLocal(url)) && listening.Any(static url => !IsLocal(url)))
             yield return Finding.Warning($"{flag} has only {string.Join(',', advertised)}, which other machines cannot reach, although the server listens for them");
     }

@@ -4,10 +4,10 @@ using System.Text.Json;
 
 namespace EtcdNet.Host.Checking;
 
-/// <summary>A report for people and for scripts.</summary>
+/// <summary>Formats a configuration report as text or JSON.</summary>
 internal static class ReportText
 {
-    /// <summary>A table, what is wrong, and the verdict.</summary>
+    /// <summary>Returns a table of the settings, followed by the findings and the result.</summary>
     public static string Plain(ConfigurationReport report)
     {
         var text = new StringBuilder();
@@ -23,7 +23,7 @@ internal static class ReportText
             : report.Findings.Count > 0 ? "The server would start, with warnings.\n" : "The configuration is good.\n").ToString();
     }
 
-    /// <summary>One object.</summary>
+    /// <summary>Returns the report as one JSON object.</summary>
     public static string Json(ConfigurationReport report)
     {
         using var buffer = new MemoryStream();
@@ -62,6 +62,6 @@ internal static class ReportText
         writer.WriteEndObject();
     }
 
-    /// <summary>One long value must not push the origins of all others out of sight.</summary>
+    /// <summary>Returns a column width. Long values are ignored, so that one of them cannot widen every row.</summary>
     private static int Width(IEnumerable<string> cells) => cells.Select(static cell => cell.Length).Where(static length => length <= 48).DefaultIfEmpty().Max();
 }

@@ -2,8 +2,8 @@ using EtcdNet.Host.Configuration;
 
 namespace EtcdNet.Host.Checking;
 
-/// <summary>A value that is in force.</summary>
-/// <param name="Name">Name of its flag.</param>
-/// <param name="Value">As text, without secrets.</param>
-/// <param name="Origin">Where it was given.</param>
+/// <summary>An effective setting.</summary>
+/// <param name="Name">The name of the flag.</param>
+/// <param name="Value">The value, with secrets redacted.</param>
+/// <param name="Origin">Where the value was set.</param>
 internal sealed record Setting(string Name, string Value, ValueOrigin Origin);

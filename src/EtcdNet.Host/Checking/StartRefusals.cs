@@ -8,12 +8,14 @@ using Serilog;
 
 namespace EtcdNet.Host.Checking;
 
-/// <summary>What a start refuses after its flags were read, found by the server's own code, as far as it needs no port, no new file and no other machine.</summary>
+/// <summary>
+/// Runs the server's own startup checks, except those that open a port, write a file or contact another machine.
+/// </summary>
 internal static class StartRefusals
 {
     public static IEnumerable<Finding> Find(EtcdOptions options, ILogger log)
     {
-        // Certificates that the server makes by itself are files that it writes.
+        // Disable auto TLS, because it writes certificate files.
         EtcdOptions withoutAuto = options with { ClientTls = options.ClientTls with { Auto = false }, PeerTls = options.PeerTls with { Auto = false } };
         return
         [
@@ -42,7 +44,7 @@ internal static class StartRefusals
             throw new DataDirectoryException($"--wal-dir {Path.GetFullPath(log)} cannot be used: {obstacle}");
     }
 
-    /// <summary>A member that has data needs none of the flags that lead to a cluster.</summary>
+    /// <summary>Checks the bootstrap flags, unless the member has data and therefore ignores them.</summary>
     private static void CheckMembers(EtcdOptions options)
     {
         if (options is { Discovery: null, DiscoverySrv: "" }

@@ -3,7 +3,9 @@ using EtcdNet.Host.Tls;
 
 namespace EtcdNet.Host.Checking;
 
-/// <summary>Certificates that end soon, and keys that others can read. Files that cannot be used at all are refused by <see cref="StartRefusals"/>.</summary>
+/// <summary>
+/// Finds certificates that expire soon and world-readable keys. <see cref="StartRefusals"/> reports unusable files.
+/// </summary>
 internal static class TlsRisks
 {
     public static IEnumerable<Finding> Find(EtcdOptions options, TimeProvider time)

@@ -10,10 +10,10 @@ using Metadata = Grpc.Core.Metadata;
 
 namespace EtcdNet.Host.Client;
 
-/// <summary>A connection to one endpoint of another etcd. Every failure is an <see cref="RpcException"/>.</summary>
+/// <summary>A client connection to one etcd endpoint. Calls fail only with <see cref="RpcException"/>.</summary>
 internal sealed class ClientConnection : IDisposable
 {
-    // What grpc-go does to lower values: servers close connections that are checked more often.
+    // The same minimums as in grpc-go. Servers close connections that ping too often.
     private static readonly TimeSpan s_keepAliveTimeMin = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan s_keepAliveTimeoutMin = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan s_connectTimeoutMax = TimeSpan.FromDays(24);
@@ -24,9 +24,9 @@ internal sealed class ClientConnection : IDisposable
     private readonly ClientOptions _options;
     private readonly GrpcChannel _channel;
 
-    /// <param name="endpoint">Where to connect to.</param>
-    /// <param name="options">Limits, and the user.</param>
-    /// <param name="tls">Used when the endpoint's scheme asks for TLS.</param>
+    /// <param name="endpoint">The endpoint to connect to.</param>
+    /// <param name="options">The timeouts and credentials.</param>
+    /// <param name="tls">Used if the endpoint's scheme requires TLS.</param>
     public ClientConnection(EtcdUrl endpoint, ClientOptions options, SslClientAuthenticationOptions tls)
     {
         _options = options;
@@ -48,33 +48,35 @@ internal sealed class ClientConnection : IDisposable
         Calls = _channel.CreateCallInvoker();
     }
 
-    /// <summary>For streams.</summary>
+    /// <summary>The invoker for streaming calls.</summary>
     public CallInvoker Calls { get; }
 
-    /// <summary>What every call needs: the token of the user.</summary>
+    /// <summary>The headers to send with every call, which hold the auth token.</summary>
     public Metadata Headers { get; private set; } = [];
 
     /// <summary>
-    /// The endpoint as an HTTP client takes it; null when it has no name that a host could have. A socket's file may have any name, of which only one that
-    /// a certificate could have counts.
+    /// Converts an endpoint to a URI for the HTTP client; null if its host is invalid. For a Unix socket, the host is
+    /// the file name if a certificate could contain that name, and localhost otherwise.
     /// </summary>
     public static Uri? AddressOf(EtcdUrl endpoint)
     {
         string host = endpoint.IsUnix ? Path.GetFileName(endpoint.UnixPath).Split(':')[0] : endpoint.Text[(endpoint.Text.IndexOf("://", StringComparison.Ordinal) + 3)..];
         if (endpoint.IsUnix && (Uri.CheckHostName(host) == UriHostNameType.Unknown || !Ascii.IsValid(host)))
             host = "localhost";
-        // Letters outside ASCII are escaped there.
+        // The URL text percent-encodes non-ASCII characters.
         if (!host.StartsWith('['))
             host = Uri.UnescapeDataString(host);
         return Uri.TryCreate($"{(endpoint.IsTls ? "https" : "http")}://{host}", UriKind.Absolute, out Uri? address) ? address : null;
     }
 
-    /// <summary>Describes a method.</summary>
+    /// <summary>Creates the descriptor of a gRPC method.</summary>
     public static Method<TRequest, TResponse> Define<TRequest, TResponse>(MethodType type, string service, string name)
         where TRequest : class, IMessage<TRequest>, new()
         where TResponse : class, IMessage<TResponse>, new() => new(type, service, name, MarshallerOf<TRequest>(), MarshallerOf<TResponse>());
 
-    /// <summary>Gets a token for the user; without a user, or where authentication is off, requests go without one.</summary>
+    /// <summary>
+    /// Obtains an auth token. Calls carry no token if there is no user or authentication is disabled.
+    /// </summary>
     public async Task AuthenticateAsync(CancellationToken cancellation)
     {
         Headers = [];
@@ -92,7 +94,7 @@ internal sealed class ClientConnection : IDisposable
         }
     }
 
-    /// <summary>A unary call.</summary>
+    /// <summary>Makes a unary call.</summary>
     public async Task<TResponse> CallAsync<TRequest, TResponse>(Method<TRequest, TResponse> method, TRequest request, CancellationToken cancellation)
         where TRequest : class
         where TResponse : class

@@ -3,10 +3,10 @@ using Grpc.Core;
 
 namespace EtcdNet.Host.Client;
 
-/// <summary>Says what is wrong when a call has failed.</summary>
+/// <summary>Builds error messages for failed client calls.</summary>
 internal static class ClientFailure
 {
-    /// <summary>The cause is what helps: "Connection refused", or what is wrong with a certificate.</summary>
+    /// <summary>Describes a failure by its root cause, such as "Connection refused" or a certificate error.</summary>
     public static string Describe(RpcException error, EtcdUrl endpoint, ClientOptions options) =>
         $"{endpoint}: {Cause(error)?.Message ?? $"{error.StatusCode}: {error.Status.Detail}"}{Hint(error, endpoint, options)}";
 
@@ -18,7 +18,9 @@ internal static class ClientFailure
         return cause;
     }
 
-    /// <summary>With TLS 1.3 a server that misses the certificate of its client only closes the connection.</summary>
+    /// <summary>
+    /// Suggests a client certificate. With TLS 1.3, a server that requires one just closes the connection.
+    /// </summary>
     private static string Hint(RpcException error, EtcdUrl endpoint, ClientOptions options) =>
         endpoint.IsTls && options.CertFile.Length == 0 && Cause(error) is IOException or HttpRequestException
             ? $" If the server asks for a client certificate, set --{options.FlagPrefix}cert and --{options.FlagPrefix}key." : "";

@@ -7,11 +7,11 @@ using EtcdNet.Host.Tls;
 
 namespace EtcdNet.Host.Client;
 
-/// <summary>TLS towards another etcd, from the usual PEM files. Nothing is looked up elsewhere to judge a certificate.</summary>
+/// <summary>Loads a client's TLS settings from PEM files. Certificate validation never uses the network.</summary>
 internal static class ClientTls
 {
-    /// <summary>The settings of every connection.</summary>
-    /// <exception cref="ConfigurationException">A file cannot be used; names the flag.</exception>
+    /// <summary>Returns the TLS settings for all connections.</summary>
+    /// <exception cref="ConfigurationException">A file is unusable. The message names the flag.</exception>
     public static SslClientAuthenticationOptions Load(ClientOptions options)
     {
         var tls = new SslClientAuthenticationOptions

@@ -8,19 +8,19 @@ using Grpc.Core;
 
 namespace EtcdNet.Host.Client;
 
-/// <summary>Whether a member serves.</summary>
-/// <param name="Endpoint">The member.</param>
-/// <param name="Problem">What is wrong; null when it is healthy.</param>
-/// <param name="Took">How long it took to find out.</param>
+/// <summary>The result of a member's health check.</summary>
+/// <param name="Endpoint">The member's endpoint.</param>
+/// <param name="Problem">The problem; null if the member is healthy.</param>
+/// <param name="Took">The duration of the check.</param>
 internal sealed record MemberHealth(EtcdUrl Endpoint, string? Problem, TimeSpan Took)
 {
-    /// <summary>It answers together with the majority of its cluster, whatever it may complain of.</summary>
+    /// <summary>Whether the member completed a quorum read, regardless of alarms.</summary>
     public bool Serves { get; init; }
 }
 
-/// <summary>Asks members whether they are healthy: a read that needs the majority, then the alarms.</summary>
-/// <param name="options">How to reach them; the request timeout is for everything together.</param>
-/// <param name="tls">Used when the scheme of an endpoint asks for TLS.</param>
+/// <summary>Checks a member's health with a linearizable read, then checks its alarms.</summary>
+/// <param name="options">The client options. The request timeout covers the entire check.</param>
+/// <param name="tls">Used if an endpoint's scheme requires TLS.</param>
 internal sealed class HealthCheck(ClientOptions options, SslClientAuthenticationOptions tls)
 {
     private static readonly TimeSpan s_limitMax = TimeSpan.FromDays(24);
@@ -31,7 +31,7 @@ internal sealed class HealthCheck(ClientOptions options, SslClientAuthentication
     private static readonly Method<StatusRequest, StatusResponse> s_status =
         ClientConnection.Define<StatusRequest, StatusResponse>(MethodType.Unary, "etcdserverpb.Maintenance", "Status");
 
-    /// <summary>Asks one member.</summary>
+    /// <summary>Checks one member.</summary>
     public async Task<MemberHealth> OfAsync(EtcdUrl endpoint)
     {
         long started = Stopwatch.GetTimestamp();
@@ -56,7 +56,7 @@ internal sealed class HealthCheck(ClientOptions options, SslClientAuthentication
         return new MemberHealth(endpoint, problem, Stopwatch.GetElapsedTime(started)) { Serves = serves };
     }
 
-    /// <summary>A read that is under way when another leader is elected fails; the next one tells whether the member serves, as it does for etcd's own client.</summary>
+    /// <summary>Makes a linearizable read. Like etcd's client, it retries if a leader change fails the read.</summary>
     private static async Task<RangeResponse> ReadAsync(ClientConnection connection, CancellationToken cancellation)
     {
         while (true)
@@ -67,12 +67,15 @@ internal sealed class HealthCheck(ClientOptions options, SslClientAuthentication
             }
             catch (RpcException error) when (error.Status.Detail == EtcdError.LeaderChanged.Message)
             {
-                // Asked again.
+                // Retry.
             }
         }
     }
 
-    /// <summary>Who the caller is, is looked at after the majority has confirmed a read: being refused for that is a sign of health. A learner serves no such reads.</summary>
+    /// <summary>
+    /// Returns null if the call is rejected for lack of permission or because the member is a learner. Neither is
+    /// unhealthy: permissions are checked after the quorum confirms a read, and learners serve no linearizable reads.
+    /// </summary>
     private static async Task<T?> UnlessRefusedAsync<T>(Task<T> call)
         where T : class
     {

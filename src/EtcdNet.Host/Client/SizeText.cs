@@ -2,13 +2,12 @@ using System.Globalization;
 
 namespace EtcdNet.Host.Client;
 
-/// <summary>Sizes for people, as etcd's tools write them: <c>820 B</c>, <c>2.1 MB</c>, <c>25 kB</c>.</summary>
+/// <summary>Formats byte counts as etcd's tools do: <c>820 B</c>, <c>2.1 MB</c>, <c>25 kB</c>.</summary>
 internal static class SizeText
 {
     private const double Step = 1000;
     private static readonly string[] s_units = ["B", "kB", "MB", "GB", "TB", "PB", "EB"];
 
-    /// <summary>The text.</summary>
     public static string Of(long bytes)
     {
         if (bytes < 10)

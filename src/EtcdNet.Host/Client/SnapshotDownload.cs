@@ -9,10 +9,12 @@ using Serilog;
 
 namespace EtcdNet.Host.Client;
 
-/// <summary>Saves the data of a running member in a file, which gets its name when it is whole and proven.</summary>
-/// <param name="endpoint">The member.</param>
-/// <param name="options">How to reach it.</param>
-/// <param name="log">Told of each step, in the words of etcdctl.</param>
+/// <summary>
+/// Downloads a snapshot from a running member. The file gets its final name only after it is complete and verified.
+/// </summary>
+/// <param name="endpoint">The member's endpoint.</param>
+/// <param name="options">The client options.</param>
+/// <param name="log">Receives the same progress messages that etcdctl logs.</param>
 internal sealed class SnapshotDownload(EtcdUrl endpoint, ClientOptions options, ILogger log)
 {
     private const string UnfinishedSuffix = ".part";
@@ -20,11 +22,11 @@ internal sealed class SnapshotDownload(EtcdUrl endpoint, ClientOptions options, 
     private static readonly Method<SnapshotRequest, SnapshotResponse> s_snapshot =
         ClientConnection.Define<SnapshotRequest, SnapshotResponse>(MethodType.ServerStreaming, "etcdserverpb.Maintenance", "Snapshot");
 
-    /// <summary>Saves it. A file of that name is replaced at the end, and stays as it is when something fails.</summary>
-    /// <param name="path">The file.</param>
-    /// <param name="deadline">When it has to be over; null: it takes as long as it takes.</param>
-    /// <exception cref="IOException">The member or the disk has failed.</exception>
-    /// <exception cref="InvalidDataException">What came is not what the member sent.</exception>
+    /// <summary>Saves the snapshot. An existing file is replaced only on success.</summary>
+    /// <param name="path">The destination file.</param>
+    /// <param name="deadline">The deadline of the transfer; null for none.</param>
+    /// <exception cref="IOException">The call or a disk operation failed.</exception>
+    /// <exception cref="InvalidDataException">The checksum does not match.</exception>
     public async Task SaveAsync(string path, DateTime? deadline)
     {
         string part = Path.GetFullPath(path) + UnfinishedSuffix;
@@ -48,7 +50,7 @@ internal sealed class SnapshotDownload(EtcdUrl endpoint, ClientOptions options, 
         }
         catch
         {
-            // A failure has ended the use of the other disk.
+            // Use a new disk object, because the first one is unusable after a failure.
             FileDisk.Create().Delete(part);
             throw;
         }

@@ -10,11 +10,13 @@ internal static class ClientEnvironment
     private const string Prefix = "ETCDCTL_";
     private const string DaemonPrefix = "ETCD_";
 
-    // Scripts set the first for old releases of etcdctl, people the second for their eyes; neither is about the connection.
+    // These select etcdctl's API version and output format. They do not affect the connection, so they are ignored.
     private static readonly string[] s_ofEtcdctlAlone = [Prefix + "API", Prefix + "WRITE_OUT"];
 
-    /// <summary>Adds to the flags of a command what the environment says.</summary>
-    /// <exception cref="ConfigurationException">A value is wrong, or a flag was given on the command line too.</exception>
+    /// <summary>Sets a command's flags from the environment.</summary>
+    /// <exception cref="ConfigurationException">
+    /// A value is wrong, or a flag was given on the command line too.
+    /// </exception>
     public static void Read(IReadOnlyDictionary<string, string> environment, FlagValues values, IEnumerable<Flag> flags, ILogger log)
     {
         Dictionary<string, Flag> byVariable = flags.ToDictionary(static flag => Prefix + flag.EnvironmentName[DaemonPrefix.Length..]);

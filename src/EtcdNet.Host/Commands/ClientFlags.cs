@@ -2,10 +2,10 @@ using EtcdNet.Host.Configuration;
 
 namespace EtcdNet.Host.Commands;
 
-/// <summary>How a command reaches running members: the flags of etcdctl.</summary>
+/// <summary>The etcdctl flags with which a command connects to running members.</summary>
 internal static class ClientFlags
 {
-    /// <summary>The flags, with the help of those that the commands use differently.</summary>
+    /// <summary>Returns the flags. The arguments are the help texts that differ between commands.</summary>
     public static Flag[] With(string endpoints, string user, string commandTimeout) =>
     [
         Command.Flag("endpoints", FlagKind.List, "127.0.0.1:2379", endpoints),
@@ -22,7 +22,10 @@ internal static class ClientFlags
         Command.Flag("keepalive-timeout", FlagKind.Duration, "6s", "How long to wait for a ping response."),
     ];
 
-    /// <summary>True when a user is named whose password is missing. <c>root:</c> is nobody, as scripts say it that know no password.</summary>
+    /// <summary>
+    /// Whether a user is given without a password. <c>root:</c> means no authentication: scripts pass it when their
+    /// password is empty.
+    /// </summary>
     public static bool LacksPassword(ClientOptions options, FlagValues flags) =>
         options.User.Length > 0 && options.Password.Length == 0 && !flags.Text("user").Contains(':', StringComparison.Ordinal);
 }

@@ -3,44 +3,43 @@ using EtcdNet.Host.Configuration;
 
 namespace EtcdNet.Host.Commands;
 
-/// <summary>Something that <c>etcdnet</c> does besides serving.</summary>
-/// <param name="Name">One or more words.</param>
-/// <param name="Words">What stands behind them, for example <c>FILE</c>.</param>
-/// <param name="Help">What it does, in one sentence or a few lines.</param>
-/// <param name="Flags">Its flags.</param>
-/// <param name="RunAsync">Does it; gives the exit code.</param>
+/// <summary>A subcommand of <c>etcdnet</c>.</summary>
+/// <param name="Name">The name, which has one or more words.</param>
+/// <param name="Words">The positional arguments as the help shows them, for example <c>FILE</c>.</param>
+/// <param name="Help">The help text.</param>
+/// <param name="Flags">The command's own flags.</param>
+/// <param name="RunAsync">Runs the command and returns the exit code.</param>
 internal sealed record Command(string Name, string Words, string Help, IReadOnlyList<Flag> Flags, Func<CommandCall, Task<int>> RunAsync)
 {
-    /// <summary>Letters that stand for a flag.</summary>
+    /// <summary>Maps one-letter flags to their long names.</summary>
     public static FrozenDictionary<string, string> Letters { get; } = new Dictionary<string, string> { ["w"] = "write-out" }.ToFrozenDictionary();
 
-    /// <summary>Besides its own flags it takes all flags of the server, read by the server's rules.</summary>
+    /// <summary>Whether the command also accepts all server flags, parsed as the server parses them.</summary>
     public bool TakesServerFlags { get; init; }
 
-    /// <summary>All flags that it takes, by name and by letter.</summary>
+    /// <summary>All accepted flags, by long and short name.</summary>
     public FrozenDictionary<string, Flag> FlagsByName => field ??= Flags.Concat(TakesServerFlags ? FlagTable.All : [])
         .SelectMany(static flag => Letters.Where(letter => letter.Value == flag.Name).Select(static letter => letter.Key).Prepend(flag.Name), static (flag, name) => (flag, name))
         .ToFrozenDictionary(static named => named.name, static named => named.flag);
 
-    /// <summary>How many words it needs behind its name.</summary>
+    /// <summary>The number of required positional arguments.</summary>
     public int WordCount => Words.Split(' ', StringSplitOptions.RemoveEmptyEntries).Length;
 
-    /// <summary>What its word may be, when it is one of a few: <c>bash|zsh|fish</c>.</summary>
+    /// <summary>The allowed values of the positional argument, such as <c>bash|zsh|fish</c>; empty for any.</summary>
     public IReadOnlyList<string> WordChoices => Words.Contains('|', StringComparison.Ordinal) ? Words.Split('|') : [];
 
-    /// <summary>A flag of a command.</summary>
+    /// <summary>Creates a flag for a command.</summary>
     public static Flag Flag(string name, FlagKind kind, string byDefault, string help) => new(name, kind, byDefault, FlagGroup.Member, FlagStatus.Built, help);
 }
 
-/// <summary>A command that was called.</summary>
-/// <param name="Words">What stood behind its name.</param>
-/// <param name="Flags">Its flags.</param>
-/// <param name="Terminal">Where it talks to.</param>
+/// <summary>One invocation of a command.</summary>
+/// <param name="Words">The positional arguments.</param>
+/// <param name="Flags">The flag values.</param>
+/// <param name="Terminal">The environment and standard streams.</param>
 internal sealed record CommandCall(IReadOnlyList<string> Words, FlagValues Flags, CommandTerminal Terminal);
 
-/// <summary>Who called a command.</summary>
-/// <param name="Environment">Variables.</param>
-/// <param name="Input">Answers to questions.</param>
-/// <param name="Output">Results.</param>
-/// <param name="Error">Progress and errors.</param>
+/// <summary>
+/// The environment variables and standard streams of a command. Results go to <c>Output</c>; progress and errors go to
+/// <c>Error</c>.
+/// </summary>
 internal sealed record CommandTerminal(IReadOnlyDictionary<string, string> Environment, TextReader Input, TextWriter Output, TextWriter Error);

@@ -3,14 +3,14 @@ using EtcdNet.Host.Configuration;
 namespace EtcdNet.Host.Commands;
 
 /// <summary>
-/// Reads what stands behind the name of a command as etcd's tools do: flags and words in any order, a value after <c>=</c> or as the next
-/// argument, only words behind <c>--</c>.
+/// Parses a command's arguments as etcd's tools do. Flags and positional arguments can be mixed, a value follows
+/// <c>=</c> or is the next argument, and everything after <c>--</c> is positional.
 /// </summary>
 internal static class CommandArguments
 {
-    /// <summary>Reads them.</summary>
-    /// <returns>The words; null when help was asked for.</returns>
-    /// <exception cref="ConfigurationException">They are wrong.</exception>
+    /// <summary>Parses the arguments and stores the flag values.</summary>
+    /// <returns>The positional arguments; null if help was requested.</returns>
+    /// <exception cref="ConfigurationException">The arguments are invalid.</exception>
     public static IReadOnlyList<string>? Read(Command command, IReadOnlyList<string> arguments, FlagValues values)
     {
         if (command.TakesServerFlags)
@@ -46,7 +46,7 @@ internal static class CommandArguments
             : $"{command.Name} needs {command.Words}{(words.Count > 0 ? $", not {string.Join(' ', words)}" : "")}");
     }
 
-    /// <summary>What is good for the server must be good here, and the other way round.</summary>
+    /// <summary>Uses the server's parser, so that the command accepts exactly what the server accepts.</summary>
     private static IReadOnlyList<string>? ReadAsServer(IReadOnlyList<string> arguments, FlagValues values)
     {
         if (arguments.Any(static argument => argument is "-h" or "-help" or "--help"))

@@ -3,10 +3,10 @@ using EtcdNet.Host.Configuration;
 
 namespace EtcdNet.Host.Commands;
 
-/// <summary>The texts of <c>--help</c>, in the form of the daemon's.</summary>
+/// <summary>Formats the <c>--help</c> output of commands in the same style as the server's.</summary>
 internal static class CommandHelp
 {
-    /// <summary>Commands with what each does.</summary>
+    /// <summary>Lists commands with one line of help each.</summary>
     public static string Of(IEnumerable<Command> commands)
     {
         var text = new StringBuilder("Usage:\n");
@@ -15,7 +15,7 @@ internal static class CommandHelp
         return text.Append("\nMore about each: etcdnet COMMAND --help. The flags of the server: etcdnet --help\n").ToString();
     }
 
-    /// <summary>One command with its flags.</summary>
+    /// <summary>Returns the full help of a command, including its flags.</summary>
     public static string Of(Command command)
     {
         StringBuilder text = new StringBuilder("Usage:\n\n").Append(Usage(command)).Append('\n').Append(command.Help).Append('\n');

@@ -6,18 +6,23 @@ using EtcdNet.Storage.WriteAhead;
 
 namespace EtcdNet.Host.Commands;
 
-/// <summary>Finds the command that the arguments name, and runs it. Exit codes are those of the daemon: 2 for wrong flags, 1 for the rest.</summary>
+/// <summary>
+/// Finds and runs the command that the arguments name. Like the server, it exits with 2 for invalid flags and 1 for
+/// other errors.
+/// </summary>
 internal static class CommandRunner
 {
     private const string HelpWord = "help";
 
     private static IEnumerable<string> FirstWords => CommandTable.All.Select(static command => command.Name.Split(' ')[0]).Append(HelpWord).Distinct();
 
-    /// <summary>True for a command, and for what looks like one that was mistyped; anything else is for the daemon.</summary>
+    /// <summary>
+    /// Whether the arguments start with a command, possibly mistyped. Otherwise they are the server's flags.
+    /// </summary>
     public static bool IsCommand(IReadOnlyList<string> arguments) =>
         arguments is [var first, ..] && !first.StartsWith('-') && NearestName.Find(first, FirstWords) is not null;
 
-    /// <summary>Runs it; gives the exit code.</summary>
+    /// <summary>Runs the command and returns the exit code.</summary>
     public static async Task<int> RunAsync(IReadOnlyList<string> arguments, CommandTerminal terminal)
     {
         if (arguments[0] == HelpWord)
@@ -57,11 +62,11 @@ internal static class CommandRunner
         _ => error.Message,
     };
 
-    /// <summary>How many words of its name the arguments begin with.</summary>
+    /// <summary>Returns how many words of the command's name match the leading arguments.</summary>
     private static int Matches(Command command, IReadOnlyList<string> arguments) =>
         command.Name.Split(' ').Zip(arguments).TakeWhile(static pair => pair.First == pair.Second).Count();
 
-    /// <summary>The arguments name no command, or only the first word of some.</summary>
+    /// <summary>Prints help or an error when the arguments do not contain a complete command name.</summary>
     private static int HelpOrRefuse(Command[] named, IReadOnlyList<string> arguments, CommandTerminal terminal)
     {
         string[] words = [.. arguments.TakeWhile(static argument => !argument.StartsWith('-'))];

@@ -1,9 +1,9 @@
 namespace EtcdNet.Host.Commands;
 
-/// <summary>The one list of commands.</summary>
+/// <summary>The list of all commands.</summary>
 internal static class CommandTable
 {
-    /// <summary>In the order of the help.</summary>
+    /// <summary>The commands, in the order in which the help shows them.</summary>
     public static IReadOnlyList<Command> All { get; } =
         [SaveCommand.Definition, StatusCommand.Definition, VerifyCommand.Definition, RestoreCommand.Definition, ExportCommand.Definition, RecoverCommand.Definition,
             ConfigCheckCommand.Definition, HealthCommand.Definition, LocalClusterCommand.Definition, VersionCommand.Definition,

@@ -40,7 +40,9 @@ internal static class HealthCommand
         return members.Any(static member => member.Problem is not null) ? 1 : 0;
     }
 
-    /// <summary>Nobody is unhealthy because the caller made a mistake, so that all of them have the code of wrong flags.</summary>
+    /// <summary>
+    /// Reads the options. Every configuration error exits with code 2, because 1 means an unhealthy member.
+    /// </summary>
     private static (ClientOptions Options, HealthCheck Check) Prepare(CommandCall call)
     {
         try
@@ -69,7 +71,7 @@ internal static class HealthCommand
         }
     }
 
-    /// <summary>The fields of <c>etcdctl endpoint health</c>.</summary>
+    /// <summary>Formats a result with the same fields as <c>etcdctl endpoint health</c>.</summary>
     private static string Json(MemberHealth member) =>
         $$"""{"endpoint":{{JsonText.Quote(member.Endpoint.Text)}},"health":{{(member.Problem is null ? "true" : "false")}},"took":"{{GoValue.FormatDuration(member.Took)}}"{{(member.Problem is null ? "" : $",\"error\":{JsonText.Quote(member.Problem)}")}}}""";
 }

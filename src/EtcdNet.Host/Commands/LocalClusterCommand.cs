@@ -34,7 +34,7 @@ internal static class LocalClusterCommand
         return await new LocalClusterRun(folder.Path, members, Checks(members), call.Terminal).RunAsync(signals.Token).ConfigureAwait(false);
     }
 
-    /// <summary>Asks a member as <c>etcdnet health</c> does.</summary>
+    /// <summary>Returns a function that checks a member as <c>etcdnet health</c> does.</summary>
     private static Func<LocalMember, Task<bool>> Checks(IReadOnlyList<LocalMember> members)
     {
         var values = new FlagValues(HealthCommand.Definition.FlagsByName);

@@ -1,11 +1,11 @@
 namespace EtcdNet.Host.Commands;
 
-/// <summary>What somebody may have meant who mistyped a name.</summary>
+/// <summary>Suggests a correction for a mistyped name.</summary>
 internal static class NearestName
 {
     private const int ChangesMax = 2;
 
-    /// <summary>The name that begins with the text, or is at most two letters away from it; null when there is none.</summary>
+    /// <summary>Returns a name that starts with the text or is within two edits of it; null if there is none.</summary>
     public static string? Find(string text, IEnumerable<string> names)
     {
         (string? name, int changes) = names.Select(name => (name, name.StartsWith(text, StringComparison.OrdinalIgnoreCase) ? 0 : Distance(text, name)))
@@ -13,11 +13,11 @@ internal static class NearestName
         return changes <= Math.Min(ChangesMax, text.Length - 1) ? name : null;
     }
 
-    /// <summary>A sentence that names it, to stand behind an error; empty when there is none.</summary>
+    /// <summary>Returns a "Did you mean" sentence to append to an error; empty if no name is close.</summary>
     public static string Hint(string text, IEnumerable<string> names, string before) =>
         Find(text, names) is { } name ? $". Did you mean {before}{name}?" : "";
 
-    /// <summary>Letters to insert, remove or replace (Levenshtein).</summary>
+    /// <summary>Computes the case-insensitive Levenshtein distance.</summary>
     private static int Distance(string a, string b)
     {
         int[] row = [.. Enumerable.Range(0, b.Length + 1)];

@@ -2,10 +2,10 @@ using System.Text;
 
 namespace EtcdNet.Host.Commands;
 
-/// <summary>Asks for a password; what is typed is not shown.</summary>
+/// <summary>Prompts for a password without echoing it.</summary>
 internal static class PasswordPrompt
 {
-    /// <summary>The answer; from a file or a pipe its first line.</summary>
+    /// <summary>Reads the password from the console, or from the first line of redirected input.</summary>
     public static string Ask(CommandTerminal terminal)
     {
         if (Console.IsInputRedirected)

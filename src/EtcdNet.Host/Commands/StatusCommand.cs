@@ -6,7 +6,9 @@ using EtcdNet.Storage.Snapshots;
 
 namespace EtcdNet.Host.Commands;
 
-/// <summary><c>etcdnet snapshot status</c>: what <c>etcdutl snapshot status</c> prints, byte by byte.</summary>
+/// <summary>
+/// <c>etcdnet snapshot status</c>, whose output is identical to that of <c>etcdutl snapshot status</c>.
+/// </summary>
 internal static class StatusCommand
 {
     private static readonly string[] s_titles = ["HASH", "REVISION", "TOTAL KEYS", "TOTAL SIZE"];

@@ -2,7 +2,7 @@ using EtcdNet.Host.Configuration;
 
 namespace EtcdNet.Host.Commands;
 
-/// <summary>The flags that say where the data of a stopped member is; the same as it is started with.</summary>
+/// <summary>The flags that locate a stopped member's data. They are the same as the server's.</summary>
 internal static class StoppedMemberFlags
 {
     public static Flag[] All { get; } =
@@ -11,7 +11,7 @@ internal static class StoppedMemberFlags
         Command.Flag("wal-dir", FlagKind.Text, "", "Directory of its write-ahead log, if it runs with --wal-dir."),
     ];
 
-    /// <summary>The two directories.</summary>
+    /// <summary>Returns the data directory and the WAL directory, if any.</summary>
     public static (string Data, string? Log) Read(FlagValues flags) => flags.Text("data-dir") is { Length: > 0 } data
         ? (data, flags.Text("wal-dir") is { Length: > 0 } log ? log : null)
         : throw new ConfigurationException("--data-dir is needed", exitCode: 2);

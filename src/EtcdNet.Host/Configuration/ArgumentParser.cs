@@ -3,14 +3,16 @@ using EtcdNet.Host.Commands;
 namespace EtcdNet.Host.Configuration;
 
 /// <summary>
-/// Reads a command line as Go's flag package does: one or two dashes, value after <c>=</c> or as the next argument,
-/// a boolean takes a value only after <c>=</c>, <c>--</c> or the first plain word ends the flags.
+/// Parses a command line as Go's flag package does. A flag has one or two dashes. Its value follows <c>=</c> or is the
+/// next argument, but a boolean's value must follow <c>=</c>. Flags end at <c>--</c> or the first positional argument.
 /// </summary>
 public static class ArgumentParser
 {
-    /// <summary>Reads <paramref name="args"/> (without the program's name) into <paramref name="values"/>.</summary>
-    /// <returns>True when help was asked for; the rest is then not read.</returns>
-    /// <exception cref="ConfigurationException">With Go's text and exit code 2; exit code 1 for a plain word.</exception>
+    /// <summary>Parses <paramref name="args"/>, without the program name, into <paramref name="values"/>.</summary>
+    /// <returns>True if help was requested, in which case parsing stops.</returns>
+    /// <exception cref="ConfigurationException">
+    /// A flag is invalid (Go's message, exit code 2), or there is a positional argument (exit code 1).
+    /// </exception>
     public static bool Parse(IReadOnlyList<string> args, FlagValues values)
     {
         for (var i = 0; i < args.Count; i++)

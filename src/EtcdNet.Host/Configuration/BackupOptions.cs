@@ -2,28 +2,28 @@ using EtcdNet.Server.Backups;
 
 namespace EtcdNet.Host.Configuration;
 
-/// <summary>Backups that the member makes of its own accord.</summary>
+/// <summary>The settings of automatic backups.</summary>
 public sealed record BackupOptions
 {
-    /// <summary>Time between two backups; zero: none are made.</summary>
+    /// <summary>The interval between backups; zero disables them.</summary>
     public TimeSpan Interval { get; init; }
 
-    /// <summary>Which are kept.</summary>
+    /// <summary>Which backups are kept.</summary>
     public BackupRetention Retention { get; init; }
 
-    /// <summary>The log goes along.</summary>
+    /// <summary>Whether the log is archived too.</summary>
     public bool WithLog { get; init; }
 
-    /// <summary>Directory for them; empty: none.</summary>
+    /// <summary>The backup directory; empty for none.</summary>
     public string Directory { get; init; } = "";
 
-    /// <summary>Bucket for them; null: none.</summary>
+    /// <summary>The backup bucket; null for none.</summary>
     public S3Options? S3 { get; init; }
 }
 
-/// <summary>A bucket of Amazon S3, or of a store that speaks its protocol.</summary>
-/// <param name="Bucket">Its name.</param>
-/// <param name="Prefix">What the names of all files in it begin with; may be empty.</param>
-/// <param name="Endpoint">URL of the store; empty: Amazon's.</param>
-/// <param name="Region">Region of the bucket; empty: from the environment or the AWS profile.</param>
+/// <summary>A bucket in Amazon S3 or a compatible store.</summary>
+/// <param name="Bucket">The bucket name.</param>
+/// <param name="Prefix">The prefix of all keys; may be empty.</param>
+/// <param name="Endpoint">The URL of the store; empty for Amazon S3.</param>
+/// <param name="Region">The region; empty to take it from the environment or the AWS profile.</param>
 public sealed record S3Options(string Bucket, string Prefix, string Endpoint, string Region);

@@ -5,12 +5,12 @@ using Serilog;
 
 namespace EtcdNet.Host.Configuration;
 
-/// <summary>Reads and checks the flags of backups.</summary>
+/// <summary>Reads and validates the backup flags.</summary>
 internal static class BackupReader
 {
     private static readonly TimeSpan s_intervalMin = TimeSpan.FromSeconds(1);
 
-    /// <exception cref="ConfigurationException">What is asked for cannot be done.</exception>
+    /// <exception cref="ConfigurationException">The retention or the endpoint is invalid.</exception>
     public static BackupOptions Read(FlagValues values) => new()
     {
         Interval = values.Duration("backup-interval"),
@@ -20,8 +20,8 @@ internal static class BackupReader
         S3 = Bucket(values),
     };
 
-    /// <summary>Throws for what cannot work, logs what has no effect.</summary>
-    /// <exception cref="ConfigurationException">An interval without a place, or too short.</exception>
+    /// <summary>Validates the options, and warns if a destination is set without an interval.</summary>
+    /// <exception cref="ConfigurationException">The interval is too short, or there is no destination.</exception>
     public static void Validate(BackupOptions options, ILogger log)
     {
         bool hasTarget = options.Directory.Length > 0 || options.S3 is not null;
@@ -37,7 +37,7 @@ internal static class BackupReader
             throw new ConfigurationException("--backup-interval needs a place for the backups: --backup-dir or --backup-s3-bucket");
     }
 
-    /// <summary>A number of backups or a span of time.</summary>
+    /// <summary>Parses a number of backups or a duration.</summary>
     private static BackupRetention Retention(string text)
     {
         if (int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out int count))

@@ -2,19 +2,19 @@ using EtcdNet.Host.Client;
 
 namespace EtcdNet.Host.Configuration;
 
-/// <summary>Reads the flags of a client as etcd's own clients have them.</summary>
-/// <param name="values">Of the flags.</param>
-/// <param name="prefix">What their names begin with.</param>
+/// <summary>Reads client flags with the semantics of etcd's clients.</summary>
+/// <param name="values">The flag values.</param>
+/// <param name="prefix">The prefix of the flag names.</param>
 internal sealed class ClientReader(FlagValues values, string prefix)
 {
-    /// <summary>As in etcd's clients this counts for endpoints without a scheme.</summary>
+    /// <summary>Whether endpoints without a scheme use TLS, by the rule of etcd's clients.</summary>
     public bool WantsTls =>
         !values.Bool(prefix + "insecure-transport") || values.Bool(prefix + "insecure-skip-tls-verify")
         || Text("cert").Length + Text("key").Length + Text("cacert").Length > 0;
 
-    /// <summary>The settings.</summary>
-    /// <param name="requestTimeout">Name of the flag that limits a request.</param>
-    /// <exception cref="ConfigurationException">They do not fit together.</exception>
+    /// <summary>Returns the client options.</summary>
+    /// <param name="requestTimeout">The name of the request timeout flag, without the prefix.</param>
+    /// <exception cref="ConfigurationException">The flags are invalid or inconsistent.</exception>
     public ClientOptions Read(string requestTimeout)
     {
         (string user, string password) = Credentials();
@@ -45,7 +45,7 @@ internal sealed class ClientReader(FlagValues values, string prefix)
     private EtcdUrl Endpoint(string text)
     {
         string url = text.TrimEnd('/');
-        // A socket may have a single slash behind its scheme.
+        // A Unix socket URL may have a single slash after its scheme.
         if (WantsTls && url.StartsWith("unix:/", StringComparison.OrdinalIgnoreCase))
             url = $"unixs{url["unix".Length..]}";
         else if (!url.Contains("://", StringComparison.Ordinal) && !url.StartsWith("unix:/", StringComparison.OrdinalIgnoreCase) && !url.StartsWith("unixs:/", StringComparison.OrdinalIgnoreCase))

@@ -4,17 +4,20 @@ using Serilog.Events;
 
 namespace EtcdNet.Host.Configuration;
 
-/// <summary>What the command line came to: either options to start with, or an exit code.</summary>
-/// <param name="Options">Checked options, or null.</param>
-/// <param name="ExitCode">Code to end with when there are no options.</param>
+/// <summary>The result of parsing the command line: options to start with, or an exit code.</summary>
+/// <param name="Options">The validated options, or null.</param>
+/// <param name="ExitCode">The exit code if there are no options.</param>
 public sealed record CommandLineResult(EtcdOptions? Options, int ExitCode);
 
-/// <summary>From the arguments and the environment to checked options, or to an exit code. Pure but for looking at the files that they name.</summary>
+/// <summary>
+/// Turns arguments and environment variables into validated options or an exit code. It reads the files that they name,
+/// but changes nothing.
+/// </summary>
 public static class CommandLine
 {
     /// <summary>
-    /// Reads and checks everything. Help and version go to <paramref name="stdout"/>; usage errors as text, and warnings and
-    /// other errors as JSON log lines, to <paramref name="stderr"/>.
+    /// Reads and validates the configuration. Help and version go to <paramref name="stdout"/>.
+    /// <paramref name="stderr"/> receives usage errors as text, and warnings and other errors as JSON log lines.
     /// </summary>
     public static CommandLineResult Run(
         IReadOnlyList<string> args, IReadOnlyDictionary<string, string> environment, TextWriter stdout, TextWriter stderr)
@@ -41,7 +44,7 @@ public static class CommandLine
         }
     }
 
-    /// <summary>Logs a configuration error the way etcd does, without the passwords that a wrong value may have.</summary>
+    /// <summary>Logs a configuration error as etcd does, with passwords redacted.</summary>
     public static void Report(ConfigurationException error, ILogger log) =>
         log.With((error.FieldName, ShownValue.Of(error.Message)))
             .Write(error.IsFatal ? LogEventLevel.Fatal : LogEventLevel.Warning, error.LogMessage);

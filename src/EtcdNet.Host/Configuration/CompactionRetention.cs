@@ -2,16 +2,16 @@ using System.Globalization;
 
 namespace EtcdNet.Host.Configuration;
 
-/// <summary>What <c>--auto-compaction-mode</c> and <c>--auto-compaction-retention</c> ask for; at most one of the two is not 0.</summary>
-/// <param name="Period">Span of time whose history is kept.</param>
-/// <param name="Revisions">Revisions that are kept.</param>
+/// <summary>The history that automatic compaction keeps. At most one of the two values is nonzero.</summary>
+/// <param name="Period">The retention in periodic mode.</param>
+/// <param name="Revisions">The retention in revision mode.</param>
 public readonly record struct CompactionRetention(TimeSpan Period, long Revisions)
 {
     /// <summary>
-    /// As etcd reads it: a plain number is hours or revisions, by the mode; anything else must be a duration, which in
-    /// revision mode stands for its nanoseconds. Without a mode a number is ignored.
+    /// Parses the retention as etcd does. A number means hours or revisions, depending on the mode, and is ignored
+    /// without a mode. Anything else must be a duration; revision mode uses its nanoseconds as the count.
     /// </summary>
-    /// <exception cref="ConfigurationException">Neither, or negative, or too large.</exception>
+    /// <exception cref="ConfigurationException">The value is malformed, negative or too large.</exception>
     public static CompactionRetention Parse(string mode, string retention)
     {
         bool byRevision = mode == "revision";

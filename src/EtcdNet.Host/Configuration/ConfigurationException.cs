@@ -1,8 +1,8 @@
 namespace EtcdNet.Host.Configuration;
 
-/// <summary>The configuration cannot be used; the process ends with <see cref="ExitCode"/>.</summary>
-/// <param name="message">For the person at the keyboard; etcd's text where etcd has one.</param>
-/// <param name="exitCode">2 for the form of the command line, 1 for the rest.</param>
+/// <summary>The configuration is invalid, and the process exits with <see cref="ExitCode"/>.</summary>
+/// <param name="message">The message for the user; the same as etcd's where one exists.</param>
+/// <param name="exitCode">2 for command-line syntax errors, 1 otherwise.</param>
 public sealed class ConfigurationException(string message, int exitCode = 1) : Exception(message)
 {
     /// <summary>Exit code of the process.</summary>

@@ -4,16 +4,18 @@ using Serilog;
 namespace EtcdNet.Host.Configuration;
 
 /// <summary>
-/// Reads a configuration file, YAML or JSON, as etcd does; what etcd refuses although it can mean one thing only is read as well. Durations may be
-/// nanoseconds, as etcd writes them, or text (<c>5s</c>).
+/// Reads a YAML or JSON configuration file as etcd does, and also accepts unambiguous forms that etcd rejects. A
+/// duration is either a number of nanoseconds, as in etcd, or a string such as <c>5s</c>.
 /// </summary>
 public static class ConfigurationFile
 {
     /// <summary>Reads the file at <paramref name="path"/> into <paramref name="values"/>.</summary>
-    /// <exception cref="ConfigurationException">The file cannot be read, is no YAML, or holds a wrong value; names the line.</exception>
+    /// <exception cref="ConfigurationException">
+    /// The file is unreadable, malformed or has an invalid value. The message names the line.
+    /// </exception>
     public static void Read(string path, FlagValues values, ILogger log) => Parse(FileText.Read(path), path, values, log);
 
-    /// <summary>Reads YAML or JSON text; <paramref name="path"/> is only named in messages.</summary>
+    /// <summary>Parses YAML or JSON text. <paramref name="path"/> is used only in messages.</summary>
     public static void Parse(string text, string path, FlagValues values, ILogger log)
     {
         FileDocument file = FileParser.Parse(text, path);

@@ -4,22 +4,24 @@ using Serilog;
 namespace EtcdNet.Host.Configuration;
 
 /// <summary>
-/// The one way from flags, environment and file to checked options, for the server and for <c>etcdnet config check</c>. Pure but for looking
-/// at the files that they name.
+/// Builds validated options from flags, environment variables and the configuration file, for both the server and
+/// <c>etcdnet config check</c>. It reads the files that they name, but changes nothing.
 /// </summary>
-/// <param name="commandLine">What the command line says.</param>
-/// <param name="environment">Variables.</param>
-/// <param name="log">Told what is unknown, has no effect, or is unwise.</param>
+/// <param name="commandLine">The flags from the command line.</param>
+/// <param name="environment">The environment variables.</param>
+/// <param name="log">Receives warnings about unknown, ignored and risky settings.</param>
 internal sealed class ConfigurationLoader(FlagValues commandLine, IReadOnlyDictionary<string, string> environment, ILogger log)
 {
-    /// <summary>The configuration file, which outranks flags and environment; empty when there is none.</summary>
+    /// <summary>
+    /// The configuration file, which replaces flags and environment variables; empty if there is none.
+    /// </summary>
     public string Path { get; } = commandLine.Text("config-file") is { Length: > 0 } path ? path : environment.GetValueOrDefault("ETCD_CONFIG_FILE", "");
 
-    /// <summary>What was given, as far as <see cref="Load"/> came.</summary>
+    /// <summary>The values that <see cref="Load"/> has read, even if it failed partway.</summary>
     public FlagValues Values { get; private set; } = commandLine;
 
-    /// <summary>Reads and checks everything.</summary>
-    /// <exception cref="ConfigurationException">It cannot be used.</exception>
+    /// <summary>Reads and validates the configuration.</summary>
+    /// <exception cref="ConfigurationException">The configuration is invalid.</exception>
     public EtcdOptions Load()
     {
         Read();
@@ -46,7 +48,8 @@ internal sealed class ConfigurationLoader(FlagValues commandLine, IReadOnlyDicti
         }
         EnvironmentReader.Read(environment, Values, log);
         ImageDefaults.Apply(environment, Values);
-        // Only then, as in etcd: the default would tell clients an address at which nobody listens.
+        // The default would advertise an address that the server may not listen on. As in etcd, configuration files
+        // skip this check.
         if (Values.IsGiven("listen-client-urls") && !Values.IsGiven("advertise-client-urls"))
             throw new ConfigurationException("--advertise-client-urls is required when --listen-client-urls is set explicitly");
     }

@@ -2,15 +2,15 @@ using System.Diagnostics.CodeAnalysis;
 
 namespace EtcdNet.Host.Configuration;
 
-/// <summary>The etcd that helps to found this cluster (v3 discovery), and how to reach it.</summary>
+/// <summary>The settings of v3 discovery, which uses another etcd cluster to bootstrap this one.</summary>
 public sealed record DiscoveryOptions : ClientOptions
 {
-    /// <param name="token">Names the new cluster.</param>
-    /// <param name="client">The discovery service.</param>
+    /// <param name="token">Identifies the new cluster.</param>
+    /// <param name="client">The connection settings of the discovery service.</param>
     [SetsRequiredMembers]
     public DiscoveryOptions(string token, ClientOptions client)
         : base(client) => Token = token;
 
-    /// <summary>Names the new cluster at the discovery service, and is its cluster token.</summary>
+    /// <summary>Identifies the new cluster at the discovery service, and is also its cluster token.</summary>
     public string Token { get; }
 }

@@ -3,14 +3,14 @@ using Serilog;
 
 namespace EtcdNet.Host.Configuration;
 
-/// <summary>Reads how a new cluster finds its members, and refuses two ways at once.</summary>
+/// <summary>Reads the discovery flags, and rejects more than one bootstrap method.</summary>
 public static class DiscoveryReader
 {
     private const string Section = "discovery-config.";
     private const string Prefix = "discovery-";
 
-    /// <summary>The settings of v3 discovery, or null when it is not used.</summary>
-    /// <exception cref="ConfigurationException">With etcd's text where etcd has one.</exception>
+    /// <summary>Returns the v3 discovery settings, or null if discovery is not used.</summary>
+    /// <exception cref="ConfigurationException">The flags conflict or are invalid.</exception>
     public static DiscoveryOptions? Read(FlagValues values)
     {
         IReadOnlyList<string> endpoints = values.List("discovery-endpoints");
@@ -24,15 +24,15 @@ public static class DiscoveryReader
         return new DiscoveryOptions(token, new ClientReader(values, Prefix).Read("request-timeout"));
     }
 
-    /// <summary>Refuses the URL of a v2 discovery service, unless the member has data: then it does not need one.</summary>
-    /// <exception cref="ConfigurationException">It has none.</exception>
+    /// <summary>Rejects v2 discovery, unless the member has data and therefore ignores it.</summary>
+    /// <exception cref="ConfigurationException">A new member uses v2 discovery.</exception>
     public static void Validate(EtcdOptions options)
     {
         if (options.OldDiscoveryUrl.Length > 0 && !MemberData.IsIn(options.DataDir))
             throw new ConfigurationException("--discovery (v2 discovery) is not supported; use --discovery-token and --discovery-endpoints, or --initial-cluster");
     }
 
-    /// <summary>Warns of settings that are given and have no effect.</summary>
+    /// <summary>Warns about discovery settings that have no effect.</summary>
     public static void WarnOfUnused(FlagValues values, DiscoveryOptions? options, ILogger log)
     {
         string[] given = [.. values.Given.Where(name => FlagTable.ByName[name].YamlPath?.StartsWith(Section, StringComparison.Ordinal) == true

@@ -9,16 +9,19 @@ public static class EnvironmentReader
 {
     private const string Prefix = "ETCD_";
 
-    /// <summary>The variables of this process.</summary>
+    /// <summary>Returns the environment variables of this process.</summary>
     public static IReadOnlyDictionary<string, string> OfProcess() =>
         Environment.GetEnvironmentVariables().Cast<DictionaryEntry>()
             .ToDictionary(entry => (string)entry.Key, entry => (string?)entry.Value ?? "", StringComparer.Ordinal);
 
     /// <summary>
-    /// Adds to <paramref name="values"/> what the environment says. A variable without text counts as not set, except that
-    /// it too conflicts with its flag; an unknown variable is only a warning. Compose files pass on many empty ones, which etcd calls unrecognized.
+    /// Adds the environment's settings to <paramref name="values"/>. An unknown variable logs a warning. An empty one
+    /// counts as unset, but still conflicts with its flag. Unlike etcd, this does not warn about empty variables, which
+    /// are common in Compose files.
     /// </summary>
-    /// <exception cref="ConfigurationException">A value is wrong, or a flag was given on the command line too.</exception>
+    /// <exception cref="ConfigurationException">
+    /// A value is wrong, or a flag was given on the command line too.
+    /// </exception>
     public static void Read(IReadOnlyDictionary<string, string> environment, FlagValues values, ILogger log)
     {
         var onCommandLine = values.Given.ToHashSet(StringComparer.Ordinal);
@@ -27,13 +30,13 @@ public static class EnvironmentReader
             if (!variable.StartsWith(Prefix, StringComparison.Ordinal) || variable is RootReader.UserVariable or RootReader.PasswordVariable) continue;
             if (variable == "ETCD_VERSION")
             {
-                // Images set it to the version they hold; as a flag it would make the server print its version and end.
+                // Container images set this to their version. Treating it as a flag would print the version and exit.
                 log.With(("environment-variable", variable)).Warning("environment variable is not used: it collides with the flag --version");
                 continue;
             }
             var flag = FlagTable.ByEnvironmentName.GetValueOrDefault(variable);
             if (flag is not null && onCommandLine.Contains(flag.Name)) throw Conflict(variable);
-            // Old names that etcd has forgotten may mean something to others by now.
+            // Other tools may now use the variable of a flag that etcd has removed.
             if (flag is null || (flag.Status == FlagStatus.Removed && text.Length > 0 && FlagCheck.Error(flag, text) is not null))
                 log.With(("environment-variable", variable)).Warning("unrecognized environment variable");
             else if (text.Length > 0)

@@ -11,7 +11,10 @@ public sealed class FeatureGates
 
     private FeatureGates(FrozenDictionary<string, bool> enabled) => Enabled = enabled;
 
-    /// <summary>Every gate with its stage (ALPHA or BETA) and default. TxnModeWriteWithSharedBuffer is about buffers of bbolt: nothing here depends on it.</summary>
+    /// <summary>
+    /// All gates with their stage (ALPHA or BETA) and default. TxnModeWriteWithSharedBuffer concerns bbolt and has no
+    /// effect here.
+    /// </summary>
     public static IReadOnlyList<(string Name, string Stage, bool Default)> Known { get; } =
     [
         (AllAlpha, "ALPHA", false),
@@ -41,10 +44,10 @@ public sealed class FeatureGates
         ("experimental-txn-mode-write-with-shared-buffer", "TxnModeWriteWithSharedBuffer"),
     ];
 
-    /// <summary>Reads <c>Name=bool,…</c>. A gate named by itself outranks AllAlpha and AllBeta.</summary>
-    /// <param name="text">Value of <c>--feature-gates</c>.</param>
-    /// <param name="oldFlags">What <see cref="OldFlags"/> were set to, for those that were given.</param>
-    /// <exception cref="ConfigurationException">Unknown gate, wrong value, or a combination that is not allowed.</exception>
+    /// <summary>Parses <c>Name=bool,…</c>. A gate that is named explicitly overrides AllAlpha and AllBeta.</summary>
+    /// <param name="text">The value of <c>--feature-gates</c>.</param>
+    /// <param name="oldFlags">The values of the <see cref="OldFlags"/> that were set.</param>
+    /// <exception cref="ConfigurationException">A gate, value or combination is invalid.</exception>
     public static FeatureGates Parse(string text, IReadOnlyDictionary<string, bool>? oldFlags = null)
     {
         var given = new Dictionary<string, bool>(StringComparer.Ordinal);
@@ -68,7 +71,7 @@ public sealed class FeatureGates
         return new FeatureGates(enabled);
     }
 
-    /// <summary>Shows every gate in etcd_server_feature_enabled.</summary>
+    /// <summary>Publishes the state of every gate in the metric etcd_server_feature_enabled.</summary>
     public void PublishTo(Gauge family)
     {
         foreach (var (name, stage, _) in Known) family.WithLabels(name, stage).Set(Enabled[name] ? 1 : 0);

@@ -3,8 +3,8 @@ using System.Text.RegularExpressions;
 namespace EtcdNet.Host.Configuration;
 
 /// <summary>
-/// Says why a text is no YAML. A parser stops where it cannot go on, often a line after the mistake and with words for people who wrote parsers;
-/// here the usual mistakes are looked for around that place.
+/// Explains YAML syntax errors. The parser often stops a line after the mistake and reports it in its own jargon, so
+/// this class searches the nearby lines for common mistakes.
 /// </summary>
 internal static partial class FileFault
 {
@@ -22,12 +22,12 @@ internal static partial class FileFault
         (ColonInValue(), "a value with a colon and a space in it; put it in quotes"),
     ];
 
-    /// <summary>The error to throw.</summary>
-    /// <param name="text">The whole file.</param>
-    /// <param name="path">Its name.</param>
-    /// <param name="begin">Line in which the parser began what it could not finish.</param>
-    /// <param name="end">Line that it had come to.</param>
-    /// <param name="message">What it says itself.</param>
+    /// <summary>Creates the exception for a syntax error.</summary>
+    /// <param name="text">The contents of the file.</param>
+    /// <param name="path">The path of the file.</param>
+    /// <param name="begin">The line where the failed construct starts.</param>
+    /// <param name="end">The line that the parser reached.</param>
+    /// <param name="message">The parser's message.</param>
     public static ConfigurationException Explain(string text, string path, long begin, long end, string message)
     {
         string[] lines = LineBreak().Split(text);
@@ -43,7 +43,7 @@ internal static partial class FileFault
         return new ConfigurationException($"{path}: line {begin}: not valid YAML: {message.TrimEnd('.')}; write 'key: value', and all keys of a section in one column");
     }
 
-    /// <summary>The one before that has more than a comment; the first one at least.</summary>
+    /// <summary>Returns the previous line that is neither blank nor a comment, or line 1.</summary>
     private static long LineBefore(string[] lines, long line)
     {
         do

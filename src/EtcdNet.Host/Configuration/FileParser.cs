@@ -3,12 +3,12 @@ using YamlDotNet.Core.Events;
 
 namespace EtcdNet.Host.Configuration;
 
-/// <summary>What a configuration file holds.</summary>
-/// <param name="Root">The first document; null: there is none.</param>
-/// <param name="NextLine">Where another document begins, which etcd does not read; null: there is none.</param>
+/// <summary>The contents of a configuration file.</summary>
+/// <param name="Root">The first document; null if there is none.</param>
+/// <param name="NextLine">The line where a second document starts, if any. etcd ignores that document.</param>
 internal sealed record FileDocument(FileNode? Root, long? NextLine);
 
-/// <summary>Reads YAML, and so JSON, with anchors and merge keys.</summary>
+/// <summary>Parses YAML, including JSON, anchors and merge keys.</summary>
 internal sealed class FileParser
 {
     private const int DepthMax = 100;
@@ -27,8 +27,8 @@ internal sealed class FileParser
         parser = new Parser(scanner);
     }
 
-    /// <summary>Reads the text; <paramref name="path"/> is only named in errors.</summary>
-    /// <exception cref="ConfigurationException">It is no YAML; names the line and what is wrong there.</exception>
+    /// <summary>Parses the text. <paramref name="path"/> is used only in errors.</summary>
+    /// <exception cref="ConfigurationException">The text is not valid YAML. The message names the line.</exception>
     public static FileDocument Parse(string text, string path)
     {
         var file = new FileParser(text, path);
@@ -42,7 +42,7 @@ internal sealed class FileParser
         }
         catch (InvalidOperationException)
         {
-            // The package's answer to a list in brackets that goes on as if it were none.
+            // YamlDotNet throws this for an unclosed flow sequence.
             long line = file.scanner.CurrentPosition.Line;
             throw FileFault.Explain(text, path, line, line, "A bracket is not closed.");
         }
@@ -81,7 +81,7 @@ internal sealed class FileParser
         var scalar = parser.Consume<Scalar>();
         if (scalar.Value.Contains(FileText.Unreadable))
             throw Error(scalar, $"\"{scalar.Value}\" is not UTF-8; save the file as UTF-8");
-        // A block of lines ends with a line break, which nobody means to be in a name.
+        // Drop the trailing newline of a block scalar, which is not meant to be part of the value.
         return new FileScalar(scalar.Start.Line, scalar.Value.TrimEnd('\n'), scalar.IsPlainImplicit);
     }
 
@@ -112,7 +112,7 @@ internal sealed class FileParser
         return new FileMapping(start.Start.Line, keys);
     }
 
-    /// <summary>Of a list the first one counts.</summary>
+    /// <summary>Applies a merge key. In a list of mappings, earlier ones take precedence.</summary>
     private void Merge(FileNode value, FileKeys keys)
     {
         IEnumerable<FileNode> sections = value is FileList list ? list.Items.Reverse() : [value];

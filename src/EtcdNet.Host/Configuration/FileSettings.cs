@@ -4,36 +4,36 @@ using Serilog;
 
 namespace EtcdNet.Host.Configuration;
 
-/// <summary>Takes the settings of a configuration file, and says of each what is wrong or looks like a mistake.</summary>
-/// <param name="path">The file.</param>
-/// <param name="values">Where they go.</param>
-/// <param name="log">Told what looks like a mistake.</param>
+/// <summary>Validates and stores the settings of a configuration file.</summary>
+/// <param name="path">The path of the file.</param>
+/// <param name="values">Receives the settings.</param>
+/// <param name="log">Receives warnings about likely mistakes.</param>
 internal sealed class FileSettings(string path, FlagValues values, ILogger log)
 {
-    // Nobody wants less; somebody forgot the unit.
+    // A smaller number almost certainly lacks its unit.
     private const int NanosecondsMeant = 1_000_000;
 
     private static readonly SearchValues<char> Typography = SearchValues.Create("“”„‟‘’‚«»\u00A0\u2007\u200B\u202F");
 
-    /// <summary>Told what looks like a mistake.</summary>
+    /// <summary>Receives warnings about likely mistakes.</summary>
     public ILogger Log { get; } = log;
 
-    /// <summary>What to throw for something in the file.</summary>
+    /// <summary>Creates an exception that names the file and the line of a node.</summary>
     public ConfigurationException Error(FileNode node, string message) => new($"{path}: line {node.Line}: {message}");
 
-    /// <summary>Takes the value of a key.</summary>
-    /// <param name="flag">What it sets.</param>
-    /// <param name="key">The key with its sections, as it is written.</param>
+    /// <summary>Sets a flag from a key.</summary>
+    /// <param name="flag">The flag to set.</param>
+    /// <param name="key">The full path of the key, as spelled in the file.</param>
     /// <param name="node">The value.</param>
-    /// <exception cref="ConfigurationException">The flag cannot have it.</exception>
+    /// <exception cref="ConfigurationException">The value is invalid for the flag.</exception>
     public void Set(Flag flag, string key, FileNode node)
     {
         string text = FileValue.Text(flag, node)
             ?? throw Error(node, $"{key}: a {flag.Kind.ToString().ToLowerInvariant()} value is expected; {FileValue.Instead(flag)}");
-        // A template without a value for it; the default holds, unless the flag itself gives the empty text a meaning.
+        // Templates leave unset values empty. Keep the default unless an empty string is meaningful for the flag.
         if (text.Length == 0 && (flag.Kind == FlagKind.List || FlagCheck.Error(flag, text) is not null))
             return;
-        // As in etcd, where a file says 0 for what is not given.
+        // As in etcd, 0 in a file means unset.
         if (flag.Name == "self-signed-cert-validity" && text == "0")
             return;
         WarnOfUnit(flag, key, node);

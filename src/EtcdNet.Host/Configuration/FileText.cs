@@ -2,15 +2,15 @@ using System.Text;
 
 namespace EtcdNet.Host.Configuration;
 
-/// <summary>The text of a configuration file: UTF-8, or UTF-16 with a byte order mark.</summary>
+/// <summary>Reads a configuration file encoded as UTF-8, or as UTF-16 with a byte order mark.</summary>
 internal static class FileText
 {
-    /// <summary>Stands for bytes that are no UTF-8. In a comment they do no harm; <see cref="FileParser"/> refuses them anywhere else.</summary>
+    /// <summary>Replaces invalid UTF-8. <see cref="FileParser"/> rejects it everywhere except in comments.</summary>
     public const char Unreadable = '\uFFFD';
 
     private const char ByteOrderMark = '\uFEFF';
 
-    /// <exception cref="ConfigurationException">The file cannot be read, or is no text.</exception>
+    /// <exception cref="ConfigurationException">The file cannot be read or is not text.</exception>
     public static string Read(string path)
     {
         try

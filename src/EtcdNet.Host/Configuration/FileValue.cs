@@ -3,12 +3,12 @@ using System.Globalization;
 namespace EtcdNet.Host.Configuration;
 
 /// <summary>
-/// Turns a value of a configuration file into the text that its flag takes: numbers as templates print them (<c>4.294967296e+09</c>), YAML's words for
-/// booleans, durations in nanoseconds, lists.
+/// Converts YAML values to flag syntax. Handles numbers as templates print them (<c>4.294967296e+09</c>), YAML
+/// booleans, durations in nanoseconds, and lists.
 /// </summary>
 internal static class FileValue
 {
-    /// <summary>The text, not checked yet; null when the flag cannot have a value of this form.</summary>
+    /// <summary>Returns the unvalidated flag text, or null if the flag cannot take this kind of node.</summary>
     public static string? Text(Flag flag, FileNode node) => node switch
     {
         FileScalar scalar => Text(flag.Kind, scalar.Text),
@@ -17,14 +17,14 @@ internal static class FileValue
         _ => null,
     };
 
-    /// <summary>True for a duration that is a number without a unit, and so nanoseconds.</summary>
+    /// <summary>Whether the node is a duration without a unit, which means nanoseconds.</summary>
     public static bool IsNanoseconds(Flag flag, FileNode node, out Int128 nanoseconds)
     {
         nanoseconds = 0;
         return flag.Kind == FlagKind.Duration && node is FileScalar scalar && GoValue.TryParseInteger(Whole(scalar.Text), out nanoseconds);
     }
 
-    /// <summary>What to write instead of a wrong value.</summary>
+    /// <summary>Returns advice on how to write a valid value.</summary>
     public static string Instead(Flag flag) => flag.Kind switch
     {
         FlagKind.Bool => "write true or false",
@@ -49,7 +49,9 @@ internal static class FileValue
         _ => text,
     };
 
-    /// <summary>A number with a point or an exponent as a whole one, if it is one; any other text as it is.</summary>
+    /// <summary>
+    /// Rewrites an integer that has a decimal point or an exponent as plain digits. Other text is unchanged.
+    /// </summary>
     private static string Whole(string text) =>
         !GoValue.TryParseInteger(text, out _) && decimal.TryParse(text, NumberStyles.Float, CultureInfo.InvariantCulture, out decimal number)
             && decimal.Truncate(number) == number

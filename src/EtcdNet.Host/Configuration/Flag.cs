@@ -1,6 +1,6 @@
 namespace EtcdNet.Host.Configuration;
 
-/// <summary>How the text of a flag is read.</summary>
+/// <summary>The type of a flag's value.</summary>
 public enum FlagKind
 {
     /// <summary>Any text.</summary>
@@ -21,31 +21,33 @@ public enum FlagKind
     /// <summary>A Go duration (<c>1h30m</c>, <c>100ms</c>). In a file also a number of nanoseconds.</summary>
     Duration,
 
-    /// <summary>URLs to listen on or to advertise, separated by commas; empty text is the default.</summary>
+    /// <summary>Comma-separated URLs to listen on or advertise. An empty value selects the default.</summary>
     Urls,
 
     /// <summary>One of <see cref="Flag.Choices"/>.</summary>
     Choice,
 
-    /// <summary>Texts separated by commas; a list in a file.</summary>
+    /// <summary>Comma-separated strings, or a list in a configuration file.</summary>
     List,
 }
 
 /// <summary>What EtcdNet does with a flag.</summary>
 public enum FlagStatus
 {
-    /// <summary>It works.</summary>
+    /// <summary>The flag is supported.</summary>
     Built,
 
-    /// <summary>It is known and its value is checked, but only the default is accepted; <see cref="Flag.Instead"/> says what to use.</summary>
+    /// <summary>
+    /// The flag is validated, but only its default is accepted. <see cref="Flag.Instead"/> names the alternative.
+    /// </summary>
     NotBuilt,
 
-    /// <summary>It is accepted, has no effect, and a warning says so.</summary>
+    /// <summary>The flag is accepted but has no effect, and logs a warning.</summary>
     Ignored,
 
     /// <summary>
-    /// Later releases of etcd do not know it any more. It is not in the help; a value is handed on to <see cref="Flag.ReplacedBy"/>, or has no effect
-    /// and is warned of.
+    /// Current etcd releases have removed the flag, and the help omits it. Its value is passed to
+    /// <see cref="Flag.ReplacedBy"/>, or is ignored with a warning.
     /// </summary>
     Removed,
 }
@@ -66,39 +68,38 @@ public enum FlagGroup
     Deprecated,
 }
 
-/// <summary>One row of <see cref="FlagTable"/>.</summary>
-/// <param name="Name">Without dashes.</param>
-/// <param name="Default">As text, in the form that the flag takes.</param>
-/// <param name="Help">One sentence.</param>
+/// <summary>
+/// One row of <see cref="FlagTable"/>. The name has no leading dashes, and the default is in the flag's own syntax.
+/// </summary>
 public sealed record Flag(string Name, FlagKind Kind, string Default, FlagGroup Group, FlagStatus Status, string Help)
 {
     /// <summary>Path of the key in a configuration file, or null when a file cannot set it.</summary>
     public string? YamlPath { get; init; } = Name;
 
-    /// <summary>Releases of etcd that know the flag.</summary>
+    /// <summary>The etcd releases that have the flag.</summary>
     public string Versions { get; init; } = "3.4–3.8";
 
     /// <summary>Accepted values of a <see cref="FlagKind.Choice"/>.</summary>
     public IReadOnlyList<string> Choices { get; init; } = [];
 
-    /// <summary>The flag that took over the meaning of this one.</summary>
+    /// <summary>The flag that replaces this one.</summary>
     public string? ReplacedBy { get; init; }
 
-    /// <summary>For a switch that became one value of <see cref="ReplacedBy"/>: that value.</summary>
+    /// <summary>The value of <see cref="ReplacedBy"/> that this boolean flag selects, if any.</summary>
     public string? ReplacementValue { get; init; }
 
-    /// <summary>What to do instead of using a flag that is not built; follows a semicolon.</summary>
+    /// <summary>The alternative to an unsupported flag. It follows a semicolon in the error message.</summary>
     public string? Instead { get; init; }
 
-    /// <summary>An empty text counts as the default, as in etcd.</summary>
+    /// <summary>Whether an empty value selects the default, as in etcd.</summary>
     public bool EmptyIsDefault { get => field || Kind == FlagKind.Urls; init; }
 
-    /// <summary>The letters of a <see cref="FlagKind.Choice"/> may be large or small.</summary>
+    /// <summary>Whether a <see cref="FlagKind.Choice"/> is case-insensitive.</summary>
     public bool IgnoresCase { get; init; }
 
     /// <summary>Name of the environment variable.</summary>
     public string EnvironmentName { get; } = "ETCD_" + Name.ToUpperInvariant().Replace('-', '_').Replace('.', '_');
 
-    /// <summary>True when the command line needs no value for it.</summary>
+    /// <summary>Whether the flag can appear on the command line without a value.</summary>
     public bool IsSwitch => Kind == FlagKind.Bool || (Status == FlagStatus.Ignored && Kind == FlagKind.Text && YamlPath is null);
 }

@@ -1,9 +1,9 @@
 namespace EtcdNet.Host.Configuration;
 
-/// <summary>Checks the text of one flag by its kind, with the words of Go's flag package.</summary>
+/// <summary>Validates a flag's value against its type, with the error messages of Go's flag package.</summary>
 public static class FlagCheck
 {
-    /// <summary>What is wrong with <paramref name="text"/> as a value of <paramref name="flag"/>, or null.</summary>
+    /// <summary>Returns the error if <paramref name="text"/> is invalid for <paramref name="flag"/>, or null.</summary>
     public static string? Error(Flag flag, string text) => text.Length == 0 && flag.EmptyIsDefault ? null : flag.Kind switch
     {
         FlagKind.Bool => GoValue.TryParseBool(text, out _) ? null : "parse error",
@@ -17,7 +17,7 @@ public static class FlagCheck
         _ => null,
     };
 
-    /// <summary>True when the text means the same as the default, however it is written.</summary>
+    /// <summary>Whether the value is equivalent to the default, in any notation.</summary>
     public static bool IsDefault(Flag flag, string text) =>
         text == flag.Default || (text.Length == 0 && flag.EmptyIsDefault) || (Error(flag, text) is null && Canonical(flag, text).Equals(Canonical(flag, flag.Default)));
 

@@ -2,7 +2,7 @@ namespace EtcdNet.Host.Configuration;
 
 public static partial class FlagTable
 {
-    /// <summary>Backups that the member makes of its own accord; etcd has none.</summary>
+    /// <summary>The flags of automatic backups, which etcd does not have.</summary>
     private static Flag[] BackupFlags =>
     [
         new("backup-interval", FlagKind.Duration, "0s", FlagGroup.Backup, FlagStatus.Built,

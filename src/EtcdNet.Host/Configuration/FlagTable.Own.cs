@@ -4,7 +4,10 @@ namespace EtcdNet.Host.Configuration;
 
 public static partial class FlagTable
 {
-    /// <summary>What etcd has no flag for, besides <see cref="BackupFlags"/>. All names begin with etcdnet-, so that none is ever in the way of one of etcd's.</summary>
+    /// <summary>
+    /// EtcdNet's own flags, apart from <see cref="BackupFlags"/>. The prefix etcdnet- prevents collisions with etcd's
+    /// flags.
+    /// </summary>
     private static Flag[] OwnFlags =>
     [
         new("etcdnet-client-cert-allowed-cn", FlagKind.List, "", FlagGroup.Security, FlagStatus.Built,

@@ -3,10 +3,13 @@ using System.Collections.Frozen;
 namespace EtcdNet.Host.Configuration;
 
 /// <summary>
-/// The one list of flags: every flag of etcd 3.4 to 3.8, its old names and those accepted without effect, with what
-/// EtcdNet does about each, and a few of our own. Command line, environment, file, help and checks all read it.
+/// Defines every flag of etcd 3.4 to 3.8, including deprecated and ignored ones, and EtcdNet's own flags. The command
+/// line, environment, configuration file, help and validation all use this table.
 /// </summary>
-/// <remarks>To build a flag: turn its status to Built, add a property to <see cref="EtcdOptions"/> and read it in <see cref="OptionsReader"/>.</remarks>
+/// <remarks>
+/// To support a flag, set its status to Built, add a property to <see cref="EtcdOptions"/> and read it in
+/// <see cref="OptionsReader"/>.
+/// </remarks>
 public static partial class FlagTable
 {
     /// <summary>All rows, in the order of <c>--help</c> within a group.</summary>
@@ -19,7 +22,7 @@ public static partial class FlagTable
     /// <summary>Rows by name of the environment variable.</summary>
     public static FrozenDictionary<string, Flag> ByEnvironmentName { get; } = All.ToFrozenDictionary(flag => flag.EnvironmentName);
 
-    /// <summary>Rows by path in a configuration file, in any letter case.</summary>
+    /// <summary>Rows by case-insensitive path in a configuration file.</summary>
     public static FrozenDictionary<string, Flag> ByYamlPath { get; } =
         All.Where(flag => flag.YamlPath is not null).ToFrozenDictionary(flag => flag.YamlPath!, StringComparer.OrdinalIgnoreCase);
 }

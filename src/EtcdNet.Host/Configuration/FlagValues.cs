@@ -1,7 +1,9 @@
 namespace EtcdNet.Host.Configuration;
 
-/// <summary>Texts of the flags that were given, from whatever source, already checked by kind; defaults for the rest.</summary>
-/// <param name="table">The flags there are, by name.</param>
+/// <summary>
+/// The type-checked values of the flags that were set, from any source. Other flags return their defaults.
+/// </summary>
+/// <param name="table">The known flags, by name.</param>
 public sealed class FlagValues(IReadOnlyDictionary<string, Flag> table)
 {
     private readonly Dictionary<string, (string Text, ValueOrigin Origin)> given = new(StringComparer.Ordinal);
@@ -21,17 +23,17 @@ public sealed class FlagValues(IReadOnlyDictionary<string, Flag> table)
     /// <summary>The flag of this name, or null.</summary>
     public Flag? Find(string name) => table.GetValueOrDefault(name);
 
-    /// <summary>Notes a value that <see cref="FlagCheck"/> has passed. The last one counts.</summary>
-    /// <param name="flag">Its flag.</param>
-    /// <param name="text">The value.</param>
-    /// <param name="origin">Where it was given; null: on the command line.</param>
+    /// <summary>
+    /// Sets a value that has passed <see cref="FlagCheck"/>, replacing any earlier one. A null origin means the command
+    /// line.
+    /// </summary>
     public void Set(Flag flag, string text, ValueOrigin? origin = null)
     {
         if (FlagCheck.Error(flag, text) is { } error) throw new ArgumentException($"{flag.Name}: {error}");
         given[flag.Name] = (text, origin ?? new ValueOrigin(ValueSource.Flag, "--" + flag.Name));
     }
 
-    /// <summary>Takes a value out, so that the flag counts as not given any more; its default when it was not.</summary>
+    /// <summary>Unsets a flag and returns its value, or its default if it was not set.</summary>
     public string Take(string name)
     {
         var text = Text(name);
@@ -63,11 +65,11 @@ public sealed class FlagValues(IReadOnlyDictionary<string, Flag> table)
         return EtcdUrl.TryParseList(text, out var urls) is { } error ? throw new FormatException(error) : urls;
     }
 
-    /// <summary>The parts of a comma list, without blanks and empty ones.</summary>
+    /// <summary>The items of a comma-separated list, trimmed and without empty ones.</summary>
     public IReadOnlyList<string> List(string name) =>
         Text(name).Split(',', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries);
 
-    /// <summary>Flags that are not built and whose value is not the default.</summary>
+    /// <summary>Returns the unsupported flags that are set to a non-default value.</summary>
     public IReadOnlyList<Flag> NotBuilt() => GivenAs(FlagStatus.NotBuilt);
 
     /// <summary>Flags that have no effect and whose value is not the default.</summary>

@@ -23,7 +23,9 @@ public static class GoValue
         return value || text is "0" or "f" or "F" or "FALSE" or "false" or "False";
     }
 
-    /// <summary>Reads a whole number: decimal, or 0x, 0o, 0b, with underscores between digits.</summary>
+    /// <summary>
+    /// Parses an integer: decimal or prefixed with 0x, 0o or 0b, with optional underscores between digits.
+    /// </summary>
     public static bool TryParseInteger(string text, out Int128 value)
     {
         value = 0;
@@ -47,7 +49,9 @@ public static class GoValue
         return true;
     }
 
-    /// <summary>Reads a duration such as <c>1h30m</c>, <c>1.5s</c>, <c>-2ms</c> or <c>0</c>; it is kept to 100 ns.</summary>
+    /// <summary>
+    /// Parses a duration such as <c>1h30m</c>, <c>1.5s</c>, <c>-2ms</c> or <c>0</c>, to a precision of 100 ns.
+    /// </summary>
     public static bool TryParseDuration(string text, out TimeSpan value)
     {
         value = default;
@@ -68,16 +72,16 @@ public static class GoValue
         return true;
     }
 
-    /// <summary>A boolean whose text was checked before.</summary>
+    /// <summary>Parses a boolean that has already been validated.</summary>
     public static bool Bool(string text) => TryParseBool(text, out var value) ? value : throw new FormatException(text);
 
-    /// <summary>A whole number whose text was checked before.</summary>
+    /// <summary>Parses an integer that has already been validated.</summary>
     public static Int128 Integer(string text) => TryParseInteger(text, out var value) ? value : throw new FormatException(text);
 
-    /// <summary>A duration whose text was checked before.</summary>
+    /// <summary>Parses a duration that has already been validated.</summary>
     public static TimeSpan Duration(string text) => TryParseDuration(text, out var value) ? value : throw new FormatException(text);
 
-    /// <summary>A duration of so many nanoseconds, kept to 100 ns.</summary>
+    /// <summary>Converts nanoseconds to a duration, truncated to 100 ns.</summary>
     public static TimeSpan FromNanoseconds(long nanoseconds) => new(nanoseconds / NanosecondsPerTick);
 
     /// <summary>Writes a duration as Go does: <c>100ms</c>, <c>1.5s</c>, <c>2h0m0s</c>, <c>0s</c>.</summary>

@@ -8,8 +8,8 @@ public sealed class InitialCluster
     /// <summary>Peer URLs (sorted) by name of the member.</summary>
     public IReadOnlyDictionary<string, IReadOnlyList<EtcdUrl>> Members { get; }
 
-    /// <summary>Reads <c>name=URL,…</c>; a name may be repeated for more URLs.</summary>
-    /// <exception cref="ConfigurationException">With etcd's text.</exception>
+    /// <summary>Parses <c>name=URL,…</c>. A name may be repeated to give it several URLs.</summary>
+    /// <exception cref="ConfigurationException">A URL is invalid. The message is etcd's.</exception>
     public static InitialCluster Parse(string text)
     {
         var urls = new SortedDictionary<string, List<string>>(StringComparer.Ordinal);
@@ -34,10 +34,10 @@ public sealed class InitialCluster
     }
 
     /// <summary>
-    /// Checks what only matters when a member starts for the first time (an initialised data directory ignores
-    /// <c>--initial-cluster</c>): the member is in the list, and no URL stands there twice.
+    /// Checks that the member is listed and that no URL is duplicated. This matters only on the first start, because a
+    /// member with data ignores <c>--initial-cluster</c>.
     /// </summary>
-    /// <exception cref="ConfigurationException">With etcd's text.</exception>
+    /// <exception cref="ConfigurationException">A check failed. The message is etcd's.</exception>
     public void VerifyMembers(string name)
     {
         if (!Members.ContainsKey(name))
@@ -48,10 +48,10 @@ public sealed class InitialCluster
     }
 
     /// <summary>
-    /// The same for a founder, which must also advertise the URLs that the others know it by. Names may stand for addresses; they are not
-    /// looked up here, so that one who only checks needs no network.
+    /// Runs <see cref="VerifyMembers"/>, and checks that the advertised URLs can match the member's listed URLs. Host
+    /// names are not resolved, so the check works offline.
     /// </summary>
-    /// <exception cref="ConfigurationException">With etcd's text.</exception>
+    /// <exception cref="ConfigurationException">A check failed. The message is etcd's.</exception>
     public void VerifyBootstrap(string name, IReadOnlyList<EtcdUrl> advertised)
     {
         VerifyMembers(name);
@@ -59,8 +59,8 @@ public sealed class InitialCluster
             throw Fatal(Difference(name, Members[name], advertised));
     }
 
-    /// <summary>The same with a look at the names.</summary>
-    /// <exception cref="ConfigurationException">With etcd's text.</exception>
+    /// <summary>Like <see cref="VerifyBootstrap"/>, but resolves host names.</summary>
+    /// <exception cref="ConfigurationException">A check failed. The message is etcd's.</exception>
     internal async Task VerifyBootstrapAsync(string name, IReadOnlyList<EtcdUrl> advertised, PeerUrlComparison comparison, CancellationToken cancellation)
     {
         VerifyMembers(name);

@@ -2,12 +2,14 @@ using EtcdNet.Host.Commands;
 
 namespace EtcdNet.Host.Configuration;
 
-/// <summary>What somebody may have meant with a key that a configuration file does not have.</summary>
+/// <summary>Suggests a correction for an unknown key in a configuration file.</summary>
 internal static class KeyHint
 {
     private const string VariablePrefix = "etcd-";
 
-    /// <summary>The nearest key; null when there is none. Names of flags and variables are known as well.</summary>
+    /// <summary>
+    /// Returns the closest key, or null. Flag names and environment variable names are recognized too.
+    /// </summary>
     public static string? Find(string path)
     {
         string name = path.TrimStart('-').Replace('_', '-').ToLowerInvariant();

@@ -5,10 +5,12 @@ using Serilog;
 
 namespace EtcdNet.Host.Configuration;
 
-/// <summary>Whether a member has data, as far as a configuration depends on it.</summary>
+/// <summary>Inspects the data directory for configuration checks that depend on whether a member exists.</summary>
 internal static class MemberData
 {
-    /// <summary>True for a directory that cannot be looked into as well: what is wrong with it is told when it is opened.</summary>
+    /// <summary>
+    /// Whether the directory holds a member. An unreadable directory counts, because opening it reports the error.
+    /// </summary>
     public static bool IsIn(string directory)
     {
         try
@@ -42,10 +44,10 @@ internal static class MemberData
     }
 
     /// <summary>
-    /// Refuses to found a member in an empty directory when its data is where earlier releases put it: they ignored keys of the configuration
-    /// file in an unusual letter case.
+    /// Prevents starting with an empty directory while the member's data is where earlier releases put it. Those
+    /// releases ignored configuration keys with unusual capitalization.
     /// </summary>
-    /// <exception cref="ConfigurationException">It is there.</exception>
+    /// <exception cref="ConfigurationException">The data is in the old location.</exception>
     public static void RefuseToLeave(FlagValues values, EtcdOptions options)
     {
         string Former(string flag) => values.Origin(flag).HasUnusualCase ? FlagTable.ByName[flag].Default : values.Text(flag);

@@ -3,7 +3,7 @@ using Serilog;
 
 namespace EtcdNet.Host.Configuration;
 
-/// <summary>Replaces values with which etcd starts although it cannot use them, by those that it takes instead.</summary>
+/// <summary>Replaces out-of-range values that etcd tolerates with the values that etcd uses instead.</summary>
 internal static class OptionsAdjuster
 {
     private const int BcryptCostMin = 4;
@@ -13,7 +13,7 @@ internal static class OptionsAdjuster
     private static readonly TimeSpan s_progressNotifyMin = TimeSpan.FromMilliseconds(100);
     private static readonly TimeSpan s_progressNotifyDefault = TimeSpan.FromMinutes(10);
 
-    /// <summary>The options with values that can be used; warns where etcd does.</summary>
+    /// <summary>Returns the adjusted options, and logs the same warnings as etcd.</summary>
     public static EtcdOptions Adjust(EtcdOptions options, ILogger log) => options with
     {
         BcryptCost = BcryptCost(options.BcryptCost, log),

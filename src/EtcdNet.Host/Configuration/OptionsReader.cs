@@ -6,7 +6,7 @@ using Serilog.Events;
 
 namespace EtcdNet.Host.Configuration;
 
-/// <summary>Turns the texts of the flags into <see cref="EtcdOptions"/>.</summary>
+/// <summary>Converts flag values to <see cref="EtcdOptions"/>.</summary>
 public static class OptionsReader
 {
     private const string DefaultName = "default";
@@ -17,8 +17,11 @@ public static class OptionsReader
     /// <summary>Timers support at most 49 days, and other timeouts are added to this one.</summary>
     private static readonly TimeSpan RaftTimeoutMax = TimeSpan.FromDays(30);
 
-    /// <summary>Reads <paramref name="values"/>, whose old names are already resolved.</summary>
-    /// <exception cref="ConfigurationException">A value is wrong in itself; what depends on others is <see cref="OptionsValidator"/>'s.</exception>
+    /// <summary>
+    /// Reads <paramref name="values"/>, in which deprecated names must already be resolved.
+    /// <see cref="OptionsValidator"/> checks the combinations.
+    /// </summary>
+    /// <exception cref="ConfigurationException">A value is invalid.</exception>
     public static EtcdOptions Read(FlagValues values)
     {
         return ReadAllButTls(values) with
@@ -138,8 +141,8 @@ public static class OptionsReader
     }
 
     /// <summary>
-    /// As in etcd, a name without an initial cluster, or with the default one, means a cluster of this member at its advertised URLs. An empty name
-    /// means none: only a member that has data can start with it.
+    /// As in etcd, a custom name with the default initial cluster means a single-member cluster at the advertised URLs.
+    /// An empty name gives an empty cluster, with which only a member that has data can start.
     /// </summary>
     private static string InitialClusterText(FlagValues values, string name, IReadOnlyList<EtcdUrl> advertised)
     {
@@ -162,7 +165,7 @@ public static class OptionsReader
         Logs = values.Bool("etcdnet-otlp-logs"),
     };
 
-    /// <summary>As etcd does, without a word.</summary>
+    /// <summary>Clamps the timeout silently, as etcd does.</summary>
     private static TimeSpan RaftTimeout(TimeSpan value) =>
         TimeSpan.FromTicks(Math.Clamp(value.Ticks, RaftTimeoutMin.Ticks, RaftTimeoutMax.Ticks));
 

@@ -6,7 +6,7 @@ using Serilog;
 
 namespace EtcdNet.Host.Configuration;
 
-/// <summary>Checks that depend on more than one flag, in etcd's order and words.</summary>
+/// <summary>Validates combinations of flags, in the same order and with the same messages as etcd.</summary>
 public static class OptionsValidator
 {
     private const int ElectionTimeoutMaxMs = 50_000;
@@ -18,8 +18,8 @@ public static class OptionsValidator
     private static readonly TimeSpan MetricsIntervalMin = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan MetricsIntervalMax = TimeSpan.FromHours(24);
 
-    /// <summary>Throws for what cannot work, logs what is allowed but unwise.</summary>
-    /// <exception cref="ConfigurationException">With etcd's text.</exception>
+    /// <summary>Rejects invalid options and warns about risky ones.</summary>
+    /// <exception cref="ConfigurationException">The options are invalid.</exception>
     public static void Validate(EtcdOptions options, ILogger log)
     {
         PlatformValidator.Validate(options, RuntimeInformation.IsOSPlatform);
@@ -113,7 +113,7 @@ public static class OptionsValidator
             throw new ConfigurationException($"distributed tracing configurition is not valid: (tracing sampling rate must be less than {SamplingRateMax})");
         if (options.Metrics && (options.MetricsInterval < MetricsIntervalMin || options.MetricsInterval > MetricsIntervalMax))
             throw new ConfigurationException($"--etcdnet-otlp-metrics-interval must be at least {GoValue.FormatDuration(MetricsIntervalMin)} and at most {GoValue.FormatDuration(MetricsIntervalMax)} (set to {GoValue.FormatDuration(options.MetricsInterval)})");
-        // etcd finds out when it connects, and tells nobody.
+        // etcd detects a bad address only when it connects, and does not report it.
         if (options.Any && !(Uri.TryCreate($"http://{options.Address}/", UriKind.Absolute, out var uri) && uri is { Port: > 0, PathAndQuery: "/", UserInfo: "" }
             && options.Address.LastIndexOf(':') > options.Address.LastIndexOf(']')))
             throw new ConfigurationException($"--distributed-tracing-address must be \"host:port\" (set to \"{options.Address}\")");

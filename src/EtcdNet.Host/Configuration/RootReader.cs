@@ -7,19 +7,20 @@ using Serilog;
 namespace EtcdNet.Host.Configuration;
 
 /// <summary>
-/// <c>ETCD_ROOT_USER</c> and <c>ETCD_ROOT_PASSWORD</c>: the first user of a fresh cluster. Many compose files set them, for images that act on them
-/// before they start etcd. There are no flags, whose values everybody on the machine could read, and a configuration file does not hide them.
+/// Reads the first user of a new cluster from <c>ETCD_ROOT_USER</c> and <c>ETCD_ROOT_PASSWORD</c>, which many Compose
+/// files set for third-party etcd images. They apply even with a configuration file. There are no equivalent flags,
+/// because every local user can read a command line.
 /// </summary>
 internal static class RootReader
 {
     public const string UserVariable = "ETCD_ROOT_USER";
     public const string PasswordVariable = "ETCD_ROOT_PASSWORD";
 
-    // What bcrypt takes.
+    // The limit of bcrypt.
     private const int PasswordBytesMax = 72;
 
-    /// <summary>Null without a password; variables without text count as not set.</summary>
-    /// <exception cref="ConfigurationException">A password that no user can have.</exception>
+    /// <summary>Returns the account, or null if there is no password. Empty variables count as unset.</summary>
+    /// <exception cref="ConfigurationException">The password is invalid.</exception>
     public static RootAccount? Read(IReadOnlyDictionary<string, string> environment, ILogger log)
     {
         var user = environment.GetValueOrDefault(UserVariable, "");

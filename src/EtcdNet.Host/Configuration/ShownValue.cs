@@ -2,13 +2,13 @@ using System.Text.RegularExpressions;
 
 namespace EtcdNet.Host.Configuration;
 
-/// <summary>Values as they may be shown to anybody: without passwords.</summary>
+/// <summary>Redacts passwords from values before they are displayed or logged.</summary>
 internal static partial class ShownValue
 {
-    /// <summary>What stands for a secret.</summary>
+    /// <summary>The placeholder for a secret.</summary>
     public const string Hidden = "***";
 
-    /// <summary>The value of a flag.</summary>
+    /// <summary>Redacts the value of a flag.</summary>
     public static string Of(Flag flag, string text) => flag.Name switch
     {
         _ when text.Length == 0 => text,
@@ -18,7 +18,7 @@ internal static partial class ShownValue
         _ => Of(text),
     };
 
-    /// <summary>Any text, which may hold addresses with a user and a password before them, with a scheme or without.</summary>
+    /// <summary>Redacts the credentials of addresses in arbitrary text, with or without a URL scheme.</summary>
     public static string Of(string text) => UserInfo().Replace(text, $"{Hidden}@");
 
     [GeneratedRegex("""(?<=://)((?!://)\S)+@|(?<![^\s,="])[^\s,="/@]+:[^\s/@]+@""")]

@@ -5,7 +5,9 @@ namespace EtcdNet.Host.Configuration;
 /// <summary>Reads the TLS settings of clients and members.</summary>
 internal static class TlsReader
 {
-    /// <summary>What <c>client-transport-security</c> has in a file.</summary>
+    /// <summary>
+    /// Reads the settings that correspond to <c>client-transport-security</c> in a configuration file.
+    /// </summary>
     public static TlsOptions Client(FlagValues values) => new()
     {
         CertFile = values.Text("cert-file"),
@@ -21,7 +23,7 @@ internal static class TlsReader
         Auto = values.Bool("auto-tls"),
     };
 
-    /// <summary>What <c>peer-transport-security</c> has in a file.</summary>
+    /// <summary>Reads the settings that correspond to <c>peer-transport-security</c> in a configuration file.</summary>
     public static TlsOptions Peer(FlagValues values) => new()
     {
         CertFile = values.Text("peer-cert-file"),
@@ -37,8 +39,8 @@ internal static class TlsReader
         Auto = values.Bool("peer-auto-tls"),
     };
 
-    /// <summary>The versions from the lowest to the highest allowed. Those before 1.2 cannot be had.</summary>
-    /// <exception cref="ConfigurationException">An unknown one, or none at all; with etcd's text.</exception>
+    /// <summary>Returns the enabled TLS versions. Versions before 1.2 are not supported.</summary>
+    /// <exception cref="ConfigurationException">A version is unknown, or the range is empty.</exception>
     public static SslProtocols Versions(FlagValues values)
     {
         (string min, string max) = (values.Text("tls-min-version"), values.Text("tls-max-version"));

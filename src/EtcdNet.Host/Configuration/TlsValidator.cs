@@ -5,11 +5,13 @@ using Serilog;
 
 namespace EtcdNet.Host.Configuration;
 
-/// <summary>Checks of the TLS settings that need no file: whether each listener can have what its URL promises.</summary>
+/// <summary>Checks, without reading any files, that the TLS settings fit the scheme of each listener.</summary>
 internal static class TlsValidator
 {
-    /// <summary>Throws for what cannot work; warns of settings that a listener without TLS ignores.</summary>
-    /// <exception cref="ConfigurationException">With etcd's text where etcd has one.</exception>
+    /// <summary>Rejects invalid settings, and warns about settings that a plaintext listener ignores.</summary>
+    /// <exception cref="ConfigurationException">
+    /// The settings are invalid. The message is etcd's where one exists.
+    /// </exception>
     public static void Validate(EtcdOptions options, ILogger log)
     {
         if (options.TlsVersions == SslProtocols.Tls13 && options.CipherSuites.Count > 0)
@@ -63,7 +65,10 @@ internal static class TlsValidator
             throw new ConfigurationException($"AllowedCNs and AllowedHostnames are mutually exclusive (cns=[{Quoted(tls.AllowedCommonNames)}], hostnames=[{Quoted(tls.AllowedHostNames)}])");
     }
 
-    /// <summary>etcd drops every other setting together with the missing certificate, and lets in whoever comes although a certificate was to be demanded.</summary>
+    /// <summary>
+    /// Rejects auto TLS combined with certificate checks. etcd drops the other TLS settings in that case, and accepts
+    /// any client even though a certificate was required.
+    /// </summary>
     private static void CheckAuto(TlsOptions tls, string kind, IEnumerable<EtcdUrl> urls, long years, ILogger log)
     {
         if (!tls.Auto)

@@ -21,7 +21,7 @@ public static class Usage
         (FlagGroup.Deprecated, "Deprecated flags:"),
     ];
 
-    /// <summary>How the program is called; printed after a usage error.</summary>
+    /// <summary>The synopsis, which is also printed after a usage error.</summary>
     public const string Synopsis = """
         Usage:
 
@@ -64,7 +64,7 @@ public static class Usage
         return text.ToString();
     }
 
-    /// <summary>What a flag does, or that it does nothing.</summary>
+    /// <summary>Returns a flag's help text, with a note if the flag is unsupported or ignored.</summary>
     internal static string HelpOf(Flag flag) => flag.Status switch
     {
         FlagStatus.NotBuilt => flag.Help + " (Not supported: only the default is accepted.)",

@@ -1,9 +1,9 @@
 namespace EtcdNet.Host.Configuration;
 
-/// <summary>Kinds of places where a value can be given.</summary>
+/// <summary>The kind of source that a value comes from.</summary>
 public enum ValueSource
 {
-    /// <summary>Nowhere: it is the default.</summary>
+    /// <summary>The value was not set.</summary>
     Default,
 
     /// <summary>A flag on the command line.</summary>
@@ -16,16 +16,16 @@ public enum ValueSource
     File,
 }
 
-/// <summary>Where a value was given.</summary>
-/// <param name="Source">What kind of place it is.</param>
+/// <summary>Where a value was set.</summary>
+/// <param name="Source">The kind of source.</param>
 /// <param name="Name">The flag with its dashes, the variable, or the path of the file.</param>
-/// <param name="Line">Line in the file; 0 for the others.</param>
+/// <param name="Line">The line in the file; 0 for other sources.</param>
 public sealed record ValueOrigin(ValueSource Source, string Name, long Line = 0)
 {
-    /// <summary>The key in the file has other letters in capitals than the manual.</summary>
+    /// <summary>Whether the key in the file is capitalized differently from the documented key.</summary>
     public bool HasUnusualCase { get; init; }
 
-    /// <summary>Of a value that was given nowhere.</summary>
+    /// <summary>The origin of a value that was not set.</summary>
     public static ValueOrigin Default { get; } = new(ValueSource.Default, "default");
 
     /// <inheritdoc/>

@@ -5,7 +5,7 @@ using EtcdNet.Server;
 
 namespace EtcdNet.Host.Configuration;
 
-/// <summary>The versions that the program tells.</summary>
+/// <summary>The versions that the program reports.</summary>
 public static class Versions
 {
     /// <summary>The etcd release whose behaviour is followed; what /version and Status report.</summary>
@@ -14,13 +14,13 @@ public static class Versions
     /// <summary>Version of a new cluster, and of the data.</summary>
     public static string EtcdCluster => EtcdVersion.Cluster;
 
-    /// <summary>Our own version.</summary>
+    /// <summary>The version of EtcdNet itself.</summary>
     public static string EtcdNet { get; } = Informational().Split('+')[0];
 
     /// <summary>Revision of the source, when the build knew it.</summary>
     public static string GitSha { get; } = Informational().Split('+') is [_, var sha, ..] ? sha : "not provided";
 
-    /// <summary>The lines of <c>--version</c>; the first is the one that tools read.</summary>
+    /// <summary>Returns the output of <c>--version</c>. Tools parse the first line.</summary>
     public static string Text() =>
         $"""
         etcd Version: {Etcd}
@@ -31,11 +31,11 @@ public static class Versions
 
         """;
 
-    /// <summary>The same for programs, with the names that <c>/version</c> has.</summary>
+    /// <summary>Returns the versions as JSON, with the field names of <c>/version</c>.</summary>
     public static string Json() =>
         $$"""{"etcdserver":{{JsonText.Quote(Etcd)}},"etcdnet":{{JsonText.Quote(EtcdNet)}},"gitSha":{{JsonText.Quote(GitSha)}},"runtime":{{JsonText.Quote(RuntimeInformation.FrameworkDescription)}},"platform":{{JsonText.Quote(Platform)}}}""";
 
-    /// <summary>amd64, arm64, … as Go says it.</summary>
+    /// <summary>Returns the CPU architecture by its Go name, such as amd64 or arm64.</summary>
     public static string Architecture() => RuntimeInformation.ProcessArchitecture switch
     {
         System.Runtime.InteropServices.Architecture.X64 => "amd64",

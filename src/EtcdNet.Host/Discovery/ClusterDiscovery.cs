@@ -9,13 +9,9 @@ using Serilog;
 namespace EtcdNet.Host.Discovery;
 
 /// <summary>
-/// Founds a cluster with the help of another one, a running etcd (v3 discovery): each founder registers there and waits for the others.
-/// Endpoints are tried in turn; while none can be reached this goes on with the pauses of etcd, two seconds to four minutes.
+/// Bootstraps a cluster with v3 discovery: each initial member registers with a running etcd and waits for the others.
+/// Endpoints are tried in order. While none is reachable, retries use etcd's backoff of two seconds to four minutes.
 /// </summary>
-/// <param name="options">This member.</param>
-/// <param name="service">The discovery service.</param>
-/// <param name="time">Clock of the pauses.</param>
-/// <param name="log">Log of the process.</param>
 internal sealed class ClusterDiscovery(EtcdOptions options, DiscoveryOptions service, TimeProvider time, ILogger log)
 {
     private const int DoublingsMax = 8;
@@ -23,8 +19,8 @@ internal sealed class ClusterDiscovery(EtcdOptions options, DiscoveryOptions ser
     private readonly ILogger _log = log.ForContext<ClusterDiscovery>().With(
         ("discovery-token", service.Token), ("discovery-endpoints", string.Join(',', service.Endpoints)));
 
-    /// <summary>The members as <c>--initial-cluster</c> would name them, once all have come.</summary>
-    /// <exception cref="ConfigurationException">This member cannot take part.</exception>
+    /// <summary>Waits until all initial members have registered, and returns them.</summary>
+    /// <exception cref="ConfigurationException">This member cannot join.</exception>
     public async Task<InitialCluster> JoinAsync(CancellationToken cancellation)
     {
         if (!options.IsNewCluster)
@@ -89,10 +85,12 @@ internal sealed class ClusterDiscovery(EtcdOptions options, DiscoveryOptions ser
         }
     }
 
-    /// <summary>Wrong credentials or missing permissions: the same request would fail again.</summary>
+    /// <summary>
+    /// Whether the error means wrong credentials or missing permissions, so that a retry would fail too.
+    /// </summary>
     private static bool IsRefusal(RpcException error) =>
         error.StatusCode is StatusCode.InvalidArgument or StatusCode.PermissionDenied
-        // Somebody has just changed users or roles; another token will do.
+        // Users or roles have just changed. A retry with a new token will succeed.
         && error.Status.Detail != "etcdserver: revision of auth store is old";
 
     private SslClientAuthenticationOptions LoadTls()

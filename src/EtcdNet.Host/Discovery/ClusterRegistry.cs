@@ -8,27 +8,30 @@ using Serilog;
 namespace EtcdNet.Host.Discovery;
 
 /// <summary>
-/// Registers one member at the discovery service and waits for the others, with the keys and the order of etcd 3.6: whoever takes part
-/// comes to the same list. Every step begins with reading what is there, so that it can be left at any point and begun again.
+/// Registers one member with the discovery service and waits for the others. It uses the keys and ordering of etcd 3.6,
+/// so all participants compute the same list. Every step starts by reading the current state, so it can be retried
+/// after any interruption.
 /// </summary>
-/// <param name="keys">Where to register.</param>
+/// <param name="keys">The keys of the new cluster.</param>
 /// <param name="self">This member as <c>name=URL,…</c>.</param>
-/// <param name="log">Log of the process.</param>
+/// <param name="log">The logger.</param>
 internal sealed class ClusterRegistry(RegistryKeys keys, string self, ILogger log)
 {
     private readonly HashSet<(string Key, string Value)> _seen = [];
     private long? _registeredAt;
 
-    /// <summary>Counts answers; a failure after one does not mean that the service is away.</summary>
+    /// <summary>The number of successful reads. The caller resets its backoff when this increases.</summary>
     public int Reads { get; private set; }
 
-    /// <summary>Waits until the cluster is complete, for ever if need be; gives its founders in the order in which they came.</summary>
-    /// <exception cref="DiscoveryException">This member cannot be one of them.</exception>
+    /// <summary>
+    /// Waits without a timeout until the cluster is complete. Returns the initial members in registration order.
+    /// </summary>
+    /// <exception cref="DiscoveryException">This member cannot be an initial member.</exception>
     public async Task<IReadOnlyList<Registration>> JoinAsync(DiscoveryClient client, CancellationToken cancellation)
     {
         while (true)
         {
-            // Each time: a token does not live as long as the others may take.
+            // Authenticate on every iteration, because a token can expire during the wait.
             await client.AuthenticateAsync(cancellation).ConfigureAwait(false);
             RegistryState state = await ReadAsync(client, cancellation).ConfigureAwait(false);
             Reads++;
@@ -88,7 +91,7 @@ internal sealed class ClusterRegistry(RegistryKeys keys, string self, ILogger lo
             _registeredAt = null;
         else if (_registeredAt is not null && own.ModRevision != _registeredAt)
             throw new DiscoveryException($"discovery: found duplicate id: another process has registered as this member, {own}; give each member an --initial-advertise-peer-urls of its own");
-        // Two members of one name would become one member with the URLs of both.
+        // Two members with the same name would be merged into one member with the URLs of both.
         var me = new Registration(keys.Self, self, 0, 0);
         IGrouping<string, Registration>? same = founders.Where(member => member.Key != keys.Self).Append(me)
             .SelectMany(static member => member.Names.Select(name => (Name: name, Member: member))).GroupBy(static pair => pair.Name, static pair => pair.Member)
@@ -97,7 +100,10 @@ internal sealed class ClusterRegistry(RegistryKeys keys, string self, ILogger lo
             throw new DiscoveryException($"discovery: found duplicate name: \"{same.Key}\" is the name of {string.Join(" and ", same)}; give each member a --name of its own, and delete registrations that are out of date (etcdctl del {keys.Members}/ID)");
     }
 
-    /// <summary>Writes the key of this member, unless somebody has registered since <paramref name="state"/> was read: there may be no room left.</summary>
+    /// <summary>
+    /// Writes this member's key, unless another member has registered since <paramref name="state"/> was read and may
+    /// have taken the last slot.
+    /// </summary>
     private async Task RegisterAsync(DiscoveryClient client, RegistryState state, CancellationToken cancellation)
     {
         var put = new TxnRequest

@@ -8,12 +8,8 @@ using Metadata = Grpc.Core.Metadata;
 namespace EtcdNet.Host.Discovery;
 
 /// <summary>
-/// A client of one endpoint of the discovery service, with the few calls that discovery makes. Every failure is an
-/// <see cref="RpcException"/>.
+/// A client for one endpoint of the discovery service. Calls fail only with <see cref="RpcException"/>.
 /// </summary>
-/// <param name="endpoint">Where to connect to.</param>
-/// <param name="options">Limits, and the user.</param>
-/// <param name="tls">Used when the endpoint's scheme asks for TLS.</param>
 internal sealed class DiscoveryClient(EtcdUrl endpoint, DiscoveryOptions options, SslClientAuthenticationOptions tls) : IDisposable
 {
     private static readonly Method<RangeRequest, RangeResponse> s_range = ClientConnection.Define<RangeRequest, RangeResponse>(MethodType.Unary, "etcdserverpb.KV", "Range");
@@ -21,19 +17,22 @@ internal sealed class DiscoveryClient(EtcdUrl endpoint, DiscoveryOptions options
     private static readonly Method<WatchRequest, WatchResponse> s_watch = ClientConnection.Define<WatchRequest, WatchResponse>(MethodType.DuplexStreaming, "etcdserverpb.Watch", "Watch");
     private readonly ClientConnection _connection = new(endpoint, options, tls);
 
-    /// <summary>Gets a token for the user; without a user, or where authentication is off, requests go without one.</summary>
+    /// <summary>
+    /// Obtains an auth token. Calls carry no token if there is no user or authentication is disabled.
+    /// </summary>
     public Task AuthenticateAsync(CancellationToken cancellation) => _connection.AuthenticateAsync(cancellation);
 
-    /// <summary>KV/Range.</summary>
     public Task<RangeResponse> RangeAsync(RangeRequest request, CancellationToken cancellation) => _connection.CallAsync(s_range, request, cancellation);
 
-    /// <summary>KV/Txn.</summary>
     public Task<TxnResponse> TxnAsync(TxnRequest request, CancellationToken cancellation) => _connection.CallAsync(s_txn, request, cancellation);
 
-    /// <summary>Waits until a key of a range changes, as long as it takes. It may return early; then the range has to be read again.</summary>
+    /// <summary>
+    /// Waits without a timeout until a key in the range changes. It may return early, so the caller must read the range
+    /// again.
+    /// </summary>
     public async Task WaitForChangeAsync(WatchCreateRequest request, CancellationToken cancellation)
     {
-        // A server that has lost its leader hears of no change; with this it says so.
+        // Makes a server that loses its leader fail the watch, which would otherwise stall.
         var headers = new Metadata { { "hasleader", "true" } };
         foreach (Metadata.Entry header in _connection.Headers)
             headers.Add(header);
@@ -44,7 +43,7 @@ internal sealed class DiscoveryClient(EtcdUrl endpoint, DiscoveryOptions options
         }
         catch (InvalidOperationException)
         {
-            // The call has ended already; reading tells how.
+            // The call has already ended. The read below reports its status.
         }
         while (await call.ResponseStream.MoveNext(cancellation).ConfigureAwait(false))
         {

@@ -1,5 +1,5 @@
 namespace EtcdNet.Host.Discovery;
 
-/// <summary>This member cannot be part of the new cluster; trying again would not help.</summary>
-/// <param name="message">Begins with etcd's text where etcd has one.</param>
+/// <summary>This member cannot join the new cluster, and a retry would not help.</summary>
+/// <param name="message">Starts with etcd's message where one exists.</param>
 internal sealed class DiscoveryException(string message) : Exception(message);

@@ -1,13 +1,13 @@
 namespace EtcdNet.Host.Discovery;
 
-/// <summary>One member at the discovery service.</summary>
-/// <param name="Key">Its key.</param>
-/// <param name="Value">Its peer URLs as <c>name=URL,…</c>.</param>
-/// <param name="CreateRevision">When it came; the first ones found the cluster.</param>
-/// <param name="ModRevision">When it last registered.</param>
+/// <summary>A member's entry at the discovery service.</summary>
+/// <param name="Key">The key.</param>
+/// <param name="Value">The peer URLs as <c>name=URL,…</c>.</param>
+/// <param name="CreateRevision">The revision of the first registration, which orders the members.</param>
+/// <param name="ModRevision">The revision of the latest registration.</param>
 internal sealed record Registration(string Key, string Value, long CreateRevision, long ModRevision)
 {
-    /// <summary>Names in <see cref="Value"/>; one, unless somebody wrote it by hand.</summary>
+    /// <summary>The names in <see cref="Value"/>. There is only one unless the value was written manually.</summary>
     public IEnumerable<string> Names => Value.Split(',').Select(static part => part.Split('=')[0].Trim()).Distinct(StringComparer.Ordinal);
 
     /// <inheritdoc/>

@@ -3,12 +3,12 @@ using Google.Protobuf;
 
 namespace EtcdNet.Host.Discovery;
 
-/// <summary>Where the discovery service keeps what belongs to one token; the same keys as etcd's.</summary>
-/// <param name="token">Names the new cluster.</param>
-/// <param name="memberId">This member.</param>
+/// <summary>The keys that the discovery service uses for one token. They are the same as etcd's.</summary>
+/// <param name="token">Identifies the new cluster.</param>
+/// <param name="memberId">The ID of this member.</param>
 internal sealed class RegistryKeys(string token, ulong memberId)
 {
-    /// <summary>Holds the number of members that the new cluster begins with.</summary>
+    /// <summary>The key that holds the initial cluster size.</summary>
     public string Size { get; } = Join(token, "_config", "size");
 
     /// <summary>Prefix of the keys of all members.</summary>
@@ -17,10 +17,13 @@ internal sealed class RegistryKeys(string token, ulong memberId)
     /// <summary>Key of this member.</summary>
     public string Self { get; } = Join(token, "members", memberId.ToString("x", CultureInfo.InvariantCulture));
 
-    /// <summary>First key behind those that begin with <see cref="Members"/>.</summary>
+    /// <summary>The exclusive end of the range of keys that start with <see cref="Members"/>.</summary>
     public ByteString MembersEnd => ByteString.CopyFromUtf8(Members[..^1] + (char)(Members[^1] + 1));
 
-    /// <summary>As Go's path.Join: a token may have slashes and dots, and every member must come to the same key.</summary>
+    /// <summary>
+    /// Joins paths like Go's path.Join. A token may contain slashes and dots, and all members must compute the same
+    /// key.
+    /// </summary>
     private static string Join(params string[] parts)
     {
         var path = new List<string>();

@@ -1,14 +1,14 @@
 namespace EtcdNet.Host.Discovery;
 
-/// <summary>What the discovery service knew of the new cluster at one revision.</summary>
-/// <param name="Size">Number of members that the cluster begins with.</param>
-/// <param name="Registrations">Everybody who has registered, in the order in which they came; there may be too many.</param>
-/// <param name="Revision">Revision of the store.</param>
+/// <summary>The state of a new cluster at the discovery service, at one revision.</summary>
+/// <param name="Size">The initial cluster size.</param>
+/// <param name="Registrations">All registrations, oldest first. There may be more than the size.</param>
+/// <param name="Revision">The revision of the store.</param>
 internal sealed record RegistryState(int Size, IReadOnlyList<Registration> Registrations, long Revision)
 {
-    /// <summary>Those that are in the cluster: the first ones.</summary>
+    /// <summary>The initial members, which are the first to have registered.</summary>
     public IEnumerable<Registration> Founders => Registrations.Take(Size);
 
-    /// <summary>Whether every founder is there.</summary>
+    /// <summary>Whether all initial members have registered.</summary>
     public bool IsComplete => Registrations.Count >= Size;
 }
