@@ -2,21 +2,23 @@ using EtcdNet.Server;
 
 namespace EtcdNet.Host;
 
-/// <summary>Who runs a member: the process of the daemon, or an application that has the member inside.</summary>
+/// <summary>The host of a member: the server process, or an application that embeds it.</summary>
 internal interface IMemberOwner
 {
-    /// <summary>Cancelled to ask for an orderly stop.</summary>
+    /// <summary>Cancelled to request a graceful shutdown.</summary>
     CancellationToken Token { get; }
 
-    /// <summary>What asked for it, for the log.</summary>
+    /// <summary>The signal or other cause of the shutdown, for the log.</summary>
     string? Received { get; }
 
-    /// <summary>The process goes on when the member has ended, so that nothing of it may stay behind.</summary>
+    /// <summary>
+    /// Whether the process continues after the member stops, so that the member must release everything.
+    /// </summary>
     bool OutlivesMember { get; }
 
-    /// <summary>Tells the service manager, in its words (<see cref="Platform.SystemdNotifier"/>).</summary>
+    /// <summary>Sends a <see cref="Platform.SystemdNotifier"/> state to the service manager.</summary>
     void Notify(string state);
 
-    /// <summary>Clients are served from now on.</summary>
+    /// <summary>Called when the member starts to serve clients.</summary>
     void Serving(RunningMember member);
 }

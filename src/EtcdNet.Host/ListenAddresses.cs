@@ -8,8 +8,8 @@ using Microsoft.AspNetCore.Server.Kestrel.Core;
 namespace EtcdNet.Host;
 
 /// <summary>
-/// Every address that the process listens on, taken before a member is founded: a start that cannot have one of them must leave nothing
-/// behind. <see cref="Listeners"/> serves them.
+/// Binds all listen addresses before a member is bootstrapped, so that a port conflict leaves no data behind.
+/// <see cref="Listeners"/> serves them.
 /// </summary>
 internal sealed class ListenAddresses : IDisposable
 {
@@ -18,19 +18,17 @@ internal sealed class ListenAddresses : IDisposable
 
     private ListenAddresses(bool reusePort) => _reusePort = reusePort;
 
-    /// <summary>For clients: gRPC and HTTP on the same, unless HTTP has URLs of its own.</summary>
+    /// <summary>The client endpoints. Each serves gRPC and HTTP, unless HTTP has its own URLs.</summary>
     public IReadOnlyList<GrpcEndpoint> Clients { get; private set; } = [];
 
-    /// <summary>For the other members.</summary>
+    /// <summary>The peer endpoints.</summary>
     public IReadOnlyList<GrpcEndpoint> Peers { get; private set; } = [];
 
-    /// <summary>For metrics and health only.</summary>
+    /// <summary>The endpoints that serve only metrics and health checks.</summary>
     public IReadOnlyList<GrpcEndpoint> Metrics { get; private set; } = [];
 
-    /// <summary>Takes all of them, or none.</summary>
-    /// <param name="options">The URLs.</param>
-    /// <param name="tls">For those that want it.</param>
-    /// <exception cref="GrpcBindException">One cannot be had.</exception>
+    /// <summary>Binds all addresses, or none if one fails.</summary>
+    /// <exception cref="GrpcBindException">An address cannot be bound.</exception>
     public static ListenAddresses Bind(EtcdOptions options, MemberTls tls)
     {
         var addresses = new ListenAddresses(options.SocketReusePort);
@@ -51,12 +49,14 @@ internal sealed class ListenAddresses : IDisposable
     }
 
     /// <summary>
-    /// Excludes every other process from the ports for clients and metrics: the last step before a member is founded. The peer port goes on
-    /// refusing connections, since other founders that start now would wait for an answer; a member whose peer port is taken at the last
-    /// moment has not met anybody yet (<see cref="Storage.UnusedFounding"/>). One that has run before does without all this, so that clients
-    /// turn to the others while it recovers.
+    /// Listens on the client and metrics ports to exclude other processes, as the last step before bootstrap. The peer
+    /// port keeps refusing connections, because other starting members would wait for a response. If that port is lost
+    /// at the last moment, the bootstrap can be discarded (<see cref="Storage.UnusedFounding"/>). A restarting member
+    /// skips this step, so that clients fail over while it recovers.
     /// </summary>
-    /// <exception cref="GrpcBindException">Another process was quicker, or two listeners have one address.</exception>
+    /// <exception cref="GrpcBindException">
+    /// Another process listens first, or two listeners share an address.
+    /// </exception>
     public void Listen()
     {
         foreach (GrpcEndpoint endpoint in Clients.Concat(Metrics))
@@ -65,7 +65,7 @@ internal sealed class ListenAddresses : IDisposable
             endpoint.Socket!.ThrowIfServed();
     }
 
-    /// <summary>Gives back those that are not served.</summary>
+    /// <summary>Closes the sockets that no listener has taken over.</summary>
     public void Dispose() => _sockets.ForEach(static socket => socket.Dispose());
 
     private GrpcEndpoint[] Take(IReadOnlyList<EtcdUrl> urls, GrpcEndpointServes serves, Action<ListenOptions> secure) => [.. urls.Select(url =>
@@ -75,12 +75,12 @@ internal sealed class ListenAddresses : IDisposable
         return new GrpcEndpoint { Address = socket.Address, Socket = socket, Serves = serves, Secure = url.IsTls ? secure : null };
     })];
 
-    /// <summary>The only name among the URLs to listen on is localhost.</summary>
+    /// <summary>Converts a listen URL to an address. The only host name that it can have is localhost.</summary>
     private static EndPoint AddressOf(EtcdUrl url)
     {
         if (!url.IsUnix)
             return new IPEndPoint(url.Address ?? IPAddress.Loopback, url.Port);
-        // The runtime would call it an address that cannot be assigned.
+        // .NET would report a misleading "cannot assign requested address".
         if (!Directory.Exists(Path.GetDirectoryName(Path.GetFullPath(url.UnixPath))))
             throw new GrpcBindException($"unix {url.UnixPath}", "no such file or directory");
         return new UnixDomainSocketEndPoint(url.UnixPath);

@@ -17,14 +17,14 @@ using GrpcMethod = EtcdNet.Grpc.GrpcMethod;
 
 namespace EtcdNet.Host;
 
-/// <summary>What answers on each address of <see cref="ListenAddresses"/>: clients (gRPC and HTTP on one port), peers, metrics.</summary>
+/// <summary>Runs the client, peer and metrics servers on the <see cref="ListenAddresses"/>.</summary>
 internal sealed class Listeners : IAsyncDisposable
 {
-    // What a request may be larger than the largest entry: room for the other fields of the message.
+    // How far a request may exceed the maximum entry size, to allow for its other fields.
     private const int ReceiveOverheadBytes = 512 << 10;
 
-    // As in etcd (reservedInternalFDNum), clients never get the descriptors that log and store need; here the runtime itself
-    // is among those who need some, and it aborts the process when there are none.
+    // As in etcd (reservedInternalFDNum), keep file descriptors for the WAL and the store. The .NET runtime needs some
+    // too, and aborts the process if it cannot get one.
     private const int ReservedDescriptors = 150;
     private const int ConnectionsMin = 16;
 
@@ -34,15 +34,15 @@ internal sealed class Listeners : IAsyncDisposable
     private readonly PeerListener _peerListener;
 
     /// <param name="options">The options.</param>
-    /// <param name="addresses">Taken already; the listeners close what they serve.</param>
+    /// <param name="addresses">The bound addresses. The listeners close the ones that they serve.</param>
     /// <param name="peerListener">From <see cref="ForPeers"/>; it may be running already.</param>
     /// <param name="connections">From <see cref="ConnectionsMax"/>.</param>
-    /// <param name="peerTls">Makes the settings of one connection to another member.</param>
-    /// <param name="member">Who answers.</param>
-    /// <param name="registry">All metrics.</param>
-    /// <param name="metrics">Those of etcd.</param>
-    /// <param name="tracing">Makes spans of calls; null: none.</param>
-    /// <param name="serverLog">Log of the process.</param>
+    /// <param name="peerTls">Creates the TLS settings of a peer connection.</param>
+    /// <param name="member">The member to serve.</param>
+    /// <param name="registry">The registry of all metrics.</param>
+    /// <param name="metrics">The etcd metrics.</param>
+    /// <param name="tracing">Creates spans for calls; null disables tracing.</param>
+    /// <param name="serverLog">The log of the process.</param>
     public Listeners(
         EtcdOptions options, ListenAddresses addresses, PeerListener peerListener, int connections,
         Func<SslClientAuthenticationOptions> peerTls, RunningMember member,
@@ -76,7 +76,10 @@ internal sealed class Listeners : IAsyncDisposable
     public static PeerListener ForPeers(EtcdOptions options, ListenAddresses addresses, int connections, ILogger log) =>
         new(addresses.Peers, HttpOptions(options, connections, log) with { ReadTimeout = options.RaftReadTimeout });
 
-    /// <summary>Other members and those who watch this one are answered before it is ready: they help it to become so.</summary>
+    /// <summary>
+    /// Starts the peer and metrics listeners. They run before the member is ready, because it needs its peers to become
+    /// ready.
+    /// </summary>
     public async Task StartPeersAsync()
     {
         await _peerListener.ServeAsync(_peers.HandleAsync).ConfigureAwait(false);
@@ -90,7 +93,7 @@ internal sealed class Listeners : IAsyncDisposable
             await host.StartAsync().ConfigureAwait(false);
     }
 
-    /// <summary>Ends all connections at once: nobody is there any more to answer.</summary>
+    /// <summary>Aborts all connections, for use when the member can no longer respond.</summary>
     public Task CutAsync() => Task.WhenAll(_clients.Concat(_others)
         .Select(static host => host.StopAsync(new CancellationToken(canceled: true)))
         .Append(_peerListener.StopAsync(new CancellationToken(canceled: true))));
@@ -120,8 +123,8 @@ internal sealed class Listeners : IAsyncDisposable
         TranslateError = ErrorTranslation.Translate,
     };
 
-    /// <summary>Connections that the process has descriptors for, beside log and store.</summary>
-    /// <exception cref="ConfigurationException">Too few.</exception>
+    /// <summary>Returns how many connections the file descriptor limit allows, after the reserve.</summary>
+    /// <exception cref="ConfigurationException">The limit is too low.</exception>
     public static int ConnectionsMax()
     {
         double limit = ProcFile.FileDescriptorLimit();

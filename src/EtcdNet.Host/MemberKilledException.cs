@@ -1,4 +1,4 @@
 namespace EtcdNet.Host;
 
-/// <summary>The member was ended on purpose, without an orderly stop.</summary>
+/// <summary>The member was stopped deliberately, without a graceful shutdown.</summary>
 internal sealed class MemberKilledException() : Exception("the member was killed");

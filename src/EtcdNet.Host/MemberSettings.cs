@@ -7,12 +7,12 @@ using Serilog;
 
 namespace EtcdNet.Host;
 
-/// <summary>What of the options concerns the member itself.</summary>
+/// <summary>Builds the member's options from the server's configuration.</summary>
 internal static class MemberSettings
 {
     /// <param name="options">The options.</param>
-    /// <param name="cluster">Members of a new cluster.</param>
-    /// <param name="joins">Who the member is in the cluster that it joins; null for one that goes on, or founds its cluster.</param>
+    /// <param name="cluster">The initial members.</param>
+    /// <param name="joins">The member and cluster IDs when joining; null for a restart or a new cluster.</param>
     /// <param name="log">The log of the process.</param>
     public static MemberOptions From(
         EtcdOptions options, InitialCluster cluster, WalMetadata? joins, ILogger log) => new()

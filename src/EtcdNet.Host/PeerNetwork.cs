@@ -11,7 +11,7 @@ using Serilog;
 
 namespace EtcdNet.Host;
 
-/// <summary>The member's part in its cluster: connections to the other members, and what it answers them on the peer port.</summary>
+/// <summary>Connects a member to its peers, and handles their requests on the peer port.</summary>
 internal sealed class PeerNetwork : IAsyncDisposable
 {
     private readonly IOutgoingSockets? _streams;
@@ -40,7 +40,7 @@ internal sealed class PeerNetwork : IAsyncDisposable
         member.Connect(_transport, new PeerClient(_transport));
     }
 
-    /// <summary>Answers one request of another member.</summary>
+    /// <summary>Handles one request from a peer.</summary>
     public Task HandleAsync(HttpContext context) => _endpoints.HandleAsync(context);
 
     /// <summary>Closes every connection that this member opened.</summary>

@@ -5,12 +5,12 @@ using Serilog;
 namespace EtcdNet.Host;
 
 /// <summary>
-/// Tells whether lists of peer URLs mean the same places when one has names and the other addresses. As in etcd, equal texts need no look at the
-/// names, and one that cannot be resolved is tried again: the service that knows it may start at the same time as this member.
+/// Compares lists of peer URLs, matching host names with their addresses. As in etcd, identical URLs need no lookup.
+/// Failed lookups are retried, because the DNS service may be starting at the same time as this member.
 /// </summary>
-/// <param name="resolve">Addresses of a host; throws <see cref="SocketException"/> while there are none.</param>
-/// <param name="time">Clock of the pauses.</param>
-/// <param name="log">Log of the process.</param>
+/// <param name="resolve">Resolves a host; throws <see cref="SocketException"/> if it has no addresses.</param>
+/// <param name="time">The clock for retries.</param>
+/// <param name="log">The logger.</param>
 internal sealed class PeerUrlComparison(Func<string, CancellationToken, Task<IPAddress[]>> resolve, TimeProvider time, ILogger log)
 {
     private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(30);
@@ -20,17 +20,19 @@ internal sealed class PeerUrlComparison(Func<string, CancellationToken, Task<IPA
     private readonly SortedDictionary<string, IPAddress[]> _names = new(StringComparer.OrdinalIgnoreCase);
     private long? _started;
 
-    /// <summary>With the system's resolver.</summary>
+    /// <summary>Uses the system's resolver.</summary>
     public PeerUrlComparison(ILogger log)
         : this(Dns.GetHostAddressesAsync, TimeProvider.System, log)
     {
     }
 
-    /// <summary>What the names were found to be, in brackets after a blank; empty when none was looked up.</summary>
+    /// <summary>
+    /// The lookup results in parentheses, to append to an error message; empty if there were no lookups.
+    /// </summary>
     public string Findings => _names.Count == 0 ? "" : $" ({string.Join("; ", _names.Select(static name =>
         name.Value.Length == 0 ? $"{name.Key} cannot be resolved" : $"{name.Key} is {string.Join(", ", name.Value.Select(static address => address.ToString()))}"))})";
 
-    /// <summary>False when the lists differ whatever the names in them stand for.</summary>
+    /// <summary>Returns false if the lists differ regardless of what their host names resolve to.</summary>
     public static bool MayBeSame(IReadOnlyCollection<EtcdUrl> one, IReadOnlyCollection<EtcdUrl> other)
     {
         EtcdUrl[] open = [.. other.Except(one)];
@@ -38,7 +40,7 @@ internal sealed class PeerUrlComparison(Func<string, CancellationToken, Task<IPA
             IsSamePort(url, candidate) && (IsName(url) || IsName(candidate) || (url.Address is { } address && address.Equals(candidate.Address)))));
     }
 
-    /// <summary>True when each URL of one list has its counterpart in the other.</summary>
+    /// <summary>Whether the URLs of the two lists match one to one.</summary>
     public async Task<bool> AreSameAsync(IReadOnlyCollection<EtcdUrl> one, IReadOnlyCollection<EtcdUrl> other, CancellationToken cancellation)
     {
         var open = other.ToList();
@@ -67,7 +69,9 @@ internal sealed class PeerUrlComparison(Func<string, CancellationToken, Task<IPA
 
     private static bool IsSamePort(EtcdUrl url, EtcdUrl other) => !url.IsUnix && other.Scheme == url.Scheme && other.Port == url.Port;
 
-    /// <summary>etcd leaves localhost alone: on every machine it is another one.</summary>
+    /// <summary>
+    /// Whether the host needs a lookup. Like etcd, this excludes localhost, which differs on every machine.
+    /// </summary>
     private static bool IsName(EtcdUrl url) => url.Address is null && url.Host != "localhost";
 
     private async Task<IReadOnlyList<IPAddress>> AddressesAsync(EtcdUrl url, CancellationToken cancellation)

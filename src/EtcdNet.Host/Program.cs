@@ -16,7 +16,7 @@ HomeDirectory.EnsureKnown();
 bool isCommand = CommandRunner.IsCommand(args);
 if (!isCommand || args[0] == LocalClusterCommand.Definition.Name)
 {
-    // Before the console is used: the runtime looks at the signals then.
+    // This must precede any use of the console, which makes the runtime read the signal dispositions.
     IgnoredSignals.Restore(PosixSignal.SIGTERM);
     IgnoredSignals.Restore(PosixSignal.SIGINT);
 }

@@ -1,4 +1,4 @@
 namespace EtcdNet.Host.Gateway;
 
-/// <summary>A JSON value that no message within the limits of a request needs.</summary>
+/// <summary>A JSON value is larger than any request within the size limit could need.</summary>
 internal sealed class GatewayBodyTooLargeException(int bytesMax) : Exception($"gateway: JSON value larger than max ({bytesMax} bytes)");

@@ -3,10 +3,10 @@ using Google.Protobuf;
 
 namespace EtcdNet.Host.Gateway;
 
-/// <summary>The kinds of calls between JSON and the loopback.</summary>
+/// <summary>Runs each kind of gRPC call over the loopback, converting from and to JSON.</summary>
 internal static class GatewayCalls
 {
-    /// <summary>One request, one answer. What follows the first value of the body is not looked at, as in etcd.</summary>
+    /// <summary>Runs a unary call. As in etcd, anything after the first JSON value of the body is ignored.</summary>
     public static async Task UnaryAsync(
         GatewayExchange exchange, GatewayResponse response, GrpcMethod method, JsonBodyReader body,
         Func<IMessage?, GrpcLoopbackCall> start)
@@ -16,7 +16,7 @@ internal static class GatewayCalls
         await response.SendUnaryAsync(call, JsonShape.Of(method.Response)).ConfigureAwait(false);
     }
 
-    /// <summary>One request, a line for each answer.</summary>
+    /// <summary>Runs a server-streaming call, and writes one line per response.</summary>
     public static async Task ServerStreamAsync(
         GatewayExchange exchange, GatewayResponse response, GrpcMethod method, JsonBodyReader body,
         Func<IMessage?, GrpcLoopbackCall> start)
@@ -26,7 +26,9 @@ internal static class GatewayCalls
         await response.SendLinesAsync(call, JsonShape.Of(method.Response)).ConfigureAwait(false);
     }
 
-    /// <summary>Requests as long as the body has some, a line for each answer, both at the same time.</summary>
+    /// <summary>
+    /// Runs a bidirectional call. Reads requests from the body while it writes one line per response.
+    /// </summary>
     public static async Task DuplexAsync(
         GatewayExchange exchange, GatewayResponse response, GrpcMethod method, JsonBodyReader body,
         Func<IMessage?, GrpcLoopbackCall> start)
@@ -40,7 +42,7 @@ internal static class GatewayCalls
         }
         finally
         {
-            // The body is read by one at a time, so nobody may be left reading when the request ends.
+            // The body allows only one reader, so the read loop must finish before the request ends.
             await ended.CancelAsync().ConfigureAwait(false);
             await requests.ConfigureAwait(false);
         }
@@ -59,11 +61,11 @@ internal static class GatewayCalls
         }
         catch (Exception error) when (error is GatewayRequestException or GatewayBodyTooLargeException)
         {
-            // As in etcd: what cannot be read ends the requests, and what was asked before it is still answered.
+            // As in etcd, malformed input ends the request stream, and earlier requests still get their responses.
         }
         catch (Exception error) when (error is OperationCanceledException or IOException or Microsoft.AspNetCore.Http.BadHttpRequestException)
         {
-            // The answers have ended or the client is gone; the other side of the call tells which.
+            // The response stream has ended or the client has disconnected. The response side handles both.
         }
         call.CompleteRequests();
     }

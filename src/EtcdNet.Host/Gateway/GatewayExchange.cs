@@ -3,22 +3,22 @@ using EtcdNet.Grpc;
 
 namespace EtcdNet.Host.Gateway;
 
-/// <summary>One request to the gateway and the way back to its sender, whatever carries them.</summary>
+/// <summary>A gateway request and its response channel, independent of the transport.</summary>
 internal abstract class GatewayExchange
 {
-    /// <summary>The JSON of the client.</summary>
+    /// <summary>The JSON request body.</summary>
     public abstract PipeReader Body { get; }
 
     /// <summary>How the response body is framed.</summary>
     public abstract BodyFraming Framing { get; }
 
-    /// <summary>Fires when the client is gone.</summary>
+    /// <summary>Cancelled when the client disconnects.</summary>
     public abstract CancellationToken Aborted { get; }
 
-    /// <summary>Sets status and headers; once, before anything is written.</summary>
+    /// <summary>Sets the status and headers. Must be called once, before anything is written.</summary>
     /// <param name="code">The status of the call so far.</param>
-    /// <param name="message">Its text.</param>
-    /// <param name="length">Number of bytes of the answer, or null for a stream.</param>
+    /// <param name="message">The status message.</param>
+    /// <param name="length">The response size in bytes, or null for a stream.</param>
     public abstract void Begin(GrpcStatusCode code, string message, long? length);
 
     /// <summary>Sends a message or a part of one immediately. Returns false if the client has disconnected.</summary>

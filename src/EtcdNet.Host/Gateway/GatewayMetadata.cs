@@ -4,7 +4,9 @@ using Microsoft.Net.Http.Headers;
 
 namespace EtcdNet.Host.Gateway;
 
-/// <summary>What of an HTTP request reaches the service: the token, the deadline, and headers that say that they are metadata.</summary>
+/// <summary>
+/// Converts HTTP headers to gRPC metadata: the token, the deadline and the <c>Grpc-Metadata-</c> headers.
+/// </summary>
 internal static class GatewayMetadata
 {
     private const string MetadataPrefix = "Grpc-Metadata-";

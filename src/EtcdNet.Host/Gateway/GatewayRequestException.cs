@@ -1,4 +1,7 @@
 namespace EtcdNet.Host.Gateway;
 
-/// <summary>A body that is no JSON or does not fit the message; the text is the one that etcd answers with InvalidArgument.</summary>
+/// <summary>
+/// A request is not valid JSON or does not match its message type. The message is the one that etcd returns with
+/// InvalidArgument.
+/// </summary>
 internal sealed class GatewayRequestException(string message) : Exception(message);

@@ -4,8 +4,8 @@ using EtcdNet.Grpc;
 namespace EtcdNet.Host.Gateway;
 
 /// <summary>
-/// The paths of the JSON gateway. They are etcd's (annotations of its proto files) and follow no rule, hence a list; which of
-/// them are served is decided by the methods of <see cref="Rpc.RpcTable"/>.
+/// The paths of the JSON gateway. They come from the annotations in etcd's proto files and follow no pattern. Only the
+/// methods in <see cref="Rpc.RpcTable"/> are served.
 /// </summary>
 internal static class GatewayRoutes
 {
@@ -61,12 +61,12 @@ internal static class GatewayRoutes
         ("/v3electionpb.Election/Resign", ["/v3/election/resign"]),
     ];
 
-    /// <summary>Methods that etcd's gateway does not know either: partial answers of a range, and the health service.</summary>
+    /// <summary>The methods that etcd's gateway does not expose either: RangeStream and the health service.</summary>
     public static readonly FrozenSet<string> WithoutPath = FrozenSet.Create(
         "/etcdserverpb.KV/RangeStream", "/grpc.health.v1.Health/Check", "/grpc.health.v1.Health/List", "/grpc.health.v1.Health/Watch");
 
-    /// <summary>Path → method, for the methods that there are.</summary>
-    /// <exception cref="ArgumentException">A method has neither a path nor a reason to have none.</exception>
+    /// <summary>Maps each path to one of the given methods.</summary>
+    /// <exception cref="ArgumentException">A method has no path and is not in <see cref="WithoutPath"/>.</exception>
     public static FrozenDictionary<string, GrpcMethod> For(IEnumerable<GrpcMethod> methods)
     {
         Dictionary<string, string[]> known = Known.ToDictionary(row => row.Method, row => row.Paths, StringComparer.Ordinal);

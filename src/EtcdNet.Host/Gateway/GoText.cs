@@ -3,10 +3,10 @@ using System.Text;
 
 namespace EtcdNet.Host.Gateway;
 
-/// <summary>Texts as Go writes them into its errors.</summary>
+/// <summary>Quotes bytes and strings as Go does in its error messages.</summary>
 internal static class GoText
 {
-    /// <summary>A byte in single quotes, taken for a Latin-1 character.</summary>
+    /// <summary>Formats a byte as a Latin-1 character in single quotes.</summary>
     public static string QuoteByte(byte value) => value switch
     {
         (byte)'\'' => @"'\''",
@@ -14,7 +14,7 @@ internal static class GoText
         _ => $"'{Escape(new Rune((char)value))}'",
     };
 
-    /// <summary>Bytes as a quoted string; those that are not UTF-8 as <c>\x..</c>.</summary>
+    /// <summary>Formats bytes as a quoted string, with invalid UTF-8 escaped as <c>\x..</c>.</summary>
     public static string Quote(ReadOnlySpan<byte> bytes)
     {
         var text = new StringBuilder("\"");

@@ -25,7 +25,7 @@ internal sealed class HttpExchange(HttpContext context) : GatewayExchange
         response.ContentLength = length;
         if (code == GrpcStatusCode.OK)
             response.Headers["Grpc-Metadata-Content-Type"] = "application/grpc";
-        // A text of a client in it must not become a header of its own.
+        // The message may contain client input, so allow only printable ASCII to prevent header injection.
         if (code == GrpcStatusCode.Unauthenticated && !message.AsSpan().ContainsAnyExceptInRange(' ', '~'))
             response.Headers[HeaderNames.WWWAuthenticate] = message;
     }

@@ -4,8 +4,8 @@ using System.IO.Pipelines;
 namespace EtcdNet.Host.Gateway;
 
 /// <summary>
-/// The JSON values of a body, one after the other, as they come in. What is after the last one that is asked for is not
-/// looked at. Not for concurrent use. Dispose gives the buffer back.
+/// Reads consecutive JSON values from a body as they arrive. Data after the last requested value is not parsed. Not
+/// thread-safe. Dispose returns the buffer to the pool.
 /// </summary>
 internal sealed class JsonBodyReader(PipeReader body, int bytesMax) : IDisposable
 {
@@ -18,10 +18,13 @@ internal sealed class JsonBodyReader(PipeReader body, int bytesMax) : IDisposabl
     private int _end;
     private bool _bodyEnded;
 
-    /// <summary>The next value without the blanks before it; empty at the end of the body. Valid until the next call.</summary>
-    /// <exception cref="GatewayRequestException">The body is no JSON, or ends in the middle of a value.</exception>
-    /// <exception cref="GatewayBodyTooLargeException">A value is larger than the limit.</exception>
-    /// <exception cref="OperationCanceledException">The client is gone.</exception>
+    /// <summary>
+    /// Returns the next value without leading whitespace, or empty at the end of the body. The memory is valid until
+    /// the next call.
+    /// </summary>
+    /// <exception cref="GatewayRequestException">The body is not valid JSON, or is truncated.</exception>
+    /// <exception cref="GatewayBodyTooLargeException">A value exceeds the limit.</exception>
+    /// <exception cref="OperationCanceledException">The client has disconnected.</exception>
     public async ValueTask<ReadOnlyMemory<byte>> ReadAsync(CancellationToken cancellation)
     {
         _scanner.Reset();

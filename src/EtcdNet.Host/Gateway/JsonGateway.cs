@@ -12,8 +12,8 @@ using Serilog;
 namespace EtcdNet.Host.Gateway;
 
 /// <summary>
-/// JSON over HTTP/1 for every method that has a path, as etcd's grpc-gateway serves it. A call goes through the loopback of
-/// the gRPC host, so that nothing that holds for gRPC (tokens, limits, metrics) can be forgotten here.
+/// Serves the gRPC methods as JSON over HTTP, like etcd's grpc-gateway. Calls pass through the gRPC host's loopback, so
+/// the same authentication, limits and metrics apply.
 /// </summary>
 internal sealed class JsonGateway(IEnumerable<GrpcMethod> methods, ILogger log)
 {
@@ -30,7 +30,7 @@ internal sealed class JsonGateway(IEnumerable<GrpcMethod> methods, ILogger log)
     public long UnsplitBytesMax { get; init; } =
         Math.Min(GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 16, 1 << 30);
 
-    /// <summary>Answers what is under <c>/v3/</c>; false for any other path.</summary>
+    /// <summary>Handles a request under <c>/v3/</c>. Returns false for other paths.</summary>
     public async ValueTask<bool> TryHandleAsync(HttpContext context)
     {
         string path = context.Request.Path.Value ?? "";
@@ -70,7 +70,7 @@ internal sealed class JsonGateway(IEnumerable<GrpcMethod> methods, ILogger log)
     {
         if (!_routes.TryGetValue(path, out GrpcMethod? method))
             return (GrpcStatusCode.NotFound, "Not Found");
-        // etcd takes POST only; its users type PUT for a put all the same.
+        // etcd accepts only POST, but users often try PUT for a put.
         if (!HttpMethods.IsPost(verb) && !HttpMethods.IsPut(verb))
             return (GrpcStatusCode.Unimplemented, "Method Not Allowed");
         try
@@ -107,7 +107,7 @@ internal sealed class JsonGateway(IEnumerable<GrpcMethod> methods, ILogger log)
         HeaderDictionary metadata = GatewayMetadata.Of(context.Request.Headers);
         if (GatewayMetadata.Timeout(context.Request.Headers) is not null)
             metadata[HeaderNames.GrpcTimeout] = context.Request.Headers.GrpcTimeout;
-        // Base64 takes a third more, and a pretty printer some blanks.
+        // Allow for base64, which adds a third, and for whitespace.
         using var body = new JsonBodyReader(exchange.Body, checked(2 * loopback.MaxReceiveMessageSize));
         Func<IMessage?, GrpcLoopbackCall> start = request => loopback.Start(method, metadata, context.Features, request, exchange.Aborted);
         Task run = method.Kind switch

@@ -8,11 +8,11 @@ using Google.Protobuf.Reflection;
 namespace EtcdNet.Host.Gateway;
 
 /// <summary>
-/// One JSON value as a message, by the rules and in the words of protojson with unknown fields discarded: both spellings of
-/// names, numbers as strings, unknown enum names ignored, nothing twice.
+/// Parses a JSON value into a message, with the rules and error messages of Go's protojson. It accepts both spellings
+/// of field names and numbers as strings, ignores unknown fields and enum names, and rejects duplicates.
 /// </summary>
 /// <remarks>
-/// Google.Protobuf's JsonParser says other things when a value does not fit, and clients show those texts to people.
+/// Google.Protobuf's JsonParser is not used because its error messages differ, and clients show them to users.
 /// </remarks>
 internal ref struct JsonMessageParser
 {
@@ -24,8 +24,8 @@ internal ref struct JsonMessageParser
 
     private JsonMessageParser(ReadOnlySpan<byte> json) => _tokens = new JsonTokenReader(json);
 
-    /// <summary>Parses a value that <see cref="JsonBodyReader"/> gave; an empty one is a message without fields.</summary>
-    /// <exception cref="GatewayRequestException">It does not fit.</exception>
+    /// <summary>Parses a value from <see cref="JsonBodyReader"/>. An empty value gives an empty message.</summary>
+    /// <exception cref="GatewayRequestException">The value does not match the message type.</exception>
     public static IMessage Parse(ReadOnlySpan<byte> json, MessageDescriptor type)
     {
         IMessage message = type.Parser.ParseFrom(ByteString.Empty);
@@ -88,7 +88,7 @@ internal ref struct JsonMessageParser
         _tokens.Read();
     }
 
-    /// <summary>The value, or null for the unknown name of an enum value.</summary>
+    /// <summary>Reads a value. Returns null for an unknown enum name.</summary>
     private object? ReadValue(JsonField field)
     {
         FieldDescriptor descriptor = field.Descriptor;
@@ -136,7 +136,7 @@ internal ref struct JsonMessageParser
         return !text.IsEmpty && JsonNumber.Normalize(text) is { } digits && T.TryParse(digits, CultureInfo.InvariantCulture, out value!);
     }
 
-    /// <summary>Either alphabet, with or without padding, line breaks passed over: as Go decodes.</summary>
+    /// <summary>Decodes base64 as Go does: either alphabet, optional padding, and line breaks ignored.</summary>
     private static ByteString? Base64(string text)
     {
         bool url = text.AsSpan().ContainsAny('-', '_');

@@ -9,24 +9,25 @@ using Google.Protobuf.Reflection;
 namespace EtcdNet.Host.Gateway;
 
 /// <summary>
-/// Messages as protojson writes them for etcd: proto names, 64-bit numbers as strings, enums by name, bytes in base64, what
-/// is zero left out. Compact: Go's spaces after commas come and go with the build and mean nothing.
+/// Writes messages as etcd's protojson does: proto field names, 64-bit integers as strings, enums by name, bytes in
+/// base64, and default values omitted. The output is compact; Go's spaces after commas vary between builds.
 /// </summary>
 /// <remarks>
-/// Made from the encoded answer, without objects. Google.Protobuf's JsonFormatter needs those, and makes a string of a whole answer, with blanks around every brace.
+/// It converts the encoded bytes directly. Google.Protobuf's JsonFormatter needs parsed objects, builds one string per
+/// response and pads every brace.
 /// </remarks>
-/// <param name="output">Where the text goes.</param>
-/// <param name="escapeHtml">Strings without <c>&lt; &gt; &amp;</c>, as in the lines of streams.</param>
+/// <param name="output">Receives the JSON.</param>
+/// <param name="escapeHtml">Whether to escape <c>&lt; &gt; &amp;</c> in strings, as streams require.</param>
 internal readonly ref struct JsonMessageWriter(PooledBuffer output, bool escapeHtml)
 {
     private const int NumberBytesMax = 20;
 
-    /// <summary>Writes one message that this server has encoded: only repeated fields come more than once.</summary>
+    /// <summary>Writes a message that this server encoded. Only repeated fields may occur more than once.</summary>
     public void Write(ReadOnlySpan<byte> message, JsonShape shape)
     {
         Raw("{"u8);
         bool isFirst = true;
-        // They are encoded by their numbers, and written as they are declared.
+        // Fields are encoded in number order, but written in declaration order.
         foreach (JsonField field in shape.Fields)
             isFirst &= !WriteField(message, field, isFirst);
         Raw("}"u8);
@@ -60,7 +61,7 @@ internal readonly ref struct JsonMessageWriter(PooledBuffer output, bool escapeH
         Raw("\""u8);
     }
 
-    /// <summary>False when the message has no value for it.</summary>
+    /// <summary>Writes a field. Returns false if the message has no value for it.</summary>
     private bool WriteField(ReadOnlySpan<byte> message, JsonField field, bool isFirst)
     {
         var reader = new FieldReader(message);
@@ -85,7 +86,7 @@ internal readonly ref struct JsonMessageWriter(PooledBuffer output, bool escapeH
         return true;
     }
 
-    /// <summary>Goes on to the next value of a field.</summary>
+    /// <summary>Advances to the next value of a field.</summary>
     private static bool TryFind(ref FieldReader reader, JsonField field, out uint tag)
     {
         for (tag = 0; !reader.AtEnd; Expect(reader.TrySkip(tag)))
@@ -97,7 +98,7 @@ internal readonly ref struct JsonMessageWriter(PooledBuffer output, bool escapeH
         return false;
     }
 
-    /// <summary>Whether the number, or the length, that comes next is 0.</summary>
+    /// <summary>Whether the next varint, which is a value or a length, is 0.</summary>
     private static bool IsZero(FieldReader reader) => reader.TryReadVarint(out ulong number) && number == 0;
 
     private static void Expect(bool isRead)

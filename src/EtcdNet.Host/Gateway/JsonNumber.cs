@@ -2,12 +2,12 @@ using System.Globalization;
 
 namespace EtcdNet.Host.Gateway;
 
-/// <summary>Whole numbers as protojson takes them: also <c>1e2</c> and <c>1.0</c>, since their value is whole.</summary>
+/// <summary>Parses integers as protojson does, which also accepts forms such as <c>1e2</c> and <c>1.0</c>.</summary>
 internal static class JsonNumber
 {
     private const int DigitsMax = 20;
 
-    /// <summary>The digits of a JSON number without point and exponent, or null when its value is not whole or far too large.</summary>
+    /// <summary>Returns a JSON number as plain digits, or null if it is not an integer or is far too large.</summary>
     public static string? Normalize(ReadOnlySpan<byte> number)
     {
         bool negative = number[0] == '-';
@@ -27,7 +27,10 @@ internal static class JsonNumber
         return Shift(whole, fraction, exponent) is { Length: > 0 } digits ? (negative ? "-" + digits : digits) : null;
     }
 
-    /// <summary>The JSON number at the beginning of a string without blanks around it, or empty; what may follow it is not looked at, as in protojson.</summary>
+    /// <summary>
+    /// Returns the JSON number at the start of a string; empty if there is none or the string has surrounding
+    /// whitespace. As in protojson, text after a delimiter is ignored.
+    /// </summary>
     public static ReadOnlySpan<byte> Prefix(ReadOnlySpan<byte> text)
     {
         var scanner = new JsonScanner();

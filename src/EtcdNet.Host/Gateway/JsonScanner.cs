@@ -1,9 +1,9 @@
 namespace EtcdNet.Host.Gateway;
 
 /// <summary>
-/// Finds where one JSON value ends, byte by byte, and says what is wrong with one that is none in the words of Go's
-/// encoding/json, which etcd's gateway answers with. It keeps its place between calls, so every byte is looked at once
-/// however the body arrives. No recursion: nesting costs a list entry a level.
+/// Finds the end of a JSON value, and reports syntax errors with the messages of Go's encoding/json, as etcd's gateway
+/// does. It keeps its state between calls, so it scans each byte once however the body is split. It tracks nesting in a
+/// list instead of recursing.
 /// </summary>
 internal sealed class JsonScanner
 {
@@ -15,11 +15,14 @@ internal sealed class JsonScanner
     private int _literalAt;
     private int _hexDigits;
 
-    /// <summary>True before the first byte that is not a blank.</summary>
+    /// <summary>True until the first non-whitespace byte.</summary>
     public bool AtStart { get; private set; } = true;
 
-    /// <summary>Looks at further bytes; the number of those that belong to the value (and the blanks before it) when it ends here, else -1.</summary>
-    /// <exception cref="GatewayRequestException">The bytes are no JSON.</exception>
+    /// <summary>
+    /// Scans more bytes. If the value ends within them, returns how many belong to it, including leading whitespace.
+    /// Otherwise returns -1.
+    /// </summary>
+    /// <exception cref="GatewayRequestException">The bytes are not valid JSON.</exception>
     public int Scan(ReadOnlySpan<byte> bytes)
     {
         for (int i = 0; i < bytes.Length; i++)
@@ -37,7 +40,9 @@ internal sealed class JsonScanner
         return -1;
     }
 
-    /// <summary>Whether the value is whole when nothing more comes: only a number or a word on its own may end so.</summary>
+    /// <summary>
+    /// Whether the value is complete if the input ends here. This applies only to a top-level scalar.
+    /// </summary>
     public bool EndsHere()
     {
         if (_nesting.Count == 0 && _state is State.Zero or State.Digits or State.Fraction or State.ExponentDigits)
@@ -45,7 +50,7 @@ internal sealed class JsonScanner
         return _nesting.Count == 0 && _state == State.End;
     }
 
-    /// <summary>Ready for the next value.</summary>
+    /// <summary>Prepares to scan the next value.</summary>
     public void Reset()
     {
         _nesting.Clear();
@@ -153,7 +158,7 @@ internal sealed class JsonScanner
         _state = _nesting.Count == 0 ? State.Done : State.End;
     }
 
-    /// <summary>A value has ended before this byte.</summary>
+    /// <summary>Handles the byte that follows a value.</summary>
     private void AfterValue(byte c)
     {
         if (_nesting.Count == 0)
@@ -259,7 +264,7 @@ internal sealed class JsonScanner
                 _state = State.Exponent;
                 break;
             default:
-                // A number ends with the byte after it.
+                // The end of a number is known only at the byte after it.
                 _state = State.End;
                 if (_nesting.Count == 0)
                     _state = State.DoneBefore;
@@ -269,7 +274,7 @@ internal sealed class JsonScanner
         }
     }
 
-    /// <summary>A string or a word ends with its last byte.</summary>
+    /// <summary>Ends a string or a literal at its last byte.</summary>
     private void EndScalar() => _state = State.End;
 
     private static GatewayRequestException Error(byte c, string context) => new($"invalid character {GoText.QuoteByte(c)} {context}");

@@ -4,7 +4,10 @@ using Google.Protobuf.Reflection;
 
 namespace EtcdNet.Host.Gateway;
 
-/// <summary>What JSON needs to know of a message type, looked up once. The client API has no maps, no numbers but plain varints and no well-known types.</summary>
+/// <summary>
+/// The cached field information that JSON conversion needs for a message type. The client API has no maps, no
+/// well-known types and no numbers other than plain varints.
+/// </summary>
 internal sealed class JsonShape
 {
     private static readonly ConcurrentDictionary<MessageDescriptor, JsonShape> Shapes = new();
@@ -22,7 +25,7 @@ internal sealed class JsonShape
         }
     }
 
-    /// <summary>In the order of the proto file, which is the order of answers.</summary>
+    /// <summary>The fields in declaration order, which is also their order in responses.</summary>
     public JsonField[] Fields { get; }
 
     public static JsonShape Of(MessageDescriptor message) => Shapes.GetOrAdd(message, static type => new JsonShape(type));
@@ -42,7 +45,7 @@ internal sealed class JsonShape
     }
 }
 
-/// <summary>One field.</summary>
+/// <summary>A field of a <see cref="JsonShape"/>.</summary>
 internal sealed class JsonField
 {
     private static readonly FieldType[] s_types =
@@ -67,18 +70,18 @@ internal sealed class JsonField
 
     public bool IsRepeated { get; }
 
-    /// <summary>Whether a value that is zero or empty is another thing than none.</summary>
+    /// <summary>Whether a zero or empty value differs from an absent one, and must be written.</summary>
     public bool ShowsZero { get; }
 
-    /// <summary>Of the message in it.</summary>
+    /// <summary>The schema of the field's message type.</summary>
     public JsonShape Shape => field ??= JsonShape.Of(Descriptor.MessageType);
 
-    /// <summary>Place in <see cref="JsonShape.Fields"/>.</summary>
+    /// <summary>The index in <see cref="JsonShape.Fields"/>.</summary>
     public int Index { get; }
 
-    /// <summary>The name as it stands in answers, quoted and with the colon.</summary>
+    /// <summary>The quoted name and the colon, as written in responses.</summary>
     public byte[] Prefix { get; }
 
-    /// <summary>The kind as Go's errors call it.</summary>
+    /// <summary>The name of the field's type in Go's error messages.</summary>
     public string KindText => Descriptor.FieldType.ToString().ToLowerInvariant();
 }

@@ -1,6 +1,5 @@
 namespace EtcdNet.Host.Gateway;
 
-/// <summary>What a token of JSON is.</summary>
 internal enum JsonTokenKind
 {
     ObjectOpen,
@@ -15,11 +14,11 @@ internal enum JsonTokenKind
     Null,
 }
 
-/// <summary>One token and where it stands.</summary>
-/// <param name="Kind">What it is.</param>
-/// <param name="Position">Place of its first byte.</param>
-/// <param name="Length">Number of its bytes, quotes included.</param>
-/// <param name="Text">Value of a string or name, else null.</param>
+/// <summary>A JSON token and its position.</summary>
+/// <param name="Kind">The kind of token.</param>
+/// <param name="Position">The offset of its first byte.</param>
+/// <param name="Length">Its length in bytes, including quotes.</param>
+/// <param name="Text">The value of a string or name; otherwise null.</param>
 internal readonly record struct JsonToken(JsonTokenKind Kind, int Position, int Length, string? Text)
 {
     public static JsonToken Mark(JsonTokenKind kind, int position) => new(kind, position, 1, null);

@@ -3,15 +3,15 @@ using System.Text;
 namespace EtcdNet.Host.Gateway;
 
 /// <summary>
-/// The tokens of a value that <see cref="JsonScanner"/> has found whole: what is left to refuse is inside of strings. The
-/// texts and positions are those of protojson.
+/// Tokenizes a value that <see cref="JsonScanner"/> has validated, so only string contents can still be invalid. Error
+/// messages and positions match protojson.
 /// </summary>
 internal ref struct JsonTokenReader(ReadOnlySpan<byte> json)
 {
     private readonly ReadOnlySpan<byte> _json = json;
     private int _position;
 
-    /// <summary>The next token; commas and colons are passed over.</summary>
+    /// <summary>Reads the next token, skipping commas and colons.</summary>
     public JsonToken Read()
     {
         while (_json[_position] is (byte)' ' or (byte)'\t' or (byte)'\r' or (byte)'\n' or (byte)',' or (byte)':')
@@ -43,7 +43,7 @@ internal ref struct JsonTokenReader(ReadOnlySpan<byte> json)
         }
     }
 
-    /// <summary>The next token without taking it.</summary>
+    /// <summary>Returns the next token without consuming it.</summary>
     public JsonToken Peek()
     {
         int position = _position;
@@ -58,10 +58,10 @@ internal ref struct JsonTokenReader(ReadOnlySpan<byte> json)
     /// <summary>The bytes of a token as text.</summary>
     public readonly string RawText(JsonToken token) => Encoding.UTF8.GetString(Raw(token));
 
-    /// <summary>An error about the meaning of what stands at a place.</summary>
+    /// <summary>Creates a semantic error at a position.</summary>
     public readonly GatewayRequestException Error(int position, string text) => new($"proto: {Place(position)}: {text}");
 
-    /// <summary>An error about the form of what stands at a place.</summary>
+    /// <summary>Creates a syntax error at a position.</summary>
     public readonly GatewayRequestException SyntaxError(int position, string text) => new($"proto: syntax error {Place(position)}: {text}");
 
     private readonly string Place(int position)
@@ -78,7 +78,7 @@ internal ref struct JsonTokenReader(ReadOnlySpan<byte> json)
         return new JsonToken(kind, start, length, null);
     }
 
-    /// <summary>Only after a name comes a colon.</summary>
+    /// <summary>Whether a colon follows, which makes the preceding string a name.</summary>
     private readonly bool NameFollows()
     {
         int next = _position;
@@ -142,7 +142,7 @@ internal ref struct JsonTokenReader(ReadOnlySpan<byte> json)
         });
     }
 
-    /// <summary><c>\uXXXX</c>, and the second half of a pair, which must be there.</summary>
+    /// <summary>Reads a <c>\uXXXX</c> escape. A surrogate must be followed by the rest of its pair.</summary>
     private void ReadCodePoint(StringBuilder text, int start)
     {
         char first = Hex(_json.Slice(_position + 2, 4)) ?? throw new InvalidOperationException("the scanner has let a bad escape pass");

@@ -2,7 +2,7 @@ using System.Buffers;
 
 namespace EtcdNet.Host.Gateway;
 
-/// <summary>Bytes that are written before their number is known, in an array of the pool.</summary>
+/// <summary>A growable byte buffer backed by a pooled array.</summary>
 internal sealed class PooledBuffer : IBufferWriter<byte>, IDisposable
 {
     private const int FirstBytes = 1024;

@@ -11,8 +11,9 @@ using Microsoft.AspNetCore.Http.Features;
 namespace EtcdNet.Host.Gateway;
 
 /// <summary>
-/// A WebSocket (RFC 6455) as the carrier of one request: what the client sends is the body, each line of the answer is one
-/// text message. A token may come as the subprotocols <c>Bearer, TOKEN</c>, since browsers cannot set headers there, or in the cookie <c>token</c>.
+/// Carries one gateway request over a WebSocket (RFC 6455). The client's messages form the body, and each response line
+/// is one text message. Browsers cannot set WebSocket headers, so a token may be sent as the subprotocols <c>Bearer,
+/// TOKEN</c> or in the cookie <c>token</c>.
 /// </summary>
 internal sealed class WebSocketExchange : GatewayExchange
 {
@@ -45,7 +46,7 @@ internal sealed class WebSocketExchange : GatewayExchange
             && request.Headers.Upgrade.ToString().Equals("websocket", StringComparison.OrdinalIgnoreCase)
             && request.Headers.SecWebSocketKey.Count == 1);
 
-    /// <summary>Upgrades the connection and runs the request on it to the end.</summary>
+    /// <summary>Upgrades the connection and runs the request to completion.</summary>
     public static async Task RunAsync(HttpContext context, Func<GatewayExchange, Task> run)
     {
         string? protocol = TakeToken(context.Request);
@@ -70,7 +71,7 @@ internal sealed class WebSocketExchange : GatewayExchange
 
     public override void Begin(GrpcStatusCode code, string message, long? length)
     {
-        // The upgrade was the header; an error is told in the text.
+        // The upgrade response has already been sent. Errors are reported in a message.
     }
 
     public override async ValueTask<bool> SendAsync(ReadOnlyMemory<byte> json, bool endsMessage)
@@ -112,7 +113,7 @@ internal sealed class WebSocketExchange : GatewayExchange
         return await context.Features.Get<IHttpUpgradeFeature>()!.UpgradeAsync().ConfigureAwait(false);
     }
 
-    /// <summary>The answer to the client's key (RFC 6455 section 4.2.2), which asks for SHA-1.</summary>
+    /// <summary>Computes Sec-WebSocket-Accept. RFC 6455 section 4.2.2 requires SHA-1.</summary>
     private static string Accept(string key)
     {
 #pragma warning disable CA5350
@@ -120,8 +121,8 @@ internal sealed class WebSocketExchange : GatewayExchange
 #pragma warning restore CA5350
     }
 
-    /// <summary>Puts the token where every request has it.</summary>
-    /// <returns>The subprotocol to agree on.</returns>
+    /// <summary>Copies a token from the subprotocols or the cookie to the Authorization header.</summary>
+    /// <returns>The subprotocol to accept, if any.</returns>
     private static string? TakeToken(HttpRequest request)
     {
         string? protocol = null;
@@ -136,7 +137,10 @@ internal sealed class WebSocketExchange : GatewayExchange
         return protocol;
     }
 
-    /// <summary>Browsers send cookies along whatever page opens the socket; only pages of this very address may use them. (etcd takes them from all.)</summary>
+    /// <summary>
+    /// Checks for a same-origin request. Browsers send cookies whichever page opens the socket, so other origins must
+    /// not use the token cookie. etcd has no such check.
+    /// </summary>
     private static bool IsFromHere(HttpRequest request) =>
         request.Headers.Origin.Count == 0
         || (Uri.TryCreate(request.Headers.Origin.ToString(), UriKind.Absolute, out Uri? page) && page.Authority.Equals(request.Host.Value, StringComparison.OrdinalIgnoreCase));
@@ -161,7 +165,7 @@ internal sealed class WebSocketExchange : GatewayExchange
         }
         catch (Exception error) when (error is OperationCanceledException or WebSocketException or IOException)
         {
-            // The request has ended, or the client is gone without a word.
+            // The request has ended, or the client disconnected without a close frame.
         }
         _body.Writer.Complete();
         await gone.CancelAsync().ConfigureAwait(false);

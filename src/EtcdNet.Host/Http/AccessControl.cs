@@ -2,15 +2,14 @@ using Microsoft.AspNetCore.Http;
 
 namespace EtcdNet.Host.Http;
 
-/// <summary>
-/// What browsers may do: CORS headers, and on plain HTTP the check of the Host header, which stops a web page from
-/// reaching a local server under a name of its own (DNS rebinding).
-/// </summary>
+/// <summary>Adds CORS headers, and checks the Host header of plaintext requests to prevent DNS rebinding.</summary>
 public sealed class AccessControl(IReadOnlySet<string> origins, IReadOnlySet<string> hosts)
 {
     private const string Any = "*";
 
-    /// <summary>Sets the headers; true when the request is thereby answered (OPTIONS, or a host that is not allowed).</summary>
+    /// <summary>
+    /// Sets the CORS headers. Returns true if the request is fully handled: an OPTIONS request or a rejected host.
+    /// </summary>
     public bool TryAnswer(HttpContext context)
     {
         if (!context.Request.IsHttps && !hosts.Contains(Any) && !hosts.Contains(context.Request.Host.Host))

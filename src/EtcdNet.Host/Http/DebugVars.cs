@@ -9,8 +9,8 @@ using Microsoft.AspNetCore.Http;
 namespace EtcdNet.Host.Http;
 
 /// <summary>
-/// <c>/debug/vars</c>: how the process was started and what it uses, by the names of Go's expvar as far as .NET knows the thing.
-/// What only the leader's or Go's own bookkeeping could tell is left out.
+/// Serves <c>/debug/vars</c>: the command line, memory use and Raft status, named as in Go's expvar. Values that only
+/// the leader or the Go runtime has are omitted.
 /// </summary>
 internal sealed class DebugVars(Func<ConsensusStatus> status)
 {

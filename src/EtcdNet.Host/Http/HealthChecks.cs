@@ -6,8 +6,8 @@ using Serilog;
 
 namespace EtcdNet.Host.Http;
 
-/// <summary><c>/livez</c> and <c>/readyz</c> with their single checks, as in etcd 3.5.11 and 3.6.</summary>
-/// <remarks>NOSPACE does not make a member unready: it still answers reads and deletes.</remarks>
+/// <summary>Serves <c>/livez</c>, <c>/readyz</c> and their individual checks, as in etcd 3.5.11 and 3.6.</summary>
+/// <remarks>NOSPACE does not make a member unready, because it still serves reads and deletes.</remarks>
 internal sealed class HealthChecks
 {
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(5);
@@ -35,7 +35,10 @@ internal sealed class HealthChecks
         };
     }
 
-    /// <summary>Answers <c>/livez</c>, <c>/readyz</c> or one check of them; false when <paramref name="path"/> is none of these.</summary>
+    /// <summary>
+    /// Handles <c>/livez</c>, <c>/readyz</c> or one of their checks. Returns false for any other
+    /// <paramref name="path"/>.
+    /// </summary>
     public async ValueTask<bool> TryHandleAsync(HttpContext context, string path)
     {
         var parts = path.TrimStart('/').Split('/');
@@ -78,7 +81,7 @@ internal sealed class HealthChecks
         return (healthy, report.ToString());
     }
 
-    /// <summary>Error of a read within the time limit, or null. A check never throws: it is there to tell.</summary>
+    /// <summary>Runs a read with a timeout. Returns its error message, or null on success. Never throws.</summary>
     internal static async ValueTask<string?> ReadErrorAsync(Func<CancellationToken, ValueTask> read, CancellationToken aborted)
     {
         using var limited = CancellationTokenSource.CreateLinkedTokenSource(aborted);
@@ -92,7 +95,7 @@ internal sealed class HealthChecks
         {
             return "etcdserver: request timed out";
         }
-#pragma warning disable CA1031 // Whatever the read throws is the answer to the question.
+#pragma warning disable CA1031 // Any exception is the result of the check.
         catch (Exception error)
 #pragma warning restore CA1031
         {

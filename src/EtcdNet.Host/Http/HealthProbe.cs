@@ -4,7 +4,7 @@ using Google.Protobuf;
 
 namespace EtcdNet.Host.Http;
 
-/// <summary>Asks the member what the health endpoints want to know, past users and permissions.</summary>
+/// <summary>Queries the member for the health endpoints, bypassing authentication.</summary>
 internal sealed class HealthProbe(RunningMember member) : IHealthProbe
 {
     private static readonly ByteString ProbedKey = ByteString.CopyFromUtf8("health");
@@ -22,7 +22,7 @@ internal sealed class HealthProbe(RunningMember member) : IHealthProbe
 
     private async ValueTask ReadAsync(bool serializable, CancellationToken cancellation)
     {
-        // Not by the service, which would ask for a user.
+        // Read the store directly, because the KV service would require a user.
         if (!serializable)
             await member.Reads.WaitAsync(cancellation).ConfigureAwait(false);
         member.Machine.Store.Range(new RangeRequest { Key = ProbedKey, CountOnly = true });

@@ -4,19 +4,19 @@ using Microsoft.AspNetCore.Http;
 
 namespace EtcdNet.Host.Http;
 
-/// <summary>Answers in the form that Go's HTTP server gives them.</summary>
+/// <summary>Writes HTTP responses in the same format as Go's HTTP server.</summary>
 internal static class HttpAnswer
 {
     private const string PlainText = "text/plain; charset=utf-8";
 
-    /// <summary>Plain text that browsers must not take for something else.</summary>
+    /// <summary>Writes plain text with content sniffing disabled.</summary>
     public static void Text(HttpContext context, int status, string text)
     {
         context.Response.Headers.XContentTypeOptions = "nosniff";
         Write(context, status, PlainText, text);
     }
 
-    /// <summary>An answer with a body that is known as a whole.</summary>
+    /// <summary>Writes a complete response with a Content-Length.</summary>
     public static void Write(HttpContext context, int status, string contentType, string text)
     {
         var bytes = Encoding.UTF8.GetBytes(text);
@@ -26,13 +26,13 @@ internal static class HttpAnswer
         if (!HttpMethods.IsHead(context.Request.Method)) context.Response.BodyWriter.Write(bytes);
     }
 
-    /// <summary>Plain text without the header that forbids sniffing; etcd answers /health so.</summary>
+    /// <summary>Writes plain text without the nosniff header, as etcd does for /health.</summary>
     public static void Plain(HttpContext context, int status, string text) => Write(context, status, PlainText, text);
 
-    /// <summary>What Go's server says to a path that it does not know.</summary>
+    /// <summary>Writes Go's 404 response.</summary>
     public static void NotFound(HttpContext context) => Text(context, StatusCodes.Status404NotFound, "404 page not found\n");
 
-    /// <summary>What Go's server says to a folder without its slash.</summary>
+    /// <summary>Writes Go's permanent redirect.</summary>
     public static void MovedTo(HttpContext context, string path)
     {
         context.Response.Headers.Location = path;
@@ -42,7 +42,7 @@ internal static class HttpAnswer
             context.Response.StatusCode = StatusCodes.Status301MovedPermanently;
     }
 
-    /// <summary>True for GET; anything else is answered with 405.</summary>
+    /// <summary>Returns true for GET, and responds with 405 to any other method.</summary>
     public static bool AllowGet(HttpContext context)
     {
         if (HttpMethods.IsGet(context.Request.Method)) return true;

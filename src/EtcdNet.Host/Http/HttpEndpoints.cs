@@ -9,7 +9,7 @@ using Serilog;
 namespace EtcdNet.Host.Http;
 
 /// <summary>
-/// Everything on the client port that is not gRPC: the JSON gateway, version, health, metrics, 404. A
+/// Routes the HTTP requests that are not gRPC: the JSON gateway, version, health and metrics. There is one
 /// <see cref="RequestDelegate"/> for each kind of listener.
 /// </summary>
 public sealed class HttpEndpoints
@@ -23,7 +23,9 @@ public sealed class HttpEndpoints
     private DebugVars? vars;
     private LogLevelEndpoint? logLevel;
 
-    /// <summary>Defines promhttp_* in <paramref name="registry"/>, so make only one for a registry.</summary>
+    /// <summary>
+    /// Registers the promhttp_* metrics, so create only one instance per <paramref name="registry"/>.
+    /// </summary>
     public HttpEndpoints(
         AccessControl access, CollectorRegistry registry, ServerMetrics metrics, IHealthProbe probe, Func<ClusterVersions> versions, ILogger log)
     {
@@ -34,16 +36,16 @@ public sealed class HttpEndpoints
         checks = new HealthChecks(probe, metrics, log);
     }
 
-    /// <summary>Serves the methods as JSON too; without it their paths do not exist.</summary>
+    /// <summary>Enables the JSON gateway.</summary>
     internal void Add(JsonGateway jsonGateway) => gateway = jsonGateway;
 
-    /// <summary>Serves /debug/vars; without it the path does not exist.</summary>
+    /// <summary>Enables /debug/vars.</summary>
     internal void Add(DebugVars debugVars) => vars = debugVars;
 
-    /// <summary>Serves /config/local/log; without it the path does not exist.</summary>
+    /// <summary>Enables /config/local/log.</summary>
     internal void Add(LogLevelEndpoint endpoint) => logLevel = endpoint;
 
-    /// <summary>The client port: access control, the gateway, the endpoints, 404.</summary>
+    /// <summary>Handles a request on the client port, applying access control first.</summary>
     public async Task HandleClientAsync(HttpContext context)
     {
         if (access.TryAnswer(context)) return;
@@ -67,13 +69,16 @@ public sealed class HttpEndpoints
         HttpAnswer.NotFound(context);
     }
 
-    /// <summary>A listener of <c>--listen-metrics-urls</c>: metrics and health only, without access control, as in etcd.</summary>
+    /// <summary>
+    /// Handles a request on <c>--listen-metrics-urls</c>. As in etcd, it serves only metrics and health, without access
+    /// control.
+    /// </summary>
     public async Task HandleMetricsAsync(HttpContext context)
     {
         if (context.Request.Path.Value == "/version" || !await TryHandleAsync(context)) HttpAnswer.NotFound(context);
     }
 
-    /// <summary>Answers one of the endpoints; false for any other path. For use behind other handlers of the port.</summary>
+    /// <summary>Handles the metrics, health and version endpoints. Returns false for other paths.</summary>
     public async ValueTask<bool> TryHandleAsync(HttpContext context)
     {
         var path = context.Request.Path.Value ?? "";
@@ -93,7 +98,7 @@ public sealed class HttpEndpoints
         }
     }
 
-    /// <summary>The answer of /version, on the client port and on the peer port.</summary>
+    /// <summary>Returns the body of /version, for both the client port and the peer port.</summary>
     public string VersionJson()
     {
         var known = versions();

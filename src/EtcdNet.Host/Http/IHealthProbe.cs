@@ -1,12 +1,12 @@
 namespace EtcdNet.Host.Http;
 
 /// <summary>
-/// What the health endpoints ask the member. The reads look at one key that need not exist, past authentication:
-/// a member is not ill because authentication is on.
+/// The member state that the health endpoints need. The reads query one key, which need not exist, and bypass
+/// authentication so that enabling it does not fail the checks.
 /// </summary>
 public interface IHealthProbe
 {
-    /// <summary>Alarms raised now, by etcd's names (<c>NOSPACE</c>, <c>CORRUPT</c>), of any member.</summary>
+    /// <summary>The active alarms of all members, by etcd's names (<c>NOSPACE</c>, <c>CORRUPT</c>).</summary>
     IReadOnlyCollection<string> Alarms { get; }
 
     /// <summary>True when this member knows a leader.</summary>
@@ -15,9 +15,9 @@ public interface IHealthProbe
     /// <summary>True when this member does not vote.</summary>
     bool IsLearner { get; }
 
-    /// <summary>Reads from this member alone. Throws when it cannot; the text of the exception is shown.</summary>
+    /// <summary>Makes a local read. Throws on failure, and the response shows the exception's message.</summary>
     ValueTask ReadSerializableAsync(CancellationToken cancellation);
 
-    /// <summary>Reads with the consent of the quorum. Throws when it cannot; the text of the exception is shown.</summary>
+    /// <summary>Makes a quorum read. Throws on failure, and the response shows the exception's message.</summary>
     ValueTask ReadLinearizableAsync(CancellationToken cancellation);
 }

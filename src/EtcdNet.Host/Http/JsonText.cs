@@ -3,7 +3,7 @@ using System.Text.Json;
 
 namespace EtcdNet.Host.Http;
 
-/// <summary>JSON strings.</summary>
+/// <summary>Encodes JSON strings.</summary>
 internal static class JsonText
 {
     /// <summary>The text as a JSON string with its quotes.</summary>

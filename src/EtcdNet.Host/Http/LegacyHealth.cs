@@ -5,7 +5,7 @@ using Serilog;
 
 namespace EtcdNet.Host.Http;
 
-/// <summary><c>/health</c>: alarms, then the leader, then a read.</summary>
+/// <summary>Serves <c>/health</c>, which checks the alarms, then the leader, then a read.</summary>
 internal sealed class LegacyHealth(IHealthProbe probe, ServerMetrics metrics, ILogger log)
 {
     private readonly ILogger log = log.ForContext<LegacyHealth>();
@@ -25,7 +25,7 @@ internal sealed class LegacyHealth(IHealthProbe probe, ServerMetrics metrics, IL
         HttpAnswer.Text(context, StatusCodes.Status503ServiceUnavailable, $$"""{"health":"false","reason":{{JsonText.Quote(reason)}}}""" + "\n");
     }
 
-    /// <summary>Why the member is not healthy; empty when it is.</summary>
+    /// <summary>Returns why the member is unhealthy, or an empty string if it is healthy.</summary>
     private async ValueTask<string> ReasonAsync(HttpContext context)
     {
         var query = context.Request.Query;

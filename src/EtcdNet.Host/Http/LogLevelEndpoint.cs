@@ -12,19 +12,15 @@ using Serilog.Core;
 namespace EtcdNet.Host.Http;
 
 /// <summary>
-/// <c>PUT /config/local/log</c> with <c>{"Level":"DEBUG"}</c> changes the level of the log while the server runs, as in etcd 3.4; later
-/// releases lost it. Nothing is changed on disk: after a restart <c>--log-level</c> holds again.
+/// Changes the log level at run time on <c>PUT /config/local/log</c> with <c>{"Level":"DEBUG"}</c>. etcd 3.4 has this
+/// endpoint; later releases removed it. A restart restores <c>--log-level</c>.
 /// </summary>
 /// <remarks>
-/// With authentication it needs the token of a root user in <c>Authorization</c>. Without, whoever reaches the port may use it, but no web page:
-/// browsers reach what their user reaches, and name the page as <c>Origin</c>.
+/// With authentication enabled, <c>Authorization</c> must hold a root user's token. Otherwise any client may call it,
+/// except web pages, which are recognized by <c>Origin</c> and could reach it through a user's browser.
 /// </remarks>
-/// <param name="level">What is changed.</param>
-/// <param name="access">Whether users are needed, and who is root.</param>
-/// <param name="log">Log of the process.</param>
 internal sealed class LogLevelEndpoint(LoggingLevelSwitch level, IAdministration access, ILogger log)
 {
-    /// <summary>The path that it answers.</summary>
     public const string Path = "/config/local/log";
 
     private const int BodyBytesMax = 4096;
@@ -59,7 +55,7 @@ internal sealed class LogLevelEndpoint(LoggingLevelSwitch level, IAdministration
         context.Response.StatusCode = StatusCodes.Status204NoContent;
     }
 
-    /// <summary>Why the client may not; null when it may.</summary>
+    /// <summary>Returns the status and reason if the request is not authorized; otherwise null.</summary>
     private async ValueTask<(int Status, string Reason)?> RefusalAsync(HttpContext context)
     {
         bool isOpen = !access.NeedsUsers;
@@ -80,7 +76,7 @@ internal sealed class LogLevelEndpoint(LoggingLevelSwitch level, IAdministration
     private static void Refuse(HttpContext context, string reason, int status = StatusCodes.Status400BadRequest) =>
         HttpAnswer.Write(context, status, "application/json", $"{{\"message\":{JsonText.Quote(reason)}}}");
 
-    /// <summary>The levels of etcd 3.4 that have another name today.</summary>
+    /// <summary>Maps the level names of etcd 3.4 to the current ones.</summary>
     private static string Present(string level) => level switch
     {
         "trace" => "debug",

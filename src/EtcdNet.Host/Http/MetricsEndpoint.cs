@@ -6,8 +6,8 @@ using Prometheus;
 namespace EtcdNet.Host.Http;
 
 /// <summary>
-/// <c>/metrics</c>: what the middleware of prometheus-net answers, in the form that etcd's answer has, with the counters that Prometheus' own
-/// handler keeps of itself.
+/// Serves <c>/metrics</c>. It reformats the output of prometheus-net's middleware to match etcd's, and maintains the
+/// promhttp_* scrape counters.
 /// </summary>
 internal sealed class MetricsEndpoint
 {
@@ -19,7 +19,7 @@ internal sealed class MetricsEndpoint
 
     public MetricsEndpoint(CollectorRegistry registry)
     {
-        // OpenMetrics would name counters otherwise than etcd does.
+        // OpenMetrics would name counters differently from etcd.
         server = new MetricServerMiddleware(static _ => Task.CompletedTask, new MetricServerMiddleware.Settings { Registry = registry, EnableOpenMetrics = false });
         reader = new RegistryReader(registry);
         IMetricFactory factory = registry.Factory();

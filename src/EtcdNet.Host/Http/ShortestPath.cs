@@ -4,13 +4,14 @@ using Microsoft.AspNetCore.Http;
 namespace EtcdNet.Host.Http;
 
 /// <summary>
-/// Go's server answers a path with empty, <c>.</c> or <c>..</c> segments with the address of the shortest path to the same place, however it was
-/// escaped. Whoever decides by the path what may pass to etcd counts on that; Kestrel would serve the other place at once.
+/// Cleans request paths as Go's server does. Go redirects a path with empty, <c>.</c> or <c>..</c> segments, even
+/// escaped ones, to its canonical form. Proxies that filter by path rely on this, whereas Kestrel would serve the
+/// canonical path directly.
 /// </summary>
 internal static class ShortestPath
 {
-    /// <summary>Where a request has to go instead; null when it may stay.</summary>
-    /// <param name="target">The target as it stands in the request.</param>
+    /// <summary>Returns the redirect location, or null if the path is already canonical.</summary>
+    /// <param name="target">The raw request target.</param>
     public static string? Of(string target)
     {
         int begin = BeginOfPath(target);
@@ -25,7 +26,9 @@ internal static class ShortestPath
         return shortest == path ? null : new PathString(shortest).ToUriComponent() + (end < 0 ? "" : target[end..]);
     }
 
-    /// <summary>A request may name the server as well: <c>GET http://server/path</c>.</summary>
+    /// <summary>
+    /// Finds the start of the path. The target may be in absolute form: <c>GET http://server/path</c>.
+    /// </summary>
     private static int BeginOfPath(string target)
     {
         if (target.StartsWith('/'))

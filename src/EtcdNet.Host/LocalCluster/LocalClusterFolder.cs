@@ -6,24 +6,23 @@ using EtcdNet.Storage.Disk;
 namespace EtcdNet.Host.LocalCluster;
 
 /// <summary>
-/// The folder of a cluster on one machine: a directory and a log file for each member, and a file that says which ports they have, because members
-/// remember each other by them.
+/// The directory of a local cluster. It holds a data directory and a log file for each member, and a file of their
+/// ports, which must not change because members store each other's URLs.
 /// </summary>
-/// <param name="path">The folder.</param>
 internal sealed class LocalClusterFolder(string path)
 {
     private const string FileName = "members";
     private const int PortsPerMember = 2;
 
-    /// <summary>The folder, whole.</summary>
+    /// <summary>The absolute path of the directory.</summary>
     public string Path { get; } = System.IO.Path.GetFullPath(path);
 
     private string MembersFile => System.IO.Path.Combine(Path, FileName);
 
-    /// <summary>The members that are there, or new ones.</summary>
-    /// <param name="count">How many there shall be; null: as many as there are, or three.</param>
-    /// <param name="firstPort">The first of their ports; null: those that they have, or free ones.</param>
-    /// <exception cref="ConfigurationException">There are others, or their ports are taken.</exception>
+    /// <summary>Returns the existing members, or creates new ones.</summary>
+    /// <param name="count">The number of members; null for the existing number, or three.</param>
+    /// <param name="firstPort">The first port; null for the existing ports, or free ones.</param>
+    /// <exception cref="ConfigurationException">The existing cluster differs, or a port is in use.</exception>
     public IReadOnlyList<LocalMember> Open(int? count, int? firstPort)
     {
         if (File.Exists(MembersFile))

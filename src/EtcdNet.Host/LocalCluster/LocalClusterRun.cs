@@ -2,19 +2,19 @@ using EtcdNet.Host.Commands;
 
 namespace EtcdNet.Host.LocalCluster;
 
-/// <summary>A cluster on one machine from its start to its end.</summary>
-/// <param name="folder">Where its data is.</param>
-/// <param name="members">Its members.</param>
-/// <param name="serves">Asks a member whether it serves clients.</param>
-/// <param name="terminal">Who started it.</param>
+/// <summary>Starts, monitors and stops the processes of a local cluster.</summary>
+/// <param name="folder">The cluster's directory.</param>
+/// <param name="members">The members.</param>
+/// <param name="serves">Checks whether a member serves clients.</param>
+/// <param name="terminal">Receives the output.</param>
 internal sealed class LocalClusterRun(string folder, IReadOnlyList<LocalMember> members, Func<LocalMember, Task<bool>> serves, CommandTerminal terminal)
 {
     private static readonly TimeSpan s_interval = TimeSpan.FromMilliseconds(100);
 
     private bool _isStopping;
 
-    /// <summary>Runs until it is stopped, or until no member is left.</summary>
-    /// <returns>0 when it was stopped and every member that still ran ended well.</returns>
+    /// <summary>Runs until a stop is requested or all members have exited.</summary>
+    /// <returns>0 if a stop was requested and all remaining members exited cleanly.</returns>
     public async Task<int> RunAsync(CancellationToken stop)
     {
         var processes = new List<LocalMemberProcess>();
@@ -43,7 +43,10 @@ internal sealed class LocalClusterRun(string folder, IReadOnlyList<LocalMember> 
         }
     }
 
-    /// <summary>Waits for the end of a member and reports it, unless it was asked for. Gives 0 for one that was reported already.</summary>
+    /// <summary>
+    /// Waits for a member to exit, and reports an unexpected exit. Returns the exit code, or 0 if the member exited
+    /// before the shutdown.
+    /// </summary>
     private async Task<int> WatchAsync(LocalMemberProcess process)
     {
         int code = await process.EndAsync().ConfigureAwait(false);
@@ -51,13 +54,15 @@ internal sealed class LocalClusterRun(string folder, IReadOnlyList<LocalMember> 
             return 0;
         string log = Path.Combine(folder, process.Member.LogFile);
         string last = File.Exists(log) ? File.ReadLines(log).LastOrDefault("") : "";
-        // One that was killed had nothing to say.
+        // A killed member logs no error, so its last line explains nothing.
         string reason = last.Contains("\"level\":\"info\"", StringComparison.Ordinal) ? "" : $", which ends with:\n  {last}";
         await terminal.Error.WriteLineAsync($"{process.Member.Name} has ended with exit code {code}. Its log is {log}{reason}").ConfigureAwait(false);
         return _isStopping ? code : 0;
     }
 
-    /// <summary>False when it was stopped before, or when a majority cannot come together any more.</summary>
+    /// <summary>
+    /// Waits until the members serve clients. Returns false if a stop is requested or a quorum becomes impossible.
+    /// </summary>
     private async Task<bool> UntilReadyAsync(List<LocalMemberProcess> processes, CancellationToken stop)
     {
         while (!stop.IsCancellationRequested)

@@ -4,8 +4,8 @@ using EtcdNet.Host.Platform;
 namespace EtcdNet.Host.LocalCluster;
 
 /// <summary>
-/// The process of a member: this program once more, without the variables that are meant for a server. It stops when <see cref="Stop"/> closes its standard
-/// input, or when this process is gone.
+/// A child process that runs one member, without the parent's <c>ETCD_*</c> variables. It stops when <see cref="Stop"/>
+/// closes its standard input, or when the parent exits.
 /// </summary>
 internal sealed class LocalMemberProcess : IDisposable
 {
@@ -18,16 +18,15 @@ internal sealed class LocalMemberProcess : IDisposable
         _process = process;
     }
 
-    /// <summary>Which member it is.</summary>
     public LocalMember Member { get; }
 
-    /// <summary>Its process id.</summary>
+    /// <summary>The process ID.</summary>
     public int Id => _process.Id;
 
-    /// <summary>False when it has ended.</summary>
+    /// <summary>Whether the process is still running.</summary>
     public bool Runs => !_process.HasExited;
 
-    /// <summary>Starts it in the folder of the cluster.</summary>
+    /// <summary>Starts the process in the cluster's directory.</summary>
     public static LocalMemberProcess Start(LocalMember member, string folder, IEnumerable<LocalMember> cluster)
     {
         (string program, string[] before) = ThisProgram();
@@ -38,10 +37,10 @@ internal sealed class LocalMemberProcess : IDisposable
         return new LocalMemberProcess(member, Process.Start(start)!);
     }
 
-    /// <summary>Asks for an orderly end.</summary>
+    /// <summary>Requests a graceful shutdown.</summary>
     public void Stop() => _process.StandardInput.Close();
 
-    /// <summary>Waits for the end; gives the exit code.</summary>
+    /// <summary>Waits for the process to exit and returns its exit code.</summary>
     public async Task<int> EndAsync()
     {
         await _process.WaitForExitAsync().ConfigureAwait(false);
@@ -51,7 +50,9 @@ internal sealed class LocalMemberProcess : IDisposable
     /// <inheritdoc/>
     public void Dispose() => _process.Dispose();
 
-    /// <summary>A build without an executable of its own runs as <c>dotnet etcdnet.dll</c>.</summary>
+    /// <summary>
+    /// Returns the command that starts this program. A build without an app host runs as <c>dotnet etcdnet.dll</c>.
+    /// </summary>
     private static (string Program, string[] Before) ThisProgram()
     {
         string program = Environment.ProcessPath ?? throw new IOException("this program cannot tell where it lies, so it cannot start members");

@@ -3,21 +3,21 @@ using System.Net.Sockets;
 
 namespace EtcdNet.Host.LocalCluster;
 
-/// <summary>Ports of 127.0.0.1.</summary>
+/// <summary>Finds free ports on 127.0.0.1.</summary>
 internal static class LocalPorts
 {
-    /// <summary>Where etcd's clients look first.</summary>
+    /// <summary>The default port of etcd's clients.</summary>
     public const int Usual = 2379;
 
-    /// <summary>The first free ones from <see cref="Usual"/> on.</summary>
-    /// <exception cref="IOException">There are not as many.</exception>
+    /// <summary>Returns the first free ports, starting at <see cref="Usual"/>.</summary>
+    /// <exception cref="IOException">There are not enough free ports.</exception>
     public static int[] Free(int count)
     {
         int[] free = [.. Enumerable.Range(Usual, IPEndPoint.MaxPort - Usual + 1).Where(IsFree).Take(count)];
         return free.Length == count ? free : throw new IOException($"127.0.0.1 has no {count} free ports from {Usual} on");
     }
 
-    /// <summary>True when nobody listens there.</summary>
+    /// <summary>Whether the port can be bound.</summary>
     public static bool IsFree(int port)
     {
         using var socket = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);

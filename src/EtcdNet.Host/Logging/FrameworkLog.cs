@@ -5,12 +5,14 @@ using ILogger = Microsoft.Extensions.Logging.ILogger;
 namespace EtcdNet.Host.Logging;
 
 /// <summary>
-/// Passes warnings and errors of the web server on to the log of the process. Its chatter about single connections is
-/// dropped: a client that goes away in the middle of something is no event here.
+/// Forwards the web server's warnings and errors to the server log. Lower levels are dropped, because they report
+/// routine events such as client disconnects.
 /// </summary>
 internal sealed class FrameworkLog(Serilog.ILogger log) : ILoggerFactory
 {
-    /// <summary>Wrong: Kestrel only knows of TLS that is its own, and speaks HTTP/2 over ours all the same.</summary>
+    /// <summary>
+    /// A false warning: Kestrel does not detect EtcdNet's TLS layer, but still serves HTTP/2 over it.
+    /// </summary>
     private const string NoHttp2WithoutTls = "Http2DisabledWithHttp1AndNoTls";
 
     public void AddProvider(ILoggerProvider provider)
@@ -41,7 +43,7 @@ internal sealed class FrameworkLog(Serilog.ILogger log) : ILoggerFactory
         private static LogEventLevel ToSerilog(LogLevel level) => level switch
         {
             LogLevel.Warning => LogEventLevel.Warning,
-            // What the web server calls critical costs a connection. In our log, as in etcd's, "fatal" is the last word of a process.
+            // Kestrel's critical errors affect one connection. As in etcd, "fatal" is reserved for process exit.
             LogLevel.Error or LogLevel.Critical => LogEventLevel.Error,
             _ => LogEventLevel.Debug,
         };

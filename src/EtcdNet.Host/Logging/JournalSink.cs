@@ -8,30 +8,32 @@ using Serilog.Events;
 namespace EtcdNet.Host.Logging;
 
 /// <summary>
-/// Sends each line to the systemd journal in its own protocol (<c>--log-outputs=systemd/journal</c>), so that it keeps its level. What
-/// the journal does not take, because it restarts or the line is too long for a datagram, goes to <paramref name="fallback"/>.
+/// Sends log lines to the systemd journal in its native protocol (<c>--log-outputs=systemd/journal</c>), which
+/// preserves their level. Lines go to <paramref name="fallback"/> if the journal is restarting or they exceed the
+/// datagram size.
 /// </summary>
 /// <remarks>
-/// The fields are those of etcd: MESSAGE is the whole line, PRIORITY its level as syslog counts, PACKAGE its folder. Besides, the text and each
-/// field of the line can be searched for: <c>journalctl ETCD_MSG="peer became active" ETCD_REMOTE_PEER_ID=8e9e05c52164694d</c>.
+/// As in etcd, MESSAGE is the complete line, PRIORITY is the syslog level and PACKAGE is the caller's folder. The
+/// message and each field are also searchable: <c>journalctl ETCD_MSG="peer became active"
+/// ETCD_REMOTE_PEER_ID=8e9e05c52164694d</c>.
 /// </remarks>
 internal sealed class JournalSink(string socketPath, LogFormat format, Stream fallback) : ILogEventSink, IDisposable
 {
-    /// <summary>Keeps our names apart from those that have a meaning in the journal.</summary>
+    /// <summary>Prevents collisions with the journal's own field names.</summary>
     private const string FieldPrefix = "ETCD_";
 
-    /// <summary>What journald takes.</summary>
+    /// <summary>The longest field name that journald accepts.</summary>
     private const int FieldNameMax = 64;
 
     /// <summary>Where journald listens.</summary>
     public const string SocketPath = "/run/systemd/journal/socket";
 
-    // Not blocking: a journal that stands still must not stop the server.
+    // Non-blocking, so that a stalled journal cannot block the server.
     private readonly Socket _socket = new(AddressFamily.Unix, SocketType.Dgram, ProtocolType.Unspecified) { Blocking = false };
     private readonly UnixDomainSocketEndPoint _journal = new(socketPath);
     private readonly Lock _gate = new();
 
-    /// <summary>Why the journal cannot be reached; null when it can.</summary>
+    /// <summary>Returns why the journal is unreachable, or null if it is reachable.</summary>
     public static string? Missing(string socketPath)
     {
         try
@@ -84,7 +86,7 @@ internal sealed class JournalSink(string socketPath, LogFormat format, Stream fa
         }
         catch (IOException)
         {
-            // As with every output: a log that cannot be written must not stop the server.
+            // A logging failure must not stop the server.
         }
     }
 
@@ -101,7 +103,7 @@ internal sealed class JournalSink(string socketPath, LogFormat format, Stream fa
         return datagram.WrittenSpan.ToArray();
     }
 
-    /// <summary>A value with its length before it may hold anything.</summary>
+    /// <summary>Writes a length-prefixed field, whose value may contain any bytes.</summary>
     private static void WriteField(ArrayBufferWriter<byte> datagram, string name, ReadOnlySpan<byte> value)
     {
         datagram.Write(Encoding.ASCII.GetBytes(name + "\n"));
@@ -111,7 +113,9 @@ internal sealed class JournalSink(string socketPath, LogFormat format, Stream fa
         datagram.Write("\n"u8);
     }
 
-    /// <summary>In the only letters that journald takes: <c>local-member-id</c> is ETCD_LOCAL_MEMBER_ID.</summary>
+    /// <summary>
+    /// Converts a name to the characters that journald allows: <c>local-member-id</c> becomes ETCD_LOCAL_MEMBER_ID.
+    /// </summary>
     private static string FieldName(string name)
     {
         string known = FieldPrefix + string.Concat(name.Select(static letter => char.IsAsciiLetterOrDigit(letter) ? char.ToUpperInvariant(letter) : '_'));

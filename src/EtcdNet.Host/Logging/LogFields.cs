@@ -5,12 +5,15 @@ using Serilog.Core.Enrichers;
 namespace EtcdNet.Host.Logging;
 
 /// <summary>
-/// Fields beside a constant message, in the order given, as zap has them. It allocates whether or not the level is on:
-/// for rare lines; message templates are for the others.
+/// Attaches ordered fields to a constant message, as zap does. It allocates even if the level is disabled, so use
+/// message templates for frequent lines.
 /// </summary>
 public static class LogFields
 {
-    /// <summary>A logger whose lines carry <paramref name="fields"/>, named as they appear (<c>environment-variable</c>).</summary>
+    /// <summary>
+    /// Returns a logger that adds <paramref name="fields"/>. Use the final field names, such as
+    /// <c>environment-variable</c>.
+    /// </summary>
     public static ILogger With(this ILogger log, params ReadOnlySpan<(string Name, object? Value)> fields)
     {
         var enrichers = new ILogEventEnricher[fields.Length];

@@ -3,7 +3,7 @@ using Microsoft.Win32.SafeHandles;
 
 namespace EtcdNet.Host.Logging;
 
-/// <summary>Makes the files of the log.</summary>
+/// <summary>Opens and creates log files.</summary>
 internal static partial class LogFile
 {
     private const UnixFileMode Private = UnixFileMode.UserRead | UnixFileMode.UserWrite;
@@ -15,24 +15,22 @@ internal static partial class LogFile
     private const int AppendOnly = 0x400;
 
     /// <summary>
-    /// Opens a file to add to it. A new one is for this user alone (0600); one that is there keeps its mode. Each write goes to the end that the
-    /// file has then, also after somebody else cut it (<c>copytruncate</c> of logrotate).
+    /// Opens a file for appending. A new file gets <paramref name="mode"/> (0600 by default), and an existing file
+    /// keeps its mode. Each write goes to the current end, even after logrotate's <c>copytruncate</c>.
     /// </summary>
-    /// <param name="path">Where it is.</param>
-    /// <param name="mode">Mode of a new one.</param>
     public static FileStream Append(string path, UnixFileMode mode = Private)
     {
         var options = new FileStreamOptions { Mode = FileMode.Append, Access = FileAccess.Write, Share = FileShare.ReadWrite | FileShare.Delete, BufferSize = 0 };
         if (!OperatingSystem.IsWindows())
             options.UnixCreateMode = mode;
         var file = new FileStream(path, options);
-        // .NET only looks for the end when it opens the file, and would go on at that offset: zeros would fill what was cut.
+        // .NET seeks to the end only once. Without O_APPEND, a write after a truncation would leave a gap of zeros.
         if (OperatingSystem.IsLinux())
             SetFlags(file.SafeFileHandle, SetStatusFlags, AppendOnly);
         return file;
     }
 
-    /// <summary>The mode of a file, for the one that follows it.</summary>
+    /// <summary>Returns a file's mode, so that its successor can use the same one.</summary>
     public static UnixFileMode ModeOf(FileStream file) => OperatingSystem.IsWindows() ? Private : File.GetUnixFileMode(file.SafeFileHandle);
 
     [LibraryImport("libc", EntryPoint = "fcntl")]

@@ -1,9 +1,9 @@
 namespace EtcdNet.Host.Logging;
 
-/// <summary>Form of the log lines.</summary>
+/// <summary>The format of log lines.</summary>
 public enum LogFormat
 {
-    /// <summary>One JSON object a line.</summary>
+    /// <summary>One JSON object per line.</summary>
     Json,
 
     /// <summary>Columns separated by tabs, the fields as JSON at the end.</summary>

@@ -11,16 +11,16 @@ public sealed record LogRotation
     private const int MaxSizeMax = 1024 * 1024;
     private const int MaxAgeMax = 365 * 1000;
 
-    /// <summary>The file grows until somebody else rotates it.</summary>
+    /// <summary>Disables rotation, which leaves it to external tools.</summary>
     public static readonly LogRotation None = new() { MaxBytes = long.MaxValue };
 
-    /// <summary>Size that a file does not pass, bytes; one line that is larger has a file of its own.</summary>
+    /// <summary>The maximum file size in bytes. A single line that is larger gets its own file.</summary>
     public long MaxBytes { get; init; } = MaxSizeDefault * MegabyteBytes;
 
     /// <summary>Age at which old files are deleted; zero: never.</summary>
     public TimeSpan MaxAge { get; init; }
 
-    /// <summary>Old files kept; zero: all.</summary>
+    /// <summary>The number of old files to keep; zero keeps all.</summary>
     public int MaxBackups { get; init; }
 
     /// <summary>Name old files by local time instead of UTC.</summary>
@@ -29,8 +29,8 @@ public sealed record LogRotation
     /// <summary>Compress old files with gzip.</summary>
     public bool Compress { get; init; }
 
-    /// <summary>Reads the JSON text. Names may be written in any case, unknown ones are passed over.</summary>
-    /// <exception cref="ConfigurationException">No JSON, or a value of the wrong kind or size.</exception>
+    /// <summary>Parses the JSON settings. Names are case-insensitive, and unknown ones are ignored.</summary>
+    /// <exception cref="ConfigurationException">The JSON is malformed, or a value is invalid.</exception>
     public static LogRotation Parse(string json)
     {
         JsonElement root;

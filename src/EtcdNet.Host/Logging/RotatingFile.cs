@@ -4,10 +4,13 @@ using System.IO.Compression;
 namespace EtcdNet.Host.Logging;
 
 /// <summary>
-/// A log file that is renamed when it is full: <c>etcd.log</c> becomes <c>etcd-2026-01-31T12-00-00.000.log</c> and a new one begins.
-/// Old files are compressed and deleted in the background. One writer at a time; each write is one line and stays whole.
+/// A log file that rotates by size: <c>etcd.log</c> is renamed to <c>etcd-2026-01-31T12-00-00.000.log</c> and
+/// recreated. Old files are compressed and deleted in the background. Not thread-safe. Each write is one line and is
+/// never split across files.
 /// </summary>
-/// <remarks>Serilog.Sinks.File cannot take its place: it goes on in files of other names (<c>etcd_001.log</c>) and compresses none.</remarks>
+/// <remarks>
+/// Serilog.Sinks.File is not used because it switches to new names (<c>etcd_001.log</c>) and does not compress.
+/// </remarks>
 internal sealed class RotatingFile : Stream
 {
     private const string TimeFormat = "yyyy-MM-dd'T'HH-mm-ss.fff";
@@ -45,24 +48,27 @@ internal sealed class RotatingFile : Stream
         set => throw new NotSupportedException();
     }
 
-    /// <summary>Completes when old files are compressed and deleted as they should be.</summary>
+    /// <summary>Completes when the latest compression and deletion of old files has finished.</summary>
     public Task Tidying => Volatile.Read(ref _tidying);
 
     public override void Write(ReadOnlySpan<byte> buffer)
     {
-        // Asked each time: somebody else may have cut the file. A pipe has no length.
+        // Read the length each time, because another process may truncate the file. A pipe has no length.
         long length = _file.CanSeek ? _file.Length : 0;
         if (length > 0 && length > _rotation.MaxBytes - buffer.Length)
             Rotate();
         _file.Write(buffer);
     }
 
-    /// <summary>Goes on in the file that has the name now; a new one if there is none. A pipe stays. Not while another thread writes.</summary>
-    /// <exception cref="IOException">It cannot be opened; the present one stays in use.</exception>
-    /// <exception cref="UnauthorizedAccessException">It may not be written; the present one stays in use.</exception>
+    /// <summary>
+    /// Reopens the file by its path, and creates it if it is missing. Does nothing for a pipe. Must not run
+    /// concurrently with a write. On failure, the current file stays in use.
+    /// </summary>
+    /// <exception cref="IOException">The file cannot be opened.</exception>
+    /// <exception cref="UnauthorizedAccessException">The file is not writable.</exception>
     public void Reopen()
     {
-        // Nobody rotates a pipe, and to open it would wait for a reader.
+        // Pipes are not rotated, and opening one would block until it has a reader.
         if (!_file.CanSeek)
             return;
         FileStream next = LogFile.Append(_path, LogFile.ModeOf(_file));
@@ -103,7 +109,7 @@ internal sealed class RotatingFile : Stream
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
-            // Lines in a file that is too large are better than no lines.
+            // Keep writing to the oversized file instead of losing lines.
             return;
         }
         Tidy();
@@ -117,7 +123,7 @@ internal sealed class RotatingFile : Stream
             string path = Path.Combine(Path.GetDirectoryName(_path)!, $"{Prefix}{now.ToString(TimeFormat, CultureInfo.InvariantCulture)}{Path.GetExtension(_path)}");
             if (!File.Exists(path) && !File.Exists(path + Gz))
                 return path;
-            // Two in one millisecond.
+            // Two rotations happened in the same millisecond.
             now = now.AddMilliseconds(1);
         }
     }

@@ -21,13 +21,13 @@ public sealed class ServerLog : IDisposable
         Forwarded = forwarded;
     }
 
-    /// <summary>The root logger; take <c>ForContext&lt;T&gt;()</c> of it so that lines have a caller.</summary>
+    /// <summary>The root logger. Use <c>ForContext&lt;T&gt;()</c> so that lines have a caller field.</summary>
     public ILogger Logger => logger;
 
-    /// <summary>Least level that is written; may be changed at any time.</summary>
+    /// <summary>The minimum log level, which can be changed at any time.</summary>
     public LoggingLevelSwitch Level { get; }
 
-    /// <summary>Lines that wait to be sent to a collector; null when none are sent.</summary>
+    /// <summary>The events queued for the OpenTelemetry collector; null if log export is disabled.</summary>
     internal OtlpQueue<LogEvent>? Forwarded { get; }
 
     /// <summary>Opens the outputs that <paramref name="options"/> name.</summary>
@@ -61,14 +61,14 @@ public sealed class ServerLog : IDisposable
     }
 
     /// <summary>
-    /// Opens the log files again by their names at each SIGHUP, which is how logrotate tells that it has renamed them. Null without files: then
-    /// the signal ends the process, as it ends etcd.
+    /// Reopens the log files on each SIGHUP, which logrotate sends after renaming them. Returns null if there are no
+    /// files, in which case SIGHUP terminates the process, as in etcd.
     /// </summary>
     /// <remarks>On Windows, SIGHUP means that the console was closed.</remarks>
     public PosixSignalRegistration? ReopenOnHangup() =>
         _files is null || OperatingSystem.IsWindows() ? null : HangupSignal.Register(Reopen);
 
-    /// <summary>Opens the log files again by their names. One that cannot be opened goes on as it is.</summary>
+    /// <summary>Reopens the log files by their paths. If one cannot be opened, the old file stays in use.</summary>
     public void Reopen()
     {
         if (_files is null)
@@ -81,7 +81,7 @@ public sealed class ServerLog : IDisposable
             log.With(("error", string.Join("; ", failures))).Error("failed to reopen a log file; still writing to the old one");
     }
 
-    /// <summary>True for an output that is a stream of the process; any other is the path of a file.</summary>
+    /// <summary>Whether an output is a standard stream or the journal. Any other output is a file path.</summary>
     public static bool IsStream(string output) => output is "default" or "stderr" or "stdout" or Journal;
 
     /// <summary>The output that is the systemd journal.</summary>
@@ -94,7 +94,7 @@ public sealed class ServerLog : IDisposable
     /// <summary>A log of JSON lines on a text writer.</summary>
     public static ServerLog ToWriter(TextWriter writer, LogEventLevel level) => Create(new TextWriterSink(writer), level);
 
-    /// <summary>A log of an application that has the member inside; null: the options are being read.</summary>
+    /// <summary>Creates the log of an embedded member. The options are null while they are still being read.</summary>
     internal static ServerLog ToSink(ILogEventSink sink, EtcdOptions? options) =>
         options is null ? Create(sink, LogEventLevel.Information) : Create(sink, options.LogLevel, Forwarding(options));
 

@@ -5,8 +5,8 @@ using Serilog.Events;
 namespace EtcdNet.Host.Logging;
 
 /// <summary>
-/// Writes each log line with one write to one or more streams, unbuffered, so that a crash loses no line.
-/// The line is made outside the lock.
+/// Writes each log line to one or more streams in a single unbuffered write, so that a crash loses no lines. Formatting
+/// happens outside the lock.
 /// </summary>
 internal sealed class StreamSink(IReadOnlyList<Stream> streams, LogFormat format) : ILogEventSink, IDisposable
 {
@@ -33,14 +33,16 @@ internal sealed class StreamSink(IReadOnlyList<Stream> streams, LogFormat format
                 }
                 catch (IOException)
                 {
-                    // A full disk or a closed pipe under the log must not stop the server.
+                    // A full disk or a closed pipe must not stop the server.
                 }
             }
         }
         if (buffer.Capacity > KeptBufferMax) threadBuffer = null;
     }
 
-    /// <summary>Opens the files again by their names; tells why for those that cannot be opened, which stay as they are.</summary>
+    /// <summary>
+    /// Reopens the files by their paths, and returns the errors. After an error the old file stays in use.
+    /// </summary>
     public IReadOnlyList<string> Reopen()
     {
         var failures = new List<string>();

@@ -10,13 +10,13 @@ using Serilog.Parsing;
 namespace EtcdNet.Host.Logging;
 
 /// <summary>
-/// Writes log events the way etcd's zap logger does: <c>level, ts, caller, msg</c>, then the fields. Tools read these
-/// lines, and wait for texts such as <c>ready to serve client requests</c>.
+/// Formats log events like etcd's zap logger: <c>level, ts, caller, msg</c>, then the fields. Tools parse these lines
+/// and wait for messages such as <c>ready to serve client requests</c>.
 /// </summary>
 /// <remarks>
-/// Property names become field names: <c>LocalMemberId</c> → <c>local-member-id</c>; names with a dash stay.
-/// A property that stands in the message template is rendered into the message (strings without quotes) and is a field too; an id that the
-/// template writes in hex (<c>{LocalMemberId:x}</c>) is so in both.
+/// Property names become field names: <c>LocalMemberId</c> becomes <c>local-member-id</c>, and names with a dash are
+/// unchanged. A property in the message template appears both in the message, without quotes, and as a field. A hex
+/// format such as <c>{LocalMemberId:x}</c> applies to both.
 /// </remarks>
 public static class ZapFormatter
 {
@@ -25,7 +25,7 @@ public static class ZapFormatter
     private static readonly ConcurrentDictionary<string, string> FieldNames = new();
     private static readonly ConcurrentDictionary<string, string> Callers = new();
 
-    /// <summary>Writes one line with its line end.</summary>
+    /// <summary>Writes one line, including the newline.</summary>
     public static void Write(LogEvent entry, LogFormat format, IBufferWriter<byte> output)
     {
         if (format == LogFormat.Json) WriteJson(entry, output);
@@ -61,11 +61,11 @@ public static class ZapFormatter
         json.WriteEndObject();
     }
 
-    /// <summary>A time as it stands in the lines.</summary>
+    /// <summary>Formats a timestamp for a log line.</summary>
     internal static string Timestamp(DateTimeOffset time) =>
         time.UtcDateTime.ToString("yyyy-MM-ddTHH:mm:ss.ffffffZ", CultureInfo.InvariantCulture);
 
-    /// <summary>The code that wrote the line, as a file of its folder; null when it did not say.</summary>
+    /// <summary>Returns the caller as <c>folder/Type.cs</c>, or null if the event has no source context.</summary>
     internal static string? Caller(LogEvent entry)
     {
         if (!entry.Properties.TryGetValue(SourceContext, out var value) || value is not ScalarValue { Value: string type })
@@ -78,7 +78,7 @@ public static class ZapFormatter
         });
     }
 
-    /// <summary>The message, with what stands in its template filled in.</summary>
+    /// <summary>Renders the message template.</summary>
     internal static string Message(LogEvent entry)
     {
         var template = entry.MessageTemplate;
@@ -98,12 +98,12 @@ public static class ZapFormatter
         return text.ToString();
     }
 
-    /// <summary>The fields by the names that they have in the line, without the caller.</summary>
+    /// <summary>Returns the fields under their output names, excluding the caller.</summary>
     internal static IEnumerable<(string Name, LogEventPropertyValue Value)> Fields(LogEvent entry) =>
         entry.Properties.Where(pair => pair.Key != SourceContext && !IsWholeMessage(entry.MessageTemplate, pair.Key))
             .Select(pair => (FieldNames.GetOrAdd(pair.Key, FieldName), IsHex(entry.MessageTemplate, pair.Key) ? Hex(pair.Value) : pair.Value));
 
-    /// <summary>A value as text to search for: a string as it is, anything else as in the line.</summary>
+    /// <summary>Formats a value as searchable text: a string unchanged, anything else as in the log line.</summary>
     internal static string PlainText(LogEventPropertyValue value)
     {
         if (value is ScalarValue { Value: string text })
@@ -114,7 +114,7 @@ public static class ZapFormatter
         return Encoding.UTF8.GetString(output.WrittenSpan).Trim('"');
     }
 
-    /// <summary>A text that comes from elsewhere and is the message need not be told twice.</summary>
+    /// <summary>Whether a property is the entire message, so that it need not be repeated as a field.</summary>
     private static bool IsWholeMessage(MessageTemplate template, string property) =>
         template.Tokens.Count() == 1 && template.Tokens.First() is PropertyToken only && only.PropertyName == property;
 
@@ -131,7 +131,7 @@ public static class ZapFormatter
         value is ScalarValue { Value: IFormattable number } ? new ScalarValue(number.ToString("x", CultureInfo.InvariantCulture)) : value;
 
     /// <summary>
-    /// The text without characters that a terminal obeys: a line break would forge the next line, a tab the next column.
+    /// Escapes control characters, so that a newline cannot forge a log line and a tab cannot forge a column.
     /// </summary>
     private static string Escaped(string text)
     {

@@ -4,16 +4,16 @@ using EtcdNet.Host.Configuration;
 
 namespace EtcdNet.Host.Manual;
 
-/// <summary>What may stand behind some words of the command line.</summary>
-/// <param name="Path">The words: a command, the first word of some, or none.</param>
-/// <param name="Words">Words that may follow.</param>
-/// <param name="Flags">Flags that may follow.</param>
+/// <summary>The completions that are available after a command prefix.</summary>
+/// <param name="Path">The prefix: a command, the first word of a group of commands, or empty.</param>
+/// <param name="Words">The words that may follow.</param>
+/// <param name="Flags">The flags that may follow.</param>
 internal sealed record CompletionPlace(string Path, IReadOnlyList<string> Words, IReadOnlyList<Flag> Flags);
 
-/// <summary>Scripts that complete command lines in shells, made from the tables of commands and flags.</summary>
+/// <summary>Generates shell completion scripts from the tables of commands and flags.</summary>
 internal static class Completion
 {
-    /// <summary>The shells that there is a script for.</summary>
+    /// <summary>The supported shells.</summary>
     public static string[] Shells { get; } = ["bash", "zsh", "fish"];
 
     /// <summary>The script for one of <see cref="Shells"/>.</summary>
@@ -24,7 +24,9 @@ internal static class Completion
         _ => Fish(),
     };
 
-    /// <summary>All places; commands before the first words of commands, the start of the line last.</summary>
+    /// <summary>
+    /// Returns all prefixes, most specific first: commands, then command groups, then the empty prefix.
+    /// </summary>
     private static IEnumerable<CompletionPlace> Places()
     {
         Flag[] ofServer = [.. FlagTable.All.Where(static flag => flag.Status != FlagStatus.Removed)];
@@ -135,7 +137,7 @@ internal static class Completion
 
     private static string Pattern(CompletionPlace place) => place.Path.Length > 0 ? $"'{place.Path} '*" : "*";
 
-    /// <summary>The flags whose value is anything, as a pattern of the shell.</summary>
+    /// <summary>Returns a shell pattern that matches the flags with free-form values.</summary>
     private static string PlainValues(CompletionPlace place) =>
         string.Join('|', place.Flags.Where(static flag => !flag.IsSwitch && flag.Choices.Count == 0).SelectMany(Names));
 

@@ -4,7 +4,7 @@ using EtcdNet.Host.Configuration;
 
 namespace EtcdNet.Host.Manual;
 
-/// <summary>The manual page <c>etcdnet(8)</c>, made from the tables of commands and flags.</summary>
+/// <summary>Generates the manual page <c>etcdnet(8)</c> from the tables of commands and flags.</summary>
 internal static class ManualPage
 {
     /// <summary>The page in the man macros of roff.</summary>
@@ -45,7 +45,9 @@ internal static class ManualPage
         }
     }
 
-    /// <summary>Text that roff prints as it is: no command at the start of a line, no escape, and hyphens that can be searched for and copied.</summary>
+    /// <summary>
+    /// Escapes text so that roff prints it literally, with ASCII hyphens that can be searched for and copied.
+    /// </summary>
     private static string Escaped(string text)
     {
         string escaped = text.Replace("\\", "\\e", StringComparison.Ordinal).Replace("-", "\\-", StringComparison.Ordinal).Replace("'", "\\(aq", StringComparison.Ordinal)

@@ -9,7 +9,7 @@ using Serilog;
 
 namespace EtcdNet.Host.Metrics;
 
-/// <summary>Counts calls, messages and bytes of the client port, and logs what a handler did not expect.</summary>
+/// <summary>Counts the calls, messages and bytes on the client port, and logs unexpected handler exceptions.</summary>
 internal sealed class CallObserver : IGrpcObserver
 {
     private readonly ServerMetrics _metrics;
@@ -31,7 +31,10 @@ internal sealed class CallObserver : IGrpcObserver
             method.Tag = new MethodSeries(series[labels[method]], special.GetValueOrDefault(method.Path));
     }
 
-    /// <summary>etcd's own series for single RPCs. Its duration of a range begins after the wait for the quorum, ours before it.</summary>
+    /// <summary>
+    /// Returns the recorders of etcd's RPC-specific metrics. Unlike etcd's, the range duration includes the wait for
+    /// the quorum.
+    /// </summary>
     private static Dictionary<string, Action<GrpcStatusCode, TimeSpan>> Special(ServerMetrics metrics)
     {
         Histogram.Child succeeded = metrics.Consensus.RangeDuration.WithLabels("true"), failed = metrics.Consensus.RangeDuration.WithLabels("false");

@@ -4,16 +4,21 @@ using System.Text;
 
 namespace EtcdNet.Host.Metrics;
 
-/// <summary>All series of one name as Prometheus text: a line of help, a line with the type, then a line a sample.</summary>
+/// <summary>
+/// A metric family in the Prometheus text format: a HELP line, a TYPE line, then one line per sample.
+/// </summary>
 internal readonly struct ExposedFamily(ReadOnlyMemory<byte> text)
 {
-    // Longer bounds have an exponent in Go.
+    // Go writes bucket bounds with more digits in exponent notation.
     private const int PlainDigitsMax = 6;
 
     /// <summary>The lines, without an empty last one.</summary>
     public string[] Lines => Encoding.UTF8.GetString(text.Span).TrimEnd('\n').Split('\n');
 
-    /// <summary>Writes the text, with the bounds of buckets as Go's client spells them: recording rules compare them as text.</summary>
+    /// <summary>
+    /// Writes the family with bucket bounds formatted as in Go's client, because recording rules compare them as
+    /// strings.
+    /// </summary>
     public void WriteTo(IBufferWriter<byte> output)
     {
         ReadOnlySpan<byte> rest = text.Span;

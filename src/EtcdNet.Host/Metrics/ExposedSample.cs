@@ -3,17 +3,16 @@ using System.Text.RegularExpressions;
 
 namespace EtcdNet.Host.Metrics;
 
-/// <summary>One line of Prometheus text.</summary>
-/// <param name="Name">Name of the metric; with a suffix for the parts of a histogram.</param>
-/// <param name="Labels">In their order.</param>
-/// <param name="Value">The number.</param>
+/// <summary>
+/// One sample line in the Prometheus text format. The name includes a histogram's suffix, such as <c>_bucket</c>.
+/// </summary>
 internal readonly partial record struct ExposedSample(string Name, IReadOnlyList<(string Name, string Value)> Labels, double Value)
 {
     /// <summary>Reads a line as prometheus-net writes it, without a timestamp.</summary>
     public static ExposedSample Parse(string line)
     {
         int name = line.AsSpan().IndexOfAny('{', ' ');
-        // A label may have spaces, the number has none.
+        // Label values may contain spaces, but the number cannot.
         int value = line.LastIndexOf(' ') + 1;
         (string, string)[] labels = line[name] == ' ' ? [] : [.. Label().Matches(line, name).Select(static label => (label.Groups[1].Value, Unescape(label.Groups[2].Value)))];
         return new ExposedSample(line[..name], labels, double.Parse(line.AsSpan(value), CultureInfo.InvariantCulture));

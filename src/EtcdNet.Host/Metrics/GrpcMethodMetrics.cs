@@ -19,19 +19,21 @@ public sealed class GrpcMethodMetrics
         this.handlingSeconds = handlingSeconds;
     }
 
-    /// <summary>Calls begun.</summary>
+    /// <summary>The number of calls started.</summary>
     public Counter.Child Started { get; }
 
-    /// <summary>Messages that came in.</summary>
+    /// <summary>The number of messages received.</summary>
     public Counter.Child MessagesReceived { get; }
 
-    /// <summary>Messages that went out.</summary>
+    /// <summary>The number of messages sent.</summary>
     public Counter.Child MessagesSent { get; }
 
-    /// <summary>True when <see cref="Handled"/> wants a duration: the caller may spare the clock otherwise.</summary>
+    /// <summary>
+    /// Whether <see cref="Handled"/> uses its duration. If not, the caller can skip reading the clock.
+    /// </summary>
     public bool WantsDuration => handlingSeconds is not null;
 
-    /// <summary>Counts the end of a call.</summary>
+    /// <summary>Records a completed call.</summary>
     public void Handled(GrpcStatus code, TimeSpan duration = default)
     {
         handled[(uint)code < (uint)handled.Length ? (int)code : (int)GrpcStatus.Unknown].Inc();

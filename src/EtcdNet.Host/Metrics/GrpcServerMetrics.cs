@@ -5,8 +5,8 @@ using Prometheus;
 namespace EtcdNet.Host.Metrics;
 
 /// <summary>
-/// grpc_server_*: dashboards compute open watch and lease streams as started minus handled, so both exist with zeros for
-/// every method and code from the start.
+/// The grpc_server_* metrics. Dashboards compute open watch and lease streams as started minus handled, so both
+/// counters start at zero for every method and status code.
 /// </summary>
 public sealed class GrpcServerMetrics
 {
@@ -33,6 +33,6 @@ public sealed class GrpcServerMetrics
             handling?.WithLabels(method.Method, method.Service, method.Type)));
     }
 
-    /// <summary>The metrics of one method; keep them, this is a dictionary lookup.</summary>
+    /// <summary>The metrics of one method. This is a dictionary lookup, so cache the result.</summary>
     public GrpcMethodMetrics this[GrpcMethod method] => methods[method];
 }

@@ -5,12 +5,12 @@ using Prometheus;
 namespace EtcdNet.Host.Metrics;
 
 /// <summary>
-/// Metrics of the process and of the .NET runtime. etcd's go_* tell of Go's runtime and are left out; the runtime's
-/// own figures are under etcdnet_.
+/// The metrics of the process and the .NET runtime. etcd's go_* metrics do not apply; the runtime's metrics have the
+/// prefix etcdnet_.
 /// </summary>
 public static class ProcessMetrics
 {
-    /// <summary>Defines them; all are read at each scrape and cost nothing between.</summary>
+    /// <summary>Registers the metrics. They are read on each scrape and cost nothing between scrapes.</summary>
     public static void Define(CollectorRegistry registry)
     {
         registry.GaugeFrom("os_fd_limit", "The file descriptor limit.", ProcFile.FileDescriptorLimit);

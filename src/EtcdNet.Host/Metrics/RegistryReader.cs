@@ -3,18 +3,20 @@ using Prometheus;
 namespace EtcdNet.Host.Metrics;
 
 /// <summary>
-/// Reads a registry as etcd's would be read: families sorted by name, none without a series. prometheus-net gives its values away as text
-/// only, in the order in which they were defined.
+/// Reads a registry in the same form as etcd's: families sorted by name, with empty ones omitted. prometheus-net
+/// exposes its values only as text, in registration order.
 /// </summary>
 internal sealed class RegistryReader(CollectorRegistry registry)
 {
-    // A text is larger than what the collector moves, and the next one will be as large.
+    // The buffer is reused because it is on the large object heap, and each scrape needs about the same size.
     private MemoryStream? _spare;
 
-    /// <summary>Shows one family after the other, each valid only during the call. Any thread.</summary>
+    /// <summary>Passes each family to the callback. A family is valid only during that call. Any thread.</summary>
     public Task ReadAsync(Action<ExposedFamily> show) => ReadAsync(stream => registry.CollectAndExportAsTextAsync(stream), show);
 
-    /// <summary>As <see cref="ReadAsync(Action{ExposedFamily})"/>, of the text that somebody else writes.</summary>
+    /// <summary>
+    /// Like <see cref="ReadAsync(Action{ExposedFamily})"/>, but reads the text that <paramref name="collect"/> writes.
+    /// </summary>
     public async Task ReadAsync(Func<Stream, Task> collect, Action<ExposedFamily> show)
     {
         MemoryStream text = Interlocked.Exchange(ref _spare, null) ?? new MemoryStream();
@@ -36,7 +38,7 @@ internal sealed class RegistryReader(CollectorRegistry registry)
                 families.Add(family);
             text = text[family.Length..];
         }
-        // They begin with their names, and the space behind a name is less than any letter.
+        // This sorts by name: each family starts with its name, and the space after it sorts before any name character.
         families.Sort(static (a, b) => a.Span.SequenceCompareTo(b.Span));
         return families;
     }

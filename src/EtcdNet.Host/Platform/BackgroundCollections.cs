@@ -9,16 +9,18 @@ namespace EtcdNet.Host.Platform;
 /// </summary>
 internal sealed class BackgroundCollections
 {
-    /// <summary>Steps after which a collection is due when there was none; then it comes 10 to 15 seconds after the last one.</summary>
+    /// <summary>
+    /// The number of timer ticks without a collection after which one is due, 10 to 15 seconds after the last.
+    /// </summary>
     internal const int StepsMax = 2;
 
-    /// <summary>A smaller heap holds nobody up for long.</summary>
+    /// <summary>A blocking collection of a smaller heap is short enough.</summary>
     internal const long HeapBytesMin = 64 << 20;
 
-    /// <summary>A larger heap would keep a tenth of a processor busy.</summary>
+    /// <summary>Collecting a larger heap this often would use a tenth of a CPU.</summary>
     internal const long HeapBytesMax = 3L << 30;
 
-    /// <summary>Who allocates less between two collections has little to do, and none to expect.</summary>
+    /// <summary>A process that allocates less than this between collections is nearly idle and needs none.</summary>
     internal const long AllocatedBytesMin = 16 << 20;
 
     private static readonly TimeSpan s_step = TimeSpan.FromSeconds(5);
@@ -28,10 +30,9 @@ internal sealed class BackgroundCollections
     private int _steps;
 
     /// <summary>
-    /// Begins; for a process that is all ours. Ends when the timer is disposed. Null for a runtime without that thread (<c>DOTNET_gcConcurrent=0</c>):
-    /// each collection that is asked for would stop everybody.
+    /// Starts the timer, which runs until it is disposed. Not for embedded members. Returns null if background GC is
+    /// disabled (<c>DOTNET_gcConcurrent=0</c>), because every collection would then block all threads.
     /// </summary>
-    /// <param name="mode">How the runtime collects.</param>
     public static Timer? Keep(GCLatencyMode mode)
     {
         if (mode == GCLatencyMode.Batch)
@@ -40,10 +41,10 @@ internal sealed class BackgroundCollections
         return new Timer(_ => keeper.Run(), null, s_step, s_step);
     }
 
-    /// <summary>One step. True when a collection should be asked for.</summary>
-    /// <param name="lastCollection">Number of the last one in the background.</param>
-    /// <param name="heapBytes">Size of the heap.</param>
-    /// <param name="allocatedBytes">Everything that was ever allocated.</param>
+    /// <summary>Handles one timer tick. Returns true if a collection should be requested.</summary>
+    /// <param name="lastCollection">The index of the last background collection.</param>
+    /// <param name="heapBytes">The heap size.</param>
+    /// <param name="allocatedBytes">The total allocated since the process started.</param>
     internal bool IsDue(long lastCollection, long heapBytes, long allocatedBytes)
     {
         if (lastCollection != _lastCollection)

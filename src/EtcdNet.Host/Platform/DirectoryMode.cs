@@ -2,7 +2,9 @@ using Serilog;
 
 namespace EtcdNet.Host.Platform;
 
-/// <summary>Who may look into the directories of the data. The member makes them with 0700; others may have been there before.</summary>
+/// <summary>
+/// Checks the permissions of data directories. The member creates them with 0700, but existing ones may differ.
+/// </summary>
 internal static class DirectoryMode
 {
     private const UnixFileMode Others =
@@ -10,7 +12,7 @@ internal static class DirectoryMode
 
     private const string Letters = "rwxrwxrwx";
 
-    /// <summary>Warns with etcd's text when others than the owner may use a directory.</summary>
+    /// <summary>Logs etcd's warning if users other than the owner can access a directory.</summary>
     public static void WarnIfWide(string path, ILogger log)
     {
         if (OperatingSystem.IsWindows() || !Directory.Exists(path) || (File.GetUnixFileMode(path) & Others) == 0)

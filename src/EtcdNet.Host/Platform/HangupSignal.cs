@@ -2,10 +2,12 @@ using System.Runtime.InteropServices;
 
 namespace EtcdNet.Host.Platform;
 
-/// <summary>SIGHUP as a request, not as the end of a terminal.</summary>
+/// <summary>Handles SIGHUP as a request instead of terminating the process.</summary>
 internal static class HangupSignal
 {
-    /// <summary>Calls <paramref name="requested"/> at each signal until the answer is disposed; also in a server that was started with nohup.</summary>
+    /// <summary>
+    /// Calls <paramref name="requested"/> on each SIGHUP, even under nohup, until the result is disposed.
+    /// </summary>
     public static PosixSignalRegistration Register(Action requested)
     {
         IgnoredSignals.Restore(PosixSignal.SIGHUP);

@@ -3,14 +3,14 @@ using System.Runtime.InteropServices;
 namespace EtcdNet.Host.Platform;
 
 /// <summary>
-/// Signals that a process was born to ignore: SIGINT in the background of a script, SIGHUP under nohup. The runtime leaves them alone, even for who
-/// registers; a server that knows what to do with one has to ask for it.
+/// Re-enables signals that the process inherited as ignored: SIGINT in a script's background job, or SIGHUP under
+/// nohup. .NET does not deliver such signals, even to a registered handler.
 /// </summary>
 internal static partial class IgnoredSignals
 {
     private const nint Default = 0;
 
-    /// <summary>Makes a signal count again; before anybody registers for it.</summary>
+    /// <summary>Restores a signal's default disposition. Must be called before a handler is registered.</summary>
     public static void Restore(PosixSignal signal)
     {
         int number = signal switch

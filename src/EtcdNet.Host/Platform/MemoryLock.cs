@@ -4,17 +4,19 @@ using EtcdNet.Host.Configuration;
 
 namespace EtcdNet.Host.Platform;
 
-/// <summary>Keeps the process in memory (<c>--memory-mlock</c>): a member that is swapped out answers too late to be of use.</summary>
+/// <summary>
+/// Locks the process in memory (<c>--memory-mlock</c>), because a swapped-out member responds too slowly.
+/// </summary>
 internal static partial class MemoryLock
 {
     private const int Current = 1;
     private const int Future = 2;
 
-    // The runtime reserves address space by the hundred gigabytes: only what is used may count.
+    // The runtime reserves hundreds of gigabytes of address space, so lock only the pages that are touched.
     private const int OnFault = 4;
 
-    /// <summary>Locks every page that is in use, now and later.</summary>
-    /// <exception cref="ConfigurationException">The process may not do that.</exception>
+    /// <summary>Locks all current and future pages in use.</summary>
+    /// <exception cref="ConfigurationException">The process is not permitted to lock memory.</exception>
     public static void LockAll()
     {
         if (LockAll(Current | Future | OnFault) == 0)

@@ -4,7 +4,7 @@ using System.Globalization;
 namespace EtcdNet.Host.Platform;
 
 /// <summary>
-/// Reads figures of this process from /proc. On other systems, memory and time come from .NET, and the rest is 0.
+/// Reads process statistics from /proc. On other systems, memory and time come from .NET, and the rest is 0.
 /// </summary>
 public static class ProcFile
 {
@@ -43,7 +43,7 @@ public static class ProcFile
     public static double ResidentBytes() =>
         OperatingSystem.IsLinux() ? Stat(FieldResidentPages) * Environment.SystemPageSize : Environment.WorkingSet;
 
-    /// <summary>Processor time of all threads, user and system, in seconds.</summary>
+    /// <summary>The user and system CPU time of all threads, in seconds.</summary>
     public static double CpuSeconds() => OperatingSystem.IsLinux()
         ? (Stat(FieldUserTicks) + Stat(FieldUserTicks + 1)) / TicksPerSecond
         : Environment.CpuUsage.TotalTime.TotalSeconds;
@@ -85,7 +85,10 @@ public static class ProcFile
         return soft == "unlimited" ? ulong.MaxValue : Number(soft);
     }
 
-    /// <summary>A field of /proc/self/stat by its number in proc(5). The second field may hold blanks, so counting starts after it.</summary>
+    /// <summary>
+    /// Reads a field of /proc/self/stat by its number in proc(5). The second field may contain spaces, so counting
+    /// starts after it.
+    /// </summary>
     private static double Stat(int field)
     {
         var line = Lines("/proc/self/stat").FirstOrDefault("");

@@ -2,8 +2,9 @@ using EtcdNet.Server;
 
 namespace EtcdNet.Host.Platform;
 
-/// <summary>The daemon's process: it stops by signals, ends with its member, and may be a service of systemd.</summary>
-/// <param name="signals">Its signals.</param>
+/// <summary>
+/// Hosts a member in the server process, which stops on signals, exits with the member and may run under systemd.
+/// </summary>
 internal sealed class ServiceProcess(ShutdownSignals signals) : IMemberOwner
 {
     /// <inheritdoc/>
@@ -21,6 +22,6 @@ internal sealed class ServiceProcess(ShutdownSignals signals) : IMemberOwner
     /// <inheritdoc/>
     public void Serving(RunningMember member)
     {
-        // The log says so.
+        // Nothing to do: the daemon logs this.
     }
 }

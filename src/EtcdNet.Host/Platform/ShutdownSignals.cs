@@ -3,20 +3,21 @@ using System.Runtime.InteropServices;
 namespace EtcdNet.Host.Platform;
 
 /// <summary>
-/// SIGTERM and SIGINT as a cancellation: the first asks for an orderly stop, the second ends the process at once. A process that belongs to another one
-/// stops when that closes its standard input, or ends in whatever way; Ctrl+C is left to the other one.
+/// Turns SIGTERM and SIGINT into a cancellation token. The first signal requests a graceful shutdown, and the second
+/// terminates the process. A child of <c>local-cluster</c> also stops when its standard input closes, as it does when
+/// the parent exits, and leaves Ctrl+C to the parent.
 /// </summary>
 public sealed class ShutdownSignals : IDisposable
 {
-    /// <summary>Set for a process whose standard input is held open by the one that it belongs to.</summary>
+    /// <summary>The environment variable that makes a child process stop when its standard input closes.</summary>
     public const string ParentVariable = "ETCDNET_STOP_WITH_INPUT";
 
     private readonly CancellationTokenSource source = new();
     private readonly PosixSignalRegistration[] registrations;
     private readonly bool hasParent;
 
-    /// <summary>Starts to listen.</summary>
-    /// <param name="parent">What the process that this one belongs to holds open; null when it belongs to none.</param>
+    /// <summary>Registers the signal handlers.</summary>
+    /// <param name="parent">The stream that the parent process holds open; null if there is no such parent.</param>
     public ShutdownSignals(Stream? parent = null)
     {
         hasParent = parent is not null;
@@ -49,7 +50,7 @@ public sealed class ShutdownSignals : IDisposable
             context.Cancel = true;
             return;
         }
-        // Not cancelled a second time: the runtime then ends the process, which is what an impatient person wants.
+        // Do not cancel a second signal, so that the runtime terminates the process immediately.
         if (Received is not null) return;
         Received = context.Signal == PosixSignal.SIGTERM ? "terminated" : "interrupt";
         context.Cancel = true;
@@ -69,7 +70,7 @@ public sealed class ShutdownSignals : IDisposable
         }
         catch (ObjectDisposedException)
         {
-            // The process is ending by itself.
+            // The process is already exiting.
         }
     }
 }

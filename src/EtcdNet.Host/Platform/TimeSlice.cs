@@ -3,12 +3,13 @@ using System.Runtime.InteropServices;
 namespace EtcdNet.Host.Platform;
 
 /// <summary>
-/// Asks for short time slices. On a machine with busy neighbours a thread that wakes up may have to wait until one of them has used up its own;
-/// Linux, from 6.12 on, lets those go first that want less at a time. The share of the processors stays the same.
+/// Requests short scheduler time slices to reduce wake-up latency. On a busy machine, a woken thread may have to wait
+/// until another thread's slice ends. Linux 6.12 and later run threads with shorter slices first, without changing
+/// their CPU share.
 /// </summary>
 internal static partial class TimeSlice
 {
-    /// <summary>The least that Linux gives.</summary>
+    /// <summary>The shortest slice that Linux allows.</summary>
     private const ulong Nanoseconds = 100_000;
 
     private const uint NormalPolicy = 0;
@@ -21,7 +22,10 @@ internal static partial class TimeSlice
         _ => null,
     };
 
-    /// <summary>For this thread and those that it starts from now on. Nothing changes where the system has no such thing, does not allow it, or was told otherwise.</summary>
+    /// <summary>
+    /// Shortens the slice of this thread and the threads that it starts later. Does nothing if the system does not
+    /// support or permit it, or if another scheduling policy is set.
+    /// </summary>
     public static unsafe void Shorten()
     {
         var attributes = new Attributes();
@@ -37,7 +41,7 @@ internal static partial class TimeSlice
     [LibraryImport("libc", EntryPoint = "syscall")]
     private static unsafe partial nint Set(nint call, nint thread, Attributes* attributes, nint flags);
 
-    /// <summary>struct sched_attr. What is not changed goes back as it came, above all the nice value.</summary>
+    /// <summary>Linux's struct sched_attr. Other fields, notably the nice value, are written back unchanged.</summary>
     [StructLayout(LayoutKind.Sequential)]
     private struct Attributes
     {

@@ -3,13 +3,13 @@ using System.Runtime.InteropServices;
 
 namespace EtcdNet.Host.Platform;
 
-/// <summary>Whether this user may make or change a file or directory, found without doing it.</summary>
+/// <summary>Checks, without writing, whether this user can create or modify a file or directory.</summary>
 internal static partial class WriteAccess
 {
     private const int Enter = 1;
     private const int Write = 2;
 
-    /// <summary>Why nothing can be written at a path; null when nothing speaks against it.</summary>
+    /// <summary>Returns why a path is not writable, or null if it appears to be.</summary>
     public static string? Obstacle(string path)
     {
         string place = NearestExisting(path);
@@ -32,7 +32,7 @@ internal static partial class WriteAccess
         return Path.Exists(full) && !Directory.Exists(full) ? $"{full} is not a directory" : Obstacle(full);
     }
 
-    /// <summary>The path, or the closest directory above it that is there.</summary>
+    /// <summary>Returns the path if it exists, or else its nearest existing ancestor.</summary>
     public static string NearestExisting(string path)
     {
         string place = Path.GetFullPath(path);

@@ -10,17 +10,20 @@ using Google.Protobuf;
 
 namespace EtcdNet.Host.Rpc;
 
-/// <summary>What every call passes before its service sees it, as etcd's interceptors do.</summary>
+/// <summary>Runs the checks that precede every service call, like etcd's interceptors.</summary>
 internal sealed class CallGate(ServerMetrics metrics, IConsensusStatus status)
 {
     private const string UnknownVersion = "unknown";
     private static readonly UTF8Encoding s_utf8 = new(encoderShouldEmitUTF8Identifier: false, throwOnInvalidBytes: true);
     private static readonly HashSet<string> s_learnerStreams = ["/etcdserverpb.Maintenance/Snapshot", "/grpc.health.v1.Health/Watch"];
 
-    /// <summary>Certificates of clients are verified and stand for users (<c>--client-cert-auth</c>).</summary>
+    /// <summary>Whether client certificates are verified and identify users (<c>--client-cert-auth</c>).</summary>
     public bool CertificatesAreUsers { get; init; }
 
-    /// <summary>Counts a unary call by the client's version, and refuses what a learner does not serve or what requires a leader that is not there.</summary>
+    /// <summary>
+    /// Counts a unary call by client version. Rejects it if this learner cannot serve it, or if it requires a leader
+    /// and there is none.
+    /// </summary>
     /// <exception cref="EtcdException">InvalidClientAPIVersion, NotSupportedForLearner, NoLeader.</exception>
     public CallContext Enter(GrpcCall call, IMessage request)
     {
@@ -34,7 +37,9 @@ internal sealed class CallGate(ServerMetrics metrics, IConsensusStatus status)
         return context;
     }
 
-    /// <summary>Counts a stream; that its leader is lost it finds out by itself.</summary>
+    /// <summary>
+    /// Counts a stream, and rejects it if this learner cannot serve it. The stream itself handles leader loss.
+    /// </summary>
     /// <exception cref="EtcdException">InvalidClientAPIVersion, NotSupportedForLearner.</exception>
     public CallContext EnterStream(GrpcCall call, string path)
     {
@@ -44,7 +49,7 @@ internal sealed class CallGate(ServerMetrics metrics, IConsensusStatus status)
         return new GrpcCallContext(call, CertificatesAreUsers);
     }
 
-    // The text becomes a label of a metric, and those are UTF-8 (etcd 3.6; 3.5 ends with a panic).
+    // The version becomes a metric label, which must be valid UTF-8. etcd 3.6 rejects other values; 3.5 panics.
     private static string VersionOf(GrpcCall call)
     {
         string? version = call.Metadata("client-api-version");

@@ -5,14 +5,14 @@ using Grpc.Core;
 
 namespace EtcdNet.Host.Rpc;
 
-/// <summary>Errors of the services as gRPC statuses: code and text as they are.</summary>
+/// <summary>Converts service errors to gRPC statuses with the same code and message.</summary>
 internal static class ErrorTranslation
 {
-    /// <summary>Null for what is no error of a service.</summary>
+    /// <summary>Returns the status, or null if the exception is not a service error.</summary>
     public static Status? Translate(Exception error) => error switch
     {
         EtcdException etcd => new Status((StatusCode)etcd.Code, etcd.Message),
-        // Only transactions can be nested like that.
+        // Only transactions can be nested this deeply.
         MessageTooDeepException => Translate(EtcdError.TooManyOps.ToException()),
         BackendDamagedException damaged => new Status(StatusCode.DataLoss, damaged.Message),
         _ => null,

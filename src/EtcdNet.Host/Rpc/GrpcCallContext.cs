@@ -6,12 +6,14 @@ using Google.Protobuf;
 
 namespace EtcdNet.Host.Rpc;
 
-/// <summary>A gRPC call as the services see it; looks into the call only when asked, since most requests never ask.</summary>
+/// <summary>
+/// Exposes a gRPC call to the services. Properties are computed on demand, because most requests do not use them.
+/// </summary>
 /// <param name="call">The call.</param>
-/// <param name="certificatesAreUsers">Certificates of clients are verified and stand for users.</param>
+/// <param name="certificatesAreUsers">Whether client certificates are verified and identify users.</param>
 internal sealed class GrpcCallContext(GrpcCall call, bool certificatesAreUsers) : CallContext
 {
-    /// <summary>Gateways send it along with the calls of others: their certificate says who they are, not who asks.</summary>
+    /// <summary>Marks a call that a gateway forwarded. Its certificate identifies the gateway, not the user.</summary>
     private const string GatewayMark = "grpcgateway-accept";
 
     /// <summary>The request of a unary call.</summary>

@@ -10,13 +10,13 @@ using V1Alpha = Grpc.Reflection.V1Alpha;
 namespace EtcdNet.Host.Rpc;
 
 /// <summary>
-/// grpc.reflection.v1 and its alpha, which tell tools like grpcurl what a server serves. The services are the package's; they are rows like
-/// all others, so that the same rules hold for them (counters, learners, the end of the server).
+/// Serves grpc.reflection.v1 and v1alpha for tools such as grpcurl. The implementations come from Grpc.Reflection. They
+/// are registered like other methods, so the same metrics, learner checks and shutdown handling apply.
 /// </summary>
 internal static class ReflectionRows
 {
-    /// <param name="gate">What the calls pass.</param>
-    /// <param name="served">What there is to tell of.</param>
+    /// <param name="gate">Runs the checks that precede each call.</param>
+    /// <param name="served">The methods to describe.</param>
     public static IReadOnlyList<GrpcMethod> Of(CallGate gate, IReadOnlyList<GrpcMethod> served)
     {
         ServiceDescriptor[] services =
@@ -48,7 +48,9 @@ internal static class ReflectionRows
         });
     }
 
-    /// <summary>The package's services wait for the next request without a token: for as long as a client likes, and be it the end of the server.</summary>
+    /// <summary>
+    /// Adds cancellation to reads. Grpc.Reflection reads without a token, so an idle client would block the shutdown.
+    /// </summary>
     private sealed class Requests<T>(GrpcStreamReader<T> requests, CancellationToken end) : IAsyncStreamReader<T>
         where T : class, IMessage<T>
     {

@@ -11,18 +11,18 @@ using Serilog;
 namespace EtcdNet.Host.Rpc;
 
 /// <summary>
-/// The line <c>trace[123] put</c> of etcd's traceutil: what a slow request asked for and where its time went. The steps are those that
-/// this server has; the texts are etcd's where the step is the same.
+/// Logs the contents and step durations of a slow request, like the <c>trace[123] put</c> lines of etcd's traceutil.
+/// Steps that etcd also has use etcd's names.
 /// </summary>
 internal static class RequestTrace
 {
-    /// <summary>Writes the line for a range, a transaction, a write or a compaction; nothing for other requests.</summary>
-    /// <param name="log">Where to.</param>
-    /// <param name="request">What was asked.</param>
-    /// <param name="answer">What was answered, or null.</param>
-    /// <param name="call">When its parts ended.</param>
-    /// <param name="took">Time from its beginning until now.</param>
-    /// <param name="threshold">What is slow; steps that are a small part of it are left out.</param>
+    /// <summary>Logs the trace of a range, transaction, write or compaction. Other requests are ignored.</summary>
+    /// <param name="log">The logger.</param>
+    /// <param name="request">The request.</param>
+    /// <param name="answer">The response, or null.</param>
+    /// <param name="call">Holds the timestamps of the steps.</param>
+    /// <param name="took">The total duration so far.</param>
+    /// <param name="threshold">The slow-request threshold. Steps that are a small fraction of it are omitted.</param>
     public static void Write(ILogger log, IMessage request, object? answer, CallContext call, TimeSpan took, TimeSpan threshold)
     {
         (string name, string detail) = Describe(request, answer);

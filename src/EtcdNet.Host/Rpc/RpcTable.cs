@@ -11,15 +11,17 @@ using Google.Protobuf;
 namespace EtcdNet.Host.Rpc;
 
 /// <summary>
-/// The one list of the RPCs that are served. The gRPC endpoints and the <c>grpc_server_*</c> series are made from it;
-/// what is not in it is answered with Unimplemented.
+/// The list of all served RPCs, from which the gRPC endpoints and the <c>grpc_server_*</c> metrics are built. Other
+/// methods return Unimplemented.
 /// </summary>
 internal sealed class RpcTable(CallGate gate)
 {
-    /// <summary>Most messages in each other: a transaction is in an operation of the next one, and in the innermost one stands an operation with its request.</summary>
+    /// <summary>
+    /// The maximum message nesting depth: two levels for each nested transaction, plus one for the innermost request.
+    /// </summary>
     public const int LevelsMax = (2 * RequestChecks.NestedTxnsMax) + 1;
 
-    /// <summary>The rows for the services of one member.</summary>
+    /// <summary>Binds the methods to the services of one member.</summary>
     public IReadOnlyList<GrpcMethod> Build(MemberServices services) =>
     [
         GrpcMethod.LargeUnary<RangeRequest, RangeResponse>("/etcdserverpb.KV/Range", RangeRequest.Parser, (request, call) => RangeAsync(services.Kv, request, call), ReaderOf<RangeRequest>()),
@@ -133,11 +135,12 @@ internal sealed class RpcTable(CallGate gate)
             path, parser,
             (requests, call) => handler(new RequestStream<TRequest>(requests), new ResponseStream<TResponse>(call.Output), gate.EnterStream(call, path)), ReaderOf<TRequest>());
 
-    /// <summary>Takes what etcd takes, and drops what is not known here.</summary>
+    /// <summary>Creates a reader that accepts the same messages as etcd and drops unknown fields.</summary>
     private static GrpcMessageReader<T> ReaderOf<T>(GrpcMessageReader<T>? first = null)
         where T : class, IMessage<T>, new()
     {
-        // Nothing is parsed for it: native code caches the first 64 types that pass a call in the parser, and looks all later ones up each time.
+        // Avoid parsing here: native code caches only the first 64 types that reach a call site in the parser, and
+        // looks up later types on every call.
         var reader = new MessageReader(new T().Descriptor, LevelsMax);
         return (in message) => first?.Invoke(message) ?? (T)reader.Read(message);
     }

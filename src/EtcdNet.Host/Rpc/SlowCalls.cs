@@ -13,20 +13,21 @@ using Serilog.Events;
 namespace EtcdNet.Host.Rpc;
 
 /// <summary>
-/// Lines about unary calls that took too long, with etcd's texts and fields: <c>apply request took too long</c> for reads, a trace
-/// with the steps of reads and writes, <c>request stats</c> for all. Writes have their line about applying where they are applied.
+/// Logs slow unary calls with etcd's messages and fields: <c>apply request took too long</c> for reads, a trace for
+/// reads and writes, and <c>request stats</c> for all calls. The applier logs slow applies of writes.
 /// </summary>
 /// <param name="read">
-/// From when on a read is slow (<c>--warning-apply-duration</c>), and a request worth a trace; for that etcd has 100 ms, the default of the flag.
+/// The threshold for slow reads and traces (<c>--warning-apply-duration</c>). etcd uses a fixed 100 ms for traces,
+/// which is this flag's default.
 /// </param>
-/// <param name="unary">From when on any call is slow (<c>--warning-unary-request-duration</c>).</param>
+/// <param name="unary">The threshold for any call (<c>--warning-unary-request-duration</c>).</param>
 /// <param name="slowReads">Counts slow reads.</param>
-/// <param name="log">Log of the process.</param>
+/// <param name="log">The logger.</param>
 internal sealed class SlowCalls(TimeSpan read, TimeSpan unary, Counter slowReads, ILogger log)
 {
     private readonly ILogger _log = log.ForContext<SlowCalls>();
 
-    /// <summary>Looks at a call that has just ended; a few comparisons for one that was fast.</summary>
+    /// <summary>Logs a completed call if it was slow. A fast call costs only a few comparisons.</summary>
     public void Note(GrpcCall call, GrpcStatusCode code, string message, TimeSpan took)
     {
         bool every = _log.IsEnabled(LogEventLevel.Debug);
@@ -74,7 +75,7 @@ internal sealed class SlowCalls(TimeSpan read, TimeSpan unary, Counter slowReads
     {
         RangeResponse range => $"range_response_count:{range.Kvs.Count} size:{call.AnswerBytes}",
         TxnResponse txn => $"responses:<{string.Join(' ', txn.Responses.Select(static part => $"range_response_count:{part.ResponseRange?.Kvs.Count ?? 0}"))}> size:{call.AnswerBytes}",
-        // An answer that was sent in pieces, or none.
+        // The response was sent in chunks, or there was none.
         _ => call.AnswerBytes > 0 ? $"size:{call.AnswerBytes}" : "",
     };
 
@@ -95,7 +96,7 @@ internal sealed class SlowCalls(TimeSpan read, TimeSpan unary, Counter slowReads
             .Write(took >= unary ? LogEventLevel.Warning : LogEventLevel.Debug, "request stats");
     }
 
-    /// <summary>Of a transaction the branch counts that was taken.</summary>
+    /// <summary>Returns the request statistics of the transaction branch that ran.</summary>
     private static (long, long, long, long) Sizes(RepeatedField<RequestOp> branch, long responseSize) =>
         (branch.Count, branch.Sum(static part => (long)part.CalculateSize()), 0, responseSize);
 }

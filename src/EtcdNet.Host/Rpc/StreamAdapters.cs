@@ -5,7 +5,7 @@ using Google.Protobuf;
 
 namespace EtcdNet.Host.Rpc;
 
-/// <summary>The client's messages of a gRPC stream, for a service.</summary>
+/// <summary>Adapts the incoming messages of a gRPC stream to the services' interface.</summary>
 internal sealed class RequestStream<T>(GrpcStreamReader<T> requests) : IRequestStream<T>
     where T : class, IMessage<T>
 {
@@ -14,11 +14,12 @@ internal sealed class RequestStream<T>(GrpcStreamReader<T> requests) : IRequestS
     public ValueTask<T?> ReadAsync(Queue<T> following, CancellationToken cancellation) => requests.ReadAsync(following, cancellation);
 }
 
-/// <summary>The answers of a service, for a gRPC stream.</summary>
+/// <summary>Adapts the outgoing side of a gRPC stream to the services' interface.</summary>
 internal sealed class ResponseStream<T>(GrpcOutput output) : IResponseStream<T>, IRawResponseStream
     where T : class, IMessage<T>
 {
-    // What may wait in the stream's buffer before it is handed to the connection: little at first, and for a client that is slow, since there may be thousands.
+    // How much is buffered before a flush. The limit is small for new streams and slow clients, because there may be
+    // thousands of them.
     private const int UnflushedBytesMin = 4 << 10;
     private const int UnflushedBytesMax = 16 << 10;
 
@@ -80,7 +81,8 @@ internal sealed class ResponseStream<T>(GrpcOutput output) : IResponseStream<T>,
         }
         finally
         {
-            // When the call is ended from outside, too: behind a whole message the client is told why, and a torn one would cut the stream.
+            // Finish the message even on cancellation. A status can follow a complete message, but a partial one would
+            // reset the stream.
             Write(part.Span);
         }
     }

@@ -6,8 +6,8 @@ using EtcdNet.Host.Configuration;
 namespace EtcdNet.Host.Telemetry;
 
 /// <summary>
-/// A server span for each call that is traced, with the names that otelgrpc gives them in etcd 3.6. A client that sends a
-/// <c>traceparent</c> has decided; for the others chance does. A call that is not traced costs the look for that header.
+/// Creates a server span for each sampled call, named as otelgrpc does in etcd 3.6. A <c>traceparent</c> header decides
+/// whether a call is traced; other calls are sampled at random. An untraced call costs only the header lookup.
 /// </summary>
 internal sealed class CallTracing : IDisposable
 {
@@ -17,22 +17,22 @@ internal sealed class CallTracing : IDisposable
     private readonly ActivityListener _listener;
     private readonly int _samplesPerMillion;
 
-    /// <param name="samplesPerMillion">Calls traced out of a million that come without a client's decision.</param>
-    /// <param name="finished">Given each span when it has ended; must not wait.</param>
+    /// <param name="samplesPerMillion">The sampling rate for calls without a <c>traceparent</c>.</param>
+    /// <param name="finished">Receives each completed span. Must not block.</param>
     public CallTracing(int samplesPerMillion, Action<Activity> finished)
     {
         _samplesPerMillion = samplesPerMillion;
         _listener = new ActivityListener
         {
             ShouldListenTo = source => ReferenceEquals(source, _source),
-            // Whether a call is traced is decided before there is an activity.
+            // Sampling is decided before the activity is created.
             Sample = static (ref ActivityCreationOptions<ActivityContext> _) => ActivitySamplingResult.AllDataAndRecorded,
             ActivityStopped = finished,
         };
         ActivitySource.AddActivityListener(_listener);
     }
 
-    /// <summary>A call begins.</summary>
+    /// <summary>Starts a span if the call is sampled.</summary>
     public void Begin(GrpcCall call)
     {
         string? parentText = call.Metadata("traceparent");
@@ -50,7 +50,7 @@ internal sealed class CallTracing : IDisposable
         Activity? activity = _source.StartActivity(method.Path[1..], ActivityKind.Server, parent);
         if (activity is null)
             return;
-        // What this thread does next for the connection is no part of the call.
+        // Later work on this thread must not be attributed to the call.
         Activity.Current = null;
         activity.SetTag("rpc.service", method.Service);
         activity.SetTag("rpc.method", method.Name);
@@ -58,7 +58,7 @@ internal sealed class CallTracing : IDisposable
         call.ObserverState = activity;
     }
 
-    /// <summary>A call has ended.</summary>
+    /// <summary>Ends the call's span, if it has one.</summary>
     public static void End(GrpcCall call, GrpcStatusCode code, string message)
     {
         if (call.ObserverState is not Activity activity)
@@ -83,7 +83,7 @@ internal sealed class CallTracing : IDisposable
         _source.Dispose();
     }
 
-    /// <summary>What is the server's failure and not the client's, by OpenTelemetry's conventions for gRPC.</summary>
+    /// <summary>Whether a status is a server error under OpenTelemetry's conventions for gRPC.</summary>
     private static bool IsFailure(GrpcStatusCode code) => code is GrpcStatusCode.Unknown or GrpcStatusCode.DeadlineExceeded
         or GrpcStatusCode.Unimplemented or GrpcStatusCode.Internal or GrpcStatusCode.Unavailable or GrpcStatusCode.DataLoss;
 }

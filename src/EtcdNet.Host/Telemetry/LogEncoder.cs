@@ -5,13 +5,13 @@ using Serilog.Events;
 
 namespace EtcdNet.Host.Telemetry;
 
-/// <summary>Lines of the log as OTLP records: the same message and the same fields by the same names.</summary>
+/// <summary>Encodes log events as OTLP records, with the same message and field names as the log.</summary>
 internal sealed class LogEncoder(Resource resource)
 {
     /// <summary>Path of the collector's method.</summary>
     public const string Service = "opentelemetry.proto.collector.logs.v1.LogsService/Export";
 
-    /// <summary>One request with all of them.</summary>
+    /// <summary>Encodes a batch as one export request.</summary>
     public IMessage Encode(IReadOnlyList<LogEvent> entries)
     {
         var scope = new ScopeLogs { Scope = OtlpText.Scope };

@@ -9,8 +9,8 @@ using Histogram = EtcdNet.Protocol.Otlp.Histogram;
 namespace EtcdNet.Host.Telemetry;
 
 /// <summary>
-/// The registry of <c>/metrics</c> as OTLP metrics: the same names, labels and buckets, cumulative since the start of the process. They are
-/// read from the text of a scrape: prometheus-net tells the buckets of a histogram in no other way.
+/// Encodes the <c>/metrics</c> registry as OTLP metrics with the same names, labels and buckets, cumulative since
+/// process start. It parses the scrape text, because prometheus-net has no other way to expose histogram buckets.
 /// </summary>
 internal sealed class MetricsEncoder(CollectorRegistry registry, Resource resource, DateTime startedUtc)
 {
@@ -20,7 +20,7 @@ internal sealed class MetricsEncoder(CollectorRegistry registry, Resource resour
     private readonly RegistryReader _reader = new(registry);
     private readonly ulong _started = OtlpText.Nanoseconds(startedUtc);
 
-    /// <summary>One request with everything as it is now.</summary>
+    /// <summary>Encodes the current values as one export request.</summary>
     public async Task<IMessage> EncodeAsync(DateTime nowUtc)
     {
         ulong now = OtlpText.Nanoseconds(nowUtc);
@@ -60,7 +60,7 @@ internal sealed class MetricsEncoder(CollectorRegistry registry, Resource resour
         return point;
     }
 
-    /// <summary>Each series is its sum, its count, then its buckets, each with the counts of those before it.</summary>
+    /// <summary>Parses histogram series. Each has its sum, its count, then its cumulative buckets.</summary>
     private void AddHistogramPoints(Metric metric, IEnumerable<ExposedSample> samples, ulong now)
     {
         var point = new HistogramDataPoint();
@@ -74,7 +74,8 @@ internal sealed class MetricsEncoder(CollectorRegistry registry, Resource resour
             }
             else if (sample.Name.EndsWith("_bucket", StringComparison.Ordinal))
             {
-                // The count is that of the buckets: what is observed during the scrape may be in the line of the count or not.
+                // Derive the count from the buckets, because an observation during the scrape can make the count line
+                // disagree.
                 point.BucketCounts.Add((ulong)sample.Value - point.Count);
                 point.Count = (ulong)sample.Value;
                 if (sample.Labels[^1].Value != "+Inf")

@@ -13,11 +13,11 @@ using Serilog;
 namespace EtcdNet.Host.Telemetry;
 
 /// <summary>
-/// The three unary calls of OTLP/gRPC, without TLS, as etcd's exporter makes them. The log is told once when the collector goes away,
-/// once when it is back, and once a service when it does not take what it is sent.
+/// Makes the three OTLP/gRPC export calls without TLS, like etcd's exporter. It logs once when the collector becomes
+/// unreachable, once when it recovers, and once per service when it rejects data.
 /// </summary>
-/// <param name="address">host:port.</param>
-/// <param name="log">Log of the process.</param>
+/// <param name="address">The collector's host:port.</param>
+/// <param name="log">The logger.</param>
 internal sealed class OtlpClient(string address, ILogger log) : IDisposable
 {
     private const int PrefixBytes = 5;
@@ -30,7 +30,7 @@ internal sealed class OtlpClient(string address, ILogger log) : IDisposable
         ConnectTimeout = s_connectTimeout,
         UseProxy = false,
         UseCookies = false,
-        // The collector's traces are not ours to begin.
+        // Do not propagate trace context to the collector.
         ActivityHeadersPropagator = null,
     });
 
@@ -38,10 +38,10 @@ internal sealed class OtlpClient(string address, ILogger log) : IDisposable
     private readonly ConcurrentDictionary<string, bool> _refused = new(StringComparer.Ordinal);
     private int _away;
 
-    /// <summary>Sends one request and waits for the answer, at most ten seconds.</summary>
-    /// <param name="service">TraceService, MetricsService or LogsService with its path.</param>
-    /// <param name="request">What the service takes.</param>
-    /// <param name="cancellation">Gives up.</param>
+    /// <summary>Sends one request and waits up to ten seconds for the response.</summary>
+    /// <param name="service">The method path of TraceService, MetricsService or LogsService.</param>
+    /// <param name="request">The export request.</param>
+    /// <param name="cancellation">Cancels the call.</param>
     public async Task<OtlpOutcome> SendAsync(string service, IMessage request, CancellationToken cancellation)
     {
         (OtlpOutcome outcome, string reason) = await CallAsync(service, request, cancellation).ConfigureAwait(false);
@@ -75,7 +75,7 @@ internal sealed class OtlpClient(string address, ILogger log) : IDisposable
         {
             return (OtlpOutcome.TryAgain, error.InnerException?.Message ?? error.Message);
         }
-        // A socket's own error comes when the collector has left right after it was connected to.
+        // A raw socket error occurs if the collector closes the connection right after accepting it.
         catch (Exception error) when (error is IOException or SocketException)
         {
             return (OtlpOutcome.TryAgain, error.Message);
@@ -113,7 +113,7 @@ internal sealed class OtlpClient(string address, ILogger log) : IDisposable
             : (OtlpOutcome.Taken, "");
     }
 
-    /// <summary>The protocol's list of statuses after which the same request may be sent again.</summary>
+    /// <summary>Whether the OTLP specification lists the status as retryable.</summary>
     private static bool MayPass(GrpcStatusCode code) => code is GrpcStatusCode.Canceled or GrpcStatusCode.DeadlineExceeded
         or GrpcStatusCode.Aborted or GrpcStatusCode.OutOfRange or GrpcStatusCode.Unavailable or GrpcStatusCode.DataLoss;
 
@@ -125,7 +125,7 @@ internal sealed class OtlpClient(string address, ILogger log) : IDisposable
         }
         catch (InvalidProtocolBufferException)
         {
-            // The status said that all is well.
+            // The status was OK, so treat the export as successful.
             return null;
         }
     }

@@ -9,13 +9,15 @@ using Serilog.Events;
 namespace EtcdNet.Host.Telemetry;
 
 /// <summary>
-/// What the process sends to a collector of the OpenTelemetry protocol: spans of calls, the metrics, the log. Nothing of it ever waits
-/// in the way of a request; a collector that cannot be reached costs one warning.
+/// Exports spans, metrics and logs to an OpenTelemetry collector. Exporting never blocks a request, and an unreachable
+/// collector causes one warning.
 /// </summary>
-/// <remarks>The SDK of OpenTelemetry cannot take its place: it has no way to send histograms that are counted already.</remarks>
+/// <remarks>
+/// The OpenTelemetry SDK is not used because it cannot export histograms that are already aggregated.
+/// </remarks>
 internal sealed class OtlpExport : IAsyncDisposable
 {
-    // A collector that is away must not hold up the end of the process.
+    // An unreachable collector must not delay the shutdown.
     private static readonly TimeSpan s_farewell = TimeSpan.FromSeconds(2);
 
     private readonly OtlpClient _client;
@@ -25,10 +27,10 @@ internal sealed class OtlpExport : IAsyncDisposable
     private readonly OtlpQueue<Activity>? _spans;
     private readonly OtlpQueue<LogEvent>? _lines;
 
-    /// <param name="options">What is sent; <see cref="TelemetryOptions.Any"/> must hold.</param>
-    /// <param name="lines">Lines of the log that wait to be sent, or null.</param>
-    /// <param name="registry">The metrics; gets two more about the sending itself.</param>
-    /// <param name="log">Log of the process.</param>
+    /// <param name="options">What to export; <see cref="TelemetryOptions.Any"/> must be true.</param>
+    /// <param name="lines">The queue of log events to export, or null.</param>
+    /// <param name="registry">The metrics to export. Two export counters are added to it.</param>
+    /// <param name="log">The logger.</param>
     public OtlpExport(TelemetryOptions options, OtlpQueue<LogEvent>? lines, CollectorRegistry registry, ILogger log)
     {
         _client = new OtlpClient(options.Address, log);
@@ -64,10 +66,10 @@ internal sealed class OtlpExport : IAsyncDisposable
         }
     }
 
-    /// <summary>Makes the spans; null when there are none.</summary>
+    /// <summary>Creates the spans; null if tracing is disabled.</summary>
     public CallTracing? Tracing { get; }
 
-    /// <summary>Sends what is left, for two seconds at most.</summary>
+    /// <summary>Flushes pending data for at most two seconds.</summary>
     public async ValueTask DisposeAsync()
     {
         Tracing?.Dispose();
@@ -93,7 +95,7 @@ internal sealed class OtlpExport : IAsyncDisposable
             }
             catch (OperationCanceledException)
             {
-                // The last figures before the end.
+                // Export once more before shutdown.
                 more = false;
             }
             OtlpOutcome outcome = await _client.SendAsync(MetricsEncoder.Service, await encoder.EncodeAsync(DateTime.UtcNow).ConfigureAwait(false), _givenUp.Token).ConfigureAwait(false);

@@ -1,14 +1,14 @@
 namespace EtcdNet.Host.Telemetry;
 
-/// <summary>What became of something sent to the collector.</summary>
+/// <summary>The result of an export call.</summary>
 internal enum OtlpOutcome
 {
-    /// <summary>The collector has it.</summary>
+    /// <summary>The collector accepted the data.</summary>
     Taken,
 
-    /// <summary>The collector was not there or could not take it now.</summary>
+    /// <summary>The collector is unreachable or temporarily unavailable.</summary>
     TryAgain,
 
-    /// <summary>The collector will never take it, or not all of it.</summary>
+    /// <summary>The collector permanently rejected some or all of the data.</summary>
     Refused,
 }

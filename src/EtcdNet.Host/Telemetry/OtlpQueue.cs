@@ -5,12 +5,12 @@ using Prometheus;
 namespace EtcdNet.Host.Telemetry;
 
 /// <summary>
-/// Records that wait to be sent: requests put them in and never wait, a task in the background sends them in batches. When the
-/// collector is too slow or away, new records are dropped and counted.
+/// A bounded queue of records that a background task exports in batches. Adding never blocks: if the collector is slow
+/// or unreachable, new records are dropped and counted.
 /// </summary>
-/// <typeparam name="T">What a record is made of.</typeparam>
-/// <param name="service">Path of the collector's method.</param>
-/// <param name="encode">Makes the request for a batch; runs in the background.</param>
+/// <typeparam name="T">The record type.</typeparam>
+/// <param name="service">The path of the collector's method.</param>
+/// <param name="encode">Builds the request for a batch, on the background task.</param>
 internal sealed class OtlpQueue<T>(string service, Func<IReadOnlyList<T>, IMessage> encode)
 {
     private const int RecordsMax = 8192;
@@ -22,30 +22,32 @@ internal sealed class OtlpQueue<T>(string service, Func<IReadOnlyList<T>, IMessa
     private readonly Channel<T> _records = Channel.CreateBounded<T>(new BoundedChannelOptions(RecordsMax)
     {
         SingleReader = true,
-        // TryWrite then says no.
+        // In this mode TryWrite returns false when the queue is full.
         FullMode = BoundedChannelFullMode.Wait,
     });
 
     private long _dropped;
 
-    /// <summary>Records that nobody will see.</summary>
+    /// <summary>The number of dropped records.</summary>
     public long Dropped => Interlocked.Read(ref _dropped);
 
-    /// <summary>Puts a record in. Any thread; never waits.</summary>
+    /// <summary>Enqueues a record without blocking. Any thread.</summary>
     public void Add(T record)
     {
         if (!_records.Writer.TryWrite(record))
             Interlocked.Increment(ref _dropped);
     }
 
-    /// <summary>Takes no more records; <see cref="RunAsync"/> ends when those that wait were tried once more.</summary>
+    /// <summary>
+    /// Stops accepting records. <see cref="RunAsync"/> returns after one more attempt to send the queued ones.
+    /// </summary>
     public void Complete() => _records.Writer.TryComplete();
 
-    /// <summary>Sends until <see cref="Complete"/>. Never throws.</summary>
-    /// <param name="client">The collector.</param>
-    /// <param name="sent">Counts what was taken.</param>
-    /// <param name="stopping">From then on nothing is tried twice, and pauses end.</param>
-    /// <param name="giveUp">Ends everything.</param>
+    /// <summary>Sends batches until <see cref="Complete"/> is called. Never throws.</summary>
+    /// <param name="client">The collector's client.</param>
+    /// <param name="sent">Counts the accepted records.</param>
+    /// <param name="stopping">Disables retries and delays.</param>
+    /// <param name="giveUp">Cancels all calls.</param>
     public async Task RunAsync(OtlpClient client, Counter.Child sent, CancellationToken stopping, CancellationToken giveUp)
     {
         var batch = new List<T>(BatchMax);

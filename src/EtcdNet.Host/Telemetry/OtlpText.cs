@@ -3,16 +3,17 @@ using EtcdNet.Protocol.Otlp;
 
 namespace EtcdNet.Host.Telemetry;
 
-/// <summary>What spans, metrics and log records have in common: attributes, times, and who sends them.</summary>
+/// <summary>
+/// Builds the OTLP parts that spans, metrics and logs share: attributes, timestamps and the resource.
+/// </summary>
 internal static class OtlpText
 {
-    /// <summary>Name of the code that made the record.</summary>
+    /// <summary>The instrumentation scope of all records.</summary>
     public static InstrumentationScope Scope { get; } = new() { Name = "EtcdNet", Version = Versions.EtcdNet };
 
-    /// <summary>An attribute.</summary>
     public static KeyValue Attribute(string name, object? value) => new() { Key = name, Value = Value(value) };
 
-    /// <summary>A value; what is neither number nor truth becomes text.</summary>
+    /// <summary>Converts a value. Anything other than a number or a boolean becomes a string.</summary>
     public static AnyValue Value(object? value) => value switch
     {
         bool truth => new AnyValue { BoolValue = truth },
@@ -28,7 +29,7 @@ internal static class OtlpText
     /// <summary>Nanoseconds since 1970.</summary>
     public static ulong Nanoseconds(DateTime utc) => (ulong)(utc - DateTime.UnixEpoch).Ticks * TimeSpan.NanosecondsPerTick;
 
-    /// <summary>Who sends.</summary>
+    /// <summary>Returns the resource that identifies this member.</summary>
     public static Resource ResourceOf(TelemetryOptions options)
     {
         var resource = new Resource { Attributes = { Attribute("service.name", options.ServiceName) } };

@@ -5,7 +5,7 @@ using Span = EtcdNet.Protocol.Otlp.Span;
 
 namespace EtcdNet.Host.Telemetry;
 
-/// <summary>Finished activities as OTLP spans.</summary>
+/// <summary>Encodes completed activities as OTLP spans.</summary>
 internal sealed class SpanEncoder(Resource resource)
 {
     /// <summary>Path of the collector's method.</summary>
@@ -14,7 +14,7 @@ internal sealed class SpanEncoder(Resource resource)
     private const uint HasRemoteFlag = 0x100;
     private const uint IsRemoteFlag = 0x200;
 
-    /// <summary>One request with all of them.</summary>
+    /// <summary>Encodes a batch as one export request.</summary>
     public IMessage Encode(IReadOnlyList<Activity> activities)
     {
         var scope = new ScopeSpans { Scope = OtlpText.Scope };

@@ -1,15 +1,15 @@
 namespace EtcdNet.Host.Telemetry;
 
-/// <summary>What is sent to a collector of the OpenTelemetry protocol, and as whom.</summary>
+/// <summary>What to export to an OpenTelemetry collector, and under which service identity.</summary>
 public sealed record TelemetryOptions
 {
-    /// <summary>A span per call (<c>--enable-distributed-tracing</c>).</summary>
+    /// <summary>Whether to export a span per call (<c>--enable-distributed-tracing</c>).</summary>
     public bool Traces { get; init; }
 
-    /// <summary>The metrics of <c>/metrics</c> (<c>--etcdnet-otlp-metrics</c>).</summary>
+    /// <summary>Whether to export the metrics (<c>--etcdnet-otlp-metrics</c>).</summary>
     public bool Metrics { get; init; }
 
-    /// <summary>The lines of the log (<c>--etcdnet-otlp-logs</c>).</summary>
+    /// <summary>Whether to export the log (<c>--etcdnet-otlp-logs</c>).</summary>
     public bool Logs { get; init; }
 
     /// <summary>host:port of the collector's gRPC receiver (<c>--distributed-tracing-address</c>).</summary>
@@ -21,12 +21,14 @@ public sealed record TelemetryOptions
     /// <summary>The attribute service.instance.id, left out when empty (<c>--distributed-tracing-instance-id</c>).</summary>
     public string InstanceId { get; init; } = "";
 
-    /// <summary>Calls traced out of a million that come without a decision of their client (<c>--distributed-tracing-sampling-rate</c>).</summary>
+    /// <summary>
+    /// The sampling rate for calls without a client's sampling decision (<c>--distributed-tracing-sampling-rate</c>).
+    /// </summary>
     public int SamplesPerMillion { get; init; }
 
-    /// <summary>Time between two sendings of the metrics (<c>--etcdnet-otlp-metrics-interval</c>).</summary>
+    /// <summary>The interval between metrics exports (<c>--etcdnet-otlp-metrics-interval</c>).</summary>
     public TimeSpan MetricsInterval { get; init; } = TimeSpan.FromMinutes(1);
 
-    /// <summary>True when anything is sent.</summary>
+    /// <summary>Whether any export is enabled.</summary>
     public bool Any => Traces || Metrics || Logs;
 }
