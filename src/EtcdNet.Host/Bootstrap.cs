@@ -184,9 +184,11 @@ internal sealed class Bootstrap(EtcdOptions options, ILogger log, Func<SslClient
     private static void CheckVersions(RunningCluster running)
     {
         if (running.ServerVersion is null)
-            throw Fatal("cannot fetch cluster info from peer urls: no member that knows this one tells its version");
+            throw Fatal("cannot fetch cluster info from peer urls: no member that knows this one reports its version");
         if (Version.TryParse(running.ClusterVersion, out Version? agreed) && agreed > new Version(EtcdVersion.Cluster))
-            throw Fatal($"incompatible with current running cluster: its version is {running.ClusterVersion}, this release can take part up to {EtcdVersion.Cluster}");
+            throw Fatal(
+                $"incompatible with current running cluster: its version is {running.ClusterVersion}, this release "
+                + $"supports up to {EtcdVersion.Cluster}");
     }
 
     private async Task<IReadOnlyList<RunningCluster>> AskAsync(TimeSpan patience, LogLevelOfSilence level, CancellationToken cancellation)
@@ -201,7 +203,7 @@ internal sealed class Bootstrap(EtcdOptions options, ILogger log, Func<SslClient
             if (level == LogLevelOfSilence.Warning)
                 line.Warning("failed to get cluster response");
             else
-                line.Debug("no cluster answers there yet");
+                line.Debug("no cluster is reachable there yet");
         }
     }
 

@@ -116,9 +116,8 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
             LogPeers();
             Task removed = WaitRemovedAsync(member);
             Task started = member.StartAsync(owner.Token);
-            // Without a leader, serve clients after a timeout anyway, so that they get status, serializable reads and
-            // useful errors. This does not apply to a joining member, which has no data yet, or during the initial
-            // corruption check.
+            // Without a leader, serve clients after a timeout, so that they get status, local reads and useful errors.
+            // A joining member has no data to serve yet, and the initial corruption check must finish first.
             Task patience = Task.Delay(ReadyTimeout, owner.Token);
             Task first = await FirstAsync(started, removed, _fatal.Task, patience).ConfigureAwait(false);
             WarnIfClusterIsIgnored(settings, member);
@@ -186,7 +185,7 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
         if (!hasFailed)
             await member.DisposeAsync().ConfigureAwait(false);
         else if (owner.OutlivesMember && !await member.AbandonAsync().ConfigureAwait(false))
-            _log.Error("a thread of the member does not end; its memory is lost to this process");
+            _log.Error("a thread of the member did not exit; its memory is leaked");
     }
 
     /// <summary>

@@ -59,7 +59,7 @@ internal sealed class DnsDiscovery(
         return found.Members.ContainsKey(options.Name)
             ? found
             : throw Failed($"cannot find local etcd member \"{options.Name}\" in SRV records: "
-                + $"none of them leads to {string.Join(',', options.InitialAdvertisePeerUrls)}");
+                + $"none of them matches {string.Join(',', options.InitialAdvertisePeerUrls)}");
 
         // A member whose own name is a number must not be merged with another member.
         string NextName()

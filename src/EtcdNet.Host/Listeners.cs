@@ -133,7 +133,10 @@ internal sealed class Listeners : IAsyncDisposable
         int used = ProcFile.OpenFileDescriptors();
         int left = (int)limit - used - ReservedDescriptors;
         if (left < ConnectionsMin)
-            throw new ConfigurationException($"file descriptor limit of etcdnet process is too low: it is {limit}, {used} are in use and {ReservedDescriptors} are kept for log and store; raise it (ulimit -n, LimitNOFILE=) to {used + ReservedDescriptors + ConnectionsMin} at least");
+            throw new ConfigurationException(
+                $"file descriptor limit of etcdnet process is too low: it is {limit}, {used} are in use and "
+                + $"{ReservedDescriptors} are reserved for the WAL and the store; raise it (ulimit -n, LimitNOFILE=) "
+                + $"to {used + ReservedDescriptors + ConnectionsMin} at least");
         return left;
     }
 

@@ -131,7 +131,7 @@ internal sealed class S3Target : IBackupTarget
         catch (Exception error) when (!cancellation.IsCancellationRequested)
         {
             throw _connection.Failure("read", timeout.IsCancellationRequested
-                ? new IOException($"nothing more came in {S3Connection.ResponseTimeout.TotalSeconds} seconds")
+                ? new IOException($"no data received for {S3Connection.ResponseTimeout.TotalSeconds} seconds")
                 : error);
         }
     }

@@ -91,6 +91,7 @@ internal sealed record ConfigurationReport(string File, IReadOnlyList<Setting> S
         IEnumerable<string> flags = commandLine.Given.Where(static name => name != PathFlag).Select(static name => "--" + name);
         IEnumerable<string> variables = environment.Where(static pair => pair.Value.Length > 0 && FlagTable.ByEnvironmentName.GetValueOrDefault(pair.Key) is { Name: not (PathFlag or "version") })
             .Select(static pair => pair.Key);
-        return flags.Concat(variables).Order(StringComparer.Ordinal).Select(name => Finding.Warning($"{name} is ignored, because the configuration file {file} is in force; set it there"));
+        return flags.Concat(variables).Order(StringComparer.Ordinal).Select(name => Finding.Warning(
+            $"{name} is ignored, because the configuration file {file} takes precedence; set it there"));
     }
 }

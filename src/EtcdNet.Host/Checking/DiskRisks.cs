@@ -24,8 +24,8 @@ internal static class DiskRisks
         {
             "tmpfs" or "ramfs" => "is in memory (tmpfs); all data is lost when the machine stops",
             "overlay" or "overlayfs" => "is in the writable layer of a container; all data is lost with the container, unless a volume is mounted there",
-            "nfs" or "nfs4" or "cifs" or "smb" or "smb2" or "smbfs" => "is on a network file system, where a power cut "
-                + "may lose acknowledged writes and locks may not hold; use a local disk",
+            "nfs" or "nfs4" or "cifs" or "smb" or "smb2" or "smbfs" => "is on a network file system, where a power "
+                + "failure may lose acknowledged writes and locks may not hold; use a local disk",
             _ => null,
         };
         return fate is null ? [] : [Finding.Warning($"{Path.GetFullPath(directory)} {fate}")];
@@ -41,7 +41,9 @@ internal static class DiskRisks
             : volume.AvailableFreeSpace;
         if (options.EffectiveQuotaBytes is not { } quota)
             return [Finding.Warning("--quota-backend-bytes is negative, which means no limit; a client can fill the disk")];
-        return quota <= room ? [] : [Finding.Warning($"--quota-backend-bytes is {SizeText.Of(quota)}, but {Path.GetFullPath(options.DataDir)} has room for {SizeText.Of(room)}; writes fail when the disk is full")];
+        return quota <= room ? [] : [Finding.Warning(
+            $"--quota-backend-bytes is {SizeText.Of(quota)}, but {Path.GetFullPath(options.DataDir)} has space for "
+            + $"{SizeText.Of(room)}; writes fail when the disk is full")];
     }
 
     private static IEnumerable<Finding> Writable(string file) =>

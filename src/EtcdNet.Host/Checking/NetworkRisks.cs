@@ -32,7 +32,8 @@ internal static class NetworkRisks
     private static IEnumerable<Finding> Unreachable(IReadOnlyList<EtcdUrl> advertised, IEnumerable<EtcdUrl> listening, string flag)
     {
         foreach (EtcdUrl url in advertised.Where(static url => IsUnspecified(url)))
-            yield return Finding.Warning($"{flag} has {url}, to which nobody can connect; give the address or name of this machine");
+            yield return Finding.Warning(
+                $"{flag} has {url}, which is not a connectable address; give the address or name of this machine");
         // A local URL is harmless if a reachable one is advertised too.
         if (advertised.All(static url => IsLocal(url)) && listening.Any(static url => !IsLocal(url)))
             yield return Finding.Warning($"{flag} has only {string.Join(',', advertised)}, which other machines cannot reach, although the server listens for them");

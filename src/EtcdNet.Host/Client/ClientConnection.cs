@@ -43,7 +43,7 @@ internal sealed class ClientConnection : IDisposable
         };
         if (endpoint.IsUnix)
             handler.ConnectCallback = (_, cancellation) => BoundDialer.ConnectSocketAsync(endpoint.UnixPath, cancellation);
-        Uri address = AddressOf(endpoint) ?? throw new ConfigurationException($"nobody can connect to {endpoint}");
+        Uri address = AddressOf(endpoint) ?? throw new ConfigurationException($"invalid host in {endpoint}");
         _channel = GrpcChannel.ForAddress(address, new GrpcChannelOptions { HttpHandler = handler, DisposeHttpClient = true, MaxReceiveMessageSize = null });
         Calls = _channel.CreateCallInvoker();
     }

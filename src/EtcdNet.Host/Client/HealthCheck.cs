@@ -50,7 +50,7 @@ internal sealed class HealthCheck(ClientOptions options, SslClientAuthentication
         catch (RpcException error)
         {
             problem = limit.IsCancellationRequested
-                ? $"no answer within {GoValue.FormatDuration(options.RequestTimeout)}"
+                ? $"no response within {GoValue.FormatDuration(options.RequestTimeout)}"
                 : ClientFailure.Describe(error, endpoint, options)[$"{endpoint}: ".Length..];
         }
         return new MemberHealth(endpoint, problem, Stopwatch.GetElapsedTime(started)) { Serves = serves };

@@ -49,7 +49,7 @@ internal static class HealthCommand
         {
             ClientOptions options = new ClientReader(call.Flags, "").Read("command-timeout");
             if (options.Endpoints.Count == 0)
-                throw new ConfigurationException("--endpoints names no member");
+                throw new ConfigurationException("--endpoints lists no members");
             if (ClientFlags.LacksPassword(options, call.Flags))
                 throw new ConfigurationException($"the password of {options.User} is missing: set --user {options.User}:PASSWORD or --password");
             return (options, new HealthCheck(options, ClientTls.Load(options)));

@@ -27,7 +27,8 @@ internal static class RecoverCommand
         Describe(member, terminal.Output);
         if (member.IsAlone)
         {
-            terminal.Output.WriteLine("It is alone in its cluster: there is nothing to recover, start it.");
+            terminal.Output.WriteLine(
+                "It is the only member of its cluster, so there is nothing to recover. Start it.");
             return Task.FromResult(0);
         }
         Warn(member, terminal.Output);
@@ -54,9 +55,13 @@ internal static class RecoverCommand
     private static void Warn(LostMajority member, TextWriter output)
     {
         output.WriteLine();
-        output.WriteLine("All other members will be removed from the cluster for good. Writes that only they have are lost, even acknowledged ones.");
+        output.WriteLine(
+            "All other members will be removed from the cluster permanently. Writes that only they have are lost, "
+            + "even acknowledged ones.");
         if (member.Unconfirmed > 0)
-            output.WriteLine($"The last {member.Unconfirmed} entries were not known to be at a majority. They are kept, though clients may have been told that they failed.");
+            output.WriteLine(
+                $"The last {member.Unconfirmed} entries are not known to be committed. They are kept, though clients "
+                + "may have been told that they failed.");
         output.WriteLine("Stop the other members first and never start them on their old data again. Keep a copy of this data directory.");
     }
 

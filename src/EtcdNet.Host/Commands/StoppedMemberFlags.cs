@@ -14,5 +14,5 @@ internal static class StoppedMemberFlags
     /// <summary>Returns the data directory and the WAL directory, if any.</summary>
     public static (string Data, string? Log) Read(FlagValues flags) => flags.Text("data-dir") is { Length: > 0 } data
         ? (data, flags.Text("wal-dir") is { Length: > 0 } log ? log : null)
-        : throw new ConfigurationException("--data-dir is needed", exitCode: 2);
+        : throw new ConfigurationException("--data-dir is required", exitCode: 2);
 }

@@ -28,13 +28,15 @@ internal static class BackupReader
         if (options.Interval == TimeSpan.Zero)
         {
             if (hasTarget)
-                log.Warning("no backups are made: --backup-dir or --backup-s3-bucket is set, but --backup-interval is not");
+                log.Warning(
+                    "backups are disabled: --backup-dir or --backup-s3-bucket is set, but --backup-interval is not");
             return;
         }
         if (options.Interval < s_intervalMin)
             throw new ConfigurationException($"--backup-interval must be at least {GoValue.FormatDuration(s_intervalMin)} (set to {GoValue.FormatDuration(options.Interval)})");
         if (!hasTarget)
-            throw new ConfigurationException("--backup-interval needs a place for the backups: --backup-dir or --backup-s3-bucket");
+            throw new ConfigurationException(
+                "--backup-interval requires a destination: --backup-dir or --backup-s3-bucket");
     }
 
     /// <summary>Parses a number of backups or a duration.</summary>

@@ -54,7 +54,8 @@ internal sealed class ClientReader(FlagValues values, string prefix)
             throw new ConfigurationException($"--{prefix}endpoints: {error}");
         if (parsed[0].Host.Length == 0 && !parsed[0].IsUnix)
             throw new ConfigurationException($"--{prefix}endpoints: \"{text}\" has no host");
-        return ClientConnection.AddressOf(parsed[0]) is null ? throw new ConfigurationException($"--{prefix}endpoints: nobody can connect to {text}") : parsed[0];
+        return ClientConnection.AddressOf(parsed[0]) is null ? throw new ConfigurationException(
+            $"--{prefix}endpoints: invalid host in {text}") : parsed[0];
     }
 
     private (string User, string Password) Credentials()

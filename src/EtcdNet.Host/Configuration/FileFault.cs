@@ -10,14 +10,14 @@ internal static partial class FileFault
 {
     private static readonly (Regex Pattern, string Cause)[] Usual =
     [
-        (CodeFence(), "three backticks, which belong to the page that the text is from; remove the line"),
+        (CodeFence(), "three backticks, probably copied from a Markdown page; remove the line"),
         (SlashComment(), "a comment that does not begin with #"),
         (TabIndentation(), "a tab in the indentation; use spaces"),
         (ControlCharacter(), "a control character; remove it"),
         (SpecialSpace(), "a no-break space, as web pages and word processors write it; use a plain one"),
         (NoSpaceAfterColon(), "no space after the colon; write 'key: value'"),
         (EqualsSign(), "an equals sign; write 'key: value'"),
-        (SpecialBeginning(), "a value that begins with a character that YAML keeps for itself; put it in quotes"),
+        (SpecialBeginning(), "a value that begins with a character that YAML reserves; put it in quotes"),
         (OpenQuote(), "a quote that is not closed; close it, or write it twice where it belongs to the text"),
         (ColonInValue(), "a value with a colon and a space in it; put it in quotes"),
     ];

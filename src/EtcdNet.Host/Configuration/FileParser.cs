@@ -102,7 +102,7 @@ internal sealed class FileParser
         {
             ParsingEvent place = parser.Current!;
             if (Node(depth + 1) is not FileScalar key)
-                throw Error(place, "a key must be text; is this a template whose {{ }} nobody filled in?");
+                throw Error(place, "a key must be text; is this a template whose {{ }} were not filled in?");
             FileNode value = Node(depth + 1);
             if (key is { Text: MergeKey, IsPlain: true })
                 Merge(value, keys);
@@ -119,7 +119,8 @@ internal sealed class FileParser
         foreach (FileNode section in sections)
         {
             if (section is not FileMapping mapping)
-                throw new ConfigurationException($"{path}: line {section.Line}: {MergeKey} takes keys with values, or a list of such");
+                throw new ConfigurationException(
+                    $"{path}: line {section.Line}: {MergeKey} takes keys with values, or a list of mappings");
             keys.Merge(mapping.Keys);
         }
     }

@@ -46,7 +46,9 @@ internal sealed class FileSettings(string path, FlagValues values, ILogger log)
     private void WarnOfTypography(string key, string text, FileNode node)
     {
         if (text.Length > 0 && (Typography.Contains(text[0]) || Typography.Contains(text[^1])))
-            Log.With(("key", key), ("line", node.Line)).Warning("value in the configuration file begins or ends with a typographic quote or space, which YAML takes for a part of it");
+            Log.With(("key", key), ("line", node.Line)).Warning(
+                "value in the configuration file begins or ends with a typographic quote or space, which YAML "
+                + "treats as part of the value");
     }
 
     private void WarnOfUnit(Flag flag, string key, FileNode node)

@@ -31,9 +31,9 @@ internal static class FileValue
         FlagKind.Int or FlagKind.UInt or FlagKind.UInt32 => "write a whole number without a unit",
         FlagKind.Duration => "write a number with a unit, like 100ms, 30s or 24h",
         FlagKind.Urls => "write URLs like http://127.0.0.1:2379, separated by commas",
-        FlagKind.List => "write texts separated by commas",
+        FlagKind.List => "write strings separated by commas",
         FlagKind.Choice => $"write {string.Join(" or ", flag.Choices.Where(static choice => choice.Length > 0))}",
-        _ => "write one text, in quotes if it has brackets",
+        _ => "write one string, in quotes if it has brackets",
     };
 
     private static string Text(FlagKind kind, string text) => kind switch

@@ -29,7 +29,8 @@ internal static class RootReader
         if (string.IsNullOrEmpty(password))
             return null;
         if (Encoding.UTF8.GetByteCount(password) > PasswordBytesMax || password.Contains('\0'))
-            throw new ConfigurationException($"invalid value for {PasswordVariable}: a password has {PasswordBytesMax} bytes at most");
+            throw new ConfigurationException(
+                $"invalid value for {PasswordVariable}: a password has at most {PasswordBytesMax} bytes");
         return new RootAccount(user.Length == 0 ? AuthStore.RootName : user, password);
     }
 }

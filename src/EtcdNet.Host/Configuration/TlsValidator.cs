@@ -78,7 +78,9 @@ internal static class TlsValidator
         else if (years == 0)
             throw new ConfigurationException("selfSignedCertValidity is invalid,it should be greater than 0");
         else if (urls.Any(static url => url.IsTls) && (tls.DemandsCertificate || tls.CrlFile.Length + tls.AllowedCommonNames.Count + tls.AllowedHostNames.Count > 0))
-            throw new ConfigurationException($"certificates of others cannot be checked with {kind} auto TLS: give a certificate, or leave out the settings for trusted authorities, client certificates, allowed names and revocation");
+            throw new ConfigurationException(
+                $"remote certificates cannot be verified with {kind} auto TLS: give a certificate, or remove the "
+                + "settings for trusted CAs, client certificates, allowed names and revocation");
     }
 
     private static void WarnOfPlain(TlsOptions tls, string scheme, string prefix, string field, EtcdUrl url, ILogger log)
@@ -88,7 +90,9 @@ internal static class TlsValidator
         if (tls.ClientCertAuth)
             log.With((field, url.Text)).Warning($"scheme is {scheme} while --{prefix}client-cert-auth is enabled; ignoring client cert auth for this URL");
         else if (tls.TrustedCaFile.Length > 0)
-            log.With((field, url.Text)).Warning($"scheme is {scheme} while --{prefix}trusted-ca-file is given; no certificate is demanded for this URL");
+            log.With((field, url.Text)).Warning(
+                $"scheme is {scheme} while --{prefix}trusted-ca-file is given; no certificate is required for this "
+                + "URL");
     }
 
     private static void WarnOfUnusedIdentity(TlsOptions tls, string prefix, ILogger log)

@@ -103,7 +103,7 @@ internal sealed class JsonGateway(IEnumerable<GrpcMethod> methods, ILogger log)
         HttpContext context, GatewayExchange exchange, GatewayResponse response, GrpcMethod method)
     {
         GrpcLoopback loopback = context.Features.Get<GrpcLoopback>()
-            ?? throw new InvalidOperationException("the gateway stands behind a gRPC host");
+            ?? throw new InvalidOperationException("the gateway requires a gRPC host");
         HeaderDictionary metadata = GatewayMetadata.Of(context.Request.Headers);
         if (GatewayMetadata.Timeout(context.Request.Headers) is not null)
             metadata[HeaderNames.GrpcTimeout] = context.Request.Headers.GrpcTimeout;

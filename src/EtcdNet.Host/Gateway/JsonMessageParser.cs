@@ -120,7 +120,7 @@ internal ref struct JsonMessageParser
         FieldType.UInt64 => Number(token, out ulong value) ? value : null,
         FieldType.Int32 => Number(token, out int value) ? value : null,
         FieldType.UInt32 => Number(token, out uint value) ? value : null,
-        _ => throw new NotSupportedException($"{field.FullName} is of a kind that the gateway does not know"),
+        _ => throw new NotSupportedException($"{field.FullName} has a type that the gateway does not support"),
     };
 
     private readonly bool Number<T>(JsonToken token, out T value)

@@ -104,7 +104,7 @@ internal readonly ref struct JsonMessageWriter(PooledBuffer output, bool escapeH
     private static void Expect(bool isRead)
     {
         if (!isRead)
-            throw new InvalidOperationException("an answer is malformed");
+            throw new InvalidOperationException("a response is malformed");
     }
 
     private void WriteValue(ref FieldReader reader, JsonField field, uint tag)

@@ -54,7 +54,7 @@ internal sealed class JsonField
     public JsonField(FieldDescriptor descriptor, int index)
     {
         if (descriptor.IsMap || !s_types.Contains(descriptor.FieldType))
-            throw new NotSupportedException($"{descriptor.FullName} is of a kind that the gateway does not know");
+            throw new NotSupportedException($"{descriptor.FullName} has a type that the gateway does not support");
         Descriptor = descriptor;
         Index = index;
         (Number, Type, IsRepeated) = (descriptor.FieldNumber, descriptor.FieldType, descriptor.IsRepeated);

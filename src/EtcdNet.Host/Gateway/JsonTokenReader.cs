@@ -145,7 +145,8 @@ internal ref struct JsonTokenReader(ReadOnlySpan<byte> json)
     /// <summary>Reads a <c>\uXXXX</c> escape. A surrogate must be followed by the rest of its pair.</summary>
     private void ReadCodePoint(StringBuilder text, int start)
     {
-        char first = Hex(_json.Slice(_position + 2, 4)) ?? throw new InvalidOperationException("the scanner has let a bad escape pass");
+        char first = Hex(_json.Slice(_position + 2, 4)) ?? throw new InvalidOperationException(
+            "the scanner accepted an invalid escape");
         _position += 6;
         if (!char.IsSurrogate(first))
         {

@@ -51,7 +51,8 @@ internal sealed class LogLevelEndpoint(LoggingLevelSwitch level, IAdministration
             return;
         }
         level.MinimumLevel = wanted;
-        _log.With(("level", ZapLevel.Name(wanted)), ("remote", context.Connection.RemoteIpAddress?.ToString() ?? "@")).Warning("the level of the log was changed by a client");
+        _log.With(("level", ZapLevel.Name(wanted)), ("remote", context.Connection.RemoteIpAddress?.ToString() ?? "@"))
+            .Warning("a client changed the log level");
         context.Response.StatusCode = StatusCodes.Status204NoContent;
     }
 
@@ -69,7 +70,7 @@ internal sealed class LogLevelEndpoint(LoggingLevelSwitch level, IAdministration
             return (GatewayStatus.Of((GrpcStatusCode)refused.Code), refused.Message);
         }
         return (isOpen || !access.NeedsUsers) && context.Request.Headers.Origin.Count > 0
-            ? (StatusCodes.Status403Forbidden, "Web pages may not change the level of the log without a user")
+            ? (StatusCodes.Status403Forbidden, "Web pages cannot change the log level without authentication")
             : null;
     }
 

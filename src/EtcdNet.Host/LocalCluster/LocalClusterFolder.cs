@@ -42,12 +42,14 @@ internal sealed class LocalClusterFolder(string path)
     {
         LocalMember[] members = [.. File.ReadAllLines(MembersFile).Where(static line => !string.IsNullOrWhiteSpace(line)).Select(Read)];
         if (members.Length == 0)
-            throw new InvalidDataException($"{MembersFile} names no member");
+            throw new InvalidDataException($"{MembersFile} lists no members");
         if (count is { } wanted && wanted != members.Length)
             throw new ConfigurationException($"the cluster in {Path} has {members.Length} members, not {wanted}: leave out --members, or choose another --data-dir");
         if (firstPort is { } port && port != members[0].ClientPort)
-            throw new ConfigurationException($"the cluster in {Path} has its ports from {members[0].ClientPort} on: leave out --port, or choose another --data-dir");
-        DemandFree(members, $"does the cluster in {Path} run already?");
+            throw new ConfigurationException(
+                $"the cluster in {Path} uses ports starting at {members[0].ClientPort}: leave out --port, or choose "
+                + "another --data-dir");
+        DemandFree(members, $"is the cluster in {Path} already running?");
         return members;
     }
 

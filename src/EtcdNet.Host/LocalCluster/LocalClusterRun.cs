@@ -56,7 +56,8 @@ internal sealed class LocalClusterRun(string folder, IReadOnlyList<LocalMember> 
         string last = File.Exists(log) ? File.ReadLines(log).LastOrDefault("") : "";
         // A killed member logs no error, so its last line explains nothing.
         string reason = last.Contains("\"level\":\"info\"", StringComparison.Ordinal) ? "" : $", which ends with:\n  {last}";
-        await terminal.Error.WriteLineAsync($"{process.Member.Name} has ended with exit code {code}. Its log is {log}{reason}").ConfigureAwait(false);
+        await terminal.Error.WriteLineAsync(
+            $"{process.Member.Name} exited with code {code}. Its log is {log}{reason}").ConfigureAwait(false);
         return _isStopping ? code : 0;
     }
 

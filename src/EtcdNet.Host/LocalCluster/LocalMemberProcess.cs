@@ -55,7 +55,8 @@ internal sealed class LocalMemberProcess : IDisposable
     /// </summary>
     private static (string Program, string[] Before) ThisProgram()
     {
-        string program = Environment.ProcessPath ?? throw new IOException("this program cannot tell where it lies, so it cannot start members");
+        string program = Environment.ProcessPath ?? throw new IOException(
+            "cannot start members: the path of this executable is unknown");
         return Path.GetFileNameWithoutExtension(program) == "dotnet" ? (program, [Path.GetFullPath(Environment.GetCommandLineArgs()[0])]) : (program, []);
     }
 }

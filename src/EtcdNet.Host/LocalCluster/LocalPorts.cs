@@ -14,7 +14,8 @@ internal static class LocalPorts
     public static int[] Free(int count)
     {
         int[] free = [.. Enumerable.Range(Usual, IPEndPoint.MaxPort - Usual + 1).Where(IsFree).Take(count)];
-        return free.Length == count ? free : throw new IOException($"127.0.0.1 has no {count} free ports from {Usual} on");
+        return free.Length == count ? free : throw new IOException(
+            $"127.0.0.1 has fewer than {count} free ports starting at {Usual}");
     }
 
     /// <summary>Whether the port can be bound.</summary>

@@ -18,7 +18,7 @@ internal static partial class IgnoredSignals
             PosixSignal.SIGHUP => 1,
             PosixSignal.SIGINT => 2,
             PosixSignal.SIGTERM => 15,
-            _ => throw new ArgumentOutOfRangeException(nameof(signal), signal, "no signal that is handled here"),
+            _ => throw new ArgumentOutOfRangeException(nameof(signal), signal, "unsupported signal"),
         };
         if (!OperatingSystem.IsWindows())
             _ = SetHandler(number, Default);

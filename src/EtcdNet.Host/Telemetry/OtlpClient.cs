@@ -82,7 +82,7 @@ internal sealed class OtlpClient(string address, ILogger log) : IDisposable
         }
         catch (OperationCanceledException)
         {
-            return (OtlpOutcome.TryAgain, "the collector did not answer in time");
+            return (OtlpOutcome.TryAgain, "the collector did not respond in time");
         }
     }
 
@@ -91,25 +91,28 @@ internal sealed class OtlpClient(string address, ILogger log) : IDisposable
         int away = outcome == OtlpOutcome.TryAgain ? 1 : 0;
         bool changed = Interlocked.Exchange(ref _away, away) != away;
         if (changed && away == 1)
-            _log.With(("address", address), ("error", reason)).Warning("the OpenTelemetry collector cannot be reached; what it should get is dropped meanwhile");
+            _log.With(("address", address), ("error", reason)).Warning(
+                "the OpenTelemetry collector cannot be reached; dropping telemetry until it recovers");
         else if (changed)
             _log.With(("address", address)).Information("the OpenTelemetry collector can be reached again");
         if (outcome == OtlpOutcome.Refused && _refused.TryAdd(service, true))
-            _log.With(("address", address), ("service", service), ("error", reason)).Warning("the OpenTelemetry collector refuses what it is sent");
+            _log.With(("address", address), ("service", service), ("error", reason)).Warning(
+                "the OpenTelemetry collector rejected the exported data");
     }
 
     private static (OtlpOutcome Outcome, string Reason) Judge(HttpResponseMessage response, byte[] body)
     {
         if (response.StatusCode != HttpStatusCode.OK)
-            return (OtlpOutcome.Refused, $"the collector answered with HTTP status {(int)response.StatusCode}");
+            return (OtlpOutcome.Refused, $"the collector responded with HTTP status {(int)response.StatusCode}");
         string? text = Field(response, "grpc-status");
         if (!int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out int code))
-            return (OtlpOutcome.TryAgain, "the collector answered without a status");
+            return (OtlpOutcome.TryAgain, "the collector responded without a status");
         if (code != (int)GrpcStatusCode.OK)
-            return (MayPass((GrpcStatusCode)code) ? OtlpOutcome.TryAgain : OtlpOutcome.Refused, $"the collector answered {(GrpcStatusCode)code}: {Field(response, "grpc-message")}");
+            return (MayPass((GrpcStatusCode)code) ? OtlpOutcome.TryAgain : OtlpOutcome.Refused,
+                $"the collector responded {(GrpcStatusCode)code}: {Field(response, "grpc-message")}");
         PartialSuccess? partial = body.Length > PrefixBytes ? Parse(body)?.PartialSuccess : null;
         return partial is { Rejected: > 0 }
-            ? (OtlpOutcome.Refused, $"the collector refused {partial.Rejected} records: {partial.ErrorMessage}")
+            ? (OtlpOutcome.Refused, $"the collector rejected {partial.Rejected} records: {partial.ErrorMessage}")
             : (OtlpOutcome.Taken, "");
     }
 
