@@ -3,18 +3,19 @@ using System.Buffers;
 namespace EtcdNet.Http2.Protocol;
 
 /// <summary>
-/// What a handler has written and the connection has not taken yet: a chain of blocks with one writer and, at the same time, one reader. How many
-/// bytes the reader may take is agreed on elsewhere, under a lock.
+/// Buffers the response bytes that a handler has written and the connection has not taken yet. It is a chain of blocks
+/// with one writer and one concurrent reader. <see cref="FrameWriter"/> tracks, under its lock, how many bytes the
+/// reader may take.
 /// </summary>
 internal sealed class BodyBuffer
 {
-    /// <summary>Enough for the answer to a write.</summary>
+    /// <summary>The size of the built-in first block, which is enough for the response to a write request.</summary>
     public const int OwnBytes = 64;
 
     private const int BlockBytesMin = 4 << 10;
     private const int BlockBytesMax = 64 << 10;
 
-    // For a body that begins with little: it lies beside its stream, and costs no visit to the pool.
+    // The first block of a small body. It is allocated with the stream, so it needs no pool access.
     private readonly Block _own = new(new byte[OwnBytes]);
     private Block? _head;
     private Block? _tail;
@@ -22,7 +23,7 @@ internal sealed class BodyBuffer
     private long _full; // written to blocks before the tail
     private long _taken;
 
-    /// <summary>Room for at least so many bytes, and for one.</summary>
+    /// <summary>Returns a buffer of at least the requested size, and of at least one byte.</summary>
     public Memory<byte> GetMemory(int sizeHint)
     {
         sizeHint = Math.Max(sizeHint, 1);
@@ -33,13 +34,13 @@ internal sealed class BodyBuffer
 
     public void Advance(int count) => _written += count;
 
-    /// <summary>Takes the next bytes.</summary>
+    /// <summary>Moves the next bytes of the body into the target.</summary>
     public void Take(Span<byte> target)
     {
         while (!target.IsEmpty)
         {
             Block head = _head!;
-            // The end is known when there is a next one; until then all that may be taken is in this one.
+            // A block's End is valid only once it has a successor. Until then, all readable bytes are in this block.
             Block? next = Volatile.Read(ref head.Next);
             int count = next is null ? target.Length : Math.Min(target.Length, head.End - head.Start);
             head.Bytes.AsSpan(head.Start, count).CopyTo(target);
@@ -48,22 +49,25 @@ internal sealed class BodyBuffer
             Volatile.Write(ref _taken, _taken + count);
             if (next is not null && head.Start == head.End)
             {
-                // The own block stays, and must not keep all that came after it.
+                // The built-in block is never freed, so it must not keep the later blocks alive.
                 (_head, head.Next) = (next, null);
                 GiveBack(head);
             }
         }
     }
 
-    /// <summary>Gives the memory back if everything has been taken: a stream may wait for hours until it writes again. Nobody writes or takes.</summary>
+    /// <summary>
+    /// Frees the memory if all bytes have been taken, because a stream may stay idle for hours. Must not run
+    /// concurrently with a write or a read.
+    /// </summary>
     public void ReleaseTaken()
     {
-        // There may be bytes that the reader has not been told of.
+        // The tail may hold bytes that have not been flushed to the reader yet.
         if (_tail is { } tail && ReferenceEquals(_head, tail) && tail.Start == _written)
             Release();
     }
 
-    /// <summary>Gives the memory back. Nobody writes or takes.</summary>
+    /// <summary>Frees the memory. Must not run concurrently with a write or a read.</summary>
     public void Release()
     {
         for (Block? block = _head; block is not null; block = block.Next)
@@ -75,7 +79,8 @@ internal sealed class BodyBuffer
 
     private void AddBlock(int sizeHint)
     {
-        // A large body comes in few large pieces, a small one costs little, and so do thousands of streams that are a little behind.
+        // Block size grows with the backlog. A large body gets a few large blocks, while small bodies and thousands of
+        // slightly lagging streams use little memory.
         _full += _written;
         long waiting = _full - Volatile.Read(ref _taken);
         int size = (int)Math.Clamp(waiting, BlockBytesMin, BlockBytesMax);

@@ -4,7 +4,10 @@ using Microsoft.AspNetCore.Connections;
 
 namespace EtcdNet.Http2.Protocol;
 
-/// <summary>How bytes leave. Without TLS they go to the socket itself: the transport's pipe would cost a copy and a turn of the thread pool.</summary>
+/// <summary>
+/// Selects how a connection sends bytes. Without TLS they go directly to the socket, because the transport's pipe would
+/// cost a copy and a thread pool dispatch.
+/// </summary>
 internal static class ConnectionSender
 {
     public static Func<ReadOnlyMemory<byte>, ValueTask> For(ConnectionContext connection)

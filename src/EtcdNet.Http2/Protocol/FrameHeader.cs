@@ -2,7 +2,7 @@ using System.Buffers.Binary;
 
 namespace EtcdNet.Http2.Protocol;
 
-/// <summary>RFC 9113 section 6. Others are ignored.</summary>
+/// <summary>The frame types of RFC 9113, section 6. Unknown types are ignored.</summary>
 internal enum FrameType : byte
 {
     Data = 0,
@@ -17,7 +17,7 @@ internal enum FrameType : byte
     Continuation = 9,
 }
 
-/// <summary>What a flag means depends on the frame.</summary>
+/// <summary>The frame flags. The meaning of a bit depends on the frame type.</summary>
 internal static class FrameFlags
 {
     public const byte EndStream = 0x1;
@@ -32,7 +32,7 @@ internal readonly record struct FrameHeader(int Length, FrameType Type, byte Fla
 {
     public const int Size = 9;
 
-    /// <summary>Largest payload that both sides take unless they say otherwise; we never do.</summary>
+    /// <summary>The default maximum frame payload. This server never announces or sends a larger one.</summary>
     public const int PayloadBytesMax = 16 * 1024;
 
     public bool Has(byte flag) => (Flags & flag) != 0;

@@ -3,29 +3,40 @@ using System.Buffers.Binary;
 namespace EtcdNet.Http2.Protocol;
 
 /// <summary>
-/// Everything that a connection sends, from any thread, as frames in a <see cref="SendBuffer"/>: the answers of many calls leave together. Data waits for
-/// the client's windows, and for its connection.
+/// Encodes all output of a connection as frames in a <see cref="SendBuffer"/>, so that the responses of many calls are
+/// sent together. DATA frames wait for flow-control credit and for space in the buffer. Thread-safe.
 /// </summary>
 internal sealed class FrameWriter
 {
-    /// <summary>Data waits in its stream while more than this is to be sent. With the headers of its frames it fits an array of 64 KiB.</summary>
+    /// <summary>
+    /// Data stays in its stream while the send buffer holds this many bytes. Including frame headers, the buffer then
+    /// fits a 64 KiB array.
+    /// </summary>
     private const int GatheredBytesMax = 62 << 10;
 
-    /// <summary>A handler may write so much ahead of what its client takes,</summary>
+    /// <summary>The number of unsent bytes above which a handler's flush waits.</summary>
     private const int UnsentBytesMax = 64 << 10;
 
-    /// <summary>and only so much when those that wait for the connection</summary>
+    /// <summary>
+    /// Replaces <see cref="UnsentBytesMax"/> while the queued streams exceed <see cref="QueuedBytesMax"/>.
+    /// </summary>
     private const int UnsentBytesMaxWhenCrowded = 4 << 10;
 
-    /// <summary>hold more than this together.</summary>
+    /// <summary>The total unsent bytes of all queued streams above which the lower per-stream limit applies.</summary>
     private const int QueuedBytesMax = 128 << 10;
 
-    /// <summary>A client that reads nothing is not read from when so much waits for it: replies and headers have no window.</summary>
+    /// <summary>
+    /// The connection stops reading while more than this many bytes are unsent. This bounds control frames and headers,
+    /// which are not subject to flow control.
+    /// </summary>
     private const int RepliesBytesMax = 1 << 20;
 
     private const int DefaultWindow = 65_535;
 
-    /// <summary>Well below the two thirds of a window from which a probe makes a client enlarge it.</summary>
+    /// <summary>
+    /// The amount of data since the last bandwidth probe below which its acknowledgement may be delayed. It is well
+    /// below the two thirds of a window at which a client enlarges the window.
+    /// </summary>
     private const int ProbedBytesMin = 16 << 10;
 
     private readonly Lock _gate = new();
@@ -42,9 +53,9 @@ internal sealed class FrameWriter
     private volatile int _closedStreams;
 
     /// <param name="options">The options of the server.</param>
-    /// <param name="pings">Is told when headers or data leave.</param>
-    /// <param name="send">Sends bytes; completes when it can take the next ones. Fails when the connection is gone.</param>
-    /// <param name="broken">Is told once that it is.</param>
+    /// <param name="pings">Notified when headers or data are written.</param>
+    /// <param name="send">Sends bytes, and completes when it can accept more. Fails if the connection is lost.</param>
+    /// <param name="broken">Called once when the connection is lost.</param>
     public FrameWriter(
         Http2ServerOptions options, IPingPolicy? pings, Func<ReadOnlyMemory<byte>, ValueTask> send, Action broken)
     {
@@ -56,7 +67,7 @@ internal sealed class FrameWriter
     /// <summary>See <see cref="Http2ServerOptions.BandwidthProbe"/>.</summary>
     public ReadOnlySpan<byte> Probe => _probe.Span;
 
-    /// <summary>The window that each new stream begins with. Used by the connection's reading side.</summary>
+    /// <summary>The initial send window of new streams. Used by the connection's reading side.</summary>
     public int InitialWindow { get; private set; } = DefaultWindow;
 
     /// <summary>
@@ -65,7 +76,7 @@ internal sealed class FrameWriter
     /// </summary>
     public int ClosedStreams => _closedStreams;
 
-    /// <summary>Whether <see cref="RoomForRepliesAsync"/> would not have waited a moment ago.</summary>
+    /// <summary>Whether <see cref="RoomForRepliesAsync"/> would complete immediately. Read without the lock.</summary>
     public bool HasRoomForReplies => _buffer.Count <= RepliesBytesMax;
 
     /// <summary>Writes a frame of a few bytes.</summary>
@@ -91,8 +102,9 @@ internal sealed class FrameWriter
     }
 
     /// <summary>
-    /// Acknowledges a <see cref="Probe"/>. When answers are due and too little was sent for it to tell anything, that waits for the next answer or for
-    /// <see cref="WriteOwed"/>: alone it would cost both sides as many system calls as the answers do.
+    /// Acknowledges a <see cref="Probe"/>. If responses are due and too little data was sent for a useful estimate, the
+    /// acknowledgement is deferred until the next response or <see cref="WriteOwed"/>. Sending it separately would
+    /// double the system calls on both sides.
     /// </summary>
     public void AcknowledgeProbe(bool areAnswersDue)
     {
@@ -106,7 +118,7 @@ internal sealed class FrameWriter
         }
     }
 
-    /// <summary>Writes an acknowledgement that waits for an answer. False when none does.</summary>
+    /// <summary>Writes a deferred probe acknowledgement. Returns false if there is none.</summary>
     public bool WriteOwed()
     {
         lock (_gate)
@@ -126,7 +138,9 @@ internal sealed class FrameWriter
         Write(FrameType.GoAway, 0, 0, payload);
     }
 
-    /// <summary>Takes more of an answer. False when its handler has to wait: <see cref="Http2Response.Resume"/> follows.</summary>
+    /// <summary>
+    /// Accepts more bytes of a response. Returns false if the handler must wait for <see cref="Http2Response.Resume"/>.
+    /// </summary>
     public bool Write(Http2Response response, long bytes)
     {
         lock (_gate)
@@ -145,14 +159,17 @@ internal sealed class FrameWriter
         }
     }
 
-    /// <summary>Whether this answer waits for the connection, and no other does: who sends now is not kept busy with those of others.</summary>
+    /// <summary>
+    /// Whether this response is the only one that waits for the connection. Its thread can then send without being kept
+    /// busy by other responses.
+    /// </summary>
     public bool IsAloneInQueue(Http2Response response)
     {
         lock (_gate)
             return response.Send.IsQueued && _queue.Count == 1;
     }
 
-    /// <summary>Takes the last of an answer. True when that closed the stream.</summary>
+    /// <summary>Accepts the final bytes of a response. Returns true if that closed the stream.</summary>
     public bool End(Http2Response response, long bytes)
     {
         lock (_gate)
@@ -167,7 +184,7 @@ internal sealed class FrameWriter
         }
     }
 
-    /// <summary>Nothing more of an answer is sent. False when it had been closed before.</summary>
+    /// <summary>Stops sending a response. Returns false if it was already closed.</summary>
     public bool Close(Http2Response response)
     {
         bool wasWaiting;
@@ -187,7 +204,7 @@ internal sealed class FrameWriter
         return true;
     }
 
-    /// <summary>The handler no longer waits. False when it does not, or is being told.</summary>
+    /// <summary>Abandons a pending flush. Returns false if none is pending or it is already being resumed.</summary>
     public bool StopWaiting(Http2Response response)
     {
         lock (_gate)
@@ -198,7 +215,7 @@ internal sealed class FrameWriter
         }
     }
 
-    /// <summary>The client takes more on one stream. False when that is more than there can be.</summary>
+    /// <summary>Enlarges the send window of one stream. Returns false on overflow.</summary>
     public bool Grant(Http2Response response, int bytes)
     {
         Http2Stream[]? closed;
@@ -215,7 +232,7 @@ internal sealed class FrameWriter
         return true;
     }
 
-    /// <summary>The client takes more on all streams together. False when that is more than there can be.</summary>
+    /// <summary>Enlarges the send window of the connection. Returns false on overflow.</summary>
     public bool Grant(int bytes)
     {
         Http2Stream[]? closed;
@@ -231,7 +248,10 @@ internal sealed class FrameWriter
         return true;
     }
 
-    /// <summary>The client has set the window that each stream begins with, which moves those of open ones. False when one gets too large.</summary>
+    /// <summary>
+    /// Applies the client's new initial window size, which also adjusts the windows of open streams. Returns false if
+    /// one of them overflows.
+    /// </summary>
     public bool SetInitialWindow(int window, IReadOnlyCollection<Http2Stream> streams)
     {
         Http2Stream[]? closed;
@@ -253,10 +273,10 @@ internal sealed class FrameWriter
         return isPossible;
     }
 
-    /// <summary>Sends what has been written, unless somebody does: then it follows.</summary>
+    /// <summary>Sends the written frames. If a send is in progress, they are sent after it.</summary>
     public void Flush() => _buffer.Flush();
 
-    /// <summary>Waits for a client that does not take what it has asked for.</summary>
+    /// <summary>Waits until a slow client has read enough output to get below the reply limit.</summary>
     public Task RoomForRepliesAsync()
     {
         Task sent = _buffer.WhenLeftAsync(RepliesBytesMax);
@@ -283,7 +303,10 @@ internal sealed class FrameWriter
         Finish(closed);
     }
 
-    /// <summary>Streams that were closed by what the client granted, or by room on the connection: their calls have ended before.</summary>
+    /// <summary>
+    /// Takes the streams that closed because credit or buffer space became available. Their handlers had already
+    /// finished writing.
+    /// </summary>
     private Http2Stream[]? TakeClosed()
     {
         if (_closed.Count == 0)
@@ -299,7 +322,7 @@ internal sealed class FrameWriter
             stream.Closed();
     }
 
-    /// <summary>Puts into frames what may leave of an answer whose handler does not do it.</summary>
+    /// <summary>Advances a response outside its handler, and resumes the handler if enough has been sent.</summary>
     private void AdvanceLater(Http2Response response)
     {
         Advance(response);
@@ -312,7 +335,7 @@ internal sealed class FrameWriter
         response.Resume();
     }
 
-    /// <summary>Those that wait for the connection take turns, a frame each.</summary>
+    /// <summary>Serves the queued responses round-robin, one frame each.</summary>
     private void AdvanceQueue()
     {
         while (_queue.Count > 0 && Room > 0)
@@ -328,7 +351,7 @@ internal sealed class FrameWriter
 
     private long Room => Math.Min(_window, GatheredBytesMax - _buffer.Count);
 
-    /// <summary>Puts into frames what may leave of an answer.</summary>
+    /// <summary>Writes as many frames of a response as flow control and the buffer allow.</summary>
     private void Advance(Http2Response response)
     {
         WriteOwedAck();
@@ -348,7 +371,7 @@ internal sealed class FrameWriter
                 WriteData(response, count, endsStream: send.IsEnded && count == send.Unsent && !hasTrailers);
             if (send.Unsent == 0 || (count > 0 && _queue.Count == 0))
                 continue;
-            // Whoever waits for its own window is heard of again when the client opens it.
+            // A stream that is blocked by its own window is not queued. The client's WINDOW_UPDATE resumes it.
             if (send.Window > 0 && !send.IsQueued)
                 Enqueue(response);
             return;

@@ -3,24 +3,30 @@ using System.Text;
 
 namespace EtcdNet.Http2.Protocol;
 
-/// <summary>Takes the headers of one block as they are read.</summary>
+/// <summary>Receives the fields of a header block as they are decoded.</summary>
 internal interface IHeaderReceiver
 {
     void OnHeader(string name, string value);
 }
 
-/// <summary>Reads the header blocks of a connection (RFC 7541), all of them and in order: later ones refer to earlier ones.</summary>
+/// <summary>
+/// Decodes the header blocks of a connection (RFC 7541). Every block must be decoded, in order, because later blocks
+/// refer to earlier ones.
+/// </summary>
 internal sealed class HeaderDecoder
 {
     private readonly HeaderTable _table = new();
     private readonly RepeatedStrings _repeated = new();
 
-    /// <summary>While it stays, the same block means the same headers. A block that adds to the table or sets its size changes it.</summary>
+    /// <summary>
+    /// The version of the dynamic table. While it is unchanged, the same block decodes to the same headers. A block
+    /// that adds an entry or sets the table size changes it.
+    /// </summary>
     public long TableVersion => _table.Version;
 
-    /// <summary>Reads a complete block.</summary>
+    /// <summary>Decodes a complete block.</summary>
     /// <returns>False if a field has an invalid name or value. The receiver gets all fields regardless.</returns>
-    /// <exception cref="Http2ConnectionException">It is malformed: what the client means from here on cannot be known.</exception>
+    /// <exception cref="Http2ConnectionException">The block is malformed, so the HPACK state is lost.</exception>
     public bool Decode(ReadOnlySpan<byte> block, IHeaderReceiver receiver)
     {
         bool isFirst = true;
@@ -61,7 +67,7 @@ internal sealed class HeaderDecoder
 
     private HeaderField Find(int number) => _table.Find(number) ?? throw Malformed();
 
-    /// <summary>Headers are bytes, one a character.</summary>
+    /// <summary>Reads a string literal as Latin-1, one character per byte.</summary>
     private string ReadString(ref ReadOnlySpan<byte> block)
     {
         bool isHuffman = !block.IsEmpty && (block[0] & 0x80) != 0;
@@ -89,7 +95,7 @@ internal sealed class HeaderDecoder
         return value ?? throw Malformed();
     }
 
-    /// <summary>RFC 7541 section 5.1, with values up to 2^28: no string is longer than a header block.</summary>
+    /// <summary>Reads an integer (RFC 7541, section 5.1) of up to 28 bits, which covers any header block.</summary>
     private static int ReadInteger(ref ReadOnlySpan<byte> block, int prefixBits)
     {
         if (block.IsEmpty)

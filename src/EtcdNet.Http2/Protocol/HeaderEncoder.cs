@@ -7,8 +7,9 @@ using Microsoft.Extensions.Primitives;
 namespace EtcdNet.Http2.Protocol;
 
 /// <summary>
-/// Writes the header blocks of a connection (RFC 7541), in the order in which they are sent. Only the two fields that nearly every answer has go into the
-/// client's dynamic table, so nothing is ever evicted. A block is valid until the next one is made.
+/// Encodes the header blocks of a connection (RFC 7541) in the order in which they are sent. Only the two fields that
+/// nearly every response has enter the client's dynamic table, so nothing is ever evicted. A returned block is valid
+/// until the next one is encoded.
 /// </summary>
 internal sealed class HeaderEncoder(FrequentField? header, FrequentField? trailer)
 {
@@ -28,10 +29,13 @@ internal sealed class HeaderEncoder(FrequentField? header, FrequentField? traile
     private bool _hasNoTable;
     private bool _owesTableSize;
 
-    /// <summary>The client has lowered the size of its table. It is not used any more, and the next block says so (RFC 9113, 4.3.1).</summary>
+    /// <summary>
+    /// Stops using the dynamic table after the client has lowered its size. The next block announces a size of zero
+    /// (RFC 9113, section 4.3.1).
+    /// </summary>
     public void GiveUpTable() => (_hasNoTable, _owesTableSize) = (true, true);
 
-    /// <summary>The block at the beginning of an answer.</summary>
+    /// <summary>Encodes the status and headers of a response.</summary>
     public ReadOnlySpan<byte> Headers(Http2Response response)
     {
         ArrayBufferWriter<byte> room = BeginBlock();
@@ -40,7 +44,7 @@ internal sealed class HeaderEncoder(FrequentField? header, FrequentField? traile
         return room.WrittenSpan;
     }
 
-    /// <summary>The block at its end.</summary>
+    /// <summary>Encodes the trailers of a response.</summary>
     public ReadOnlySpan<byte> Trailers(Http2Response response)
     {
         ArrayBufferWriter<byte> room = BeginBlock();
@@ -101,7 +105,7 @@ internal sealed class HeaderEncoder(FrequentField? header, FrequentField? traile
             foreach (string? value in values)
             {
                 WriteByte(block, LiteralNotKept);
-                // HTTP/2 has small letters only.
+                // HTTP/2 requires lowercase field names.
                 WriteString(block, name.ToLowerInvariant());
                 WriteString(block, value ?? "");
             }

@@ -8,8 +8,8 @@ using Microsoft.Net.Http.Headers;
 namespace EtcdNet.Http2.Protocol;
 
 /// <summary>
-/// Headers in the order of their arrival. A call has few, whose names are mostly the very strings that are asked for: looking through them costs
-/// less than a hash.
+/// A header dictionary that keeps fields in arrival order. It uses linear search, which is faster than hashing here: a
+/// call has few headers, and their names usually match by reference.
 /// </summary>
 internal sealed class HeaderFields : IHeaderDictionary
 {
@@ -20,18 +20,18 @@ internal sealed class HeaderFields : IHeaderDictionary
     private const int JoinedCookiesMax = 8 << 10;
 
     private List<KeyValuePair<string, string>>? _deferred;
-    private KeyValuePair<string, StringValues>[] _fields = []; // most answers have none
-    private ulong _lengths; // a bit for the length of each name: most that are asked for are not there
+    private KeyValuePair<string, StringValues>[] _fields = []; // most responses have none
+    private ulong _lengths; // one bit per name length, to rule out absent names quickly
 
     public int Count { get; private set; }
 
-    /// <summary>For headers that have been sent.</summary>
+    /// <summary>True once the headers have been sent.</summary>
     public bool IsReadOnly { get; set; }
 
-    /// <summary>Set by everything that may change them; cleared by whoever wants to know.</summary>
+    /// <summary>Whether the fields may have changed. Every mutation sets it, and the owner clears it.</summary>
     public bool HasChanged { get; set; }
 
-    /// <summary>All of them, for who only looks.</summary>
+    /// <summary>All fields, without a copy.</summary>
     public ReadOnlySpan<KeyValuePair<string, StringValues>> Fields => _fields.AsSpan(0, Count);
 
     public ICollection<string> Keys => [.. this.Select(static one => one.Key)];
@@ -114,7 +114,7 @@ internal sealed class HeaderFields : IHeaderDictionary
         (Count, _lengths) = (0, 0);
     }
 
-    /// <summary>Empties it for the next call, whatever became of this one.</summary>
+    /// <summary>Removes all fields and the read-only flag, for reuse by the next request.</summary>
     public void Reset()
     {
         IsReadOnly = false;

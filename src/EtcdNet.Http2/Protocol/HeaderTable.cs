@@ -7,17 +7,17 @@ internal sealed record HeaderField(string Name, string Value, bool HasValidName 
 {
     public int Size => SizeOf(Name, Value);
 
-    /// <summary>What a header counts for in tables and limits (RFC 7541 section 4.1).</summary>
+    /// <summary>Returns the size of a field as HPACK counts it (RFC 7541, section 4.1).</summary>
     public static int SizeOf(string name, string value) => name.Length + value.Length + 32;
 }
 
 /// <summary>
-/// The headers that a client may name by a number: those of the RFC, and behind them those that it has sent on this connection, newest first.
-/// A header that comes with each request so is one string for all of them.
+/// The HPACK index space of a connection: the static table, followed by the dynamic table with the newest entry first.
+/// All requests that refer to an entry share its strings.
 /// </summary>
 internal sealed class HeaderTable
 {
-    /// <summary>Bytes of the client's part, unless it asks for less.</summary>
+    /// <summary>The maximum size of the dynamic table in bytes. The client may choose a lower one.</summary>
     public const int SizeMax = 4096;
 
     private static readonly HeaderField[] Static = BuildStatic();
@@ -28,10 +28,10 @@ internal sealed class HeaderTable
     private int _size;
     private int _limit = SizeMax;
 
-    /// <summary>Counts the changes: while it stays, each number keeps its meaning.</summary>
+    /// <summary>Counts the changes to the table. While it is unchanged, every index keeps its meaning.</summary>
     public long Version { get; private set; }
 
-    /// <summary>Null for a number that stands for nothing.</summary>
+    /// <summary>Returns the entry at an index, or null if the index is out of range.</summary>
     public HeaderField? Find(int number)
     {
         if (number <= Static.Length)
@@ -55,7 +55,7 @@ internal sealed class HeaderTable
         _size += field.Size;
     }
 
-    /// <summary>False when the client takes more than it was offered.</summary>
+    /// <summary>Sets the size of the dynamic table. Returns false if it exceeds <see cref="SizeMax"/>.</summary>
     public bool TrySetLimit(int limit)
     {
         if (limit > SizeMax)
@@ -85,7 +85,7 @@ internal sealed class HeaderTable
         _ring = ring;
     }
 
-    // The names are those of the framework where it has them: a look-up then compares references.
+    // Uses ASP.NET Core's name constants where they exist, so that lookups match by reference.
     private static HeaderField[] BuildStatic() =>
     [
         new(":authority", ""), new(":method", "GET"), new(":method", "POST"), new(":path", "/"), new(":path", "/index.html"),

@@ -10,8 +10,9 @@ using Microsoft.AspNetCore.Http.Features;
 namespace EtcdNet.Http2.Protocol;
 
 /// <summary>
-/// The server's side of an HTTP/2 connection (RFC 9113), above Kestrel's transport, which carries sockets and TLS. <see cref="FrameReader"/> understands
-/// what the client sends, <see cref="FrameWriter"/> writes the answers, and <see cref="RequestQueue"/> runs the requests.
+/// The server side of an HTTP/2 connection (RFC 9113), on top of a Kestrel transport that provides sockets and TLS.
+/// <see cref="FrameReader"/> parses the client's frames, <see cref="FrameWriter"/> writes the responses, and
+/// <see cref="RequestQueue"/> runs the requests.
 /// </summary>
 internal sealed class Http2Connection : IThreadPoolWorkItem
 {
@@ -24,7 +25,7 @@ internal sealed class Http2Connection : IThreadPoolWorkItem
     /// </summary>
     public const int WindowBytes = 64 << 20;
 
-    /// <summary>Time that a client has to take the last words.</summary>
+    /// <summary>The time that a client has to read the final frames before the connection is aborted.</summary>
     private static readonly TimeSpan s_farewell = TimeSpan.FromSeconds(5);
 
     private readonly ConnectionContext _connection;
@@ -65,7 +66,7 @@ internal sealed class Http2Connection : IThreadPoolWorkItem
 
     public IFeatureCollection Features => _connection.Features;
 
-    /// <summary>Where both ends are.</summary>
+    /// <summary>The local and remote addresses of the connection.</summary>
     public IHttpConnectionFeature Ends => _ends ??= new HttpConnectionFeature
     {
         ConnectionId = _connection.ConnectionId,
@@ -82,14 +83,17 @@ internal sealed class Http2Connection : IThreadPoolWorkItem
     /// <summary>Creates the features through which the application sees the requests of a stream.</summary>
     public StreamFeatures CreateFeatures(Http2Stream stream) => _createFeatures(stream, this);
 
-    /// <summary>Serves until the client leaves, breaks the protocol, or is asked to leave and its calls have ended.</summary>
+    /// <summary>
+    /// Serves the connection until the client disconnects or violates the protocol, or until the server is closing and
+    /// all calls have ended.
+    /// </summary>
     public async Task RunAsync()
     {
         _connection.Features.Get<IConnectionHeartbeatFeature>()
             ?.OnHeartbeat(static self => ((Http2Connection)self).OnHeartbeat(), this);
         _reader.WritePreface();
         Output.Flush();
-        // From here on: the client hears the greeting before the farewell.
+        // Registered only now, so that the preface is always sent before a GOAWAY.
         await using (_options.Draining.UnsafeRegister(static self => ((Http2Connection)self!).AskToLeave(), this))
         await using (_options.Closing.UnsafeRegister(static self => ((Http2Connection)self!).CloseWhenIdle(), this))
         {
@@ -98,7 +102,10 @@ internal sealed class Http2Connection : IThreadPoolWorkItem
         }
     }
 
-    /// <summary>Sends what has been written: at once for a lone call, with what others are about to write for many.</summary>
+    /// <summary>
+    /// Sends the written frames: immediately if there is only one stream, and otherwise batched with the output of
+    /// other streams.
+    /// </summary>
     public void FlushSoon()
     {
         if (Requests.IsRunning)
@@ -122,7 +129,7 @@ internal sealed class Http2Connection : IThreadPoolWorkItem
         }
     }
 
-    /// <summary>So many bytes of requests have been read, or never will be.</summary>
+    /// <summary>Returns connection window credit for request bytes that were read or discarded.</summary>
     public void Taken(int bytes)
     {
         int granted = _window.Return(bytes);
@@ -132,19 +139,19 @@ internal sealed class Http2Connection : IThreadPoolWorkItem
         FlushSoon();
     }
 
-    /// <summary>Tells the client that a stream is over.</summary>
+    /// <summary>Sends RST_STREAM.</summary>
     public void ResetStream(int stream, Http2Error error)
     {
         Output.WriteReset(stream, error);
         FlushSoon();
     }
 
-    /// <summary>The handler has ended, and the last frame was written.</summary>
-    /// <param name="stream">Which one.</param>
-    /// <param name="isFree">Whether nobody holds it any more.</param>
+    /// <summary>Removes a stream whose handler has ended and whose last frame was written.</summary>
+    /// <param name="stream">The stream.</param>
+    /// <param name="isFree">Whether the stream object can be reused.</param>
     public void StreamEnded(Http2Stream stream, bool isFree)
     {
-        // The client may stop sending: nobody reads it.
+        // The rest of the request will not be read, so ask the client to stop sending.
         if (!stream.Receiving.IsClosedByClient && !stream.IsAborted
             && !(stream.Request.Content.IsUntouched && Resets.TryAdd(stream.Receiving)))
         {
@@ -158,7 +165,7 @@ internal sealed class Http2Connection : IThreadPoolWorkItem
             _connection.Transport.Input.CancelPendingRead();
     }
 
-    /// <summary>A handler threw what no handler should.</summary>
+    /// <summary>Reports an unhandled exception from a handler.</summary>
     public void HandlerFailed(Exception error) => _options.OnError?.Invoke(error);
 
     /// <summary>Reports an unexpected exception and closes the connection, whose state is no longer reliable.</summary>
@@ -170,7 +177,10 @@ internal sealed class Http2Connection : IThreadPoolWorkItem
         _connection.Abort(new ConnectionAbortedException("internal error", error));
     }
 
-    /// <summary>Tells those who listen that a request was cut. What they throw must not end the process.</summary>
+    /// <summary>
+    /// Cancels the token of an aborted request. Exceptions from its callbacks are reported, so that they do not
+    /// terminate the process.
+    /// </summary>
     public void Cancel(CancellationTokenSource request)
     {
         try
@@ -200,7 +210,7 @@ internal sealed class Http2Connection : IThreadPoolWorkItem
     private void AskToLeave()
     {
         Resets.Stop();
-        // Streams that are under way to here are served too.
+        // The maximum stream ID means that streams in flight are still served.
         Output.WriteGoAway(int.MaxValue, Http2Error.None, []);
         Output.Flush();
     }
@@ -211,7 +221,7 @@ internal sealed class Http2Connection : IThreadPoolWorkItem
         _connection.Transport.Input.CancelPendingRead();
     }
 
-    /// <summary>Reads until there is nothing more to read. Gives what broke the connection.</summary>
+    /// <summary>Reads until the input ends. Returns the error that broke the connection, if any.</summary>
     private async Task<Exception?> ReadAsync()
     {
         PipeReader input = _connection.Transport.Input;
@@ -323,7 +333,7 @@ internal sealed class Http2Connection : IThreadPoolWorkItem
         }
     }
 
-    /// <summary>Before the calls have ended: a handler may take its time.</summary>
+    /// <summary>Sends GOAWAY without waiting for the calls to end, because a handler may be slow.</summary>
     private void SayWhy(Http2ConnectionException? broken)
     {
         byte[] text = Encoding.Latin1.GetBytes(broken?.Message ?? "");

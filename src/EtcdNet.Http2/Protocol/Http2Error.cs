@@ -1,6 +1,6 @@
 namespace EtcdNet.Http2.Protocol;
 
-/// <summary>RFC 9113 section 7.</summary>
+/// <summary>The error codes of RFC 9113, section 7.</summary>
 internal enum Http2Error
 {
     None = 0,
@@ -15,7 +15,7 @@ internal enum Http2Error
     EnhanceYourCalm = 11,
 }
 
-/// <summary>The client has broken the protocol in a way that ends the connection; it is told so with GOAWAY.</summary>
+/// <summary>A connection error. The server reports it to the client with GOAWAY and closes the connection.</summary>
 internal sealed class Http2ConnectionException(Http2Error error, string message) : Exception(message)
 {
     public Http2Error Error { get; } = error;

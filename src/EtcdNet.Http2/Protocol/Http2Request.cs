@@ -6,10 +6,10 @@ using Microsoft.Net.Http.Headers;
 
 namespace EtcdNet.Http2.Protocol;
 
-/// <summary>A request as its headers describe it.</summary>
+/// <summary>The decoded headers and the body of an HTTP/2 request.</summary>
 internal sealed class Http2Request(RequestBody body) : IHeaderReceiver, IHttpRequestFeature, IRequestBodyPipeFeature, IHttpRequestBodyDetectionFeature
 {
-    /// <summary>Of all headers together, as HPACK counts them.</summary>
+    /// <summary>The maximum total size of a request's headers, as HPACK counts it.</summary>
     public const int HeaderBytesMax = 256 << 10;
 
     private const int HeadersMax = 1000;
@@ -58,7 +58,7 @@ internal sealed class Http2Request(RequestBody body) : IHeaderReceiver, IHttpReq
 
     public string Path
     {
-        // Of another target (*, an address) there is no path.
+        // Other forms of target, such as * or an authority, have no path.
         get => _path ??= RawTarget.StartsWith('/') ? PathString.FromUriComponent(RawTarget[..TargetEnd()]).Value! : "";
         set => Change(ref _path, value);
     }
@@ -87,10 +87,10 @@ internal sealed class Http2Request(RequestBody body) : IHeaderReceiver, IHttpReq
 
     public bool CanHaveBody { get; private set; }
 
-    /// <summary>Begins the next request.</summary>
-    /// <param name="block">Its headers.</param>
-    /// <param name="decoder">Of the connection, the same each time.</param>
-    /// <param name="hasBody">Whether more of it follows.</param>
+    /// <summary>
+    /// Starts the next request by decoding its header block. The decoder must be the connection's, and the same on
+    /// every call.
+    /// </summary>
     /// <exception cref="Http2ConnectionException">The block is malformed.</exception>
     public void Begin(ReadOnlySpan<byte> block, HeaderDecoder decoder, bool hasBody)
     {

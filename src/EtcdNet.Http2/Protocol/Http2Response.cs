@@ -6,7 +6,7 @@ using Microsoft.AspNetCore.Http.Features;
 
 namespace EtcdNet.Http2.Protocol;
 
-/// <summary>The answer of one request as its handler writes it. <see cref="FrameWriter"/> puts it into frames.</summary>
+/// <summary>The response that a handler writes. <see cref="FrameWriter"/> encodes it as frames.</summary>
 internal sealed class Http2Response(Http2Stream stream, FrameWriter output)
     : PipeWriter, IHttpResponseFeature, IHttpResponseBodyFeature, IHttpResponseTrailersFeature, IValueTaskSource<FlushResult>
 {
@@ -21,7 +21,7 @@ internal sealed class Http2Response(Http2Stream stream, FrameWriter output)
 
     public Http2Stream Owner => stream;
 
-    /// <summary>What follows belongs to <see cref="FrameWriter"/>, under its lock.</summary>
+    /// <summary>The send state, which <see cref="FrameWriter"/> owns and guards with its lock.</summary>
     public SendState Send { get; } = new();
 
     public int StatusCode { get; set; } = StatusCodes.Status200OK;
@@ -62,7 +62,7 @@ internal sealed class Http2Response(Http2Stream stream, FrameWriter output)
 
     public override long UnflushedBytes => _unflushed;
 
-    /// <summary>For the next request.</summary>
+    /// <summary>Resets the response for the next request.</summary>
     public void Reset(int window)
     {
         Clear();
@@ -101,14 +101,14 @@ internal sealed class Http2Response(Http2Stream stream, FrameWriter output)
         return Task.CompletedTask;
     }
 
-    /// <summary>Nothing more will be written.</summary>
+    /// <summary>Completes the response. No more bytes can be written.</summary>
     public async Task CompleteAsync()
     {
         await StartAsync().ConfigureAwait(false);
         stream.End();
     }
 
-    /// <summary>What was asked for when all is done. One that fails keeps no other from its turn.</summary>
+    /// <summary>Runs the OnCompleted callbacks. A failing callback does not prevent the others from running.</summary>
     public async Task RunCompletedAsync(Action<Exception> failed)
     {
         foreach ((Func<object, Task> callback, object state) in Enumerable.Reverse(_onCompleted ?? []))
@@ -124,17 +124,17 @@ internal sealed class Http2Response(Http2Stream stream, FrameWriter output)
         }
     }
 
-    /// <summary>Whether anybody wants to be asked before the headers leave, or told when all is done.</summary>
+    /// <summary>Whether any OnStarting or OnCompleted callbacks are registered.</summary>
     public bool NeedsTime => _onStarting is not null || _onCompleted is not null;
 
-    /// <summary>From here on the headers are fixed.</summary>
+    /// <summary>Marks the response as started and makes the headers read-only.</summary>
     public void Freeze()
     {
         HasStarted = true;
         _headers.IsReadOnly = true;
     }
 
-    /// <summary>The handler failed before it had said anything.</summary>
+    /// <summary>Responds with status 500, for a handler that failed before it started the response.</summary>
     public void Refuse()
     {
         _headers.Clear();
@@ -162,7 +162,7 @@ internal sealed class Http2Response(Http2Stream stream, FrameWriter output)
         _flush.Reset();
         long bytes = TakeUnflushed();
         bool hasRoom = output.Write(this, bytes);
-        // Sending makes room, so that the handler goes on without a change of threads.
+        // Sending now frees buffer space, so the handler can continue without a thread switch.
         if (LoopThread.Spend(bytes) && !hasRoom && output.IsAloneInQueue(this))
             output.Flush();
         else
@@ -182,10 +182,10 @@ internal sealed class Http2Response(Http2Stream stream, FrameWriter output)
 
     public override void Complete(Exception? exception = null)
     {
-        // The end of the request says it.
+        // The response is completed when the request ends.
     }
 
-    /// <summary>How many bytes were written since the last time this was asked.</summary>
+    /// <summary>Returns the number of bytes written since the last call.</summary>
     public long TakeUnflushed()
     {
         if (!HasBody)
@@ -195,7 +195,10 @@ internal sealed class Http2Response(Http2Stream stream, FrameWriter output)
         return bytes;
     }
 
-    /// <summary>There is room again, or nobody to write to. Called once for a flush that waits.</summary>
+    /// <summary>
+    /// Completes a pending flush because space is available or the stream is closed. Called once for each flush that
+    /// waits.
+    /// </summary>
     public void Resume() => _flush.SetResult(new FlushResult(isCanceled: false, isCompleted: stream.IsAborted));
 
     FlushResult IValueTaskSource<FlushResult>.GetResult(short token)
@@ -216,11 +219,13 @@ internal sealed class Http2Response(Http2Stream stream, FrameWriter output)
             _flush.SetException(new OperationCanceledException(token));
     }
 
-    /// <summary>Clients take a body where there can be none for a broken stream.</summary>
+    /// <summary>Whether the response may have a body. Clients treat a forbidden body as a stream error.</summary>
     private bool HasBody => !HttpMethods.IsHead(stream.Request.Method)
         && StatusCode is not (StatusCodes.Status204NoContent or StatusCodes.Status205ResetContent or StatusCodes.Status304NotModified);
 
-    /// <summary>Nobody but the handler knows of it yet.</summary>
+    /// <summary>
+    /// Discards the body. This is safe only while <see cref="FrameWriter"/> has not been given any of it.
+    /// </summary>
     private void DropUnflushed()
     {
         Send.Body.Release();

@@ -6,8 +6,9 @@ using Microsoft.AspNetCore.Http.Features;
 namespace EtcdNet.Http2.Protocol;
 
 /// <summary>
-/// One request and its answer. Used again for later requests of its connection, unless it was cut: the connection's reading side begins each, and it is
-/// over when its handler has ended and its last frame was written.
+/// One request and its response. The connection's reading side starts each request, which is over when its handler has
+/// ended and its last frame was written. The object is then reused for a later request on the same connection, unless
+/// it was aborted.
 /// </summary>
 [SuppressMessage("Design", "CA1001", Justification = "A CancellationTokenSource without a timer holds nothing.")]
 internal sealed class Http2Stream : IHttpRequestLifetimeFeature, IHttpResetFeature
@@ -40,10 +41,10 @@ internal sealed class Http2Stream : IHttpRequestLifetimeFeature, IHttpResetFeatu
 
     public ReceiveWindow Window { get; } = new(Http2Connection.StreamWindowBytes);
 
-    /// <summary>Only the connection's reading side knows it yet.</summary>
+    /// <summary>Whether the request has not been queued yet, so that only the reading side can access it.</summary>
     public bool IsWaiting { get; set; }
 
-    /// <summary>The client has left, or the stream was cut.</summary>
+    /// <summary>Whether the client has disconnected or the stream was reset.</summary>
     public bool IsAborted { get; private set; }
 
     public CancellationToken RequestAborted
@@ -67,11 +68,11 @@ internal sealed class Http2Stream : IHttpRequestLifetimeFeature, IHttpResetFeatu
         Response.Reset(window);
         Window.Reset();
         (_aborting, _aborted, IsAborted) = (null, null, false);
-        // The handler, and the last frame.
+        // Two parts must finish: the handler and the last frame.
         _parts = 2;
     }
 
-    /// <summary>Runs the application until it waits or has ended.</summary>
+    /// <summary>Runs the application until it completes or first awaits.</summary>
     public void Run()
     {
         if (IsAborted)
@@ -86,8 +87,7 @@ internal sealed class Http2Stream : IHttpRequestLifetimeFeature, IHttpResetFeatu
             _processing.UnsafeOnCompleted(_processed);
     }
 
-    /// <summary>The application is done.</summary>
-    /// <param name="error">What it has thrown.</param>
+    /// <summary>Finishes the request after the application has returned or thrown an exception.</summary>
     private void Processed(Exception? error)
     {
         if (Response.NeedsTime)
@@ -96,7 +96,7 @@ internal sealed class Http2Stream : IHttpRequestLifetimeFeature, IHttpResetFeatu
             Leave(error);
     }
 
-    /// <summary>The handler has no more to say. It may go on.</summary>
+    /// <summary>Ends the response. The handler may keep running.</summary>
     public void End()
     {
         bool isClosed = _connection.Output.End(Response, Response.TakeUnflushed());
@@ -108,7 +108,7 @@ internal sealed class Http2Stream : IHttpRequestLifetimeFeature, IHttpResetFeatu
     /// <summary>Sends what has been written.</summary>
     public void Flush() => _connection.FlushSoon();
 
-    /// <summary>The last frame has been written, or none will be.</summary>
+    /// <summary>Records that the last frame has been written, or that none will be.</summary>
     public void Closed() => EndPart();
 
     public void Abort() => Reset((int)Http2Error.Internal);
@@ -123,8 +123,8 @@ internal sealed class Http2Stream : IHttpRequestLifetimeFeature, IHttpResetFeatu
             _connection.ResetStream(id, (Http2Error)errorCode);
     }
 
-    /// <summary>Ends it without an answer. False when the last frame was written before.</summary>
-    /// <param name="error">For the handler that reads.</param>
+    /// <summary>Aborts the stream. Returns false if its last frame was already written.</summary>
+    /// <param name="error">The exception that a read of the request body throws.</param>
     public bool Cut(Exception error)
     {
         CancellationTokenSource? aborting;
@@ -134,7 +134,8 @@ internal sealed class Http2Stream : IHttpRequestLifetimeFeature, IHttpResetFeatu
             aborting = _aborting;
         }
         Request.Content.Abort(error);
-        // Who listens may take its time, and the connection must be read from. A handler that waited for the next request comes first: it ends by itself.
+        // Cancellation callbacks may be slow and must not delay reading, so they are queued. A handler that was waiting
+        // for the next message runs first and ends by itself.
         if (aborting is not null)
             _connection.Requests.Schedule(cut => _connection.Cancel((CancellationTokenSource)cut!), aborting);
         if (!_connection.Output.Close(Response))
@@ -143,7 +144,7 @@ internal sealed class Http2Stream : IHttpRequestLifetimeFeature, IHttpResetFeatu
         return true;
     }
 
-    /// <summary>The handler has read something, which makes room for more.</summary>
+    /// <summary>Returns flow-control credit for bytes that the handler has read.</summary>
     public void Taken(int bytes)
     {
         int granted = Request.Content.IsComplete ? 0 : Window.Return(bytes);
@@ -182,7 +183,7 @@ internal sealed class Http2Stream : IHttpRequestLifetimeFeature, IHttpResetFeatu
         Processed(error);
     }
 
-    /// <summary>Somebody wants to be asked before the headers leave, or told when all is done.</summary>
+    /// <summary>Finishes a response that has OnStarting or OnCompleted callbacks.</summary>
     private async Task FinishSlowlyAsync(Exception? error)
     {
         try
@@ -215,10 +216,10 @@ internal sealed class Http2Stream : IHttpRequestLifetimeFeature, IHttpResetFeatu
         }
     }
 
-    /// <summary>Sends what is left of the answer, or that there is none.</summary>
+    /// <summary>Sends the rest of the response, or reports the handler's failure to the client.</summary>
     private void Finish(Exception? error)
     {
-        // That the client has left is no failure.
+        // An exception caused by the client's disconnect is not a failure.
         if (error is not null && !(IsAborted && error is OperationCanceledException or IOException))
             _connection.HandlerFailed(error);
         if (error is not null && Response.HasStarted)
@@ -247,11 +248,11 @@ internal sealed class Http2Stream : IHttpRequestLifetimeFeature, IHttpResetFeatu
     {
         if (Interlocked.Decrement(ref _parts) > 0)
             return;
-        // Who still reads, or has yet to hear that the stream was cut, must not come upon the next request.
+        // A pending read or an undelivered abort must not reach the next request, so such a stream is not reused.
         bool isFree = !IsAborted && !Request.Content.IsAwaited;
         Request.Content.Close();
         Response.Send.Body.Release();
-        // One that waits for its next request keeps no messages of its last one.
+        // A spare stream must not keep the messages of its last request alive.
         if (isFree)
         {
             _features.Reset();

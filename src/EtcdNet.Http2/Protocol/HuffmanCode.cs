@@ -1,8 +1,8 @@
 namespace EtcdNet.Http2.Protocol;
 
 /// <summary>
-/// HPACK's Huffman code (RFC 7541 appendix B). It is canonical: it follows from the lengths alone, codes of one length being given out in the
-/// order of their symbols.
+/// HPACK's Huffman code (RFC 7541, appendix B). The code is canonical: codes of equal length are assigned in symbol
+/// order, so the lengths fully determine it.
 /// </summary>
 internal static class HuffmanCode
 {
@@ -11,10 +11,10 @@ internal static class HuffmanCode
     private const int ShortestCode = 5;
     private const int LongestCode = 30;
 
-    /// <summary>Bits of each symbol's code; the last one is the end of a string.</summary>
+    /// <summary>The code length of each symbol in bits. The last symbol is EOS.</summary>
     public static readonly byte[] Lengths = BuildLengths();
 
-    /// <summary>Of each length: the first code that is longer, its bits at the top of 32.</summary>
+    /// <summary>For each length, the first code that is longer, left-aligned in 32 bits.</summary>
     private static readonly ulong[] Limits = new ulong[LongestCode + 1];
     private static readonly uint[] FirstCodes = new uint[LongestCode + 1];
     private static readonly int[] FirstSlots = new int[LongestCode + 1];
@@ -40,16 +40,17 @@ internal static class HuffmanCode
         }
     }
 
-    /// <summary>The most bytes that a string of this many encoded ones can have.</summary>
+    /// <summary>Returns the maximum decoded size of a string with the given encoded size.</summary>
     public static int MostDecoded(int encoded) => encoded * 8 / ShortestCode;
 
-    /// <summary>Decodes a string; -1 when it is malformed.</summary>
-    /// <param name="source">Encoded.</param>
-    /// <param name="text">Room for <see cref="MostDecoded"/>.</param>
+    /// <summary>
+    /// Decodes a string and returns its length, or -1 if it is malformed. The destination must have at least
+    /// <see cref="MostDecoded"/> bytes.
+    /// </summary>
     public static int Decode(ReadOnlySpan<byte> source, Span<byte> text)
     {
         int count = 0;
-        ulong bits = 0; // the next ones, from the top
+        ulong bits = 0; // the unread bits, left-aligned
         int have = 0;
         int at = 0;
         while (true)

@@ -2,7 +2,10 @@ using Microsoft.AspNetCore.Connections;
 
 namespace EtcdNet.Http2.Protocol;
 
-/// <summary>Finds out whether a silent client is still there, lets go of what an idle one does not need, and sends what has waited for an answer in vain. Beats once a second.</summary>
+/// <summary>
+/// Runs once a second for a connection. It pings a silent client, frees the spare streams of an idle one, and sends a
+/// deferred probe acknowledgement that no response has carried.
+/// </summary>
 internal sealed class Keepalive(
     Http2ServerOptions options, ConnectionContext connection, FrameWriter output, StreamTable streams)
 {
@@ -17,7 +20,7 @@ internal sealed class Keepalive(
     private long _pingedAt;
     private bool _wasHeard;
 
-    /// <summary>The client has said something.</summary>
+    /// <summary>Records that bytes were received from the client.</summary>
     public void Heard()
     {
         Volatile.Write(ref _heardAt, options.TimeProvider.GetTimestamp());

@@ -3,8 +3,8 @@ using System.Runtime.CompilerServices;
 namespace EtcdNet.Http2.Protocol;
 
 /// <summary>
-/// The short block from which a request's headers were decoded. Most clients send the same few bytes with each call, and a stream that is used again then has
-/// their headers already.
+/// Remembers the short header block from which a request was decoded. Most clients send the same few bytes with every
+/// call, so a reused stream can keep its decoded headers.
 /// </summary>
 internal struct LastHeaderBlock
 {
@@ -14,13 +14,14 @@ internal struct LastHeaderBlock
     private int _length; // 0 for none
     private long _tableVersion;
 
-    /// <summary>Whether decoding this would give the same headers again, and change nothing.</summary>
+    /// <summary>Whether decoding the block would produce the same headers and leave the table unchanged.</summary>
     public readonly bool Is(ReadOnlySpan<byte> block, long tableVersion) =>
         _length > 0 && tableVersion == _tableVersion && block.SequenceEqual(_bytes[.._length]);
 
-    /// <summary>Notes a block that was decoded.</summary>
-    /// <param name="block">Its bytes.</param>
-    /// <param name="tableVersion">From before that: a block that has changed the table never matches.</param>
+    /// <summary>
+    /// Records a decoded block with the table version from before it was decoded. A block that changed the table
+    /// therefore never matches.
+    /// </summary>
     public void Set(ReadOnlySpan<byte> block, long tableVersion) => (_length, _tableVersion) = (block.TryCopyTo(_bytes) ? block.Length : 0, tableVersion);
 
     [InlineArray(BytesMax)]

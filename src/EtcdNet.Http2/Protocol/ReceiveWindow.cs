@@ -1,6 +1,9 @@
 namespace EtcdNet.Http2.Protocol;
 
-/// <summary>How much a client may send before somebody has read it (RFC 9113 section 5.2). Taken from by the reading side, given back by any thread.</summary>
+/// <summary>
+/// A flow-control window for received data (RFC 9113, section 5.2). The reading side consumes credit, and any thread
+/// may return it.
+/// </summary>
 internal sealed class ReceiveWindow
 {
     /// <summary>The most credit that is withheld to save WINDOW_UPDATE frames.</summary>
@@ -12,7 +15,7 @@ internal sealed class ReceiveWindow
 
     public ReceiveWindow(int size) => _left = _size = size;
 
-    /// <summary>False when the client sends more than it may.</summary>
+    /// <summary>Consumes credit. Returns false if the client has exceeded the window.</summary>
     public bool TryTake(int bytes) => Interlocked.Add(ref _left, -bytes) >= 0;
 
     /// <summary>Records bytes that were read. Returns the credit to send, or 0 if too little has accrued.</summary>
@@ -25,6 +28,6 @@ internal sealed class ReceiveWindow
         return granted;
     }
 
-    /// <summary>For another stream.</summary>
+    /// <summary>Restores the full window for a new stream.</summary>
     public void Reset() => (_left, _read) = (_size, 0);
 }

@@ -3,8 +3,8 @@ using System.Buffers.Binary;
 namespace EtcdNet.Http2.Protocol;
 
 /// <summary>
-/// Strings that a client sends with each request though it could refer to the first one: the path, mostly. Those that came twice are not decoded
-/// again, nor made anew.
+/// Caches the header strings that a client sends as literals with every request, usually the path. A string that was
+/// seen twice is not decoded or allocated again.
 /// </summary>
 internal sealed class RepeatedStrings
 {
@@ -14,24 +14,24 @@ internal sealed class RepeatedStrings
     private readonly Slot[] _slots = new Slot[SlotCount];
     private uint _added;
 
-    /// <summary>The string of these bytes, if it is known.</summary>
+    /// <summary>Returns the cached string for the encoded bytes, or null.</summary>
     public string? Find(ReadOnlySpan<byte> encoded, bool isHuffman)
     {
         (int first, int second) = PlacesOf(PrintOf(encoded));
         return _slots[first].TextOf(encoded, isHuffman) ?? _slots[second].TextOf(encoded, isHuffman);
     }
 
-    /// <summary>Notes a string that was not known.</summary>
+    /// <summary>Records a string that was not in the cache.</summary>
     public void Add(ReadOnlySpan<byte> encoded, bool isHuffman, string text)
     {
         if (encoded.Length is 0 or > LengthMax)
             return;
         ulong print = PrintOf(encoded);
         (int first, int second) = PlacesOf(print);
-        // Two that come by turns must not push each other out for ever.
+        // Two alternating strings must not evict each other indefinitely.
         bool takesFirst = _slots[first].LastPrint == print || (_slots[second].LastPrint != print && _slots[first].Text is null && ++_added % 3 != 0);
         ref Slot slot = ref _slots[takesFirst ? first : second];
-        // Many never come again: the time that a client gives its call, for example.
+        // Cache a string only on its second use, because many values, such as timeouts, never repeat.
         if (slot.LastPrint == print)
             (slot.Encoded, slot.Text, slot.IsHuffman) = (encoded.ToArray(), text, isHuffman);
         slot.LastPrint = print;

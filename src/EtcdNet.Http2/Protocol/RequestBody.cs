@@ -5,12 +5,12 @@ using System.Runtime.CompilerServices;
 namespace EtcdNet.Http2.Protocol;
 
 /// <summary>
-/// The body of a request on its way from the connection to the handler. The body of most calls has arrived as a whole before their handler
-/// begins: it is one array. All others go through a pipe.
+/// Carries a request body from the connection to the handler. Most bodies are complete before the handler starts and
+/// are held in a single array. All others go through a pipe.
 /// </summary>
-/// <param name="memory">For the pipe.</param>
-/// <param name="handlers">Runs a handler that has waited for more.</param>
-/// <param name="taken">Is told how many bytes the client may send again.</param>
+/// <param name="memory">The memory pool of the pipe.</param>
+/// <param name="handlers">Resumes a handler that is waiting for data.</param>
+/// <param name="taken">Receives the number of bytes to return as flow-control credit.</param>
 internal sealed class RequestBody(MemoryPool<byte> memory, PipeScheduler handlers, Action<int> taken) : PipeReader
 {
     private readonly Lock _gate = new();
@@ -18,7 +18,7 @@ internal sealed class RequestBody(MemoryPool<byte> memory, PipeScheduler handler
     private byte[]? _whole;
     private int _wholeLength;
     private ReadOnlySequence<byte> _shown;
-    private long _consumed; // before what is shown
+    private long _consumed; // bytes before _shown
     private long _received;
     private long _returned;
     private bool _isComplete;
@@ -26,16 +26,18 @@ internal sealed class RequestBody(MemoryPool<byte> memory, PipeScheduler handler
     private bool _isClosed;
     private bool _isAwaited;
 
-    /// <summary>Whether the client has sent all of it.</summary>
+    /// <summary>Whether the client has sent the entire body.</summary>
     public bool IsComplete => Volatile.Read(ref _isComplete);
 
-    /// <summary>Whether nothing of it has come yet.</summary>
+    /// <summary>Whether no bytes have been received yet.</summary>
     public bool IsUntouched => _received == 0;
 
-    /// <summary>Whether somebody waits for more of it.</summary>
+    /// <summary>Whether a read is pending.</summary>
     public bool IsAwaited => Volatile.Read(ref _isAwaited);
 
-    /// <summary>Begins the body of another request. By the connection's reading side, like all that writes.</summary>
+    /// <summary>
+    /// Prepares for the next request. Called by the connection's reading side, as are the methods that add data.
+    /// </summary>
     public void Reset()
     {
         ReleasePipe();
@@ -43,7 +45,7 @@ internal sealed class RequestBody(MemoryPool<byte> memory, PipeScheduler handler
         (_consumed, _received, _returned, _isComplete, _isCut, _isClosed) = (0, 0, 0, false, false, false);
     }
 
-    /// <summary>Takes all of a body whose handler has not begun yet.</summary>
+    /// <summary>Stores a complete body. The handler must not have started yet.</summary>
     public void ReceiveWhole(ReadOnlySpan<byte> payload)
     {
         _wholeLength = payload.Length;
@@ -53,10 +55,10 @@ internal sealed class RequestBody(MemoryPool<byte> memory, PipeScheduler handler
         _isComplete = true;
     }
 
-    /// <summary>Takes the next bytes. False when nobody will read them.</summary>
+    /// <summary>Appends received bytes. Returns false if they will never be read.</summary>
     public bool Receive(ReadOnlySpan<byte> payload, bool isLast)
     {
-        // The handler may cut its stream, or end, at any time.
+        // The handler may abort its stream or end at any time.
         lock (_gate)
         {
             if (_isCut || _isClosed)
@@ -78,7 +80,7 @@ internal sealed class RequestBody(MemoryPool<byte> memory, PipeScheduler handler
         }
     }
 
-    /// <summary>No more will come: the client has left, the stream was cut, or the connection is gone. Any thread.</summary>
+    /// <summary>Fails an incomplete body because the stream was reset or the connection was lost. Any thread.</summary>
     public void Abort(Exception error)
     {
         lock (_gate)
@@ -90,7 +92,7 @@ internal sealed class RequestBody(MemoryPool<byte> memory, PipeScheduler handler
         }
     }
 
-    /// <summary>The handler has ended: what it has not read is taken back.</summary>
+    /// <summary>Discards the unread bytes after the handler has ended, and returns their credit.</summary>
     public void Close()
     {
         ReleaseWhole();
@@ -126,8 +128,8 @@ internal sealed class RequestBody(MemoryPool<byte> memory, PipeScheduler handler
     public override void AdvanceTo(SequencePosition consumed) => AdvanceTo(consumed, consumed);
 
     /// <summary>
-    /// What was looked at counts as read: the reader may want a whole message that is larger than the client's window. Never less than before: the
-    /// client knows nothing of room that is taken back.
+    /// Returns credit for examined bytes as well as consumed ones, because the reader may need a complete message that
+    /// is larger than the window. Credit that was returned is never revoked.
     /// </summary>
     public override void AdvanceTo(SequencePosition consumed, SequencePosition examined)
     {
@@ -145,14 +147,14 @@ internal sealed class RequestBody(MemoryPool<byte> memory, PipeScheduler handler
 
     public override void CancelPendingRead()
     {
-        // A whole body keeps nobody waiting.
+        // A read of a complete body is never pending.
         if (_whole is null)
             OpenPipe().Reader.CancelPendingRead();
     }
 
     public override void Complete(Exception? exception = null)
     {
-        // The end of the request says it.
+        // The body is closed when the request ends.
     }
 
     private ReadResult ReadWhole()
@@ -177,7 +179,7 @@ internal sealed class RequestBody(MemoryPool<byte> memory, PipeScheduler handler
         }
     }
 
-    /// <summary>Gives back what has been seen since the last time.</summary>
+    /// <summary>Returns credit for the bytes examined since the last call.</summary>
     private void Return(long seen, bool closes)
     {
         int count;
@@ -193,7 +195,10 @@ internal sealed class RequestBody(MemoryPool<byte> memory, PipeScheduler handler
             taken(count);
     }
 
-    /// <summary>As soon as it is read: the pool has no arrays for a thousand requests that wait for the disk.</summary>
+    /// <summary>
+    /// Returns the array to the pool as soon as it has been read. The pool would run out if a thousand requests kept
+    /// their arrays while waiting for the disk.
+    /// </summary>
     private void ReleaseWhole()
     {
         if (_whole is not { Length: > 0 } whole)
@@ -202,19 +207,19 @@ internal sealed class RequestBody(MemoryPool<byte> memory, PipeScheduler handler
         ArrayPool<byte>.Shared.Return(whole);
     }
 
-    /// <summary>Gives back the memory of what nobody has read.</summary>
+    /// <summary>Frees the memory of unread bytes.</summary>
     private void ReleasePipe()
     {
         _pipe?.Writer.Complete();
         _pipe?.Reader.Complete();
     }
 
-    /// <summary>Both sides may be the first to need it.</summary>
+    /// <summary>Creates the pipe on first use. The reader and the writer may race to do so.</summary>
     private Pipe OpenPipe()
     {
         if (Volatile.Read(ref _pipe) is { } open)
             return open;
-        // The client's window is the limit.
+        // The pipe needs no limit, because flow control bounds it.
         var pipe = new Pipe(new PipeOptions(memory, handlers, pauseWriterThreshold: 0, resumeWriterThreshold: 0, useSynchronizationContext: false));
         return Interlocked.CompareExchange(ref _pipe, pipe, null) ?? pipe;
     }

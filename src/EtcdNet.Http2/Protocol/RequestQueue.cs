@@ -4,9 +4,10 @@ using EtcdNet.Http2.Sockets;
 namespace EtcdNet.Http2.Protocol;
 
 /// <summary>
-/// Runs what the client's frames have set going: new requests, and handlers that waited for more of theirs. What arrived together is run one after the
-/// other by one thread, and the answers leave together. That is the thread that has read the frames (<see cref="LoopThread"/>), where somebody notices when a
-/// request takes long, and takes over what is left. A thread of the pool asks for another one beforehand.
+/// Runs new requests, and resumes handlers that were waiting for request data. Work that arrived together runs in
+/// sequence on one thread, and its responses are sent together. That thread is usually the <see cref="LoopThread"/>
+/// that read the frames; if it stalls, the loop's watchdog hands the remaining work to another thread. A thread pool
+/// thread has no watchdog, so it schedules a second thread in advance.
 /// </summary>
 /// <param name="flush">Sends the responses of a batch.</param>
 /// <param name="failed">Receives exceptions, which must not end the thread that other connections share.</param>
@@ -15,7 +16,10 @@ internal sealed class RequestQueue(Action flush, Action<Exception> failed) : Pip
     [ThreadStatic]
     private static RequestQueue? s_running;
 
-    /// <summary>More than any client has that waits for its answers.</summary>
+    /// <summary>
+    /// The queue length above which the reading thread runs requests itself. A client that waits for its responses does
+    /// not reach it.
+    /// </summary>
     private const int WaitingMax = 1000;
 
     // Not a ConcurrentQueue, which takes a kilobyte of each idle connection.
@@ -24,25 +28,25 @@ internal sealed class RequestQueue(Action flush, Action<Exception> failed) : Pip
     private int _isAsked;
     private int _readingThread;
 
-    /// <summary>Whether this thread runs requests of the connection now, and flushes when it is through.</summary>
+    /// <summary>Whether the calling thread is running this queue, and will therefore flush afterwards.</summary>
     public bool IsRunning => ReferenceEquals(s_running, this);
 
-    /// <summary>Adds a request; <see cref="Release"/> follows.</summary>
+    /// <summary>Queues a request. The caller must then call <see cref="Release"/>.</summary>
     public void Add(Http2Stream stream) => Add(static state => ((Http2Stream)state!).Run(), stream);
 
-    /// <summary>Adds a handler that waited.</summary>
+    /// <summary>Queues the continuation of a handler.</summary>
     public override void Schedule(Action<object?> action, object? state)
     {
         Add(action, state);
-        // Deadlines and the end of the server wake handlers up too.
+        // Deadlines and shutdown also resume handlers, from other threads.
         if (Environment.CurrentManagedThreadId != Volatile.Read(ref _readingThread))
             Start();
     }
 
-    /// <summary>This thread reads frames: what they set going waits for the last of them.</summary>
+    /// <summary>Defers queued work until the calling thread has read the current batch of frames.</summary>
     public void Hold() => Volatile.Write(ref _readingThread, Environment.CurrentManagedThreadId);
 
-    /// <summary>The frames have been read.</summary>
+    /// <summary>Starts the deferred work after a batch of frames has been read.</summary>
     public void Release()
     {
         Volatile.Write(ref _readingThread, 0);
@@ -52,14 +56,15 @@ internal sealed class RequestQueue(Action flush, Action<Exception> failed) : Pip
         if (count == 0)
             return;
         Start();
-        // Who sends more than can be run is held up by it. What waits behind a long request is taken over by whoever was asked.
+        // Apply backpressure to a client that sends faster than its requests run. If one of them is slow, the run that
+        // was just scheduled takes over the rest.
         if (count > WaitingMax)
             Run();
     }
 
     void IThreadPoolWorkItem.Execute()
     {
-        // A full fence: what is added while this is still 1 must be seen below, since nobody is asked for it.
+        // A full fence: work added while the flag is still 1 schedules no run, so this run must see it.
         Interlocked.Exchange(ref _isAsked, 0);
         Run();
     }
@@ -95,7 +100,7 @@ internal sealed class RequestQueue(Action flush, Action<Exception> failed) : Pip
             if (!isLast && !LoopThread.IsCurrent)
                 Start();
             Invoke(work.Action, work.State);
-            // What one leaves behind (the current activity) is not the next one's.
+            // Ambient state, such as the current activity, must not leak into the next request.
             if (context is not null)
                 ExecutionContext.Restore(context);
         }

@@ -2,11 +2,14 @@ using System.Buffers;
 
 namespace EtcdNet.Http2.Protocol;
 
-/// <summary>Gathers bytes while those before them are on their way to the client. One batch is sent at a time, by whichever thread asks first.</summary>
-/// <param name="gate">The lock of who writes: held where a member says so, and taken here for moments.</param>
-/// <param name="send">Sends bytes; completes when it can take the next ones. Fails when the connection is gone.</param>
-/// <param name="sent">Is told after each batch that there is room.</param>
-/// <param name="broken">Is told once that the connection is gone.</param>
+/// <summary>
+/// Accumulates bytes while the previous batch is being sent. One batch is sent at a time, by the thread that flushes
+/// first.
+/// </summary>
+/// <param name="gate">The writers' lock. Callers hold it where a member says so; other members take it briefly.</param>
+/// <param name="send">Sends bytes, and completes when it can accept more. Fails if the connection is lost.</param>
+/// <param name="sent">Called after each batch, when space is available again.</param>
+/// <param name="broken">Called once when the connection is lost.</param>
 internal sealed class SendBuffer(Lock gate, Func<ReadOnlyMemory<byte>, ValueTask> send, Action sent, Action broken)
 {
     private const int BytesMin = 4 << 10;
@@ -19,20 +22,22 @@ internal sealed class SendBuffer(Lock gate, Func<ReadOnlyMemory<byte>, ValueTask
     private TaskCompletionSource? _allSent;
     private int _awaitedCount;
 
-    /// <summary>Bytes that have not left yet. Exact under the lock.</summary>
+    /// <summary>The number of unsent bytes. Exact only under the lock.</summary>
     public int Count => _gatheredCount + _sendingCount;
 
-    /// <summary>Whether nobody is there to take them. Under the lock.</summary>
+    /// <summary>Whether the connection is lost. Requires the lock.</summary>
     public bool IsBroken { get; private set; }
 
-    /// <summary>The place of the next bytes, all of which are written at once. Under the lock.</summary>
+    /// <summary>
+    /// Reserves space at the end of the buffer, which the caller must fill immediately. Requires the lock.
+    /// </summary>
     public Span<byte> Reserve(int count)
     {
         if (IsBroken)
             _gatheredCount = 0;
         if (_gathered.Length - _gatheredCount < count)
         {
-            // What follows a large batch is mostly as large.
+            // A large batch is usually followed by another large one.
             int least = _gathered.Length == 0 ? Math.Max(BytesMin, _lastCount) : _gathered.Length * 4;
             byte[] larger = ArrayPool<byte>.Shared.Rent(Math.Max(least, _gatheredCount + count));
             _gathered.AsSpan(0, _gatheredCount).CopyTo(larger);
@@ -45,7 +50,7 @@ internal sealed class SendBuffer(Lock gate, Func<ReadOnlyMemory<byte>, ValueTask
         return place;
     }
 
-    /// <summary>Sends what has been gathered, unless somebody does: then it follows.</summary>
+    /// <summary>Sends the buffered bytes. If a send is in progress, they are sent after it.</summary>
     public void Flush()
     {
         lock (gate)

@@ -1,28 +1,31 @@
 namespace EtcdNet.Http2.Protocol;
 
-/// <summary>How far an answer has got. All but the writing end of <see cref="Body"/> is used under the lock of <see cref="FrameWriter"/> only.</summary>
+/// <summary>
+/// The send progress of a response. Everything except the writing end of <see cref="Body"/> is accessed only under the
+/// lock of <see cref="FrameWriter"/>.
+/// </summary>
 internal sealed class SendState
 {
     public BodyBuffer Body { get; } = new();
 
-    /// <summary>Bytes that the client still takes on this stream; below zero when it has taken room back.</summary>
+    /// <summary>The stream's send window in bytes. It can be negative after the client has reduced it.</summary>
     public long Window { get; set; }
 
-    /// <summary>Bytes of the body that are to be sent.</summary>
+    /// <summary>The number of flushed body bytes that have not been framed yet.</summary>
     public long Unsent { get; set; }
 
     public bool HasSentHeaders { get; set; }
 
-    /// <summary>No more bytes will come.</summary>
+    /// <summary>Whether the handler has finished writing.</summary>
     public bool IsEnded { get; set; }
 
-    /// <summary>The last frame of the stream has been written, or none will be.</summary>
+    /// <summary>Whether the last frame of the stream has been written, or none will be.</summary>
     public bool IsClosed { get; set; }
 
-    /// <summary>The handler waits until there is room.</summary>
+    /// <summary>Whether the handler's flush is waiting for space.</summary>
     public bool IsFlushWaiting { get; set; }
 
-    /// <summary>In the queue of those that wait for the connection; null when it never had to.</summary>
+    /// <summary>The node for the queue of responses that wait for the connection; null until first needed.</summary>
     public LinkedListNode<Http2Response>? Place { get; set; }
 
     public bool IsQueued => Place?.List is not null;

@@ -3,7 +3,10 @@ using Microsoft.AspNetCore.Http.Features;
 
 namespace EtcdNet.Http2.Protocol;
 
-/// <summary>All that an application may ask of a request: what the stream is itself, what was added, what the connection has.</summary>
+/// <summary>
+/// The feature collection of a request. It looks up features added by the application first, then the stream's, then
+/// the connection's.
+/// </summary>
 internal abstract class StreamFeatures(Http2Stream stream, Http2Connection connection) : IFeatureCollection
 {
     private (Type Key, object Feature)[] _added = new (Type, object)[4];
@@ -22,7 +25,7 @@ internal abstract class StreamFeatures(Http2Stream stream, Http2Connection conne
         }
         set
         {
-            // Who has asked before must ask again.
+            // Invalidates cached feature references.
             Revision++;
             int at = Find(key);
             if (value is null && at >= 0)

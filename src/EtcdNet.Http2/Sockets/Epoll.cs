@@ -4,24 +4,24 @@ using Microsoft.Win32.SafeHandles;
 
 namespace EtcdNet.Http2.Sockets;
 
-/// <summary>Linux's way to wait for many sockets at once. It tells of each change once (edge-triggered).</summary>
+/// <summary>Wraps an edge-triggered Linux epoll instance, which reports each change of a socket once.</summary>
 internal sealed partial class Epoll : IDisposable
 {
-    /// <summary>What <see cref="Call"/> is called in results.</summary>
+    /// <summary>The key under which <see cref="Call"/> appears in the results.</summary>
     public const long Called = 0;
 
-    /// <summary>Most results of one <see cref="Wait(bool)"/>.</summary>
+    /// <summary>The maximum number of results of one <see cref="Wait(bool)"/>.</summary>
     public const int ResultsMax = 64;
 
     private const int CloseOnExec = 0x80000;
     private const int Add = 1;
     private const int Interrupted = 4;
     private const uint Readable = 0x001;
-    private const uint Urgent = 0x002; // a read ends before such data, whatever follows
+    private const uint Urgent = 0x002; // a read stops before urgent data, even if more bytes follow
     private const uint PeerHasEnded = 0x2000;
     private const uint EachChangeOnce = 1u << 31;
 
-    // The kernel packs its structure on x64 only.
+    // The kernel's epoll_event structure is packed only on x64.
     private static readonly int s_nameAt = RuntimeInformation.ProcessArchitecture == Architecture.X64 ? 4 : 8;
     private static readonly int s_size = s_nameAt + sizeof(long);
 
@@ -29,7 +29,7 @@ internal sealed partial class Epoll : IDisposable
     private readonly byte[] _results = new byte[ResultsMax * s_size];
     private readonly SafeFileHandle _call;
 
-    /// <exception cref="Win32Exception">There is no descriptor left.</exception>
+    /// <exception cref="Win32Exception">No file descriptor is available.</exception>
     public Epoll()
     {
         _handle = Create(CloseOnExec);
@@ -49,10 +49,10 @@ internal sealed partial class Epoll : IDisposable
         }
     }
 
-    /// <summary>Tells of a socket from now on, until that is closed.</summary>
-    /// <param name="socket">Which one.</param>
-    /// <param name="name">What it is called in results.</param>
-    /// <exception cref="Win32Exception">The kernel refuses it.</exception>
+    /// <summary>Registers a socket until it is closed.</summary>
+    /// <param name="socket">The socket.</param>
+    /// <param name="name">The key that identifies the socket in results.</param>
+    /// <exception cref="Win32Exception">The system call failed.</exception>
     public void Watch(SafeHandle socket, long name)
     {
         Span<byte> change = stackalloc byte[s_size];
@@ -63,9 +63,9 @@ internal sealed partial class Epoll : IDisposable
             throw new Win32Exception();
     }
 
-    /// <summary>Waits until something has changed. Gives the number of results. One thread at a time.</summary>
-    /// <param name="onlyLooks">Does not wait: there may be no result.</param>
-    /// <exception cref="Win32Exception">The kernel refuses to.</exception>
+    /// <summary>Waits for events and returns their number. One thread at a time.</summary>
+    /// <param name="onlyLooks">Whether to poll without blocking, which may return 0.</param>
+    /// <exception cref="Win32Exception">The system call failed.</exception>
     public int Wait(bool onlyLooks)
     {
         while (true)
@@ -78,17 +78,22 @@ internal sealed partial class Epoll : IDisposable
         }
     }
 
-    /// <summary>One of the last results: the name of the socket, and whether there is more to it than bytes that have come.</summary>
+    /// <summary>
+    /// Returns one result of the last wait: the socket's key, and whether the event is more than readable data, such as
+    /// a hangup or an error.
+    /// </summary>
     public (long Name, bool MayHaveEnded) Result(int index)
     {
         ReadOnlySpan<byte> result = _results.AsSpan(index * s_size, s_size);
         return (MemoryMarshal.Read<long>(result[s_nameAt..]), (MemoryMarshal.Read<uint>(result) & ~Readable) != 0);
     }
 
-    /// <summary>Ends one <see cref="Wait(bool)"/>, if not this one then the next. Any thread.</summary>
+    /// <summary>
+    /// Wakes the current <see cref="Wait(bool)"/>, or the next one if none is in progress. Any thread.
+    /// </summary>
     public void Call()
     {
-        // Nobody reads the sum: each change of it is told, and it has room for more than there will ever be.
+        // The eventfd counter is never read. Every write triggers an edge, and the counter cannot overflow in practice.
         if (WriteEvent(_call, 1) != 0)
             throw new Win32Exception();
     }

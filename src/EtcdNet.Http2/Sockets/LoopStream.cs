@@ -4,7 +4,7 @@ using System.Net.Sockets;
 
 namespace EtcdNet.Http2.Sockets;
 
-/// <summary>A connection to somebody else, for whoever wants a stream. Who waits for bytes goes on on the thread that has read them.</summary>
+/// <summary>A <c>Stream</c> over an outgoing connection. Read continuations run on the socket loop's thread.</summary>
 internal sealed class LoopStream(SocketConnection connection) : Stream
 {
     public override bool CanRead => true;

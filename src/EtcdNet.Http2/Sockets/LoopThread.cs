@@ -1,13 +1,15 @@
 namespace EtcdNet.Http2.Sockets;
 
-/// <summary>A thread of a <see cref="SocketLoop"/>, as others see it.</summary>
-/// <param name="queues">Of the loop.</param>
+/// <summary>The state of one thread of a <see cref="SocketLoop"/>.</summary>
+/// <param name="queues">The work queues of the loop.</param>
 internal sealed class LoopThread(LoopQueues queues)
 {
-    /// <summary>What is read at a time.</summary>
+    /// <summary>The size of the receive buffer.</summary>
     public const int BufferBytes = 64 << 10;
 
-    /// <summary>What answers may take of one turn: about a millisecond, and any single value.</summary>
+    /// <summary>
+    /// The response bytes that one iteration may send. This takes about a millisecond and fits any single value.
+    /// </summary>
     private const int TurnBytesMax = 2 << 20;
 
     [ThreadStatic]
@@ -21,13 +23,13 @@ internal sealed class LoopThread(LoopQueues queues)
     private long _turnsSeen;
     private long _turnBytes;
 
-    /// <summary>Whether this thread is one: somebody notices when it is held up.</summary>
+    /// <summary>Whether the calling thread is a loop thread, which a watchdog monitors for stalls.</summary>
     public static bool IsCurrent => s_current is not null;
 
-    /// <summary>Where work waits for this thread and those beside it; null when it is none.</summary>
+    /// <summary>The work queues of the calling thread's loop, or null if it is not a loop thread.</summary>
     public static LoopQueues? CurrentQueues => s_current?._queues;
 
-    /// <summary>Whether it is with a connection now. Under the lock of the loop.</summary>
+    /// <summary>Whether the thread is serving a connection or work item. Guarded by the loop's lock.</summary>
     public bool IsBusy { get; private set; }
 
     /// <summary>
@@ -35,17 +37,23 @@ internal sealed class LoopThread(LoopQueues queues)
     /// </summary>
     public bool IsIrreplaceable { get; set; }
 
-    /// <summary>For what this thread receives.</summary>
+    /// <summary>The receive buffer of this thread.</summary>
     public byte[] Buffer => _buffer ??= GC.AllocateUninitializedArray<byte>(BufferBytes, pinned: true);
 
-    /// <summary>Runs what the bytes of a connection have set going: on this thread when it has read them, if it is one that reads, and else on one of the pool.</summary>
+    /// <summary>
+    /// Schedules work that received bytes have triggered. A loop thread runs it after the current read; other threads
+    /// queue it to the thread pool.
+    /// </summary>
     public static void Run(IThreadPoolWorkItem work)
     {
         if (s_current is not { } thread || Interlocked.CompareExchange(ref thread._next, work, null) is not null)
             ThreadPool.UnsafeQueueUserWorkItem(work, preferLocal: true);
     }
 
-    /// <summary>Runs something short after what is there to do already: on this thread if it is one that reads, and else on one of the pool.</summary>
+    /// <summary>
+    /// Schedules a short work item after the already queued work: on the calling thread's loop if it has one, and
+    /// otherwise on the thread pool.
+    /// </summary>
     public static void RunSoon(IThreadPoolWorkItem work)
     {
         if (CurrentQueues is { } queues)
@@ -54,13 +62,16 @@ internal sealed class LoopThread(LoopQueues queues)
             ThreadPool.UnsafeQueueUserWorkItem(work, preferLocal: false);
     }
 
-    /// <summary>Counts bytes of answers. False when other connections have waited for long enough, or this thread is none.</summary>
+    /// <summary>
+    /// Charges response bytes to the current iteration. Returns false if its budget is used up or the caller is not a
+    /// loop thread.
+    /// </summary>
     public static bool Spend(long bytes) => s_current is { } thread && (thread._turnBytes += bytes) <= TurnBytesMax;
 
-    /// <summary>This thread is it from now on.</summary>
+    /// <summary>Binds this object to the calling thread.</summary>
     public void Enter() => s_current = this;
 
-    /// <summary>It begins with the next connection, or waits for one. Under the lock of the loop.</summary>
+    /// <summary>Starts a new iteration, either busy or waiting. Requires the loop's lock.</summary>
     public void SetBusy(bool isBusy)
     {
         _turns++;
@@ -68,14 +79,14 @@ internal sealed class LoopThread(LoopQueues queues)
         IsBusy = isBusy;
     }
 
-    /// <summary>Runs what has been set going.</summary>
+    /// <summary>Runs the work that <see cref="Run"/> has scheduled on this thread.</summary>
     public void RunNext()
     {
         while (Interlocked.Exchange(ref _next, null) is { } work)
             RunHere(work);
     }
 
-    /// <summary>Runs work of which another thread can take a part (<see cref="Relieve"/>).</summary>
+    /// <summary>Runs work that another thread may join if this one stalls (see <see cref="Relieve"/>).</summary>
     public void RunHere(IThreadPoolWorkItem work)
     {
         if (IsIrreplaceable)
@@ -88,7 +99,9 @@ internal sealed class LoopThread(LoopQueues queues)
         Volatile.Write(ref _running, null);
     }
 
-    /// <summary>Whether it is where it was the last time that this was asked. Under the lock of the loop.</summary>
+    /// <summary>
+    /// Whether the thread is busy and has made no progress since the last call. Requires the loop's lock.
+    /// </summary>
     public bool IsHeldUp()
     {
         bool hasMoved = _turnsSeen != _turns;
@@ -96,7 +109,10 @@ internal sealed class LoopThread(LoopQueues queues)
         return IsBusy && !hasMoved;
     }
 
-    /// <summary>Has the thread pool do what waits behind the request that holds it up. What is running is a queue that is emptied: two can do that.</summary>
+    /// <summary>
+    /// Hands the work behind a stalled request to the thread pool. The running work item drains a queue, so two threads
+    /// can safely execute it at once.
+    /// </summary>
     public void Relieve()
     {
         if (Volatile.Read(ref _running) is { } running)

@@ -1,8 +1,9 @@
 namespace EtcdNet.Http2.Sockets;
 
 /// <summary>
-/// Hands received bytes straight to the reader of a connection's pipe while it waits and has used all before them: for a small request the pipe costs more than
-/// its frames do. The reader opens it before each wait and closes it after, so that it never works on two threads.
+/// Passes received bytes directly to the reader of a connection's pipe, if that reader is waiting and has consumed all
+/// earlier bytes. For a small request, the pipe costs more than parsing the frames. The reader opens the bypass before
+/// each wait and closes it afterwards, so it never runs on two threads.
 /// </summary>
 internal sealed class PipeBypass
 {
@@ -19,18 +20,23 @@ internal sealed class PipeBypass
         Closing,
     }
 
-    /// <summary>Gets bytes that are valid during the call, and gives how many it has used. Must not throw. Set before it is opened.</summary>
+    /// <summary>
+    /// Receives bytes that are valid only during the call, and returns how many it consumed. It must not throw, and
+    /// must be set before the bypass is opened.
+    /// </summary>
     public Func<ReadOnlyMemory<byte>, int>? Reader { get; set; }
 
-    /// <summary>The reader is about to wait for the pipe.</summary>
-    /// <param name="consumed">All that was ever taken out of the pipe.</param>
+    /// <summary>Opens the bypass before the reader waits on the pipe.</summary>
+    /// <param name="consumed">The total number of bytes consumed from the pipe so far.</param>
     public void Open(long consumed)
     {
         _consumed = consumed;
         Interlocked.Exchange(ref _state, State.Open);
     }
 
-    /// <summary>The reader's wait is over. Completes when it is not being called.</summary>
+    /// <summary>
+    /// Closes the bypass after the wait. Completes when no call to <see cref="Reader"/> is in progress.
+    /// </summary>
     public Task CloseAsync()
     {
         while (Interlocked.CompareExchange(ref _state, State.Closed, State.Open) == State.InUse)
@@ -42,7 +48,7 @@ internal sealed class PipeBypass
         return Task.CompletedTask;
     }
 
-    /// <summary>Offers the next bytes, and gives those that have to go into the pipe. One thread at a time.</summary>
+    /// <summary>Offers received bytes to the reader, and returns the rest for the pipe. One thread at a time.</summary>
     public ReadOnlyMemory<byte> Offer(ReadOnlyMemory<byte> bytes)
     {
         if (Reader is { } reader && Interlocked.CompareExchange(ref _state, State.InUse, State.Open) == State.Open)

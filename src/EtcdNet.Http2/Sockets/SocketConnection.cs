@@ -11,10 +11,15 @@ using Microsoft.AspNetCore.Http.Features;
 
 namespace EtcdNet.Http2.Sockets;
 
-/// <summary>A connection that a <see cref="SocketLoop"/> reads. What it reads is used on the thread that reads, until that has to wait for something.</summary>
+/// <summary>
+/// A connection that a <see cref="SocketLoop"/> reads. The consumer of its input runs inline on the reading thread
+/// until it has to wait.
+/// </summary>
 internal sealed partial class SocketConnection : ConnectionContext, IConnectionSocketFeature, IMemoryPoolFeature, IDuplexPipe
 {
-    /// <summary>Bytes that wait for whoever uses them; then the client has to.</summary>
+    /// <summary>
+    /// The number of unconsumed bytes at which reading pauses, which applies backpressure to the client.
+    /// </summary>
     private const int UnreadMax = 1 << 20;
 
     /// <summary>After this many reads, a client that keeps its socket full must let other connections run.</summary>
@@ -24,7 +29,10 @@ internal sealed partial class SocketConnection : ConnectionContext, IConnectionS
     private const int Interrupted = 4;
     private const int NothingThere = 11;
 
-    /// <summary>Time for the answers to a client that has ended its own side only. Kestrel cuts them when it is told of the end; one that has left looks the same.</summary>
+    /// <summary>
+    /// The time left for responses after a client has half-closed the connection. Kestrel aborts them when it is
+    /// notified of the close, and a half-close cannot be distinguished from a disconnect.
+    /// </summary>
     private static readonly TimeSpan s_answers = TimeSpan.FromSeconds(1);
 
     private static long s_lastNumber;
@@ -35,15 +43,13 @@ internal sealed partial class SocketConnection : ConnectionContext, IConnectionS
     private readonly CancellationTokenSource _closed = new();
     private readonly TaskCompletionSource _isRead = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private ConnectionAbortedException? _abortReason;
-    private int _changes; // that have not been looked at; who makes the first one looks
+    private int _changes; // unhandled events; the thread that raises this from 0 handles them
     private volatile bool _mayHaveEnded;
     private volatile bool _isCut;
     private bool _hasEnded;
     private int _isTold;
 
-    /// <param name="socket">Open, and this connection's from now on.</param>
-    /// <param name="memory">For what waits.</param>
-    /// <param name="loop">Who reads.</param>
+    /// <summary>Takes ownership of a connected socket, which the given loop will read.</summary>
     public SocketConnection(Socket socket, MemoryPool<byte> memory, SocketLoop loop)
     {
         (Socket, MemoryPool, _loop) = (socket, memory, loop);
@@ -59,7 +65,7 @@ internal sealed partial class SocketConnection : ConnectionContext, IConnectionS
         Features.Set<IMemoryPoolFeature>(this);
     }
 
-    /// <summary>No other connection of the process has it.</summary>
+    /// <summary>A number that is unique among the connections of the process.</summary>
     public long Number { get; }
 
     public Socket Socket { get; }
@@ -76,15 +82,15 @@ internal sealed partial class SocketConnection : ConnectionContext, IConnectionS
 
     public PipeReader Input => _input.Reader;
 
-    /// <summary>For the only consumer of <see cref="Input"/>.</summary>
+    /// <summary>The bypass for the single consumer of <see cref="Input"/>.</summary>
     public PipeBypass Bypass { get; } = new();
 
-    /// <summary>HTTP/2 without TLS does not need it.</summary>
+    /// <summary>The output pipe. It is created on first use, because cleartext HTTP/2 does not need it.</summary>
     public PipeWriter Output => _output.Value.Writer;
 
-    /// <summary>There is something to read, or to learn. Any thread.</summary>
-    /// <param name="mayHaveEnded">Whether there may be more to it than bytes that have come.</param>
-    /// <param name="buffer">Of the calling thread.</param>
+    /// <summary>Handles a socket event. Any thread.</summary>
+    /// <param name="mayHaveEnded">Whether the event may be a hangup or an error.</param>
+    /// <param name="buffer">The receive buffer of the calling thread.</param>
     public void Changed(bool mayHaveEnded, byte[] buffer)
     {
         if (mayHaveEnded)
@@ -114,7 +120,9 @@ internal sealed partial class SocketConnection : ConnectionContext, IConnectionS
         await base.DisposeAsync().ConfigureAwait(false);
     }
 
-    /// <summary>Neither side says anything more. The reader learns of it on a thread of its own: the caller may hold locks.</summary>
+    /// <summary>
+    /// Shuts down both directions. The reader is notified on another thread, because the caller may hold locks.
+    /// </summary>
     private void Cut()
     {
         _isCut = true;
@@ -124,7 +132,7 @@ internal sealed partial class SocketConnection : ConnectionContext, IConnectionS
         }
         catch (Exception error) when (error is SocketException or ObjectDisposedException)
         {
-            // The client has left.
+            // The client has already disconnected.
         }
         _input.Writer.CancelPendingFlush();
         ThreadPool.UnsafeQueueUserWorkItem(static self => self.LookAtCut(), this, preferLocal: false);
@@ -133,12 +141,12 @@ internal sealed partial class SocketConnection : ConnectionContext, IConnectionS
     private void LookAtCut()
     {
         Changed(mayHaveEnded: true, []);
-        // Nobody needs time for answers any more.
+        // No response can be sent any more, so skip the half-close delay.
         if (_hasEnded)
             TellEnd();
     }
 
-    /// <summary>One thread at a time.</summary>
+    /// <summary>Reads until all events are handled. One thread at a time.</summary>
     private void Look(byte[] buffer)
     {
         int seen;
@@ -196,10 +204,10 @@ internal sealed partial class SocketConnection : ConnectionContext, IConnectionS
                 _ = GoOnAsync(flushing);
                 return false;
             }
-            // Nobody uses it any more: what else there is waits in the system, and holds the client back.
+            // The consumer has completed. Further data stays in the kernel, which holds the client back.
             if (flushing.Result.IsCompleted)
                 break;
-            // Less than there was room for: what comes from now on is a change of its own.
+            // A short read has drained the socket, so new data will raise a new event.
             if (count < buffer.Length && !_mayHaveEnded)
                 return true;
         }
@@ -226,7 +234,7 @@ internal sealed partial class SocketConnection : ConnectionContext, IConnectionS
         ArrayPool<byte>.Shared.Return(buffer);
     }
 
-    /// <summary>Nothing more will come.</summary>
+    /// <summary>Completes the input.</summary>
     private void End(Exception? error)
     {
         _hasEnded = true;
@@ -261,7 +269,7 @@ internal sealed partial class SocketConnection : ConnectionContext, IConnectionS
         }
         catch (AggregateException)
         {
-            // What those who listen throw must not end the process. All of them were told.
+            // A callback's exception must not terminate the process. All callbacks have run.
         }
         _isRead.SetResult();
     }

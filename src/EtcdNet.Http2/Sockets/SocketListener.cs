@@ -6,10 +6,10 @@ using Microsoft.AspNetCore.Connections;
 
 namespace EtcdNet.Http2.Sockets;
 
-/// <summary>Accepts connections, and deals them out to the loops that read them.</summary>
+/// <summary>Accepts connections and distributes them among the socket loops.</summary>
 internal sealed class SocketListener(Socket socket, MemoryPool<byte> memory, Func<SocketLoop> nextLoop) : IConnectionListener
 {
-    /// <summary>The system has no descriptor or memory for one more connection: it may have some soon.</summary>
+    /// <summary>The delay before a retry when the system is out of file descriptors or memory.</summary>
     private static readonly TimeSpan s_shortage = TimeSpan.FromMilliseconds(100);
 
     /// <inheritdoc/>
@@ -30,7 +30,7 @@ internal sealed class SocketListener(Socket socket, MemoryPool<byte> memory, Fun
             }
             catch (SocketException error) when (error.SocketErrorCode is SocketError.ConnectionAborted or SocketError.ConnectionReset)
             {
-                // The client has left before its turn.
+                // The client disconnected before it was accepted.
             }
             catch (Win32Exception)
             {

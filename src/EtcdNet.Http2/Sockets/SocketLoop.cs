@@ -6,9 +6,10 @@ using System.Diagnostics.CodeAnalysis;
 namespace EtcdNet.Http2.Sockets;
 
 /// <summary>
-/// Waits for sockets, reads them, and runs the requests that have come, on one thread: none has to be woken for them. Their answers are written there too,
-/// when others have done the work (<see cref="Post"/>). Another thread stands by. It takes over when a request holds the first one up, so that no connection
-/// waits for another's, and helps when that has much to do.
+/// An event loop that waits for sockets, reads them and runs the received requests on one thread, so that no other
+/// thread has to be woken. Responses that other threads have produced are written here too (see <see cref="Post"/>). A
+/// standby thread acts as a watchdog. It takes over when a request stalls the loop, so that connections do not block
+/// each other, and it joins in when the loop falls behind.
 /// </summary>
 internal sealed class SocketLoop : IDisposable
 {
@@ -17,19 +18,26 @@ internal sealed class SocketLoop : IDisposable
 
     private const int StandingByMax = 2;
 
-    /// <summary>Where so many get on and things wait all the same, the processors have too much to do: more threads would not help.</summary>
+    /// <summary>With this many busy threads the CPU is saturated, and more threads would not help.</summary>
     private static readonly int s_movingMax = 4 * Environment.ProcessorCount;
 
-    /// <summary>How often who stands by looks after the others, and how long connections may have to wait for their turn without help.</summary>
+    /// <summary>
+    /// How often the standby thread checks for stalls. Also the queueing delay after which it joins in.
+    /// </summary>
     private static readonly TimeSpan s_patience = TimeSpan.FromMilliseconds(10);
 
-    /// <summary>The same while they have nothing to do.</summary>
+    /// <summary>How often the standby thread checks for stalls while the loop is idle.</summary>
     private static readonly TimeSpan s_idle = TimeSpan.FromMilliseconds(100);
 
-    /// <summary>How long what waits for all else may wait for it: about as long as a write to a fast disk takes.</summary>
+    /// <summary>
+    /// The maximum delay of work from <see cref="PostLast"/>: about the time of a write to a fast disk.
+    /// </summary>
     private static readonly TimeSpan s_lastMax = TimeSpan.FromMicroseconds(300);
 
-    /// <summary>The same while one look after the other finds as many connections as it can show: reading those of one takes about as long.</summary>
+    /// <summary>
+    /// The maximum delay of work from <see cref="PostLast"/> while consecutive epoll calls return a full batch. Reading
+    /// one batch takes about this long.
+    /// </summary>
     private static readonly TimeSpan s_lastMaxWhenBehind = TimeSpan.FromMicroseconds(1500);
 
     private readonly string _name;
@@ -41,21 +49,21 @@ internal sealed class SocketLoop : IDisposable
     private readonly LoopQueues _queues;
     private readonly Queue<(IThreadPoolWorkItem Work, long At)> _posted = new();
     private readonly Queue<(IThreadPoolWorkItem Work, long At)> _postedLast = new();
-    private bool _isAllRead; // by the last look, which found nothing
-    private bool _isCalled; // the thread that waits for results is being woken
-    private bool _hasBacklog; // the last two looks found as much as they can show
+    private bool _isAllRead; // the last poll returned no events
+    private bool _isCalled; // the thread in epoll_wait is being woken
+    private bool _hasBacklog; // the last two polls returned full batches
     private int _resultCount;
     private int _resultsTaken;
     private long _resultsAt;
     private long _lookedAt;
     private int _standingBy;
-    private int _moving; // had something to do at the last look, and got on with it
-    private bool _isAwaited; // a thread waits for results
-    private bool _isWatched; // one looks after the others
+    private int _moving; // threads that were busy and making progress at the last check
+    private bool _isAwaited; // a thread is in epoll_wait
+    private bool _isWatched; // a standby thread is acting as the watchdog
     private bool _isIdle;
     private bool _isClosed;
 
-    /// <param name="name">Of its threads.</param>
+    /// <param name="name">The name of the loop's threads.</param>
     /// <param name="onError">Receives the exceptions that close a connection. It must not throw.</param>
     public SocketLoop(string name, Action<Exception>? onError = null)
     {
@@ -68,8 +76,8 @@ internal sealed class SocketLoop : IDisposable
         }
     }
 
-    /// <summary>Reads a connection from now on.</summary>
-    /// <exception cref="Win32Exception">The kernel has no room for it.</exception>
+    /// <summary>Starts reading a connection.</summary>
+    /// <exception cref="Win32Exception">The kernel cannot register the socket.</exception>
     public void Add(SocketConnection connection)
     {
         _connections[connection.Number] = connection;
@@ -87,16 +95,20 @@ internal sealed class SocketLoop : IDisposable
     /// <summary>Reports an unexpected exception on one of the connections.</summary>
     public void Report(Exception error) => _onError?.Invoke(error);
 
-    /// <summary>Forgets a connection, before its socket is closed.</summary>
+    /// <summary>Unregisters a connection. Call this before its socket is closed.</summary>
     public void Remove(SocketConnection connection) => _connections.TryRemove(connection.Number, out _);
 
     /// <summary>
-    /// Runs something short between two connections: a thread that is awake anyway does it. When it takes long it is executed once more, by another thread at
-    /// the same time, and has to give that what is left. Any thread.
+    /// Queues a short work item to run between two connections, on a thread that is already awake. If the item stalls,
+    /// a second thread executes it concurrently, and the item must let that thread take over the remaining work. Any
+    /// thread.
     /// </summary>
     public void Post(IThreadPoolWorkItem work) => Post(work, _posted);
 
-    /// <summary>As <see cref="Post(IThreadPoolWorkItem)"/>, but runs it when everything is read that has come, or when it has waited for too long.</summary>
+    /// <summary>
+    /// Like <see cref="Post(IThreadPoolWorkItem)"/>, but runs the item after all available input has been read, or
+    /// after a maximum delay.
+    /// </summary>
     public void PostLast(IThreadPoolWorkItem work) => Post(work, _postedLast);
 
     private void Post(IThreadPoolWorkItem work, Queue<(IThreadPoolWorkItem Work, long At)> queue)
@@ -117,7 +129,7 @@ internal sealed class SocketLoop : IDisposable
         ThreadPool.UnsafeQueueUserWorkItem(work, preferLocal: false);
     }
 
-    /// <summary>Lets the threads end.</summary>
+    /// <summary>Stops the threads. Queued work moves to the thread pool.</summary>
     public void Dispose()
     {
         lock (_gate)
@@ -128,7 +140,7 @@ internal sealed class SocketLoop : IDisposable
             while (_posted.TryDequeue(out (IThreadPoolWorkItem Work, long At) left) || _postedLast.TryDequeue(out left))
                 ThreadPool.UnsafeQueueUserWorkItem(left.Work, preferLocal: false);
             Monitor.PulseAll(_gate);
-            // The last thread to leave disposes of it.
+            // The last thread to exit disposes of the epoll instance.
             _epoll.Call();
         }
     }
@@ -143,7 +155,7 @@ internal sealed class SocketLoop : IDisposable
         }
         catch (OutOfMemoryException) when (_threads.Count > 0)
         {
-            // The system has no thread left. The next one that has nothing to do stands by.
+            // The system cannot create a thread. The next idle thread becomes the standby.
         }
     }
 
@@ -167,12 +179,14 @@ internal sealed class SocketLoop : IDisposable
         }
     }
 
-    /// <summary>Waits for something to do. False when the thread is not needed any more.</summary>
-    /// <param name="thread">The calling one.</param>
-    /// <param name="standsBy">Whether it leaves what there is to the others, until it is needed.</param>
-    /// <param name="posted">Work to run; null for a connection to look at.</param>
-    /// <param name="name">Of the connection.</param>
-    /// <param name="mayHaveEnded">As in <see cref="Epoll.Result"/>.</param>
+    /// <summary>
+    /// Waits for the next work item or socket event. Returns false if the thread is no longer needed.
+    /// </summary>
+    /// <param name="thread">The calling thread.</param>
+    /// <param name="standsBy">Whether the thread starts as a standby.</param>
+    /// <param name="posted">The work item to run, or null for a socket event.</param>
+    /// <param name="name">The number of the connection that has the event.</param>
+    /// <param name="mayHaveEnded">See <see cref="Epoll.Result"/>.</param>
     private bool TakeTurn(LoopThread thread, bool standsBy, out IThreadPoolWorkItem? posted, out long name, out bool mayHaveEnded)
     {
         (posted, name, mayHaveEnded) = (null, 0, false);
@@ -230,7 +244,9 @@ internal sealed class SocketLoop : IDisposable
         (_isAwaited, _isCalled, _resultsTaken, _resultCount, _resultsAt) = (false, false, 0, count, Stopwatch.GetTimestamp());
     }
 
-    /// <summary>Waits until there is something to do for one more thread. False when enough others do.</summary>
+    /// <summary>
+    /// Waits as a standby until another thread is needed. Returns false if there are enough standbys already.
+    /// </summary>
     private bool StandBy()
     {
         if (_standingBy == StandingByMax)
@@ -242,12 +258,12 @@ internal sealed class SocketLoop : IDisposable
             _isWatched = true;
             bool isWoken = Monitor.Wait(_gate, !watches ? Timeout.InfiniteTimeSpan : _isIdle ? s_idle : s_patience);
             _isWatched &= !watches;
-            // Who is woken all the time looks after the others, too.
+            // A thread that is woken constantly must still run the watchdog check.
             bool isTimeToLook = !isWoken || Stopwatch.GetElapsedTime(_lookedAt) > s_patience;
             isNeeded = isTimeToLook && (AreHeldUp() || (_moving < s_movingMax && AreBehind()));
         }
         _isIdle = false;
-        // Somebody has to look after this one, too.
+        // This thread becomes active, so another one must act as the watchdog.
         if (--_standingBy > 0)
             Monitor.Pulse(_gate);
         else if (!_isClosed && _threads.Count < ThreadsMax)
@@ -255,7 +271,7 @@ internal sealed class SocketLoop : IDisposable
         return true;
     }
 
-    /// <summary>Whether something has waited for its turn for long.</summary>
+    /// <summary>Whether an event or work item has waited too long.</summary>
     private bool AreBehind() =>
         (_resultsTaken < _resultCount && Stopwatch.GetElapsedTime(_resultsAt) > s_patience)
         || IsLate(_posted) || IsLate(_postedLast);
@@ -263,7 +279,9 @@ internal sealed class SocketLoop : IDisposable
     private static bool IsLate(Queue<(IThreadPoolWorkItem Work, long At)> queue) =>
         queue.TryPeek(out (IThreadPoolWorkItem Work, long At) next) && Stopwatch.GetElapsedTime(next.At) > s_patience;
 
-    /// <summary>Whether nobody is left to wait for sockets.</summary>
+    /// <summary>
+    /// Relieves stalled threads. Returns true if one is stalled and no thread is waiting for sockets.
+    /// </summary>
     private bool AreHeldUp()
     {
         bool areHeldUp = false;

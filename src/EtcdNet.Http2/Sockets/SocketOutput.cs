@@ -4,7 +4,7 @@ using System.Net.Sockets;
 
 namespace EtcdNet.Http2.Sockets;
 
-/// <summary>Sends what is written to a pipe.</summary>
+/// <summary>A pipe whose contents are sent to a socket.</summary>
 internal sealed class SocketOutput
 {
     private const int UnsentMax = 64 << 10;
@@ -22,7 +22,7 @@ internal sealed class SocketOutput
 
     public PipeWriter Writer => _pipe.Writer;
 
-    /// <summary>Completes when everything is sent, or nobody is there to take it.</summary>
+    /// <summary>Completes when all bytes are sent or the connection is lost.</summary>
     public async Task CompleteAsync()
     {
         await _pipe.Writer.CompleteAsync().ConfigureAwait(false);
@@ -44,7 +44,8 @@ internal sealed class SocketOutput
         }
         catch (Exception)
         {
-            // The client has left. Who writes more is told by the result: Kestrel logs an exception as an error of the server.
+            // The client has disconnected. Writers learn this from the flush result, because Kestrel would log an
+            // exception as a server error.
         }
         await _pipe.Reader.CompleteAsync().ConfigureAwait(false);
     }

@@ -3,18 +3,21 @@ using System.Runtime.InteropServices;
 
 namespace EtcdNet.Http2.Sockets;
 
-/// <summary>Sends bytes. Nearly always the system takes them at once, and the machinery with which .NET waits for room is not needed.</summary>
+/// <summary>
+/// Sends bytes with a direct non-blocking system call. The kernel nearly always accepts them at once, so .NET's
+/// asynchronous socket engine is only the fallback.
+/// </summary>
 internal static partial class SocketSender
 {
     private const int DoNotWait = 0x40;
     private const int NoSignal = 0x4000;
 
-    /// <summary>Completes when the system has all of them. One call at a time for each socket.</summary>
-    /// <exception cref="SocketException">The connection is gone.</exception>
+    /// <summary>Completes when the kernel has accepted all bytes. One call at a time per socket.</summary>
+    /// <exception cref="SocketException">The connection is lost.</exception>
     public static ValueTask SendAllAsync(this Socket socket, ReadOnlyMemory<byte> bytes, CancellationToken cancellation = default)
     {
         cancellation.ThrowIfCancellationRequested();
-        // After an error the next try fails too, with an exception.
+        // On an error, the fallback fails too and throws the exception.
         int sent = (int)Math.Max(0, Send(socket.SafeHandle, bytes.Span, bytes.Length, DoNotWait | NoSignal));
         return sent == bytes.Length ? ValueTask.CompletedTask : SendRestAsync(socket, bytes[sent..], cancellation);
     }

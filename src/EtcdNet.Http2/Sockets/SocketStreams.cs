@@ -4,16 +4,17 @@ using System.Net.Sockets;
 namespace EtcdNet.Http2.Sockets;
 
 /// <summary>
-/// Connections to others whose bytes are waited for, read and used on one thread: for few of them on which little comes often, and whoever uses it is quick.
-/// .NET wakes two threads each time. Another thread stands by, and takes over when somebody is not quick.
+/// Reads outgoing connections and runs their consumers on one thread, where .NET would wake two threads per read. It
+/// suits a few connections with frequent small messages and fast consumers. A standby thread takes over if a consumer
+/// stalls.
 /// </summary>
-/// <param name="name">Of the threads.</param>
+/// <param name="name">The name of the threads.</param>
 public sealed class SocketStreams(string name) : IDisposable
 {
     // The threads start with the first connection.
     private readonly Lazy<SocketLoop> _loop = new(() => new SocketLoop(name));
 
-    /// <summary>The stream of a connected socket, which belongs to it from then on. It has no synchronous calls.</summary>
+    /// <summary>Returns an asynchronous-only stream that owns a connected socket.</summary>
     public Stream Open(Socket socket)
     {
         var connection = new SocketConnection(socket, MemoryPool<byte>.Shared, _loop.Value);
@@ -21,10 +22,10 @@ public sealed class SocketStreams(string name) : IDisposable
         return new LoopStream(connection);
     }
 
-    /// <summary>Runs something short when everything is read that has come, or soon in any case.</summary>
+    /// <summary>Runs a short work item after all available input has been read, or after a maximum delay.</summary>
     public void PostLast(IThreadPoolWorkItem work) => _loop.Value.PostLast(work);
 
-    /// <summary>Ends the threads; after the last connection.</summary>
+    /// <summary>Stops the threads. Call this after the last connection has closed.</summary>
     public void Dispose()
     {
         if (_loop.IsValueCreated)

@@ -5,22 +5,22 @@ using Microsoft.AspNetCore.Connections;
 
 namespace EtcdNet.Http2.Sockets;
 
-/// <summary>Kestrel's transport: one set of loops for all listeners of a host.</summary>
-/// <param name="bind">Opens the socket of an address.</param>
-/// <param name="memory">For what clients have sent and nobody has used yet.</param>
+/// <summary>A Kestrel transport with one set of socket loops for all listeners of a host.</summary>
+/// <param name="bind">Returns the bound socket for an address.</param>
+/// <param name="memory">Provides the buffers for received bytes that have not been consumed yet.</param>
 /// <param name="onError">Receives the unexpected exceptions that close a connection. It must not throw.</param>
 public sealed class SocketTransport(
     Func<EndPoint, Socket> bind, IMemoryPoolFactory<byte> memory, Action<Exception>? onError = null)
     : IConnectionListenerFactory, IDisposable
 {
-    // The other processors are for what the requests set going.
+    // The other half of the processors is left for the work that requests trigger.
     private readonly SocketLoop?[] _loops = new SocketLoop?[Math.Max(1, Environment.ProcessorCount / 2)];
     private readonly MemoryPool<byte> _memory = memory.Create();
     private readonly Lock _gate = new();
     private int _dealt;
 
-    /// <inheritdoc/>
-    /// <exception cref="AddressInUseException">Somebody else listens there.</exception>
+    /// <summary>Binds an address and starts listening.</summary>
+    /// <exception cref="AddressInUseException">The address is already in use.</exception>
     public ValueTask<IConnectionListener> BindAsync(EndPoint endpoint, CancellationToken cancellationToken = default)
     {
         try
@@ -33,7 +33,7 @@ public sealed class SocketTransport(
         }
     }
 
-    /// <summary>Ends the loops; after the last connection.</summary>
+    /// <summary>Stops the loops. Call this after the last connection has closed.</summary>
     public void Dispose()
     {
         foreach (SocketLoop? loop in _loops)
@@ -45,7 +45,7 @@ public sealed class SocketTransport(
     {
         try
         {
-            // As many may wait as the system allows: one that finds no room tries again only a second later.
+            // Use the largest backlog that the system allows: a client that finds it full retries only a second later.
             socket.Listen();
             return new SocketListener(socket, _memory, NextLoop);
         }
