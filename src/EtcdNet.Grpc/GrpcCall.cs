@@ -14,10 +14,11 @@ using Microsoft.Net.Http.Headers;
 namespace EtcdNet.Grpc;
 
 /// <summary>
-/// One call, as its handler and the observer see it: what <see cref="ServerCallContext"/> does not know (the end of the server), or not without
-/// copying all headers. It is the handler's until the handler's task ends and must not be used later.
+/// The context of one call, for its handler and the observer. It provides what <see cref="ServerCallContext"/> lacks,
+/// such as server shutdown, or offers only by copying all headers. It must not be used after the handler's task has
+/// ended.
 /// </summary>
-/// <remarks>For the package it is the service that the call runs on, and the whole scope of services that it finds it in.</remarks>
+/// <remarks>Grpc.AspNetCore uses it as both the service instance and the request's service provider.</remarks>
 public sealed class GrpcCall : IServiceProvidersFeature, IServiceProvider
 {
     private readonly HostState _host;
@@ -45,20 +46,22 @@ public sealed class GrpcCall : IServiceProvidersFeature, IServiceProvider
     }
 
     /// <summary>
-    /// Runs something short where this call was read and its neighbours are, as its answer: no thread has to be woken for it. What takes longer is executed
-    /// once more, by another thread at the same time, and has to give that what is left. Null when any thread of the pool would do.
+    /// Queues short work, such as writing the response, on the thread that read this call, which saves a wakeup. If the
+    /// work stalls, a second thread executes it concurrently and must be able to take over the rest. Null if the
+    /// transport has no such queue; use the thread pool then.
     /// </summary>
     public Action<IThreadPoolWorkItem>? Post => _queues.Post;
 
     /// <summary>
-    /// As <see cref="Post"/>, but when the requests that have come with this one are read, as far as that does not take long: for what can be done for all of them at once.
+    /// Like <see cref="Post"/>, but runs the work after the requests that arrived with this one have been read, or
+    /// after a short maximum delay. Use it to batch work across requests.
     /// </summary>
     public Action<IThreadPoolWorkItem>? PostLast => _queues.PostLast;
 
     /// <summary>The method called.</summary>
     public GrpcMethod Method { get; }
 
-    /// <summary>Time until the client stops waiting, not above zero when it has; null for no deadline.</summary>
+    /// <summary>The time until the deadline: zero or negative once it has passed, and null if there is none.</summary>
     public TimeSpan? TimeLeft => _timeout is { } timeout ? timeout - Stopwatch.GetElapsedTime(_startedAt) : null;
 
     /// <summary>
@@ -68,7 +71,7 @@ public sealed class GrpcCall : IServiceProvidersFeature, IServiceProvider
     {
         get
         {
-            // Later it would be the token of another call.
+            // After the call has ended, the token could belong to another call.
             ThrowIfEnded();
             return EndsByItself ? Ended().Token : _lifetime.RequestAborted;
         }
@@ -80,16 +83,20 @@ public sealed class GrpcCall : IServiceProvidersFeature, IServiceProvider
     /// <summary>The client's TLS certificate, or null (no TLS, or none sent).</summary>
     public X509Certificate2? ClientCertificate => Http.Features.Get<ITlsConnectionFeature>()?.ClientCertificate;
 
-    /// <summary>Free for the handler; the observer finds it there when the call has ended. Null at the beginning.</summary>
+    /// <summary>
+    /// Arbitrary state of the handler, which the observer can read when the call has ended. Initially null.
+    /// </summary>
     public object? State { get; set; }
 
-    /// <summary>Free for the observer, from the start of the call to its end. Null at the beginning.</summary>
+    /// <summary>Arbitrary state of the observer for the duration of the call. Initially null.</summary>
     public object? ObserverState { get; set; }
 
-    /// <summary>The answer of a unary call, for the observer when the call has ended; null when there was none, or it was sent in pieces.</summary>
+    /// <summary>
+    /// The response of a unary call, for the observer. Null if there was none or it was sent in chunks.
+    /// </summary>
     public object? Answer { get; internal set; }
 
-    /// <summary>Size of the answer of a unary call, encoded; 0 when there was none.</summary>
+    /// <summary>The encoded size of the response of a unary call, or 0 if there was none.</summary>
     public long AnswerBytes => (Answer as IMessage)?.CalculateSize() ?? _output?.Size ?? 0;
 
     /// <summary>
@@ -115,7 +122,7 @@ public sealed class GrpcCall : IServiceProvidersFeature, IServiceProvider
 
     private bool IsStream => Method.Kind != MethodType.Unary;
 
-    /// <summary>Whether more can cancel it than its client's leaving.</summary>
+    /// <summary>Whether a deadline or a shutdown can cancel the call, in addition to a client disconnect.</summary>
     private bool EndsByItself => Method.IsLongLived || _timeout is not null;
 
     /// <summary>
@@ -128,16 +135,21 @@ public sealed class GrpcCall : IServiceProvidersFeature, IServiceProvider
         return _headers.TryGetValue(name, out var value) && value.Count > 0 ? value[0] : null;
     }
 
-    /// <summary>After the call, its request and response objects may belong to another one.</summary>
+    /// <summary>Throws if the call has ended, because its request and response objects may have been reused.</summary>
     internal void ThrowIfEnded() => _ = Http;
 
-    /// <summary>Finds out why the package rejected a message. Null if the client has gone.</summary>
+    /// <summary>
+    /// Determines why Grpc.AspNetCore rejected a message. Returns null if the client has disconnected.
+    /// </summary>
     internal Status? FindRequestFault() =>
         IsAborted ? null : RequestFault.Find(Http, _host.Options.MaxReceiveMessageSize);
 
     object? IServiceProvider.GetService(Type serviceType) => serviceType == typeof(GrpcCall) ? this : null;
 
-    /// <summary>What it means that there is nothing more to read of a stream's requests. Null: the client has left, and the call is cancelled.</summary>
+    /// <summary>
+    /// Returns the exception to throw after reading the request stream has failed. If the client has disconnected, it
+    /// cancels the call and returns null.
+    /// </summary>
     internal Exception? ReadingBroke(Exception error)
     {
         if (_host.IsStopping || (error is OperationCanceledException && !IsAborted))
@@ -148,8 +160,8 @@ public sealed class GrpcCall : IServiceProvidersFeature, IServiceProvider
     }
 
     /// <summary>
-    /// Waits until the client has sent all of a single request. The package would decompress and parse the message as
-    /// soon as it arrives and then hold the result, which can be far larger, for as long as the stream stays open.
+    /// Waits until the client has sent all of a single request. Grpc.AspNetCore would decompress and parse the message
+    /// as soon as it arrives and then hold the result, which can be far larger, for as long as the stream stays open.
     /// </summary>
     /// <returns>False if the call was rejected instead.</returns>
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
@@ -177,22 +189,22 @@ public sealed class GrpcCall : IServiceProvidersFeature, IServiceProvider
         return false;
     }
 
-    /// <summary>The package has read what the handler needs to begin.</summary>
+    /// <summary>Prepares the call for its handler, once Grpc.AspNetCore has read what the handler needs.</summary>
     internal void Enter(ServerCallContext context, IServerStreamWriter<OutgoingMessage>? responses)
     {
         _context = context;
         if (responses is not null)
             _output = new GrpcOutput(this, responses, _host.Observer);
-        // The timer may not have come to it yet.
+        // The deadline may have passed before its timer has fired.
         if (IsOverdue)
             throw new RpcException(new Status(StatusCode.DeadlineExceeded, GrpcTexts.DeadlineExceeded));
-        // As grpc-go does: the answer has the subtype of the request (application/grpc+proto).
+        // As in grpc-go, the response has the content subtype of the request (application/grpc+proto).
         if (Metadata(HeaderNames.ContentType) is { } type and not GrpcApplication.ContentType
             && ClientText.IsPlain(type))
             Http.Response.ContentType = type;
     }
 
-    /// <summary>What it means that the handler of a stream has ended without an exception.</summary>
+    /// <summary>Returns the status of a streaming call whose handler returned without an exception.</summary>
     internal Status Finished()
     {
         if (_hasLeft)
@@ -200,22 +212,22 @@ public sealed class GrpcCall : IServiceProvidersFeature, IServiceProvider
         if (IsTorn)
             throw new InvalidOperationException($"the handler of {Method.Path} has not finished its last message");
         if (Method.Kind == MethodType.DuplexStreaming)
-            _ended!.Token.ThrowIfCancellationRequested(); // it may have ended for that, and the client must not take it for a success
+            _ended!.Token.ThrowIfCancellationRequested(); // a cancelled call must not be reported as a success
         return Status.DefaultSuccess;
     }
 
-    /// <summary>What an exception of the handler means to the client.</summary>
+    /// <summary>Maps an exception from the handler to the status for the client.</summary>
     internal Status Failed(Exception error)
     {
         // Before the abort, which would make every error look like a cancellation by the client.
         Status status = EndedFromOutside(error) ?? _host.StatusOf(Method, error);
-        // The client must not take part of a message for the whole.
+        // Reset the stream so that the client does not mistake a partial message for a complete one.
         if (IsTorn)
             _lifetime.Abort();
         return status;
     }
 
-    /// <summary>Tells how the call ended and lets go of the request.</summary>
+    /// <summary>Reports the final status to the observer and releases the request.</summary>
     internal void End()
     {
         Status status = _rejection ?? _context?.Status ?? NeverBegun();
@@ -224,7 +236,10 @@ public sealed class GrpcCall : IServiceProvidersFeature, IServiceProvider
         _http = null;
     }
 
-    /// <summary>Made when somebody listens: most calls have a deadline, and are answered without anybody waiting for it. Any thread.</summary>
+    /// <summary>
+    /// Creates the cancellation source on first use. Most calls have a deadline but finish without ever needing the
+    /// token. Any thread.
+    /// </summary>
     private CancellationTokenSource Ended()
     {
         if (Volatile.Read(ref _ended) is { } known)
@@ -242,7 +257,9 @@ public sealed class GrpcCall : IServiceProvidersFeature, IServiceProvider
         return first;
     }
 
-    /// <summary>Whatever a handler throws once its call has been ended from outside is a consequence of that.</summary>
+    /// <summary>
+    /// Returns the status for an exception that a deadline, disconnect or shutdown has caused, or null.
+    /// </summary>
     private Status? EndedFromOutside(Exception error)
     {
         if (IsOverdue)
@@ -255,11 +272,12 @@ public sealed class GrpcCall : IServiceProvidersFeature, IServiceProvider
         return error is OperationCanceledException ? new Status(StatusCode.Cancelled, GrpcTexts.Canceled, error) : null;
     }
 
-    /// <summary>The package refused the request before there was anything to run.</summary>
+    /// <summary>Returns the status of a request that Grpc.AspNetCore rejected before the handler ran.</summary>
     private Status NeverBegun()
     {
         Status status = Http.Features.Get<IServerCallContextFeature>()?.ServerCallContext.Status ?? new Status(StatusCode.Internal, "");
-        // With an exception it is ours (see GrpcMethod), but for Unknown: that is the package's for what it did not expect.
+        // A status with an exception comes from our marshaller, unless it is Unknown, which Grpc.AspNetCore uses for
+        // unexpected errors.
         if (status.DebugException is not null && status.StatusCode != StatusCode.Unknown)
             return status;
         Status fault = FindRequestFault() ?? new Status(StatusCode.Cancelled, GrpcTexts.Canceled);

@@ -4,7 +4,7 @@ using Microsoft.AspNetCore.Server.Kestrel.Https;
 
 namespace EtcdNet.Grpc;
 
-/// <summary>What a listener answers.</summary>
+/// <summary>The kinds of requests that a listener serves.</summary>
 [Flags]
 public enum GrpcEndpointServes
 {
@@ -22,22 +22,29 @@ public enum GrpcEndpointServes
 public sealed class GrpcEndpoint
 {
     /// <summary>
-    /// An <see cref="IPEndPoint"/> (port 0 takes a free port) or a <see cref="System.Net.Sockets.UnixDomainSocketEndPoint"/>.
-    /// A stale socket file is removed, a living one is an error.
+    /// An <see cref="IPEndPoint"/> (port 0 selects a free port) or a
+    /// <see cref="System.Net.Sockets.UnixDomainSocketEndPoint"/>. A stale socket file is removed; one that is in use
+    /// causes an error.
     /// </summary>
     public required EndPoint Address { get; init; }
 
-    /// <summary><see cref="Address"/> when it was taken before; the host closes it. Null: the host binds when it starts.</summary>
+    /// <summary>
+    /// A socket that is already bound to <see cref="Address"/>, which the host will close. If null, the host binds at
+    /// startup.
+    /// </summary>
     public ListenSocket? Socket { get; init; }
 
     /// <summary>TLS settings, or null for cleartext.</summary>
     public HttpsConnectionAdapterOptions? Tls { get; init; }
 
-    /// <summary>Puts TLS around the connections in place of <see cref="Tls"/>, for certificates and rules that change while the listener is open.</summary>
+    /// <summary>
+    /// Adds custom TLS handling instead of <see cref="Tls"/>, for certificates and rules that change while the listener
+    /// is open.
+    /// </summary>
     public Action<ListenOptions>? Secure { get; init; }
 
     internal bool IsCleartext => Tls is null && Secure is null;
 
-    /// <summary>What this listener answers.</summary>
+    /// <summary>The kinds of requests that this listener serves.</summary>
     public GrpcEndpointServes Serves { get; init; } = GrpcEndpointServes.GrpcAndHttp;
 }

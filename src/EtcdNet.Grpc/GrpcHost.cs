@@ -41,8 +41,10 @@ public sealed class GrpcHost : IAsyncDisposable
     private readonly Lock _sync = new();
     private Task? _stop;
 
-    /// <summary>Makes a host; nothing is bound before <see cref="StartAsync"/>.</summary>
-    /// <exception cref="ArgumentException">A limit out of range, a path twice in the table, no address.</exception>
+    /// <summary>Creates a host. No address is bound before <see cref="StartAsync"/>.</summary>
+    /// <exception cref="ArgumentException">
+    /// A limit is out of range, a path is duplicated, or there is no address.
+    /// </exception>
     public GrpcHost(
         GrpcServerOptions options,
         IEnumerable<GrpcEndpoint> endpoints,
@@ -61,8 +63,8 @@ public sealed class GrpcHost : IAsyncDisposable
         _methods = [.. methods];
         if (_methods.GroupBy(static method => method.Path, StringComparer.Ordinal).FirstOrDefault(static rows => rows.Count() > 1) is { } twice)
             throw new ArgumentException($"{twice.Key} is in the table twice", nameof(methods));
-        // Built but never run: the server below is started by hand, without the middleware pipeline of a web host.
-        // ASPNETCORE_* variables are for the application that it may be in.
+        // The host is built but never run: the server is started directly, without a middleware pipeline. ASPNETCORE_*
+        // variables are ignored, because they belong to the embedding application.
         _host = new HostBuilder().ConfigureWebHost(ConfigureWeb, static web => web.SuppressEnvironmentConfiguration = true).Build();
         _server = _host.Services.GetRequiredService<IServer>();
         var calls = new Calls(_state, new MethodTable(_methods, _host.Services));
@@ -73,8 +75,10 @@ public sealed class GrpcHost : IAsyncDisposable
     /// <summary>The addresses listened on, in the order given, with real ports. Valid after <see cref="StartAsync"/>.</summary>
     public IReadOnlyList<EndPoint> BoundEndPoints => [.. _listeners.Select(listener => listener.BoundTo)];
 
-    /// <summary>Opens the listeners and serves.</summary>
-    /// <exception cref="GrpcBindException">An address cannot be bound; those already open are closed again.</exception>
+    /// <summary>Opens the listeners and starts serving.</summary>
+    /// <exception cref="GrpcBindException">
+    /// An address cannot be bound. Listeners that were opened are closed.
+    /// </exception>
     public async Task StartAsync(CancellationToken cancellationToken = default)
     {
         if (Interlocked.Exchange(ref _started, 1) != 0)
@@ -91,8 +95,9 @@ public sealed class GrpcHost : IAsyncDisposable
     }
 
     /// <summary>
-    /// Stops listening, sends GOAWAY, ends long-lived calls with Unavailable, lets the other calls finish, and closes.
-    /// What is still open after <see cref="GrpcServerOptions.ShutdownGrace"/>, or when the token fires, is cut.
+    /// Shuts down gracefully: stops listening, sends GOAWAY, ends long-lived calls with Unavailable and lets the other
+    /// calls finish. Connections that are still open after <see cref="GrpcServerOptions.ShutdownGrace"/>, or when the
+    /// token is cancelled, are aborted.
     /// </summary>
     /// <remarks>Later calls wait for the first one.</remarks>
     public Task StopAsync(CancellationToken cancellationToken = default)
@@ -101,7 +106,7 @@ public sealed class GrpcHost : IAsyncDisposable
             return _stop ??= StopOnceAsync(cancellationToken);
     }
 
-    /// <summary>Stops if that has not been done, and lets everything go.</summary>
+    /// <summary>Stops the host if it is running, and releases its resources.</summary>
     public async ValueTask DisposeAsync()
     {
         await StopAsync().ConfigureAwait(false);
@@ -124,7 +129,7 @@ public sealed class GrpcHost : IAsyncDisposable
         await _transport.SendGoAwayAsync().WaitAsync(grace.Token).ConfigureAwait(
             ConfigureAwaitOptions.SuppressThrowing);
         await _state.StopCallsAsync().ConfigureAwait(false);
-        // A client of .NET that reads both at once takes the end of the connection for that of its call, and the status is lost.
+        // A .NET client that reads its last status together with the end of the connection loses the status.
         await Task.WhenAny(stopped, Task.Delay(TimeForLastAnswers, CancellationToken.None)).ConfigureAwait(false);
         await _state.CloseAsync().ConfigureAwait(false);
         await stopped.ConfigureAwait(false);
@@ -153,7 +158,7 @@ public sealed class GrpcHost : IAsyncDisposable
         {
             grpc.MaxReceiveMessageSize = _options.MaxReceiveMessageSize;
             grpc.CompressionProviders = [new LimitedGzip(_options.MaxReceiveMessageSize)];
-            // Calls looks for the method.
+            // Unknown methods are rejected before they reach Grpc.AspNetCore.
             grpc.IgnoreUnknownServices = true;
         });
         var provider = new MethodProvider(_methods, _state);
@@ -167,7 +172,7 @@ public sealed class GrpcHost : IAsyncDisposable
     private void ConfigureKestrel(KestrelServerOptions kestrel)
     {
         kestrel.AddServerHeader = false;
-        // Headers are bytes, one a character. Read as UTF-8, one that is none would cost the client its connection with all calls on it.
+        // Decode headers as Latin-1. With UTF-8, one invalid header would close the connection and all its calls.
         kestrel.RequestHeaderEncodingSelector = static _ => Encoding.Latin1;
         // Proxies and TLS terminators send a scheme and a host of their own; nothing here reads either.
         kestrel.AllowAlternateSchemes = true;

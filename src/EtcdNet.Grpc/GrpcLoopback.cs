@@ -7,9 +7,9 @@ using Microsoft.AspNetCore.Http.Features;
 namespace EtcdNet.Grpc;
 
 /// <summary>
-/// Calls methods from inside the process, for a fallback delegate that speaks another language (JSON) to the same
-/// services: observer, limits, deadlines, statuses and the end of the host are those of any call. The fallback delegate
-/// finds it among the features of its request.
+/// Calls methods in-process, so that the fallback delegate can offer the same services in another protocol, such as
+/// JSON. Observer, limits, deadlines, statuses and shutdown behave as for any call. The fallback delegate gets this
+/// object from its request's features.
 /// </summary>
 public sealed class GrpcLoopback
 {
@@ -20,12 +20,12 @@ public sealed class GrpcLoopback
     /// <summary>Largest request message in bytes.</summary>
     public int MaxReceiveMessageSize { get; }
 
-    /// <summary>Begins a call.</summary>
+    /// <summary>Starts a call.</summary>
     /// <param name="method">A method of this host's table.</param>
-    /// <param name="metadata">The headers of the call, <c>grpc-timeout</c> included.</param>
-    /// <param name="outer">The request that asks for the call; lends its connection.</param>
-    /// <param name="request">The only request, when it is known: the call then need not wait for it. Null: requests are sent.</param>
-    /// <param name="aborted">Ends the call, as when a client leaves.</param>
+    /// <param name="metadata">The headers of the call, including <c>grpc-timeout</c>.</param>
+    /// <param name="outer">The features of the originating request, whose connection the call uses.</param>
+    /// <param name="request">The only request message, if already known. Null if messages are sent later.</param>
+    /// <param name="aborted">Aborts the call like a client disconnect.</param>
     public GrpcLoopbackCall Start(GrpcMethod method, IHeaderDictionary metadata, IFeatureCollection outer, IMessage? request, CancellationToken aborted)
     {
         ArgumentNullException.ThrowIfNull(method);
@@ -34,6 +34,6 @@ public sealed class GrpcLoopback
         return new GrpcLoopbackCall(_calls, method, metadata, outer.Get<ConnectionState>(), request, aborted);
     }
 
-    /// <summary>Reads the text of a <c>grpc-timeout</c> header.</summary>
+    /// <summary>Parses the value of a <c>grpc-timeout</c> header.</summary>
     public static bool TryParseTimeout(string text, out TimeSpan timeout) => GrpcTimeout.TryParse(text, out timeout);
 }

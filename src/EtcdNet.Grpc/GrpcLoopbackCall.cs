@@ -8,7 +8,9 @@ using Microsoft.AspNetCore.Http;
 
 namespace EtcdNet.Grpc;
 
-/// <summary>One call of <see cref="GrpcLoopback"/>. One sender and one receiver at a time. Dispose it in the end.</summary>
+/// <summary>
+/// One call of <see cref="GrpcLoopback"/>, which must be disposed. It supports one sender and one receiver at a time.
+/// </summary>
 public sealed class GrpcLoopbackCall : IAsyncDisposable
 {
     // A writer that flushes waits while its reader is this far behind.
@@ -41,7 +43,7 @@ public sealed class GrpcLoopbackCall : IAsyncDisposable
     /// <summary>The status; completes when the call has ended. Never faults.</summary>
     public Task<(GrpcStatusCode Code, string Message)> End { get; }
 
-    /// <summary>Sends a message. False when the call has ended and takes no more.</summary>
+    /// <summary>Sends a message. Returns false if the call has ended.</summary>
     public async ValueTask<bool> SendAsync(IMessage request)
     {
         ArgumentNullException.ThrowIfNull(request);
@@ -50,7 +52,7 @@ public sealed class GrpcLoopbackCall : IAsyncDisposable
         return !flushed.IsCompleted;
     }
 
-    /// <summary>Says that there will be no more requests.</summary>
+    /// <summary>Signals that there are no more requests.</summary>
     public void CompleteRequests() => _requests.Writer.Complete();
 
     /// <summary>Waits for the next response message, whose bytes are then read with <see cref="ReadAsync"/>.</summary>
@@ -107,11 +109,11 @@ public sealed class GrpcLoopbackCall : IAsyncDisposable
         }
     }
 
-    /// <summary>Ends the call if it goes on, as when a client leaves.</summary>
+    /// <summary>Aborts the call, like a client disconnect, if it is still running.</summary>
     public async ValueTask DisposeAsync()
     {
         _features.Abort();
-        // A handler that waits for its reader is let go.
+        // Unblocks a handler that is waiting for its responses to be read.
         _responses.Reader.Complete();
         await End.ConfigureAwait(false);
         _requests.Writer.Complete();

@@ -8,15 +8,16 @@ using Grpc.Core;
 namespace EtcdNet.Grpc;
 
 /// <summary>
-/// Reads the messages of a method that it can read better than the generated parser does, which gets those for which it gives null.
-/// It must copy what it keeps: the bytes are the connection's.
+/// A fast path for parsing request messages. It returns null to fall back to the generated parser. It must copy any
+/// bytes that it keeps, because the connection owns them.
 /// </summary>
 /// <param name="message">A message without its prefix.</param>
 public delegate T? GrpcMessageReader<out T>(in ReadOnlySequence<byte> message)
     where T : class;
 
 /// <summary>
-/// One RPC: its path and what runs for it. Made by the factories below; immutable but for <see cref="Tag"/> and shared by all calls.
+/// One RPC method: its path and its handler. Instances come from the static factories and are shared by all calls. They
+/// are immutable except for <see cref="Tag"/>.
 /// </summary>
 public abstract class GrpcMethod
 {
@@ -59,12 +60,14 @@ public abstract class GrpcMethod
     /// <summary>The type of the response messages.</summary>
     public MessageDescriptor Response { get; }
 
-    /// <summary>Free for the owner of the table, for example the counters of this method. Set before the host starts.</summary>
+    /// <summary>
+    /// Arbitrary state of the table's owner, such as the method's counters. Set it before the host starts.
+    /// </summary>
     public object? Tag { get; set; }
 
     /// <summary>
-    /// A method with one message each way. The whole request is read before the handler runs. Here as in the other kinds messages are read by the
-    /// reader, if there is one and it can.
+    /// Creates a unary method. The complete request is read before the handler runs. As for all kinds of methods, the
+    /// optional reader is tried before the parser.
     /// </summary>
     public static GrpcMethod Unary<TRequest, TResponse>(
         string path, MessageParser<TRequest> parser, Func<TRequest, GrpcCall, ValueTask<TResponse>> handler,
@@ -73,14 +76,16 @@ public abstract class GrpcMethod
         where TResponse : class, IMessage<TResponse>, new() =>
         new UnaryMethod<TRequest, TResponse>(path, parser, handler, reader);
 
-    /// <summary>The same, for a handler that may send its answer itself, through <see cref="GrpcCall.Output"/>, and then gives null.</summary>
+    /// <summary>
+    /// Creates a unary method whose handler may write the response to <see cref="GrpcCall.Output"/> and return null.
+    /// </summary>
     public static GrpcMethod LargeUnary<TRequest, TResponse>(
         string path, MessageParser<TRequest> parser, Func<TRequest, GrpcCall, ValueTask<TResponse?>> handler, GrpcMessageReader<TRequest>? reader = null)
         where TRequest : class, IMessage<TRequest>, new()
         where TResponse : class, IMessage<TResponse>, new() =>
         new LargeUnaryMethod<TRequest, TResponse>(path, parser, handler, reader);
 
-    /// <summary>A method that answers one request with many messages, through <see cref="GrpcCall.Output"/>.</summary>
+    /// <summary>Creates a server-streaming method, whose handler writes to <see cref="GrpcCall.Output"/>.</summary>
     public static GrpcMethod ServerStreaming<TRequest, TResponse>(
         string path, MessageParser<TRequest> parser, Func<TRequest, GrpcCall, Task> handler,
         GrpcMessageReader<TRequest>? reader = null)
@@ -88,7 +93,10 @@ public abstract class GrpcMethod
         where TResponse : class, IMessage<TResponse>, new() =>
         new ServerStreamingMethod<TRequest, TResponse>(path, parser, handler, reader);
 
-    /// <summary>A method with many messages each way; the answers go through <see cref="GrpcCall.Output"/>. The response headers go out before the handler runs: clients wait for them before they write.</summary>
+    /// <summary>
+    /// Creates a bidirectional method, whose handler writes to <see cref="GrpcCall.Output"/>. The response headers are
+    /// sent before the handler runs, because clients wait for them before they write.
+    /// </summary>
     public static GrpcMethod Duplex<TRequest, TResponse>(
         string path, MessageParser<TRequest> parser, Func<GrpcStreamReader<TRequest>, GrpcCall, Task> handler,
         GrpcMessageReader<TRequest>? reader = null)
@@ -96,6 +104,6 @@ public abstract class GrpcMethod
         where TResponse : class, IMessage<TResponse>, new() =>
         new BidirectionalMethod<TRequest, TResponse>(path, parser, handler, reader);
 
-    /// <summary>Tells the package of it.</summary>
+    /// <summary>Registers the method with Grpc.AspNetCore.</summary>
     internal abstract void AddTo(ServiceMethodProviderContext<GrpcCall> methods, HostState host);
 }

@@ -3,7 +3,7 @@ using Microsoft.Extensions.Logging;
 
 namespace EtcdNet.Grpc;
 
-/// <summary>Limits and timers of a <see cref="GrpcHost"/>. Read once, when the host is made.</summary>
+/// <summary>The limits and timers of a <see cref="GrpcHost"/>. They are read once, when the host is created.</summary>
 public sealed record GrpcServerOptions
 {
     /// <summary>The implementation of sockets and HTTP/2.</summary>
@@ -19,14 +19,14 @@ public sealed record GrpcServerOptions
     public bool ReusePort { get; init; }
 
     /// <summary>
-    /// Connections that each address has open at a time; further ones wait in the kernel's queue until one closes, and cost
-    /// this process no descriptor. Default: no limit.
+    /// The maximum number of open connections per address. Further connections wait in the kernel's backlog, where they
+    /// use no file descriptor. Default: no limit.
     /// </summary>
     public int MaxConnections { get; init; } = int.MaxValue;
 
     /// <summary>
-    /// Shortest interval at which a client may ping (etcd: <c>--grpc-keepalive-min-time</c>, 5 s). A client that pings
-    /// faster is sent away with GOAWAY ENHANCE_YOUR_CALM "too_many_pings" after three offences.
+    /// The shortest interval at which a client may ping (etcd: <c>--grpc-keepalive-min-time</c>, 5 s). After three
+    /// violations, the client gets GOAWAY with ENHANCE_YOUR_CALM and "too_many_pings".
     /// </summary>
     public TimeSpan KeepaliveMinTime { get; init; } = TimeSpan.FromSeconds(5);
 
@@ -36,7 +36,9 @@ public sealed record GrpcServerOptions
     /// <summary>Silence after which the server pings (etcd: <c>--grpc-keepalive-interval</c>, 2 h). Zero: never. Shortest 1 s.</summary>
     public TimeSpan KeepaliveInterval { get; init; } = TimeSpan.FromHours(2);
 
-    /// <summary>Time a client has to answer the server's ping (etcd: <c>--grpc-keepalive-timeout</c>, 20 s). Shortest 1 s.</summary>
+    /// <summary>
+    /// The timeout for the server's ping (etcd: <c>--grpc-keepalive-timeout</c>, 20 s). At least 1 s.
+    /// </summary>
     public TimeSpan KeepaliveTimeout { get; init; } = TimeSpan.FromSeconds(20);
 
     /// <summary>
@@ -45,7 +47,7 @@ public sealed record GrpcServerOptions
     /// </summary>
     public TimeSpan? ReadTimeout { get; init; }
 
-    /// <summary>Time that open calls have to end when the host stops; then connections are cut.</summary>
+    /// <summary>The time that open calls have to finish during shutdown before connections are aborted.</summary>
     public TimeSpan ShutdownGrace { get; init; } = TimeSpan.FromSeconds(5);
 
     /// <summary>Text of the Unavailable status that long-lived calls get when the host stops.</summary>
@@ -54,16 +56,13 @@ public sealed record GrpcServerOptions
     /// <summary>Metrics and logs hook.</summary>
     public IGrpcObserver? Observer { get; init; }
 
-    /// <summary>
-    /// What an exception of a handler means to the client, for services that have errors of their own; null leaves it to
-    /// the rules for any exception.
-    /// </summary>
+    /// <summary>Maps a service's own exceptions to a status. A null result selects the default mapping.</summary>
     public Func<Exception, Status?>? TranslateError { get; init; }
 
     /// <summary>The clock of ping intervals.</summary>
     public TimeProvider TimeProvider { get; init; } = TimeProvider.System;
 
-    /// <summary>Where Kestrel logs; null: nowhere.</summary>
+    /// <summary>The logger factory for Kestrel, or null to disable its log.</summary>
     public ILoggerFactory? LoggerFactory { get; init; }
 
     internal void Validate()

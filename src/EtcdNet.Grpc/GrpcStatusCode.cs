@@ -1,41 +1,42 @@
 namespace EtcdNet.Grpc;
 
 /// <summary>
-/// The status codes of the gRPC protocol, named as in Go, since the names are in metrics and logs; the number is what travels in <c>grpc-status</c>.
+/// The gRPC status codes, as sent in <c>grpc-status</c>. They have Go's names, because the names appear in metrics and
+/// logs.
 /// </summary>
 public enum GrpcStatusCode
 {
     /// <summary>Success.</summary>
     OK = 0,
 
-    /// <summary>The caller gave up.</summary>
+    /// <summary>The caller cancelled the call.</summary>
     Canceled = 1,
 
-    /// <summary>An error that carries no better code.</summary>
+    /// <summary>An error that has no more specific code.</summary>
     Unknown = 2,
 
-    /// <summary>The request can never work as it is.</summary>
+    /// <summary>The request is invalid regardless of the system's state.</summary>
     InvalidArgument = 3,
 
     /// <summary>The caller's deadline passed.</summary>
     DeadlineExceeded = 4,
 
-    /// <summary>What was asked for does not exist.</summary>
+    /// <summary>The requested entity does not exist.</summary>
     NotFound = 5,
 
-    /// <summary>What was to be created exists already.</summary>
+    /// <summary>The entity to create already exists.</summary>
     AlreadyExists = 6,
 
-    /// <summary>The caller is known and may not do this.</summary>
+    /// <summary>The caller is authenticated but lacks permission.</summary>
     PermissionDenied = 7,
 
     /// <summary>A limit was hit: message size, quota.</summary>
     ResourceExhausted = 8,
 
-    /// <summary>The state of the system forbids it; retrying alone does not help.</summary>
+    /// <summary>The system's state does not allow the request. A retry alone does not help.</summary>
     FailedPrecondition = 9,
 
-    /// <summary>Lost to a concurrent change.</summary>
+    /// <summary>The request conflicted with a concurrent change.</summary>
     Aborted = 10,
 
     /// <summary>Outside the valid range, for example a compacted revision.</summary>
@@ -47,12 +48,12 @@ public enum GrpcStatusCode
     /// <summary>A broken invariant or a broken message.</summary>
     Internal = 13,
 
-    /// <summary>Not now; safe to retry elsewhere.</summary>
+    /// <summary>The service is temporarily unavailable. The client can retry on another server.</summary>
     Unavailable = 14,
 
     /// <summary>Data is lost or corrupt.</summary>
     DataLoss = 15,
 
-    /// <summary>The caller is not known.</summary>
+    /// <summary>The caller is not authenticated.</summary>
     Unauthenticated = 16,
 }

@@ -96,7 +96,7 @@ public sealed class GrpcStreamReader<T>
     /// <param name="error">Null if the transport aborted the read.</param>
     private T? Failed(Exception? error)
     {
-        // Our marshallers attach the cause. The errors of the package have none.
+        // Our marshallers attach the cause. The errors of Grpc.AspNetCore have none.
         if (error is RpcException { Status.DebugException: not null } ours)
             throw new RpcException(ours.Status);
         if (error is not (null or ConnectionResetException) && _call.FindRequestFault() is { } fault)

@@ -7,10 +7,12 @@ namespace EtcdNet.Grpc;
 /// </summary>
 public interface IGrpcObserver
 {
-    /// <summary>A call of a known method began; its metadata can be read, and <see cref="GrpcCall.ObserverState"/> be set.</summary>
+    /// <summary>
+    /// Reports the start of a call. The observer can read its metadata and set <see cref="GrpcCall.ObserverState"/>.
+    /// </summary>
     void CallStarted(GrpcCall call) => CallStarted(call.Method);
 
-    /// <summary>The same, for those who need not look into the call.</summary>
+    /// <summary>Reports the start of a call to an observer that needs only the method.</summary>
     void CallStarted(GrpcMethod method)
     {
     }
@@ -29,19 +31,22 @@ public interface IGrpcObserver
     {
     }
 
-    /// <summary>A call ended. Reported exactly once for each <see cref="CallStarted(GrpcCall)"/>; the call is still there.</summary>
+    /// <summary>
+    /// Reports the end of a call, exactly once for each <see cref="CallStarted(GrpcCall)"/>. The call object is still
+    /// valid.
+    /// </summary>
     /// <param name="call">The call.</param>
     /// <param name="code">The final status, also when the client was gone and never saw it.</param>
     /// <param name="message">Text of the status; empty for OK.</param>
     /// <param name="elapsed">Time since the call began.</param>
     void CallHandled(GrpcCall call, GrpcStatusCode code, string message, TimeSpan elapsed) => CallHandled(call.Method, code, elapsed);
 
-    /// <summary>The same, for those who need not look into the call.</summary>
+    /// <summary>Reports the end of a call to an observer that needs only the method.</summary>
     void CallHandled(GrpcMethod method, GrpcStatusCode code, TimeSpan elapsed)
     {
     }
 
-    /// <summary>A handler failed with something that is no status; the client gets Unknown.</summary>
+    /// <summary>Reports a handler exception that maps to no status. The client gets Unknown.</summary>
     void HandlerFailed(GrpcMethod method, Exception error)
     {
     }

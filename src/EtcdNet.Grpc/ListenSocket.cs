@@ -6,8 +6,9 @@ using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
 namespace EtcdNet.Grpc;
 
 /// <summary>
-/// An address taken before there is a <see cref="GrpcHost"/> to serve it, so that a process learns early that it cannot have it.
-/// TCP connections are refused until <see cref="Listen"/>; from then on they wait in the kernel's queue for the host.
+/// A socket that is bound before its <see cref="GrpcHost"/> exists, so that the process detects an unavailable address
+/// early. TCP connections are refused until <see cref="Listen"/> is called. After that they wait in the kernel's
+/// backlog for the host.
 /// </summary>
 public sealed class ListenSocket : IDisposable
 {
@@ -16,13 +17,14 @@ public sealed class ListenSocket : IDisposable
 
     private ListenSocket(EndPoint address, bool reusePort, Socket socket) => (Address, _reusePort, _socket) = (address, reusePort, socket);
 
-    /// <summary>The address as asked for.</summary>
+    /// <summary>The requested address.</summary>
     public EndPoint Address { get; }
 
-    /// <summary>Takes an address.</summary>
-    /// <param name="address">As in <see cref="GrpcEndpoint.Address"/>.</param>
-    /// <param name="reusePort">As <see cref="GrpcServerOptions.ReusePort"/>.</param>
-    /// <exception cref="GrpcBindException">It cannot be had.</exception>
+    /// <summary>
+    /// Binds an address. See <see cref="GrpcEndpoint.Address"/> and <see cref="GrpcServerOptions.ReusePort"/> for the
+    /// parameters.
+    /// </summary>
+    /// <exception cref="GrpcBindException">The address cannot be bound.</exception>
     public static ListenSocket Bind(EndPoint address, bool reusePort = false)
     {
         try
@@ -40,8 +42,11 @@ public sealed class ListenSocket : IDisposable
         }
     }
 
-    /// <summary>Excludes other processes for good: until then one that binds with SO_REUSEADDR could still begin to listen first.</summary>
-    /// <exception cref="GrpcBindException">One did.</exception>
+    /// <summary>
+    /// Starts listening, which excludes other processes. Until then, a process that binds with SO_REUSEADDR could still
+    /// listen first.
+    /// </summary>
+    /// <exception cref="GrpcBindException">Another socket started listening first.</exception>
     public void Listen()
     {
         try
@@ -54,8 +59,11 @@ public sealed class ListenSocket : IDisposable
         }
     }
 
-    /// <summary>For an address that must refuse connections until it is served: makes sure that nobody listens there, this process included.</summary>
-    /// <exception cref="GrpcBindException">Somebody does.</exception>
+    /// <summary>
+    /// Checks that no socket, even of this process, is listening on the address. Use it for an address that must refuse
+    /// connections until it is served.
+    /// </summary>
+    /// <exception cref="GrpcBindException">The address is in use.</exception>
     public void ThrowIfServed()
     {
         // Only Linux lets two sockets bind one address. Elsewhere, our own socket already excludes all others.
@@ -63,7 +71,7 @@ public sealed class ListenSocket : IDisposable
             Bind(Address, _reusePort).Dispose();
     }
 
-    /// <summary>Gives the address back, unless a host has taken it over.</summary>
+    /// <summary>Releases the address, unless a host has taken over the socket.</summary>
     public void Dispose()
     {
         if (Interlocked.Exchange(ref _socket, null) is not { } socket)

@@ -5,12 +5,10 @@ using Microsoft.Extensions.Primitives;
 
 namespace EtcdNet.Grpc.Hosting;
 
-/// <summary>Runs calls on the package's endpoints, whether they come from a connection or from inside the process.</summary>
+/// <summary>Dispatches network and in-process calls to the endpoints of Grpc.AspNetCore.</summary>
 internal sealed class Calls(HostState host, MethodTable methods)
 {
-    /// <summary>Runs one to its end. Never faults.</summary>
-    /// <param name="http">The request.</param>
-    /// <param name="path">Its path as sent.</param>
+    /// <summary>Runs a call to completion. The path is the one that the client sent. The task never faults.</summary>
     public Task RunAsync(HttpContext http, string path)
     {
         if (Refusal(http, out TimeSpan? timeout) is { } refusal)
@@ -35,7 +33,7 @@ internal sealed class Calls(HostState host, MethodTable methods)
         }
         catch (Exception error) when (error is InvalidOperationException or IOException or OperationCanceledException)
         {
-            // The package wants to write a status where the stream is gone already.
+            // Grpc.AspNetCore tried to write a status to a stream that is already closed.
         }
         finally
         {
@@ -49,7 +47,9 @@ internal sealed class Calls(HostState host, MethodTable methods)
         return Task.CompletedTask;
     }
 
-    /// <summary>What the package would take, and grpc-go does not.</summary>
+    /// <summary>
+    /// Returns the status for a request that grpc-go rejects but Grpc.AspNetCore would accept, or null.
+    /// </summary>
     private static Status? Refusal(HttpContext http, out TimeSpan? timeout)
     {
         timeout = null;
@@ -68,8 +68,9 @@ internal sealed class Calls(HostState host, MethodTable methods)
     }
 
     /// <summary>
-    /// The package does not hear of deadlines: at one it completes the response under the hands of the handler, whose buffers may be those of
-    /// another call by then. <see cref="GrpcCall"/> ends the handler, and then the call.
+    /// Parses and removes the timeout header. At a deadline, Grpc.AspNetCore would complete the response while the
+    /// handler still uses buffers that may then belong to another call. <see cref="GrpcCall"/> instead cancels the
+    /// handler first and then ends the call.
     /// </summary>
     private static Status? TakeTimeout(HttpContext http, out TimeSpan? timeout)
     {

@@ -8,7 +8,7 @@ internal static class ClientText
 {
     public const int LengthMax = 128;
 
-    /// <summary>Cuts a long text.</summary>
+    /// <summary>Truncates a long string.</summary>
     public static string Shorten(string text) => text.Length <= LengthMax ? text : $"{text.AsSpan(0, LengthMax)}...";
 
     /// <summary>Whether a text is short printable ASCII, which can be the value of a response header.</summary>

@@ -81,7 +81,7 @@ internal sealed class GrpcApplication(Calls calls, GrpcLoopback loopback, Reques
         contentType.StartsWith(ContentType, StringComparison.OrdinalIgnoreCase)
         && (contentType.Length == ContentType.Length || contentType[ContentType.Length] is '+' or ';');
 
-    /// <summary>grpc-go's answer to a request on a gRPC-only transport that is not gRPC.</summary>
+    /// <summary>Rejects a non-gRPC request on a gRPC-only connection, as grpc-go does.</summary>
     private static void RefuseContentType(HttpResponse response, string contentType)
     {
         response.StatusCode = StatusCodes.Status415UnsupportedMediaType;
@@ -101,7 +101,7 @@ internal sealed class GrpcApplication(Calls calls, GrpcLoopback loopback, Reques
         return fallback(context.Http);
     }
 
-    /// <summary>Used again for the later requests of a stream's place in its connection.</summary>
+    /// <summary>The context of a request. It is reused when the transport reuses the stream object.</summary>
     internal sealed record Request(DefaultHttpContext Http, ConnectionState? Connection)
     {
         /// <summary>What the current request has been charged by the connection's <see cref="HeaderBudget"/>.</summary>

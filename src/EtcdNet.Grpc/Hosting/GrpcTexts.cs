@@ -1,6 +1,8 @@
 namespace EtcdNet.Grpc.Hosting;
 
-/// <summary>Texts of grpc-go that are used in more than one place; clients and their users know them.</summary>
+/// <summary>
+/// The grpc-go error messages that are used in several places. Clients depend on their exact wording.
+/// </summary>
 internal static class GrpcTexts
 {
     public const string DeadlineExceeded = "context deadline exceeded";

@@ -4,7 +4,7 @@ using Microsoft.Extensions.Logging.Abstractions;
 
 namespace EtcdNet.Grpc.Hosting;
 
-/// <summary>What all calls of a host share.</summary>
+/// <summary>The state that all calls of a host share.</summary>
 internal sealed partial class HostState : IDisposable
 {
     private readonly CancellationTokenSource _stopping = new();
@@ -38,7 +38,9 @@ internal sealed partial class HostState : IDisposable
     /// <summary>Lets the connections close.</summary>
     public Task CloseAsync() => _closing.CancelAsync();
 
-    /// <summary>An error of a service as the client sees it. The package would name none but those that are RpcExceptions.</summary>
+    /// <summary>
+    /// Maps a service's exception to a status. Grpc.AspNetCore would hide the message of anything but an RpcException.
+    /// </summary>
     public Status StatusOf(GrpcMethod method, Exception error)
     {
         if ((error as RpcException)?.Status is { } said)
@@ -49,7 +51,7 @@ internal sealed partial class HostState : IDisposable
         return new Status(StatusCode.Unknown, error.Message, error);
     }
 
-    /// <summary>The fallback threw what it should have answered.</summary>
+    /// <summary>Logs an unhandled exception from the fallback delegate or the transport.</summary>
     [LoggerMessage(Level = LogLevel.Error, Message = "a request failed")]
     public partial void RequestFailed(Exception error);
 

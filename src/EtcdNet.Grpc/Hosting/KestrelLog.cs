@@ -4,8 +4,8 @@ using Microsoft.Extensions.Logging.Abstractions;
 namespace EtcdNet.Grpc.Hosting;
 
 /// <summary>
-/// The host's log without the lines of the gRPC package, which calls it an error, with a stack trace, when a client breaks off or sends garbage.
-/// What a handler did not expect is told to the observer.
+/// A logger factory that silences Grpc.AspNetCore, which logs an error with a stack trace whenever a client disconnects
+/// or sends invalid data. Unexpected handler exceptions go to the observer instead.
 /// </summary>
 internal sealed class KestrelLog(ILoggerFactory log) : ILoggerFactory
 {
@@ -16,6 +16,6 @@ internal sealed class KestrelLog(ILoggerFactory log) : ILoggerFactory
 
     public void Dispose()
     {
-        // It is the caller's.
+        // The caller owns the inner factory.
     }
 }

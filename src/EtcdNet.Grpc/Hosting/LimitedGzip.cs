@@ -4,7 +4,10 @@ using Grpc.Net.Compression;
 
 namespace EtcdNet.Grpc.Hosting;
 
-/// <summary>gzip for requests, up to the limit of a message: the package judges the packed size only, and a small message can unpack to gigabytes.</summary>
+/// <summary>
+/// Decompresses gzip requests up to the message size limit. Grpc.AspNetCore checks only the compressed size, and a
+/// small message can expand to gigabytes.
+/// </summary>
 internal sealed class LimitedGzip(int maxSize) : ICompressionProvider
 {
     public string EncodingName => "gzip";
@@ -18,12 +21,12 @@ internal sealed class LimitedGzip(int maxSize) : ICompressionProvider
     {
         private int _length;
 
-        // The one that CopyTo below calls, and nobody calls another one.
+        // CopyTo below calls this overload, and no other overload is used.
         public override int Read(byte[] array, int offset, int count)
         {
             try
             {
-                // One byte more than allowed is enough to know.
+                // One byte beyond the limit is enough to detect an oversized message.
                 int read = base.Read(array, offset, (int)Math.Min(count, maxSize + 1L - _length));
                 _length += read;
                 return _length <= maxSize ? read : throw TooLarge();
@@ -34,7 +37,7 @@ internal sealed class LimitedGzip(int maxSize) : ICompressionProvider
             }
         }
 
-        // GZipStream has a way of its own that passes by Read.
+        // GZipStream's own CopyTo bypasses Read.
         public override void CopyTo(Stream destination, int bufferSize)
         {
             byte[] buffer = new byte[bufferSize];

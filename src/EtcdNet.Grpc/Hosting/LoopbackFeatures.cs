@@ -5,8 +5,8 @@ using Microsoft.AspNetCore.Http.Features;
 namespace EtcdNet.Grpc.Hosting;
 
 /// <summary>
-/// What Kestrel gives a call, for one that comes from inside the process. The response never counts as started, so that its status is always
-/// in the headers.
+/// The HTTP features of an in-process call, which replace Kestrel's. The response never counts as started, so its
+/// status is always in the headers.
 /// </summary>
 internal sealed class LoopbackFeatures : IHttpRequestLifetimeFeature, IRequestBodyPipeFeature, IHttpResponseBodyFeature, IDisposable
 {
@@ -28,7 +28,7 @@ internal sealed class LoopbackFeatures : IHttpRequestLifetimeFeature, IRequestBo
 
     public Stream Stream => Writer.AsStream(leaveOpen: true);
 
-    /// <summary>A request for a method.</summary>
+    /// <summary>Creates the HTTP context for a call to a method.</summary>
     public DefaultHttpContext NewRequest(string path, IHeaderDictionary metadata)
     {
         metadata.ContentType = GrpcApplication.ContentType;

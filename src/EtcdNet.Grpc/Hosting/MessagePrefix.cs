@@ -4,12 +4,12 @@ using Google.Protobuf;
 
 namespace EtcdNet.Grpc.Hosting;
 
-/// <summary>What stands before each message: one flag byte (1 = compressed) and four bytes of length, big endian.</summary>
+/// <summary>The prefix of a gRPC message: one flag byte (1 = compressed) and a four-byte big-endian length.</summary>
 internal readonly record struct MessagePrefix(byte Flag, uint Length)
 {
     public const int Size = 5;
 
-    /// <summary>Null when it is not complete.</summary>
+    /// <summary>Reads a prefix, or returns null if it is incomplete.</summary>
     public static MessagePrefix? Read(in ReadOnlySequence<byte> buffer) => buffer.FirstSpan is { Length: >= Size } first ? Read(first) : ReadPieces(buffer);
 
     /// <summary>Writes an uncompressed message with its prefix.</summary>
@@ -22,7 +22,7 @@ internal readonly record struct MessagePrefix(byte Flag, uint Length)
         message.WriteTo(writer);
     }
 
-    /// <summary>Of at least <see cref="Size"/> bytes.</summary>
+    /// <summary>Reads a prefix from a span of at least <see cref="Size"/> bytes.</summary>
     private static MessagePrefix Read(ReadOnlySpan<byte> prefix) =>
         new(prefix[0], BinaryPrimitives.ReadUInt32BigEndian(prefix[1..]));
 

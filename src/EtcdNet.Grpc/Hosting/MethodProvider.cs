@@ -3,7 +3,10 @@ using Grpc.AspNetCore.Server.Model;
 
 namespace EtcdNet.Grpc.Hosting;
 
-/// <summary>Tells the package which methods there are, and what they run on: the call itself, which comes with the request.</summary>
+/// <summary>
+/// Registers the methods with Grpc.AspNetCore, and supplies each request's <see cref="GrpcCall"/> as the service
+/// instance.
+/// </summary>
 internal sealed class MethodProvider(IReadOnlyList<GrpcMethod> methods, HostState host) : IServiceMethodProvider<GrpcCall>, IGrpcServiceActivator<GrpcCall>
 {
     public void OnServiceMethodDiscovery(ServiceMethodProviderContext<GrpcCall> context)

@@ -8,16 +8,18 @@ using Microsoft.AspNetCore.Routing;
 namespace EtcdNet.Grpc.Hosting;
 
 /// <summary>
-/// Path → method and the package's endpoint for it. All paths are constant: the routing middleware, which knows patterns, would cost as much as
-/// the rest of a small call.
+/// Maps a path to its method and Grpc.AspNetCore endpoint. All paths are literals, and the routing middleware would
+/// cost as much as the rest of a small call.
 /// </summary>
 internal sealed class MethodTable
 {
     private readonly FrozenDictionary<string, (GrpcMethod Method, RequestDelegate Endpoint)> _methods;
     private readonly FrozenSet<string> _services;
 
-    /// <param name="methods">No path twice.</param>
-    /// <param name="services">With the package's, and a <see cref="MethodProvider"/> of the same methods.</param>
+    /// <param name="methods">The methods, with unique paths.</param>
+    /// <param name="services">
+    /// Must contain Grpc.AspNetCore and a <see cref="MethodProvider"/> for the same methods.
+    /// </param>
     public MethodTable(IReadOnlyList<GrpcMethod> methods, IServiceProvider services)
     {
         var endpoints = new Endpoints(services);
@@ -39,7 +41,7 @@ internal sealed class MethodTable
         return found;
     }
 
-    /// <summary>What to say of a path that is not in the table, in grpc-go's words.</summary>
+    /// <summary>Returns grpc-go's status for a path that is not in the table.</summary>
     public Status WhyNot(string path)
     {
         int slash = path.LastIndexOf('/');

@@ -6,8 +6,8 @@ using Microsoft.AspNetCore.Http;
 namespace EtcdNet.Grpc.Hosting;
 
 /// <summary>
-/// What is wrong with a request that the package did not take, in grpc-go's words. The package leaves what it refuses in the body, so this
-/// costs the good requests nothing.
+/// Diagnoses a request that Grpc.AspNetCore rejected, and returns grpc-go's status for it. The rejected bytes remain in
+/// the body, so valid requests incur no overhead.
 /// </summary>
 internal static class RequestFault
 {
@@ -27,7 +27,7 @@ internal static class RequestFault
         return Of(prefix, maxSize) ?? (received.Length - MessagePrefix.Size > prefix.Length ? s_secondMessage : null);
     }
 
-    /// <summary>What the beginning of a message says, or null.</summary>
+    /// <summary>Returns the error that a message prefix implies, or null.</summary>
     private static Status? Of(MessagePrefix prefix, int maxSize)
     {
         if (prefix.Flag > 1)
@@ -37,21 +37,21 @@ internal static class RequestFault
             : null;
     }
 
-    /// <summary>Null when the client's stream broke.</summary>
+    /// <summary>Diagnoses the unread request body. Returns null if the client's stream has failed.</summary>
     public static Status? Find(HttpContext http, int maxSize)
     {
         PipeReader body = http.Request.BodyReader;
         try
         {
-            // What is there has been looked at, and a read would wait for more; a cancelled one gives it again at once.
+            // The buffered bytes are already examined, so a read would wait. A cancelled read returns them immediately.
             body.CancelPendingRead();
             ValueTask<ReadResult> reading = body.ReadAsync();
             if (!reading.IsCompleted)
                 return null;
             ReadResult read = reading.Result;
             Status fault = Judge(read.Buffer, maxSize);
-            // Kestrel counts what was looked at as read. To have looked at less than before would take room for it back from the connection, and
-            // the next bytes of the client, who knows nothing of that, would end all its calls.
+            // Kestrel returns flow-control credit for examined bytes. Examining less than before would shrink the
+            // connection window without the client's knowledge, and its next bytes would close the connection.
             body.AdvanceTo(read.Buffer.Start, read.Buffer.End);
             return fault;
         }

@@ -9,25 +9,25 @@ namespace EtcdNet.Grpc.Hosting;
 /// <summary>The status of a call in the headers of a response without messages.</summary>
 internal static class StatusFields
 {
-    // The others are escaped.
+    // All other characters are percent-encoded.
     private static readonly SearchValues<char> s_plain = SearchValues.Create([.. Enumerable.Range(' ', '~' - ' ' + 1).Select(static c => (char)c).Where(static c => c != '%')]);
 
-    /// <summary>Responds to a call that the package has not seen.</summary>
+    /// <summary>Rejects a call before it reaches Grpc.AspNetCore.</summary>
     public static void Reject(HttpResponse response, Status status)
     {
         response.ContentType = GrpcApplication.ContentType;
         Write(response.Headers, status);
     }
 
-    /// <summary>For a call that is refused before it has an answer.</summary>
+    /// <summary>Writes the status of a call that is rejected before its response has started.</summary>
     public static void WriteHeaders(HttpResponse response, Status status)
     {
-        // Complete already, at the deadline or because the client is gone.
+        // The response may already be complete because of the deadline or a disconnect.
         if (!response.HasStarted)
             Write(response.Headers, status);
     }
 
-    /// <summary>Takes back what <see cref="WriteHeaders"/> or the package wrote.</summary>
+    /// <summary>Reads the status that <see cref="WriteHeaders"/> or Grpc.AspNetCore wrote.</summary>
     public static (GrpcStatusCode Code, string Message) Read(IHeaderDictionary headers) =>
         int.TryParse(headers.GrpcStatus.ToString(), NumberStyles.None, CultureInfo.InvariantCulture, out int code)
             ? ((GrpcStatusCode)code, Uri.UnescapeDataString(headers.GrpcMessage.ToString()))

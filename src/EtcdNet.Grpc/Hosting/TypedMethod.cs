@@ -4,7 +4,7 @@ using Grpc.Core;
 
 namespace EtcdNet.Grpc.Hosting;
 
-/// <summary>What the kinds of methods share: how requests are read.</summary>
+/// <summary>The base class of all kinds of methods. It parses the request messages.</summary>
 internal abstract class TypedMethod<TRequest, TResponse>(
     string path, MethodType kind, MessageParser<TRequest> parser, GrpcMessageReader<TRequest>? reader)
     : GrpcMethod(path, kind, new TRequest().Descriptor, new TResponse().Descriptor)
@@ -17,7 +17,7 @@ internal abstract class TypedMethod<TRequest, TResponse>(
 
     /// <summary>
     /// Describes the method to Grpc.AspNetCore. Messages are passed as objects, because the native compiler would
-    /// otherwise create the data of the package's generic classes for every message type, all of it resident.
+    /// otherwise instantiate that library's generic classes for every message type, all in resident memory.
     /// </summary>
     protected Method<object, T> Describe<T>(MethodType type, Marshaller<T> responses, HostState host)
     {

@@ -6,18 +6,21 @@ using Microsoft.Extensions.DependencyInjection;
 namespace EtcdNet.Grpc.Transport;
 
 /// <summary>
-/// The memory of the pipes between a socket and a call. Kestrel's blocks have 4 KiB: a message of a megabyte then crosses each of three
-/// pipes in hundreds of steps, each with system calls and a turn of the thread pool. Here the first <see cref="LargeBlocksMax"/> blocks
-/// that are in use at a time are large, and only those beyond are Kestrel's: few connections that send much get them, and ten thousand
-/// with a little each cost what they always did.
+/// Provides the memory for the pipes between a socket and a call. With Kestrel's 4 KiB blocks, a 1 MB message crosses
+/// each of three pipes in hundreds of steps, each with system calls and a thread pool dispatch. This factory hands out
+/// up to <see cref="LargeBlocksMax"/> large blocks at a time and then falls back to Kestrel's. A few busy connections
+/// become faster, and thousands of quiet ones use no more memory than before.
 /// </summary>
-/// <param name="small">Kestrel's own.</param>
+/// <param name="small">Kestrel's own factory.</param>
 internal sealed class ConnectionMemory(IMemoryPoolFactory<byte> small) : IMemoryPoolFactory<byte>
 {
-    /// <summary>Bytes of a large block. No multiple of a page: the beginnings of all blocks would share a few lines of the cache.</summary>
+    /// <summary>
+    /// The size of a large block. It is not a multiple of the page size, so that the starts of the blocks do not
+    /// compete for the same cache lines.
+    /// </summary>
     public const int LargeBlockBytes = (64 << 10) + 704;
 
-    /// <summary>Large blocks of a host, in use and kept together: 8 MiB.</summary>
+    /// <summary>The maximum number of large blocks per host, whether rented or pooled: about 8 MiB.</summary>
     public const int LargeBlocksMax = 128;
 
     private readonly Lock _gate = new();
@@ -25,7 +28,7 @@ internal sealed class ConnectionMemory(IMemoryPoolFactory<byte> small) : IMemory
     private int _freeCount;
     private int _made;
 
-    /// <summary>Puts it in the place of Kestrel's own, which it makes use of.</summary>
+    /// <summary>Registers this factory as a decorator of Kestrel's.</summary>
     public static void PutBefore(IServiceCollection services)
     {
         ServiceDescriptor kestrels = services.Last(static service => service.ServiceType == typeof(IMemoryPoolFactory<byte>));
@@ -42,7 +45,7 @@ internal sealed class ConnectionMemory(IMemoryPoolFactory<byte> small) : IMemory
         lock (_gate)
         {
             Block? block = null;
-            // The one that was given back last comes first: its beginning is in the processor's cache.
+            // Reuse the most recently returned block, which is probably still in the CPU cache.
             if (_freeCount > 0)
                 block = _free[--_freeCount];
             else if (_made < LargeBlocksMax)
@@ -70,8 +73,8 @@ internal sealed class ConnectionMemory(IMemoryPoolFactory<byte> small) : IMemory
             MemoryMarshal.CreateFromPinnedArray(GC.AllocateUninitializedArray<byte>(LargeBlockBytes, pinned: true), 0, LargeBlockBytes);
     }
 
-    // One for each time that a block is given out. Given back twice, a block would serve two connections, and one would read what the other
-    // one writes; nor may who has given it back do it again when it is somebody else's.
+    // One object per rental, to detect a double return or a use after return. Either would let two connections share a
+    // block and see each other's data.
     private sealed class Rental(ConnectionMemory owner, Block block) : IMemoryOwner<byte>
     {
         private Block? _block = block;
@@ -84,7 +87,7 @@ internal sealed class ConnectionMemory(IMemoryPoolFactory<byte> small) : IMemory
 
     private sealed class Pool(ConnectionMemory owner, MemoryPool<byte> small) : MemoryPool<byte>
     {
-        // What pipes ask for decides who serves it; a larger block than they asked for is as good.
+        // Pipes use this to decide whether to rent from the pool. A block that is larger than requested is fine.
         public override int MaxBufferSize => small.MaxBufferSize;
 
         public override IMemoryOwner<byte> Rent(int minBufferSize = -1) =>

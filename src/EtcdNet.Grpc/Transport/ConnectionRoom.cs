@@ -1,7 +1,7 @@
 namespace EtcdNet.Grpc.Transport;
 
-/// <summary>Counts the connections of one listener; who accepts them waits here while there are as many as allowed.</summary>
-/// <param name="max">Most connections at a time.</param>
+/// <summary>Limits the connections of one listener. The accept loop waits here while the limit is reached.</summary>
+/// <param name="max">The maximum number of open connections.</param>
 internal sealed class ConnectionRoom(int max)
 {
     private readonly Lock _lock = new();
@@ -9,7 +9,9 @@ internal sealed class ConnectionRoom(int max)
     private TaskCompletionSource<bool>? _waiting;
     private bool _closed;
 
-    /// <summary>Takes the place of one connection, when there is one. One caller at a time. False when closed.</summary>
+    /// <summary>
+    /// Waits for a free slot and takes it. Returns false after <see cref="Close"/>. One caller at a time.
+    /// </summary>
     public ValueTask<bool> TakeAsync()
     {
         lock (_lock)
@@ -27,7 +29,7 @@ internal sealed class ConnectionRoom(int max)
         }
     }
 
-    /// <summary>A connection is closed.</summary>
+    /// <summary>Releases the slot of a closed connection.</summary>
     public void GiveBack()
     {
         lock (_lock)
@@ -40,7 +42,7 @@ internal sealed class ConnectionRoom(int max)
         }
     }
 
-    /// <summary>Nobody waits any more.</summary>
+    /// <summary>Makes the pending and all later calls to <see cref="TakeAsync"/> return false.</summary>
     public void Close()
     {
         lock (_lock)

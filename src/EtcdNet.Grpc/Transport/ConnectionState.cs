@@ -3,8 +3,8 @@ using System.Net;
 namespace EtcdNet.Grpc.Transport;
 
 /// <summary>
-/// What we know of a connection. A feature of it, so that its streams find it. The counters serve the ping policy and are
-/// touched by many threads.
+/// The state of a connection, stored as a feature so that its streams can find it. The counters are for the ping policy
+/// and are thread-safe.
 /// </summary>
 internal sealed class ConnectionState(GrpcEndpoint endpoint, EndPoint? remote)
 {
@@ -18,7 +18,7 @@ internal sealed class ConnectionState(GrpcEndpoint endpoint, EndPoint? remote)
 
     public bool ServesHttp { get; } = endpoint.Serves.HasFlag(GrpcEndpointServes.Http);
 
-    /// <summary>The peer as a text, <c>@</c> when it has no name.</summary>
+    /// <summary>The remote address as a string, or <c>@</c> for an unnamed socket.</summary>
     public string Peer => _peer ??= remote?.ToString() is { Length: > 0 } name ? name : "@";
 
     /// <summary>Null if the transport bounds the size of headers by itself.</summary>
@@ -30,14 +30,14 @@ internal sealed class ConnectionState(GrpcEndpoint endpoint, EndPoint? remote)
 
     public void StreamEnded() => Interlocked.Decrement(ref _openStreams);
 
-    /// <summary>The server sends headers or data: the client's next ping answers to that and is no offence.</summary>
+    /// <summary>Records that the server sent headers or data, so the client's next ping is not a violation.</summary>
     public void ServerSent()
     {
-        // Read first: it is mostly set already.
+        // Read first, because the flag is usually set already.
         if (Volatile.Read(ref _serverSent) == 0)
             Volatile.Write(ref _serverSent, 1);
     }
 
-    /// <summary>Whether the server sent anything since the last question.</summary>
+    /// <summary>Returns whether the server has sent headers or data since the last call.</summary>
     public bool TakeServerSent() => Interlocked.Exchange(ref _serverSent, 0) != 0;
 }

@@ -2,7 +2,7 @@ using System.Buffers;
 
 namespace EtcdNet.Grpc.Transport;
 
-/// <summary>What the first bytes of a connection say.</summary>
+/// <summary>The protocol that the first bytes of a connection indicate.</summary>
 internal enum PrefaceVerdict
 {
     /// <summary>Too few bytes.</summary>

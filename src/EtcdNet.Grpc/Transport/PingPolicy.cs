@@ -1,9 +1,9 @@
 namespace EtcdNet.Grpc.Transport;
 
 /// <summary>
-/// How often a client may ping, by grpc-go's rule: the third ping in a row that comes too early after the one before it,
-/// with nothing sent by the server in between, ends the connection. With no stream open two hours is "too early" unless
-/// pings without streams are permitted. Used by the connection's reading side only.
+/// Enforces grpc-go's limit on client pings. The third ping that comes too early, with no headers or data from the
+/// server in between, closes the connection. Without open streams the minimum interval is two hours, unless such pings
+/// are permitted. Used only by the connection's reading side.
 /// </summary>
 internal sealed class PingPolicy(GrpcServerOptions options, ConnectionState connection)
 {
@@ -15,7 +15,7 @@ internal sealed class PingPolicy(GrpcServerOptions options, ConnectionState conn
     private long? _lastPingAt;
     private int _strikes;
 
-    /// <summary>Notes a ping; true when it is one too many.</summary>
+    /// <summary>Records a ping. Returns true if it exceeds the limit.</summary>
     public bool PingArrived()
     {
         long now = options.TimeProvider.GetTimestamp();

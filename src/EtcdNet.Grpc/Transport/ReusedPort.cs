@@ -10,7 +10,7 @@ internal static class ReusedPort
     private const int SolSocket = 1;
     private const int SoReusePort = 15;
 
-    /// <summary>As Kestrel binds, with SO_REUSEPORT set before.</summary>
+    /// <summary>Binds a socket as Kestrel does, but sets SO_REUSEPORT first.</summary>
     public static Socket Bind(EndPoint endpoint)
     {
         if (endpoint is not IPEndPoint address)

@@ -6,10 +6,12 @@ using Microsoft.AspNetCore.Connections;
 
 namespace EtcdNet.Grpc.Transport;
 
-/// <summary>One real socket, whose connections are dealt out to the Kestrel endpoints that share it.</summary>
+/// <summary>One listening socket whose connections are distributed among several Kestrel endpoints.</summary>
 internal sealed class SharedListener(GrpcEndpoint endpoint, int maxConnections, TimeProvider time)
 {
-    /// <summary>A connection that says nothing for so long is dropped: grpc-go's limit for the handshake.</summary>
+    /// <summary>
+    /// The time after which a connection that has sent no preface is closed: grpc-go's handshake timeout.
+    /// </summary>
     private static readonly TimeSpan SilenceMax = TimeSpan.FromSeconds(120);
 
     private readonly ConnectionRoom _room = new(maxConnections);
@@ -29,18 +31,21 @@ internal sealed class SharedListener(GrpcEndpoint endpoint, int maxConnections, 
     /// <summary>The address listened on, with the real port.</summary>
     public EndPoint BoundTo => _socket?.EndPoint ?? Endpoint.Address;
 
-    /// <summary>An address as Go writes it, network first.</summary>
+    /// <summary>Formats an address as Go does, with the network first.</summary>
     public static string Describe(EndPoint address) =>
         address is UnixDomainSocketEndPoint ? $"unix {address}" : $"tcp {address}";
 
-    /// <summary>A share as Kestrel binds it. All shares are made before the first is bound.</summary>
+    /// <summary>
+    /// Creates the endpoint that Kestrel binds for one protocol. All endpoints must be created before the first one is
+    /// bound.
+    /// </summary>
     public SniffedEndPoint Share(ListenerShare share)
     {
         _shares.Add(share, Channel.CreateUnbounded<ConnectionContext>());
         return new SniffedEndPoint(this, share);
     }
 
-    /// <summary>Opens the socket; the second share finds it open.</summary>
+    /// <summary>Opens the socket on the first call. Later calls return the same task.</summary>
     /// <exception cref="GrpcBindException">The address cannot be bound.</exception>
     public Task OpenAsync(IConnectionListenerFactory sockets, CancellationToken cancellationToken)
     {
@@ -89,12 +94,12 @@ internal sealed class SharedListener(GrpcEndpoint endpoint, int maxConnections, 
         }
         catch (Exception error)
         {
-            // Kestrel logs it where it accepts, and a listener that cannot accept is dead either way.
+            // Kestrel's accept loop logs the error. The listener is unusable in any case.
             EndShares(error);
         }
     }
 
-    // Who waits for room leaves its connection in the kernel's queue. A descriptor is given back when a connection is closed.
+    // Takes a slot before accepting, so that excess connections stay in the kernel's backlog.
     private async ValueTask<ConnectionContext?> AcceptAsync(IConnectionListener socket)
     {
         if (!await _room.TakeAsync().ConfigureAwait(false))
@@ -125,7 +130,7 @@ internal sealed class SharedListener(GrpcEndpoint endpoint, int maxConnections, 
         }
         catch (Exception)
         {
-            // Reset, silent or cut at shutdown: there is nobody to tell.
+            // The connection was reset, timed out or was aborted at shutdown. There is nothing to report.
             _sniffing.TryRemove(connection, out _);
             await DropAsync(connection).ConfigureAwait(false);
         }
@@ -141,7 +146,7 @@ internal sealed class SharedListener(GrpcEndpoint endpoint, int maxConnections, 
             var verdict = Http2Preface.Judge(read.Buffer);
             bool decided = verdict != PrefaceVerdict.Undecided;
             bool empty = read.Buffer.IsEmpty;
-            // Nothing is consumed, and once decided nothing counts as looked at: the next reader finds all of it at once.
+            // Consume nothing. Once the protocol is known, examine nothing either, so the next read returns at once.
             input.AdvanceTo(read.Buffer.Start, decided ? read.Buffer.Start : read.Buffer.End);
             if (decided)
                 return verdict == PrefaceVerdict.Http2 ? ListenerShare.Http2 : ListenerShare.Http1;
@@ -211,7 +216,7 @@ internal sealed class SharedListener(GrpcEndpoint endpoint, int maxConnections, 
         }
 
         public ValueTask UnbindAsync(CancellationToken cancellationToken = default) =>
-            // Not cut short: Kestrel comes with a fired token when a start failed, and closing a listener is quick.
+            // Ignore the token: Kestrel passes a cancelled one after a failed startup, and closing a listener is quick.
             new(owner.UnbindAsync());
 
         public ValueTask DisposeAsync() =>

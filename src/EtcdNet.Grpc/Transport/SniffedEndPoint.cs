@@ -3,7 +3,9 @@ using System.Net.Sockets;
 
 namespace EtcdNet.Grpc.Transport;
 
-/// <summary>What Kestrel binds in place of a real address: one protocol's share of a <see cref="SharedListener"/>.</summary>
+/// <summary>
+/// The virtual address that Kestrel binds to receive one protocol's connections from a <see cref="SharedListener"/>.
+/// </summary>
 internal sealed class SniffedEndPoint(SharedListener listener, ListenerShare share) : EndPoint
 {
     public SharedListener Listener { get; } = listener;
@@ -18,12 +20,12 @@ internal sealed class SniffedEndPoint(SharedListener listener, ListenerShare sha
 /// <summary>Which connections of a listener a Kestrel endpoint takes.</summary>
 internal enum ListenerShare
 {
-    /// <summary>All of them (TLS, where ALPN decides, or a listener with one protocol).</summary>
+    /// <summary>All connections: for TLS, where ALPN selects the protocol, or for a single-protocol listener.</summary>
     All,
 
-    /// <summary>Those that begin with the HTTP/2 preface.</summary>
+    /// <summary>Connections that start with the HTTP/2 preface.</summary>
     Http2,
 
-    /// <summary>The others.</summary>
+    /// <summary>Connections that do not start with the HTTP/2 preface.</summary>
     Http1,
 }

@@ -4,9 +4,9 @@ using Microsoft.AspNetCore.Connections;
 namespace EtcdNet.Grpc.Transport;
 
 /// <summary>
-/// Opens the listeners. Kestrel without TLS speaks one protocol per endpoint; clients of etcd expect HTTP/1.1 and HTTP/2 on
-/// one port. So one real socket feeds two Kestrel endpoints, each connection going where its first bytes say. All of it is
-/// public API, and it costs nothing once a connection has been handed over.
+/// Opens listeners that serve HTTP/1.1 and HTTP/2 on one cleartext port, as etcd's clients expect. Without TLS, Kestrel
+/// supports only one protocol per endpoint, so one socket feeds two endpoints and the first bytes of a connection
+/// select between them. This uses only public API and has no cost after the handover.
 /// </summary>
 internal sealed class SniffingListenerFactory(IConnectionListenerFactory sockets)
     : IConnectionListenerFactory, IConnectionListenerFactorySelector

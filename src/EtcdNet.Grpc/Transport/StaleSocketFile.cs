@@ -3,7 +3,7 @@ using System.Net.Sockets;
 
 namespace EtcdNet.Grpc.Transport;
 
-/// <summary>Removes the file of a unix socket that nobody listens on any more; a killed server leaves it behind.</summary>
+/// <summary>Removes the file of a unix socket that has no listener, such as one left by a killed server.</summary>
 internal static class StaleSocketFile
 {
     public static void Remove(EndPoint address)
@@ -15,7 +15,10 @@ internal static class StaleSocketFile
         File.Delete(path);
     }
 
-    /// <summary>Anything but "refused" keeps the file: it may be somebody's socket, or no socket at all.</summary>
+    /// <summary>
+    /// Only a refused connection marks the file as stale. After any other error, it may be another process's socket or
+    /// not a socket at all.
+    /// </summary>
     private static bool IsAlive(UnixDomainSocketEndPoint address)
     {
         using var probe = new Socket(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified);
