@@ -2,14 +2,7 @@ using EtcdNet.Embedded.Running;
 
 namespace EtcdNet;
 
-/// <summary>A cluster of members in this process, with the means to let one of them fail.</summary>
-/// <example>
-/// <code>
-/// await using EtcdCluster cluster = await EtcdCluster.StartAsync();
-/// await cluster.KillAsync("m1");
-/// await cluster.RestartAsync("m1");
-/// </code>
-/// </example>
+/// <summary>-KEEP</summary>
 public sealed class EtcdCluster : IAsyncDisposable
 {
     private readonly IReadOnlyList<MemberPlan> _plans;
@@ -19,18 +12,22 @@ public sealed class EtcdCluster : IAsyncDisposable
 
     private EtcdCluster(IReadOnlyList<MemberPlan> plans, EtcdMember[] members) => (_plans, _members) = (plans, members);
 
-    /// <summary>Gets the members, in the order of their numbers. One that was killed stays in its place until it is restarted.</summary>
+    /// <summary>
+    /// Gets the members in order of their numbers. A killed member stays in the list until it is restarted.
+    /// </summary>
     public IReadOnlyList<EtcdMember> Members => [.. _members];
 
     /// <summary>Gets the URLs that clients connect to. They stay the same when members are restarted.</summary>
     public IReadOnlyList<string> ClientUrls => [.. _members.Select(static member => member.ClientUrl)];
 
     /// <summary>Starts members that form a new cluster. The task completes when all of them serve clients.</summary>
-    /// <param name="size">How many there are.</param>
-    /// <param name="configure">Called with the options of each member, whose names are <c>m1</c>, <c>m2</c> and so on.</param>
-    /// <param name="cancellationToken">Gives up the start.</param>
-    /// <exception cref="EtcdMemberException">A member could not start. Nothing of the others is left.</exception>
-    /// <exception cref="OperationCanceledException">The start was given up. Nothing of it is left.</exception>
+    /// <param name="size">The number of members.</param>
+    /// <param name="configure">
+    /// Called with the options of each member. The members are named <c>m1</c>, <c>m2</c> and so on.
+    /// </param>
+    /// <param name="cancellationToken">Cancels the startup.</param>
+    /// <exception cref="EtcdMemberException">A member could not start. The other members were cleaned up.</exception>
+    /// <exception cref="OperationCanceledException">The startup was cancelled and cleaned up.</exception>
     public static async Task<EtcdCluster> StartAsync(int size = 3, Action<EtcdMemberOptions>? configure = null, CancellationToken cancellationToken = default)
     {
         ArgumentOutOfRangeException.ThrowIfLessThan(size, 1);
@@ -51,7 +48,9 @@ public sealed class EtcdCluster : IAsyncDisposable
         }
     }
 
-    /// <summary>Ends a member as <c>kill -9</c> ends a process: its connections break, and it tells nobody. Its data stays as it is.</summary>
+    /// <summary>
+    /// Stops a member abruptly, like <c>kill -9</c>. Its connections break without notice, and its data is kept.
+    /// </summary>
     /// <param name="name">The name of the member.</param>
     /// <exception cref="ArgumentException">No member has this name.</exception>
     public async Task KillAsync(string name)
@@ -68,10 +67,12 @@ public sealed class EtcdCluster : IAsyncDisposable
         }
     }
 
-    /// <summary>Starts a member again, with its data and at its URLs. One that still runs is stopped in good order first.</summary>
+    /// <summary>
+    /// Restarts a member with the same data and URLs. If it is still running, it is first stopped gracefully.
+    /// </summary>
     /// <param name="name">The name of the member.</param>
-    /// <param name="cancellationToken">Gives up the start.</param>
-    /// <returns>The member that runs now, which has taken its place among the <see cref="Members"/>.</returns>
+    /// <param name="cancellationToken">Cancels the startup.</param>
+    /// <returns>The new instance, which replaces the old one in <see cref="Members"/>.</returns>
     /// <exception cref="ArgumentException">No member has this name.</exception>
     /// <exception cref="EtcdMemberException">The member could not start.</exception>
     public async Task<EtcdMember> RestartAsync(string name, CancellationToken cancellationToken = default)
@@ -131,7 +132,7 @@ public sealed class EtcdCluster : IAsyncDisposable
             foreach (Task<EtcdMember> start in starts.Where(static start => start.IsCompletedSuccessfully))
                 await start.Result.DisposeAsync().ConfigureAwait(false);
             cancellation.ThrowIfCancellationRequested();
-            // Those that were given up because of the one that failed have nothing to say.
+            // Throw the original failure, not the cancellations that it caused.
             await starts.First(static start => start.IsFaulted).ConfigureAwait(false);
             throw;
         }

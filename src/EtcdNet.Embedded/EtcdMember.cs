@@ -28,26 +28,29 @@ public sealed class EtcdMember : IAsyncDisposable
     /// <summary>Gets the URL that the other members connect to.</summary>
     public string PeerUrl => _run.PeerUrl;
 
-    /// <summary>Gets the full path of the directory of the data.</summary>
+    /// <summary>Gets the full path of the data directory.</summary>
     public string DataDirectory => _plan.DataDirectory;
 
-    /// <summary>Gets whether the member leads its cluster, as far as it knows.</summary>
+    /// <summary>Gets whether the member considers itself the leader of its cluster.</summary>
     public bool IsLeader => _run.IsLeader;
 
     /// <summary>
-    /// Gets a task that completes when the member has ended: it was disposed, or removed from its cluster. It fails with an
-    /// <see cref="EtcdMemberException"/> when the member could not continue, for example because its disk is full.
+    /// Gets a task that completes when the member has stopped because it was disposed or removed from its cluster. It
+    /// fails with an <see cref="EtcdMemberException"/> if the member could not continue, for example because its disk
+    /// is full.
     /// </summary>
     public Task Completion => _run.Completion;
 
     /// <summary>
-    /// Starts a member. The task completes when the member serves clients. One that finds no majority of its cluster serves after five seconds all the same,
-    /// and refuses writes until there is one.
+    /// Starts a member. The task completes when the member serves clients. A member that finds no quorum starts serving
+    /// after five seconds anyway, and rejects writes until there is one.
     /// </summary>
-    /// <param name="options">Settings; <see langword="null"/> for the defaults.</param>
-    /// <param name="cancellationToken">Gives up the start. A member that has started is stopped by <see cref="DisposeAsync"/>.</param>
-    /// <exception cref="EtcdMemberException">The member could not start. Nothing of it is left.</exception>
-    /// <exception cref="OperationCanceledException">The start was given up. Nothing of it is left.</exception>
+    /// <param name="options">The settings, or <see langword="null"/> for the defaults.</param>
+    /// <param name="cancellationToken">
+    /// Cancels the startup. Use <see cref="DisposeAsync"/> to stop a running member.
+    /// </param>
+    /// <exception cref="EtcdMemberException">The member could not start. Its resources were released.</exception>
+    /// <exception cref="OperationCanceledException">The startup was cancelled and cleaned up.</exception>
     public static async Task<EtcdMember> StartAsync(EtcdMemberOptions? options = null, CancellationToken cancellationToken = default)
     {
         cancellationToken.ThrowIfCancellationRequested();
@@ -63,24 +66,23 @@ public sealed class EtcdMember : IAsyncDisposable
         }
     }
 
-    /// <summary>Stops the member in good order. Nothing happens when it has ended already.</summary>
+    /// <summary>Stops the member gracefully. It is safe to call this after the member has stopped.</summary>
     public ValueTask DisposeAsync()
     {
         lock (_gate)
             return new ValueTask(_disposal ??= EndAsync());
     }
 
-    /// <summary>Starts what a plan describes.</summary>
-    /// <param name="plan">The plan.</param>
-    /// <param name="ownsPlan">The plan ends with the member.</param>
-    /// <param name="cancellation">Gives up the start.</param>
+    /// <summary>
+    /// Starts a member from resolved options. If it owns them, it disposes of them when it is disposed.
+    /// </summary>
     internal static async Task<EtcdMember> StartAsync(MemberPlan plan, bool ownsPlan, CancellationToken cancellation) =>
         new(plan, await MemberRun.StartAsync(plan, cancellation).ConfigureAwait(false), ownsPlan);
 
-    /// <summary>Ends the member as <c>kill -9</c> ends a process.</summary>
+    /// <summary>Stops the member abruptly, like <c>kill -9</c>.</summary>
     internal Task KillAsync() => _run.KillAsync();
 
-    /// <summary>What keeps the member from serving; null when nothing does.</summary>
+    /// <summary>Returns the reason why the member is not ready, or null if it is ready.</summary>
     internal ValueTask<string?> FindFaultAsync(CancellationToken cancellation) => _run.FindFaultAsync(cancellation);
 
     private async Task EndAsync()

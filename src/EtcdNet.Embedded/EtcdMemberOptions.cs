@@ -2,21 +2,24 @@ using Microsoft.Extensions.Logging;
 
 namespace EtcdNet;
 
-/// <summary>Settings of an <see cref="EtcdMember"/>. Without any, it runs alone on free ports of 127.0.0.1, in a temporary directory.</summary>
+/// <summary>
+/// The settings of an <see cref="EtcdMember"/>. By default it is a single-member cluster on free ports of 127.0.0.1,
+/// with a temporary data directory.
+/// </summary>
 public sealed class EtcdMemberOptions
 {
     /// <summary>Gets or sets the name of the member in its cluster.</summary>
     public string Name { get; set; } = "default";
 
     /// <summary>
-    /// Gets or sets the directory of the data. The member goes on with the data that it finds there. <see langword="null"/>, the default: a temporary
-    /// directory, which is deleted when the member is disposed.
+    /// Gets or sets the data directory. The member resumes from any data that it finds there. The default,
+    /// <see langword="null"/>, uses a temporary directory that is deleted when the member is disposed.
     /// </summary>
     public string? DataDirectory { get; set; }
 
     /// <summary>
-    /// Gets or sets the URL for clients, such as <c>http://127.0.0.1:2379</c>. Port 0 stands for a free one. <see langword="null"/>, the default:
-    /// <c>http://127.0.0.1:0</c>.
+    /// Gets or sets the URL for clients, such as <c>http://127.0.0.1:2379</c>. Port 0 selects a free port. The default,
+    /// <see langword="null"/>, means <c>http://127.0.0.1:0</c>.
     /// </summary>
     public string? ClientUrl { get; set; }
 
@@ -24,14 +27,14 @@ public sealed class EtcdMemberOptions
     public string? PeerUrl { get; set; }
 
     /// <summary>
-    /// Gets further flags of etcd by their names, such as <c>["auto-compaction-retention"] = "1h"</c>. Variables of the environment (<c>ETCD_*</c>) do not
-    /// count.
+    /// Gets additional etcd flags by name, such as <c>["auto-compaction-retention"] = "1h"</c>. Environment variables
+    /// (<c>ETCD_*</c>) are ignored.
     /// </summary>
     public IDictionary<string, string> Flags { get; } = new Dictionary<string, string>(StringComparer.Ordinal);
 
     /// <summary>
-    /// Gets or sets where the member logs, in the category <c>EtcdNet.EtcdMember</c>. <see langword="null"/>, the default: nowhere, or to the log of the host
-    /// that it was added to.
+    /// Gets or sets the logger factory. The member logs in the category <c>EtcdNet.EtcdMember</c>. With the default,
+    /// <see langword="null"/>, a hosted member uses the host's logging and any other member does not log.
     /// </summary>
     public ILoggerFactory? LoggerFactory { get; set; }
 }

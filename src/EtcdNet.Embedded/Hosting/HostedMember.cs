@@ -4,7 +4,10 @@ using Microsoft.Extensions.Options;
 
 namespace EtcdNet.Embedded.Hosting;
 
-/// <summary>The member of a host. It starts when somebody wants it, and at the latest before the other services of the host do.</summary>
+/// <summary>
+/// Runs a member as a hosted service. The member starts on first use, and at the latest before the host's other
+/// services start.
+/// </summary>
 internal sealed class HostedMember(IOptions<EtcdMemberOptions> options, ILoggerFactory loggers) : IHostedLifecycleService, IAsyncDisposable
 {
     private readonly Lock _gate = new();
@@ -12,7 +15,8 @@ internal sealed class HostedMember(IOptions<EtcdMemberOptions> options, ILoggerF
     private Task<EtcdMember>? _start;
 
     /// <summary>
-    /// For services that take the member in their constructors, which hosts call before they start anything. No constructor can wait in another way.
+    /// Starts the member and blocks until it serves. This supports constructor injection, which is synchronous and
+    /// happens before the host starts any service.
     /// </summary>
     public EtcdMember Started() => Start().GetAwaiter().GetResult();
 
@@ -23,7 +27,7 @@ internal sealed class HostedMember(IOptions<EtcdMemberOptions> options, ILoggerF
             await Start().ConfigureAwait(false);
     }
 
-    /// <summary>For hosts that know no other call.</summary>
+    /// <summary>Starts the member in hosts that do not call <see cref="StartingAsync"/>.</summary>
     public Task StartAsync(CancellationToken cancellationToken) => StartingAsync(cancellationToken);
 
     /// <inheritdoc/>
@@ -47,7 +51,7 @@ internal sealed class HostedMember(IOptions<EtcdMemberOptions> options, ILoggerF
         if (start is null)
             return;
         await _giveUp.CancelAsync().ConfigureAwait(false);
-        // The start that failed was reported to whoever waited for it.
+        // A startup failure was already reported to the caller that awaited it.
         await ((Task)start).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (start.IsCompletedSuccessfully)
             await start.Result.DisposeAsync().ConfigureAwait(false);

@@ -2,7 +2,7 @@ using Microsoft.Extensions.Diagnostics.HealthChecks;
 
 namespace EtcdNet.Embedded.Hosting;
 
-/// <summary>Whether the member can serve a linearizable read, as its own <c>/readyz</c> says.</summary>
+/// <summary>Checks whether the member can serve a linearizable read, as <c>/readyz</c> does.</summary>
 internal sealed class MemberHealthCheck(HostedMember member) : IHealthCheck
 {
     /// <inheritdoc/>

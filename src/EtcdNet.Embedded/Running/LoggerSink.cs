@@ -6,7 +6,7 @@ using Serilog.Parsing;
 
 namespace EtcdNet.Embedded.Running;
 
-/// <summary>Hands the lines of a member's log to the application's: the message with its fields, by which providers can filter too.</summary>
+/// <summary>Forwards a member's log events to the application's logger, including their structured fields.</summary>
 internal sealed class LoggerSink : ILogEventSink
 {
     private readonly ILogger _logger;
@@ -14,7 +14,7 @@ internal sealed class LoggerSink : ILogEventSink
 
     public LoggerSink(ILoggerFactory loggers, string member)
     {
-        // One name for all: those of the classes inside are no promise.
+        // Use one category for all events, because the internal class names are not a stable API.
         _logger = loggers.CreateLogger(typeof(EtcdMember).FullName!);
         _member = member;
     }
@@ -32,7 +32,7 @@ internal sealed class LoggerSink : ILogEventSink
         _logger.Log(level, default, state, logEvent.Exception, (_, _) => text);
     }
 
-    /// <summary>The message, and what does not stand in it.</summary>
+    /// <summary>Formats the message, followed by the fields that it does not mention.</summary>
     private string TextOf(LogEvent logEvent)
     {
         HashSet<string> told = [.. logEvent.MessageTemplate.Tokens.OfType<PropertyToken>().Select(static token => token.PropertyName)];

@@ -3,12 +3,17 @@ using Serilog;
 
 namespace EtcdNet.Embedded.Running;
 
-/// <summary>From the plan of a member to the daemon's options, by the daemon's own way and without the environment, which is the application's.</summary>
+/// <summary>
+/// Converts a member's resolved options to the daemon's options with the daemon's own parser. It ignores environment
+/// variables, which belong to the application.
+/// </summary>
 internal static class MemberConfiguration
 {
     private const string LogIsTheApplications = "the member logs to " + nameof(EtcdMemberOptions.LoggerFactory);
 
-    /// <summary>Flags that are for a process of its own, or that options stand for.</summary>
+    /// <summary>
+    /// The rejected flags with their reasons. Each applies to a whole process or is replaced by an option.
+    /// </summary>
     private static readonly Dictionary<string, string> s_refused = new(StringComparer.Ordinal)
     {
         ["name"] = "use " + nameof(EtcdMemberOptions.Name),
@@ -24,11 +29,11 @@ internal static class MemberConfiguration
 
     private static readonly Dictionary<string, string> s_noVariables = [];
 
-    /// <exception cref="ConfigurationException">It cannot be used.</exception>
+    /// <exception cref="ConfigurationException">The configuration is invalid.</exception>
     public static EtcdOptions Load(MemberPlan plan, ILogger log)
     {
         var values = new FlagValues();
-        // The default of the package. A flag of the application overrides it.
+        // The default for embedded members. The application can override it with a flag.
         ArgumentParser.Parse(["--etcdnet-transport=kestrel"], values);
         foreach ((string name, string value) in plan.OwnFlags)
         {

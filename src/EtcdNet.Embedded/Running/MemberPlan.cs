@@ -7,8 +7,8 @@ using Microsoft.Extensions.Logging.Abstractions;
 namespace EtcdNet.Embedded.Running;
 
 /// <summary>
-/// What a member is started with, once or again: its options with a port and a directory in the place of each that was left open. Disposing it gives the
-/// ports back and deletes the directory, if it is a temporary one.
+/// A member's options with ports and data directory resolved, reusable across restarts. Disposing it releases the ports
+/// and deletes the directory if it is temporary.
 /// </summary>
 internal sealed class MemberPlan : IDisposable
 {
@@ -40,10 +40,10 @@ internal sealed class MemberPlan : IDisposable
 
     public string Name { get; }
 
-    /// <summary>Null when flags give it.</summary>
+    /// <summary>The client URL, or null if flags configure it.</summary>
     public string? ClientUrl { get; }
 
-    /// <summary>Null when flags give it.</summary>
+    /// <summary>The peer URL, or null if flags configure it.</summary>
     public string? PeerUrl { get; }
 
     public string DataDirectory { get; }
@@ -53,13 +53,15 @@ internal sealed class MemberPlan : IDisposable
     /// <summary>The ports that were chosen for the member.</summary>
     public IReadOnlyList<HeldPort> Ports => _ports;
 
-    /// <summary>Members of the cluster that it founds with others, as <c>--initial-cluster</c> has them; null: it is alone, or flags say it.</summary>
+    /// <summary>The value of <c>--initial-cluster</c>. Null for a single member, or if flags configure it.</summary>
     public string? InitialCluster { get; set; }
 
-    /// <summary>The flags of the options, then those that follow from the rest of the plan.</summary>
+    /// <summary>The flags that the application set in its options.</summary>
     public IEnumerable<KeyValuePair<string, string>> OwnFlags => _flags;
 
-    /// <summary>What the daemon would be started with for the rest.</summary>
+    /// <summary>
+    /// Returns the command-line arguments for the name, the data directory, the URLs and the initial cluster.
+    /// </summary>
     public IEnumerable<string> Arguments()
     {
         yield return $"--name={Name}";
@@ -85,7 +87,9 @@ internal sealed class MemberPlan : IDisposable
             Directory.Delete(DataDirectory, recursive: true);
     }
 
-    /// <summary>The URL of an option with a port that is free; null when flags are there for it.</summary>
+    /// <summary>
+    /// Resolves a URL option, and reserves a free port for port 0. Returns null if flags configure the URL.
+    /// </summary>
     private string? UrlOf(string? option, string optionName, params string[] flags)
     {
         string? flag = _flags.Keys.FirstOrDefault(name => flags.Contains(name.TrimStart('-')));

@@ -6,7 +6,7 @@ using EtcdNet.Server;
 
 namespace EtcdNet.Embedded.Running;
 
-/// <summary>One run of a member, from its start to its end, as the daemon runs it, in a process that is somebody else's.</summary>
+/// <summary>Runs the daemon inside the application's process, from one startup to the following shutdown.</summary>
 internal sealed class MemberRun : IMemberOwner, IAsyncDisposable
 {
     private readonly CancellationTokenSource _stop = new();
@@ -22,7 +22,7 @@ internal sealed class MemberRun : IMemberOwner, IAsyncDisposable
         (_name, _ports, _options, _log) = (plan.Name, plan.Ports, options, log);
         _daemon = new Daemon(options, log);
         Completion = Start();
-        // Nobody has to look at it: the log says the same.
+        // Mark the exception as observed. It is also logged, so callers need not await the task.
         _ = Completion.ContinueWith(static ended => _ = ended.Exception, CancellationToken.None, TaskContinuationOptions.OnlyOnFaulted, TaskScheduler.Default);
     }
 
@@ -44,9 +44,9 @@ internal sealed class MemberRun : IMemberOwner, IAsyncDisposable
     /// <inheritdoc/>
     bool IMemberOwner.OutlivesMember => true;
 
-    /// <summary>Completes when the member serves clients.</summary>
-    /// <exception cref="EtcdMemberException">It cannot.</exception>
-    /// <exception cref="OperationCanceledException">The start was given up, and the member has ended.</exception>
+    /// <summary>Starts a member and completes when it serves clients.</summary>
+    /// <exception cref="EtcdMemberException">The member could not start.</exception>
+    /// <exception cref="OperationCanceledException">The startup was cancelled, and the member has stopped.</exception>
     public static async Task<MemberRun> StartAsync(MemberPlan plan, CancellationToken cancellation)
     {
         cancellation.ThrowIfCancellationRequested();
@@ -57,14 +57,14 @@ internal sealed class MemberRun : IMemberOwner, IAsyncDisposable
             await Task.WhenAny(run._serving.Task, run.Completion).ConfigureAwait(false);
         if (run._serving.Task.IsCompletedSuccessfully && !cancellation.IsCancellationRequested)
             return run;
-        // It may have been given up too late for the registration above.
+        // The token may have been cancelled after the registration above was disposed.
         await run._stop.CancelAsync().ConfigureAwait(false);
         await run.Completion.ConfigureAwait(false);
         cancellation.ThrowIfCancellationRequested();
         throw new EtcdMemberException($"member {plan.Name} ended while it started: it was removed from its cluster");
     }
 
-    /// <summary>Ends it in good order.</summary>
+    /// <summary>Stops the member gracefully.</summary>
     public async ValueTask DisposeAsync()
     {
         await _stop.CancelAsync().ConfigureAwait(false);
@@ -72,14 +72,14 @@ internal sealed class MemberRun : IMemberOwner, IAsyncDisposable
         _stop.Dispose();
     }
 
-    /// <summary>Ends it as <c>kill -9</c> ends a process.</summary>
+    /// <summary>Stops the member abruptly, like <c>kill -9</c>.</summary>
     public async Task KillAsync()
     {
         _daemon.Kill();
         await Completion.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
-    /// <summary>What <c>/readyz</c> would say is wrong; null when it is ready.</summary>
+    /// <summary>Returns the error that <c>/readyz</c> would report, or null if the member is ready.</summary>
     public async ValueTask<string?> FindFaultAsync(CancellationToken cancellation)
     {
         if (Completion.IsCompleted)
@@ -91,7 +91,7 @@ internal sealed class MemberRun : IMemberOwner, IAsyncDisposable
     /// <inheritdoc/>
     void IMemberOwner.Notify(string state)
     {
-        // The service manager watches the application.
+        // Notifying the service manager is the application's job.
     }
 
     /// <inheritdoc/>
@@ -112,7 +112,10 @@ internal sealed class MemberRun : IMemberOwner, IAsyncDisposable
 
     private static EtcdMemberException Failed(string name, string what, Exception reason) => new($"member {name} {what}: {ShownValue.Of(reason.Message)}", reason);
 
-    /// <summary>On threads of its own: what the caller's flow carries, like the activity of a request, is not the member's.</summary>
+    /// <summary>
+    /// Starts the daemon without the caller's execution context, so that it does not inherit ambient state such as the
+    /// current activity.
+    /// </summary>
     private Task Start()
     {
         if (ExecutionContext.IsFlowSuppressed())

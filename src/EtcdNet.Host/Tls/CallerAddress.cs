@@ -6,16 +6,15 @@ using EtcdNet.Host.Platform;
 namespace EtcdNet.Host.Tls;
 
 /// <summary>
-/// Compares the address that a connection comes from with the names in its certificate, by etcd's rules: a certificate without names may come
-/// from anywhere; otherwise the address is among them, or belongs to one of the host names.
+/// Checks a connection's remote address against the SANs of its certificate, by etcd's rules. A certificate without
+/// SANs is valid from any address. Otherwise the address must be an IP SAN or belong to one of the DNS SANs.
 /// </summary>
 internal static class CallerAddress
 {
-    /// <summary>Null when the certificate may come from there.</summary>
-    /// <param name="certificate">Of the caller.</param>
-    /// <param name="remote">Where it comes from.</param>
-    /// <param name="resolver">Names and addresses; the only thing that is ever asked of the network here.</param>
-    /// <param name="cancellation">Ends the look-ups.</param>
+    /// <summary>
+    /// Returns null if the certificate is valid for the remote address, and otherwise the reason to reject it. DNS
+    /// lookups through the resolver are its only network access.
+    /// </summary>
     public static async Task<Refusal?> JudgeAsync(X509Certificate2 certificate, IPAddress remote, IResolver resolver, CancellationToken cancellation)
     {
         IPAddress address = remote.IsIPv4MappedToIPv6 ? remote.MapToIPv4() : remote;
@@ -49,7 +48,7 @@ internal static class CallerAddress
     }
 }
 
-/// <summary>Names of addresses and addresses of names; none where there is no answer.</summary>
+/// <summary>Performs forward and reverse DNS lookups. A failed lookup returns an empty array.</summary>
 internal interface IResolver
 {
     Task<string[]> NamesAsync(IPAddress address, CancellationToken cancellation);
@@ -57,8 +56,8 @@ internal interface IResolver
     Task<IPAddress[]> AddressesAsync(string name, CancellationToken cancellation);
 }
 
-/// <summary>The resolver of the system.</summary>
-/// <param name="namesOf">Asks it for the names of an address, however long that takes; null: <see cref="HostNames"/>.</param>
+/// <summary>The operating system's resolver.</summary>
+/// <param name="namesOf">The blocking reverse lookup; null for <see cref="HostNames"/>.</param>
 internal sealed class SystemResolver(Func<IPAddress, string[]>? namesOf = null) : IResolver
 {
     private readonly Func<IPAddress, string[]> _namesOf = namesOf ?? HostNames.Of;
@@ -71,7 +70,7 @@ internal sealed class SystemResolver(Func<IPAddress, string[]>? namesOf = null) 
             string[] names = await AskAsync(address).WaitAsync(cancellation).ConfigureAwait(false);
             if (names.Length > 0)
                 return names;
-            // Other sources that the system has been told of.
+            // Fall back to the other name sources that the system has configured.
             IPHostEntry entry = await Dns.GetHostEntryAsync(address.ToString(), cancellation).ConfigureAwait(false);
             return [entry.HostName, .. entry.Aliases];
         }
@@ -94,8 +93,8 @@ internal sealed class SystemResolver(Func<IPAddress, string[]>? namesOf = null) 
     }
 
     /// <summary>
-    /// The question keeps a thread for as long as a DNS that does not answer, and the caller comes again meanwhile. So there is one thread for each address, and
-    /// it is none of the pool, which would have none left for requests.
+    /// Runs a reverse lookup on a dedicated thread, at most one per address. An unresponsive DNS server blocks the
+    /// thread while the client keeps reconnecting, which would exhaust the thread pool.
     /// </summary>
     private Task<string[]> AskAsync(IPAddress address)
     {

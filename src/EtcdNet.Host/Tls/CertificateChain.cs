@@ -6,20 +6,20 @@ namespace EtcdNet.Host.Tls;
 /// <summary>Connects <see cref="ChainValidator"/> to the certificate validation callback of SslStream.</summary>
 internal static class CertificateChain
 {
-    /// <summary>Purpose of a certificate that a client shows.</summary>
+    /// <summary>The OID of the extended key usage for client authentication.</summary>
     public const string ClientPurpose = "1.3.6.1.5.5.7.3.2";
 
-    /// <summary>Purpose of a certificate that a server shows.</summary>
+    /// <summary>The OID of the extended key usage for server authentication.</summary>
     public const string ServerPurpose = "1.3.6.1.5.5.7.3.1";
 
     /// <summary>The certificates that the remote side sent, from the chain that the callback receives.</summary>
     public static X509Certificate2Collection Sent(X509Chain? chain) => chain?.ChainPolicy.ExtraStore ?? [];
 
-    /// <summary>Null when the certificate is accepted.</summary>
-    /// <param name="certificate">Of the caller, or of the server that was called.</param>
-    /// <param name="sent">Others that came with it.</param>
-    /// <param name="trusted">The only authorities that count; null: those of the system.</param>
-    /// <param name="purpose">What the certificate must be good for.</param>
+    /// <summary>Validates a certificate chain. Returns null if it is accepted.</summary>
+    /// <param name="certificate">The certificate of the remote side.</param>
+    /// <param name="sent">The other certificates that the remote side sent.</param>
+    /// <param name="trusted">The trusted CAs, or null for the system's.</param>
+    /// <param name="purpose">The OID of the required extended key usage.</param>
     public static Refusal? Judge(
         X509Certificate2 certificate, X509Certificate2Collection sent, TrustedAuthorities? trusted, string purpose)
     {

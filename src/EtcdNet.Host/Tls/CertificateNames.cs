@@ -5,10 +5,12 @@ using EtcdNet.Host.Tls.Validation;
 
 namespace EtcdNet.Host.Tls;
 
-/// <summary>Who a certificate was made out to.</summary>
+/// <summary>Reads and matches the subject names of a certificate.</summary>
 internal static class CertificateNames
 {
-    /// <summary>The common name; the last one when there are several, as in Go. Empty: there is none that can be read.</summary>
+    /// <summary>
+    /// Returns the common name, or the last of several as in Go. Empty if it is missing or malformed.
+    /// </summary>
     public static string CommonName(X509Certificate2 certificate)
     {
         try
@@ -21,14 +23,14 @@ internal static class CertificateNames
         }
     }
 
-    /// <summary>The host names that it is valid for.</summary>
+    /// <summary>Returns the DNS SANs.</summary>
     public static string[] Hosts(X509Certificate2 certificate) => [.. Alternatives(certificate).DnsNames];
 
-    /// <summary>The addresses that it is valid for. To Go an IPv4 address and its form in IPv6 are the same.</summary>
+    /// <summary>Returns the IP SANs. As in Go, an IPv4-mapped IPv6 address equals its IPv4 address.</summary>
     public static IPAddress[] Addresses(X509Certificate2 certificate) =>
         [.. Alternatives(certificate).Addresses.Select(static bytes => HostName.Normalize(new IPAddress(bytes)))];
 
-    /// <summary>Whether it is valid for a host name or an address. The common name does not count.</summary>
+    /// <summary>Whether the certificate is valid for a host name or address. The common name is ignored.</summary>
     public static bool Covers(X509Certificate2 certificate, string host) => HostName.ParseAddress(host) is { } address
         ? Addresses(certificate).Contains(address)
         : Hosts(certificate).Any(pattern => DnsName.Matches(pattern, host));

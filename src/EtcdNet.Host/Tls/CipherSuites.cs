@@ -5,10 +5,10 @@ using Serilog;
 
 namespace EtcdNet.Host.Tls;
 
-/// <summary>The cipher suites that Go knows, and so etcd, by the names that they share with the platform.</summary>
+/// <summary>The cipher suites that Go and etcd support. Go and .NET use the same names for them.</summary>
 internal static class CipherSuites
 {
-    /// <summary>They cannot be chosen, as in Go: TLS 1.3 has all of them.</summary>
+    /// <summary>The TLS 1.3 suites. As in Go, they are always enabled.</summary>
     private static readonly TlsCipherSuite[] s_ofTls13 =
         [TlsCipherSuite.TLS_AES_128_GCM_SHA256, TlsCipherSuite.TLS_AES_256_GCM_SHA384, TlsCipherSuite.TLS_CHACHA20_POLY1305_SHA256];
 
@@ -25,7 +25,8 @@ internal static class CipherSuites
         TlsCipherSuite.TLS_RSA_WITH_RC4_128_SHA, TlsCipherSuite.TLS_ECDHE_RSA_WITH_RC4_128_SHA, TlsCipherSuite.TLS_ECDHE_ECDSA_WITH_RC4_128_SHA,
     ];
 
-    /// <exception cref="ConfigurationException">A name is unknown, or HTTP/2 is to be spoken and cannot be with them; with etcd's text.</exception>
+    /// <summary>Validates the configured cipher suites. The errors have etcd's wording.</summary>
+    /// <exception cref="ConfigurationException">A name is unknown, or a suite that HTTP/2 needs is missing.</exception>
     public static void Check(IReadOnlyList<string> names, bool forHttp2)
     {
         TlsCipherSuite[] suites = [.. names.Select(Parse)];
@@ -33,7 +34,10 @@ internal static class CipherSuites
             throw new ConfigurationException("http2: TLSConfig.CipherSuites is missing an HTTP/2-required AES_128_GCM_SHA256 cipher (need at least one of TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256 or TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256)");
     }
 
-    /// <summary>What a connection may use; null: whatever the platform prefers. Warns of suites that the platform does not have.</summary>
+    /// <summary>
+    /// Returns the policy for the configured suites, or null for the platform's defaults. Logs a warning for suites
+    /// that the platform lacks.
+    /// </summary>
     public static CipherSuitesPolicy? Policy(IReadOnlyList<string> names, ILogger log)
     {
         if (names.Count == 0)
@@ -50,7 +54,7 @@ internal static class CipherSuites
 
     private static TlsCipherSuite Parse(string name)
     {
-        // The names that Go had first.
+        // Go also accepts these legacy names.
         string full = name is "TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305" or "TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305" ? $"{name}_SHA256" : name;
         return char.IsLetter(full[0]) && Enum.TryParse(full, out TlsCipherSuite suite) && suite.ToString() == full && (s_ofTls12.Contains(suite) || s_ofTls13.Contains(suite))
             ? suite

@@ -2,7 +2,7 @@ using System.IO.Pipelines;
 
 namespace EtcdNet.Host.Tls;
 
-/// <summary>The two pipes of a connection as the one stream that TLS works on.</summary>
+/// <summary>Adapts the two pipes of a connection to the stream that SslStream needs.</summary>
 internal sealed class DuplexStream(IDuplexPipe pipes) : Stream
 {
     private readonly Stream _input = pipes.Input.AsStream(leaveOpen: true);
@@ -28,7 +28,7 @@ internal sealed class DuplexStream(IDuplexPipe pipes) : Stream
 
     public override async ValueTask WriteAsync(ReadOnlyMemory<byte> buffer, CancellationToken cancellationToken = default)
     {
-        // Whatever TLS writes is a record, or several, that the other side can use: it leaves at once.
+        // SslStream writes complete records, so every write is flushed immediately.
         FlushResult result = await pipes.Output.WriteAsync(buffer, cancellationToken).ConfigureAwait(false);
         if (result.IsCanceled)
             throw new OperationCanceledException("the write was cancelled");
@@ -41,7 +41,7 @@ internal sealed class DuplexStream(IDuplexPipe pipes) : Stream
 
     public override void Flush()
     {
-        // Nothing is held back.
+        // Writes are not buffered.
     }
 
     public override int Read(byte[] buffer, int offset, int count) => throw new NotSupportedException();

@@ -5,7 +5,7 @@ using System.Security.Cryptography.X509Certificates;
 
 namespace EtcdNet.Host.Tls;
 
-/// <summary>The certificate that this member shows, with its key and those that lead to its authority.</summary>
+/// <summary>A certificate that this member presents, with its private key and intermediate certificates.</summary>
 internal sealed class Identity
 {
     /// <summary>The object identifier of RSA keys.</summary>
@@ -26,11 +26,14 @@ internal sealed class Identity
     /// <summary>When each certificate of the file expires.</summary>
     public IReadOnlyList<Expiry> Expiries { get; }
 
-    /// <summary>For a TLS connection.</summary>
+    /// <summary>The certificate and its chain in the form that SslStream uses.</summary>
     public SslStreamCertificateContext Context { get; }
 
-    /// <summary>Reads both files; they may be one. The certificate is the one that belongs to the key, wherever it stands.</summary>
-    /// <exception cref="TlsFileException">One of them cannot be used, or they do not belong together.</exception>
+    /// <summary>
+    /// Reads the certificate and key files, which may be the same file. The leaf is the certificate that matches the
+    /// key, at any position in the file.
+    /// </summary>
+    /// <exception cref="TlsFileException">A file is unusable, or no certificate matches the key.</exception>
     public static Identity Read(string certFile, string keyFile)
     {
         X509Certificate2[] certificates = PemFile.ReadCertificates(certFile);
@@ -117,7 +120,9 @@ internal sealed class Identity
         }
     }
 
-    /// <summary>PKCS#8, or the older form of the algorithm: labels are not always right.</summary>
+    /// <summary>
+    /// Tries PKCS#8 and then the algorithm's legacy format, because PEM labels are not always correct.
+    /// </summary>
     private static void Import<T>(T algorithm, byte[] key, Action<T, byte[]> importOlder)
         where T : AsymmetricAlgorithm
     {

@@ -7,7 +7,7 @@ using Serilog;
 
 namespace EtcdNet.Host.Tls;
 
-/// <summary>TLS of the whole process: what each kind of listener does with a connection, and how other members are dialled.</summary>
+/// <summary>The TLS configuration of a member: the settings for each kind of listener and for dialling peers.</summary>
 internal sealed class MemberTls
 {
     private readonly TransportSecurity _peers;
@@ -18,7 +18,7 @@ internal sealed class MemberTls
     {
         _peers = peers;
         Files = [.. clients.ExpiringFiles(""), .. peers.ExpiringFiles("peer-")];
-        // Members found in the DNS may have certificates for the domain instead of their hosts.
+        // Members discovered through DNS may have certificates for the domain instead of their host names.
         _domain = peers.Options.TrustedCaFile.Length == 0 ? options.DiscoverySrv.TrimEnd('.') : "";
         var resolver = new SystemResolver();
         var refusedClients = new RefusalLog("rejected connection on client endpoint", time, log.ForContext<TlsListener>());
@@ -37,16 +37,19 @@ internal sealed class MemberTls
     /// <summary>All loaded files of certificates and CRLs.</summary>
     public IReadOnlyList<ExpiringFile> Files { get; }
 
-    /// <summary>For listeners that serve clients.</summary>
+    /// <summary>Adds TLS to a client listener.</summary>
     public Action<ListenOptions> Clients { get; }
 
-    /// <summary>For listeners of metrics and health. As in etcd the caller's address counts here, and does not on those for clients.</summary>
+    /// <summary>
+    /// Adds TLS to a metrics and health listener. As in etcd, it checks the caller's address against its certificate,
+    /// which client listeners do not.
+    /// </summary>
     public Action<ListenOptions> Metrics { get; }
 
-    /// <summary>For listeners that serve members.</summary>
+    /// <summary>Adds TLS to a peer listener.</summary>
     public Action<ListenOptions> Peers { get; }
 
-    /// <summary>Settings of one connection to another member.</summary>
+    /// <summary>Creates the TLS settings for one connection to a peer.</summary>
     public SslClientAuthenticationOptions ForPeer()
     {
         SslClientAuthenticationOptions settings = _peers.ForServer(_domain);
@@ -61,7 +64,7 @@ internal sealed class MemberTls
     /// </summary>
     public void RequireDiscoveryDomain() => _requiresDomain = _domain.Length > 0;
 
-    /// <summary>Reads all files, and makes the certificates that are to be made.</summary>
+    /// <summary>Reads all files, and generates self-signed certificates where they are requested.</summary>
     /// <exception cref="ConfigurationException">A file cannot be used.</exception>
     public static MemberTls Load(EtcdOptions options, TimeProvider time, ILogger log)
     {
@@ -70,7 +73,7 @@ internal sealed class MemberTls
         try
         {
             TransportSecurity peers = Read(options.PeerTls, "peer", options.ListenPeerUrls, TlsRoles.Client);
-            // Without a listener that wants them the files are ignored, and need not even be there.
+            // Without a TLS listener, the client files are ignored and need not exist.
             TransportSecurity clients = Read(clientUrls.Any(static url => url.IsTls) ? options.ClientTls : new TlsOptions(), "client", clientUrls);
             return new MemberTls(options, clients, peers, time, log);
         }
@@ -83,7 +86,7 @@ internal sealed class MemberTls
         {
             ILogger line = log.ForContext<MemberTls>();
             TlsOptions files = section with { Auto = section.Auto && section.IsEmpty };
-            // As in etcd, a certificate for connections to others counts beside one for listeners only.
+            // As in etcd, a separate client certificate is used only if a server certificate is configured too.
             if (section.IsEmpty)
                 files = files with { ClientCertFile = "", ClientKeyFile = "" };
             if (files.Auto)

@@ -4,13 +4,15 @@ using System.Text;
 
 namespace EtcdNet.Host.Tls;
 
-/// <summary>Reads PEM files as people have them: with comments, the text that openssl puts before each block, any line ends, several blocks.</summary>
+/// <summary>
+/// Reads PEM files leniently. They may have comments, OpenSSL's text dumps, any line endings and several blocks.
+/// </summary>
 internal static class PemFile
 {
     private const string Certificate = "CERTIFICATE";
 
-    /// <summary>Whatever the file holds.</summary>
-    /// <exception cref="TlsFileException">It cannot be read.</exception>
+    /// <summary>Reads the contents of a file.</summary>
+    /// <exception cref="TlsFileException">The file cannot be read.</exception>
     public static byte[] ReadBytes(string path)
     {
         try
@@ -27,7 +29,7 @@ internal static class PemFile
         }
     }
 
-    /// <summary>Its blocks in their order.</summary>
+    /// <summary>Returns the PEM blocks in file order.</summary>
     public static IReadOnlyList<PemBlock> Blocks(byte[] file)
     {
         var blocks = new List<PemBlock>();
@@ -40,8 +42,8 @@ internal static class PemFile
         return blocks;
     }
 
-    /// <summary>All certificates of a file, at least one.</summary>
-    /// <exception cref="TlsFileException">There is none, or one is damaged.</exception>
+    /// <summary>Reads all certificates of a file.</summary>
+    /// <exception cref="TlsFileException">The file has no certificate, or a malformed one.</exception>
     public static X509Certificate2[] ReadCertificates(string path)
     {
         IReadOnlyList<PemBlock> blocks = Blocks(ReadBytes(path));
@@ -66,9 +68,9 @@ internal static class PemFile
     }
 }
 
-/// <summary>What stands between BEGIN and END.</summary>
+/// <summary>The label and decoded contents of one PEM block.</summary>
 internal readonly record struct PemBlock(string Label, byte[] Data)
 {
-    /// <summary>True for every form of private keys.</summary>
+    /// <summary>Whether the block is a private key in any format.</summary>
     public bool IsKey => Label.EndsWith("PRIVATE KEY", StringComparison.Ordinal);
 }

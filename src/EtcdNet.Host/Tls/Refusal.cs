@@ -4,16 +4,16 @@ using System.Security.Cryptography.X509Certificates;
 namespace EtcdNet.Host.Tls;
 
 /// <summary>
-/// Why a connection is not accepted. What there is to say of the certificate is taken from it at once: it is gone when the handshake is over.
-/// Whoever is refused may have sent anything, so all of it is short.
+/// The reason why a TLS connection was rejected. It copies the certificate's details, because the certificate is
+/// disposed after the handshake. All strings are truncated, because the remote side controls them.
 /// </summary>
 internal sealed class Refusal
 {
     private const int NamesMax = 16;
     private const int TextMax = 256;
 
-    /// <param name="reason">In the words of Go and etcd, which people look for.</param>
-    /// <param name="certificate">The one that is at fault, which may be another than that of the caller; null: none was shown.</param>
+    /// <param name="reason">The message, in the wording of Go and etcd that operators search for.</param>
+    /// <param name="certificate">The certificate at fault, which may be a CA; null if none was presented.</param>
     public Refusal(string reason, X509Certificate2? certificate)
     {
         Reason = Short(reason);
@@ -28,7 +28,7 @@ internal sealed class Refusal
         }
         catch (CryptographicException)
         {
-            // Its names cannot be read.
+            // The SANs are malformed.
         }
     }
 
@@ -46,9 +46,9 @@ internal sealed class Refusal
 
     public string[] Hosts { get; } = [];
 
-    /// <summary>The reason with the certificate.</summary>
+    /// <summary>Returns the reason with the certificate's subject and serial number.</summary>
     public override string ToString() => HasCertificate ? $"{Reason} ({Subject}, serial {Serial})" : Reason;
 
-    /// <summary>No more than fits in a line of a log.</summary>
+    /// <summary>Truncates a string for use in a log line.</summary>
     public static string Short(string text) => text.Length <= TextMax ? text : $"{text[..TextMax]}…";
 }

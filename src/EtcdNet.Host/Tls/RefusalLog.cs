@@ -5,19 +5,19 @@ using Serilog;
 namespace EtcdNet.Host.Tls;
 
 /// <summary>
-/// One line for each connection that is refused, with the certificate and the reason. Anybody can cause them, so there are at most
-/// <see cref="LinesMax"/> in <see cref="Window"/>, none longer than a few kilobytes. A caller that is refused again and again for the same reason
-/// has one line in each later window. The next line tells how many were left out.
+/// Logs rejected connections with the certificate and the reason. Any client can trigger these lines, so there are at
+/// most <see cref="LinesMax"/> per <see cref="Window"/>, each of a few kilobytes at most. A client that keeps failing
+/// for the same reason gets one line in each later window. The next line reports how many were omitted.
 /// </summary>
-/// <param name="message">Etcd's text for the listener.</param>
+/// <param name="message">etcd's log message for the listener.</param>
 /// <param name="time">The clock.</param>
-/// <param name="log">Where to.</param>
+/// <param name="log">The destination log.</param>
 internal sealed class RefusalLog(string message, TimeProvider time, ILogger log)
 {
-    /// <summary>Most lines in a window.</summary>
+    /// <summary>The maximum number of lines per window.</summary>
     public const int LinesMax = 20;
 
-    /// <summary>How long a window lasts.</summary>
+    /// <summary>The length of a rate-limiting window.</summary>
     public static readonly TimeSpan Window = TimeSpan.FromSeconds(10);
 
     private readonly Lock _gate = new();
@@ -27,10 +27,7 @@ internal sealed class RefusalLog(string message, TimeProvider time, ILogger log)
     private HashSet<(string Remote, string Reason)> _before = [];
     private HashSet<(string Remote, string Reason)> _now = [];
 
-    /// <summary>Notes a refusal.</summary>
-    /// <param name="remote">Who was refused.</param>
-    /// <param name="serverName">The name that it asked for, if any.</param>
-    /// <param name="refusal">Why.</param>
+    /// <summary>Logs a rejected connection with its SNI server name, unless the rate limit is reached.</summary>
     public void Write(EndPoint? remote, string? serverName, Refusal refusal)
     {
         if (!MayWrite(((remote as IPEndPoint)?.Address.ToString() ?? "", refusal.Reason), out long omitted))

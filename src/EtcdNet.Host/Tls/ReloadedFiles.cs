@@ -5,9 +5,10 @@ using Serilog;
 namespace EtcdNet.Host.Tls;
 
 /// <summary>
-/// Something that is made of files, and made anew when they change. <see cref="Current"/> looks at their times and lengths, which costs some ten
-/// microseconds a file, so whoever asks after a change gets the change; those who ask with every request look only now and then. Files that do
-/// not fit together, or are half written, change nothing: what was there stays in force, and the log says so once. Any thread.
+/// A value that is loaded from files and reloaded when they change. <see cref="Current"/> checks their modification
+/// times and lengths, which costs about ten microseconds per file, so a caller sees a change immediately. Per-request
+/// callers can set an interval between checks. If the files are inconsistent or partly written, the previous value
+/// stays in use and one warning is logged. Thread-safe.
 /// </summary>
 /// <typeparam name="T">What the files are read into.</typeparam>
 internal sealed class ReloadedFiles<T>
@@ -27,11 +28,11 @@ internal sealed class ReloadedFiles<T>
     private string? _reported;
     private (FileMark[] Marks, long At)? _failed;
 
-    /// <param name="paths">The files. Links are followed, as Kubernetes changes them.</param>
-    /// <param name="read">Reads them; an exception says what is wrong.</param>
-    /// <param name="log">Told of every change.</param>
-    /// <param name="interval">Time between two looks at the files; zero: each time.</param>
-    /// <param name="time">The clock for it.</param>
+    /// <param name="paths">The files. Symbolic links are followed, because Kubernetes swaps them.</param>
+    /// <param name="read">Loads the value, or throws an exception that describes the problem.</param>
+    /// <param name="log">Receives a line for every change.</param>
+    /// <param name="interval">The time between checks; zero to check on every access.</param>
+    /// <param name="time">The clock for the interval.</param>
     public ReloadedFiles(IEnumerable<string> paths, Func<T> read, ILogger log, TimeSpan interval = default, TimeProvider? time = null)
     {
         (_paths, _read, _log) = ([.. paths.Distinct(StringComparer.Ordinal)], read, log);
@@ -40,7 +41,7 @@ internal sealed class ReloadedFiles<T>
         _version = new Version(Look(), read());
     }
 
-    /// <summary>Made of the files as they are now, or as they last could be used.</summary>
+    /// <summary>The value from the current files, or the last valid value if they are unusable.</summary>
     public T Current
     {
         get
@@ -50,7 +51,9 @@ internal sealed class ReloadedFiles<T>
         }
     }
 
-    /// <summary>One of those who ask at the same time goes and looks; the others need not wait for it.</summary>
+    /// <summary>
+    /// Whether this caller should check the files. Of concurrent callers only one does; the others do not wait.
+    /// </summary>
     private bool IsDue()
     {
         long looked = Volatile.Read(ref _looked);
@@ -62,7 +65,7 @@ internal sealed class ReloadedFiles<T>
     {
         lock (_gate)
         {
-            // Looked at before they are read: a change in between is found the next time.
+            // Record the file state before reading, so that a concurrent change is detected next time.
             FileMark[] marks = Look();
             if (_version.Marks.SequenceEqual(marks))
                 return _version.Value;
@@ -95,7 +98,8 @@ internal sealed class ReloadedFiles<T>
         {
             try
             {
-                // One look is enough for a plain file; a link has a time of its own.
+                // One stat call is enough for a regular file. A link has its own timestamp, so its target must be
+                // opened.
                 var plain = new FileInfo(path);
                 if (plain.Exists && !plain.Attributes.HasFlag(FileAttributes.ReparsePoint))
                     return new FileMark(plain.Length, plain.LastWriteTimeUtc, null);

@@ -4,8 +4,8 @@ using System.Security.Cryptography.X509Certificates;
 namespace EtcdNet.Host.Tls;
 
 /// <summary>
-/// Serial numbers of revoked certificates. As in etcd the issuer is not compared: a number on the list is refused whoever gave it out. The
-/// file is trusted as it is, like the other files of the configuration.
+/// The serial numbers of revoked certificates. As in etcd, the issuer is not compared: a listed number is rejected for
+/// every CA. The CRL's signature is not verified; it is trusted like the other configuration files.
 /// </summary>
 internal sealed class RevocationList
 {
@@ -19,8 +19,8 @@ internal sealed class RevocationList
     /// <summary>nextUpdate of each list in the file that has one. It is reported, but not enforced.</summary>
     public IReadOnlyList<Expiry> Expiries => _expiries;
 
-    /// <summary>Reads a list in DER form, or one or more in PEM form.</summary>
-    /// <exception cref="TlsFileException">There is none, or it is damaged.</exception>
+    /// <summary>Reads one CRL in DER format, or one or more in PEM format.</summary>
+    /// <exception cref="TlsFileException">The file has no CRL, or a malformed one.</exception>
     public static RevocationList Read(string path)
     {
         byte[] file = PemFile.ReadBytes(path);

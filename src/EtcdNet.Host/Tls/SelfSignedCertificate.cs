@@ -8,7 +8,10 @@ using Serilog;
 
 namespace EtcdNet.Host.Tls;
 
-/// <summary>The certificate of <c>--auto-tls</c> and <c>--peer-auto-tls</c>: it encrypts, and proves nothing. Where etcd keeps its own, and of the same form.</summary>
+/// <summary>
+/// Generates the certificate for <c>--auto-tls</c> and <c>--peer-auto-tls</c>, in etcd's location and format. It
+/// provides encryption but no authentication.
+/// </summary>
 internal static class SelfSignedCertificate
 {
     private const int SerialBytes = 16;
@@ -17,11 +20,11 @@ internal static class SelfSignedCertificate
 
     /// <summary>Returns the files in the directory, and durably creates them unless both are complete.</summary>
     /// <param name="disk">The file system.</param>
-    /// <param name="directory">Of this certificate alone.</param>
-    /// <param name="hosts">Names and addresses that it is valid for.</param>
-    /// <param name="years">How long.</param>
+    /// <param name="directory">A directory that holds only this certificate.</param>
+    /// <param name="hosts">The host names and addresses for the SANs.</param>
+    /// <param name="years">The validity period.</param>
     /// <param name="time">The clock.</param>
-    /// <param name="log">Told that one is made.</param>
+    /// <param name="log">Receives a warning when a certificate is generated.</param>
     public static (string CertFile, string KeyFile) Provide(
         IDisk disk, string directory, IEnumerable<string> hosts, long years, TimeProvider time, ILogger log)
     {
@@ -60,7 +63,7 @@ internal static class SelfSignedCertificate
         }
         request.CertificateExtensions.Add(names.Build());
         byte[] serial = RandomNumberGenerator.GetBytes(SerialBytes);
-        // A serial number is positive, and has no zero in front.
+        // A serial number must be positive and have no leading zero.
         serial[0] = (byte)((serial[0] & 0x3F) | 0x40);
         return request.Create(request.SubjectName, X509SignatureGenerator.CreateForECDsa(key), from, to, serial);
     }

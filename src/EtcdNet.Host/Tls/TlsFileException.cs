@@ -1,10 +1,10 @@
 namespace EtcdNet.Host.Tls;
 
-/// <summary>A file of certificates, keys or revocations cannot be used.</summary>
-/// <param name="what">The file, or what was to be done with it.</param>
-/// <param name="why">What is wrong.</param>
+/// <summary>A certificate, key or CRL file is unusable.</summary>
+/// <param name="what">The file, or the operation on it.</param>
+/// <param name="why">The problem.</param>
 internal sealed class TlsFileException(string what, string why) : Exception($"{what}: {why}")
 {
-    /// <summary>What is wrong, without the file.</summary>
+    /// <summary>The problem, without the file name.</summary>
     public string Reason { get; } = why;
 }

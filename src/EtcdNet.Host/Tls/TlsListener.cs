@@ -15,20 +15,21 @@ using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
 namespace EtcdNet.Host.Tls;
 
 /// <summary>
-/// Puts TLS around the connections of a listener. Kestrel's own could do it but for three things: it tells nobody who was refused and why, a
-/// caller can be judged only at once (host names have to be looked up), and it wants to know the certificate in advance.
+/// Adds TLS to the connections of a listener. Kestrel's own TLS is unsuitable for three reasons: it does not report
+/// which client was rejected and why, its validation is synchronous (ours needs DNS lookups), and it needs the
+/// certificate in advance.
 /// </summary>
-/// <param name="security">Certificates and rules.</param>
-/// <param name="comparesAddress">Whether the caller's address must fit its certificate.</param>
-/// <param name="refusals">Where refusals are noted.</param>
-/// <param name="resolver">For host names in certificates.</param>
+/// <param name="security">The certificates and rules.</param>
+/// <param name="comparesAddress">Whether the client's address must match its certificate.</param>
+/// <param name="refusals">Logs rejected connections.</param>
+/// <param name="resolver">Resolves the host names in certificates.</param>
 /// <param name="time">The clock.</param>
 internal sealed class TlsListener(TransportSecurity security, bool comparesAddress, RefusalLog refusals, IResolver resolver, TimeProvider time)
 {
-    /// <summary>Time that a caller has for the handshake, as in etcd, and again the time for looking up its names.</summary>
+    /// <summary>The handshake timeout, as in etcd. The DNS lookups afterwards get the same time again.</summary>
     public static readonly TimeSpan HandshakeTimeout = TimeSpan.FromSeconds(10);
 
-    /// <summary>Adds TLS to what the listener does with a connection.</summary>
+    /// <summary>Adds TLS to the listener's connection pipeline.</summary>
     public void Secure(ListenOptions listen)
     {
         var protocols = new List<SslApplicationProtocol>();
@@ -49,7 +50,7 @@ internal sealed class TlsListener(TransportSecurity security, bool comparesAddre
         connection.Features.Set<ITlsConnectionFeature>(feature);
         connection.Features.Set<ITlsApplicationProtocolFeature>(feature);
         MemoryPool<byte>? memory = connection.Features.Get<IMemoryPoolFeature>()?.MemoryPool;
-        // An idle connection holds no buffer: it reads nothing until there is something.
+        // With zero-byte reads, an idle connection holds no buffer.
         var inner = new Pipes(
             PipeReader.Create(tls, new StreamPipeReaderOptions(memory, leaveOpen: true, useZeroByteReads: true)),
             PipeWriter.Create(tls, new StreamPipeWriterOptions(memory, leaveOpen: true)));
@@ -66,7 +67,7 @@ internal sealed class TlsListener(TransportSecurity security, bool comparesAddre
         }
     }
 
-    /// <summary>True when everything that is demanded of the caller has been seen and found good.</summary>
+    /// <summary>Runs the handshake and all checks of the client. Returns whether the connection is accepted.</summary>
     private async Task<bool> IsAdmittedAsync(ConnectionContext connection, SslStream tls, List<SslApplicationProtocol> protocols)
     {
         Refusal? refusal = null;
@@ -79,7 +80,7 @@ internal sealed class TlsListener(TransportSecurity security, bool comparesAddre
             SslServerAuthenticationOptions options =
                 security.ForCaller(protocols, verdict => (isJudged, refusal) = (true, verdict));
             await tls.AuthenticateAsServerAsync(options, either.Token).ConfigureAwait(false);
-            // A resumed session would be one that was judged by the files of an earlier moment.
+            // The callback did not run, as in a resumed session, which may have been validated against older files.
             if (!isJudged)
                 refusal = new Refusal("tls: the certificate of the client was not seen in this handshake", null);
             else if (comparesAddress && tls.RemoteCertificate is X509Certificate2 certificate && connection.RemoteEndPoint is not UnixDomainSocketEndPoint)
@@ -101,7 +102,7 @@ internal sealed class TlsListener(TransportSecurity security, bool comparesAddre
         }
         catch (Exception error) when (error is IOException or ConnectionAbortedException or InvalidOperationException)
         {
-            // It went away, as the probes of load balancers do: no event, as in etcd.
+            // The client disconnected, as load balancer probes do. As in etcd, this is not logged.
             return false;
         }
         refusals.Write(connection.RemoteEndPoint, tls.TargetHostName, refusal);
@@ -109,8 +110,9 @@ internal sealed class TlsListener(TransportSecurity security, bool comparesAddre
     }
 
     /// <summary>
-    /// In words that help. OpenSSL gives up before anybody is asked when the caller sends, beside its own, a certificate with the name of its
-    /// authority and another key. That takes two authorities of one name whose certificates have no key identifiers.
+    /// Translates OpenSSL errors into helpful messages. OpenSSL fails before the validation callback if the client
+    /// sends an extra certificate with its CA's name but another key. That happens when two CAs have the same name and
+    /// their certificates have no key identifiers.
     /// </summary>
     private static string Describe(string error) => error switch
     {

@@ -4,14 +4,19 @@ using Serilog;
 
 namespace EtcdNet.Host.Tls;
 
-/// <summary>Lets the keys of web tokens change with their files, as certificates do.</summary>
+/// <summary>Reloads the JWT keys when their files change, as for certificates.</summary>
 internal static class TokenKeys
 {
-    /// <summary>Most time until a change counts: tokens come with every request, and a look at the files costs as much as checking one.</summary>
+    /// <summary>
+    /// The maximum delay until a change takes effect. Every request has a token, and checking the files costs as much
+    /// as verifying it.
+    /// </summary>
     public static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
 
-    /// <summary>The same options with keys that are read again when they change.</summary>
-    /// <exception cref="ConfigurationException">The files have become useless since the options were checked.</exception>
+    /// <summary>Returns the options with keys that are reloaded on change.</summary>
+    /// <exception cref="ConfigurationException">
+    /// The key files became invalid after the options were checked.
+    /// </exception>
     public static TokenOptions Watch(TokenOptions options, TimeProvider time, ILogger log)
     {
         if (options.Jwt is not { } jwt)

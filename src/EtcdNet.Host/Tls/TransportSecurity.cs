@@ -7,8 +7,8 @@ using Serilog;
 namespace EtcdNet.Host.Tls;
 
 /// <summary>
-/// TLS of one section of the configuration, for clients or for members: which certificate is shown, and whose are accepted. Every handshake gets
-/// the files as they are at that moment.
+/// The TLS settings for either clients or peers: which certificate this member presents and which ones it accepts.
+/// Every handshake uses the current contents of the files.
 /// </summary>
 internal sealed class TransportSecurity
 {
@@ -20,13 +20,13 @@ internal sealed class TransportSecurity
     private readonly SslProtocols _versions;
     private readonly bool _isSelfMade;
 
-    /// <summary>Reads every file.</summary>
-    /// <param name="options">The section; with files even where the certificate is made by <see cref="SelfSignedCertificate"/>.</param>
-    /// <param name="versions">Versions of TLS.</param>
-    /// <param name="cipherSuites">From <see cref="CipherSuites.Policy"/>.</param>
-    /// <param name="log">Told of changes.</param>
+    /// <summary>Reads all files.</summary>
+    /// <param name="options">The settings, including the paths of a <see cref="SelfSignedCertificate"/>.</param>
+    /// <param name="versions">The enabled TLS versions.</param>
+    /// <param name="cipherSuites">The result of <see cref="CipherSuites.Policy"/>.</param>
+    /// <param name="log">Receives a line for every reload.</param>
     /// <param name="roles">The roles in which the certificates are tested with a handshake.</param>
-    /// <exception cref="TlsFileException">One cannot be used.</exception>
+    /// <exception cref="TlsFileException">A file is unusable.</exception>
     public TransportSecurity(
         TlsOptions options, SslProtocols versions, CipherSuitesPolicy? cipherSuites, ILogger log,
         TlsRoles roles = TlsRoles.None)
@@ -35,7 +35,7 @@ internal sealed class TransportSecurity
         // Peers are configured alike: they ask for a client certificate only if this member does.
         TlsRoles required = roles.HasFlag(TlsRoles.Server) && options.DemandsCertificate ? roles : TlsRoles.Server;
         var check = new HandshakeCheck(versions, cipherSuites, required, log.ForContext<HandshakeCheck>());
-        // One without the other is refused where certificates are used, and means nothing where they are not.
+        // A certificate without its key is rejected elsewhere if TLS is in use, and is ignored otherwise.
         string callerCertFile = options.ClientKeyFile.Length > 0 ? options.ClientCertFile : "";
         TlsRoles mainRoles = callerCertFile.Length == 0 ? roles : roles & TlsRoles.Server;
         _identity = Watch(
@@ -51,10 +51,10 @@ internal sealed class TransportSecurity
             where T : class => isGiven.Length > 0 ? new ReloadedFiles<T>(files, read, log.ForContext<TransportSecurity>()) : null;
     }
 
-    /// <summary>The section.</summary>
+    /// <summary>The client or peer section of the configuration.</summary>
     public TlsOptions Options { get; }
 
-    /// <summary>What this member shows to those that it connects to; null: nothing. Another object after every change.</summary>
+    /// <summary>The certificate for outgoing connections, or null. Every reload yields a new object.</summary>
     public SslStreamCertificateContext? CallerCertificate => _callerIdentity?.Current.Context;
 
     /// <summary>Returns the loaded files, for monitoring their expiry.</summary>
@@ -73,9 +73,12 @@ internal sealed class TransportSecurity
             (prefix == "" ? "client-" : prefix) + "crl-file", Options.CrlFile, _revoked, static crl => crl.Expiries),
     ];
 
-    /// <summary>Settings for one connection that somebody opened to this member.</summary>
-    /// <param name="protocols">What can be spoken on it.</param>
-    /// <param name="judged">Told why the certificate of the caller is not accepted; null: it is. Not called when none is demanded.</param>
+    /// <summary>Creates the settings for one incoming connection.</summary>
+    /// <param name="protocols">The ALPN protocols to offer.</param>
+    /// <param name="judged">
+    /// Receives the reason to reject the client's certificate, or null if it is accepted. Not called if no certificate
+    /// is required.
+    /// </param>
     public SslServerAuthenticationOptions ForCaller(
         List<SslApplicationProtocol> protocols, Action<Refusal?> judged) => new()
     {
@@ -98,8 +101,8 @@ internal sealed class TransportSecurity
         },
     };
 
-    /// <summary>Settings for connections that this member opens; the certificate is that of the moment.</summary>
-    /// <param name="otherName">A name that servers may have beside the one that was dialled; empty: none.</param>
+    /// <summary>Creates the settings for an outgoing connection, with the current certificate.</summary>
+    /// <param name="otherName">A name to accept in addition to the dialled host; empty for none.</param>
     public SslClientAuthenticationOptions ForServer(string otherName = "") => new()
     {
         ClientCertificateContext = CallerCertificate,
@@ -109,7 +112,7 @@ internal sealed class TransportSecurity
         CertificateChainPolicy = OfflineChainPolicy.Create(),
         RemoteCertificateValidationCallback = (connection, certificate, chain, _) =>
             JudgeServer(((SslStream)connection).TargetHostName, otherName, certificate as X509Certificate2, chain) is { } refusal
-                // The only way to tell the reason to whoever dialled.
+                // An exception is the only way to pass the reason to the dialler.
                 ? throw new AuthenticationException(refusal.ToString())
                 : true,
     };
@@ -118,7 +121,7 @@ internal sealed class TransportSecurity
     {
         if (certificate is null)
             return new Refusal("tls: server didn't provide a certificate", null);
-        // Members that make their own certificates cannot know those of the others.
+        // With auto-TLS, a member has no way to verify the certificates of its peers.
         if (_isSelfMade)
             return null;
         if (Judge(certificate, chain, CertificateChain.ServerPurpose) is { } refusal)
@@ -128,7 +131,7 @@ internal sealed class TransportSecurity
             : new Refusal(CertificateNames.DescribeMismatch(certificate, host), certificate);
     }
 
-    /// <summary>Authority, time and purpose, then names, then revocation.</summary>
+    /// <summary>Checks the chain (CA, validity and key usage), then the allowed names, then revocation.</summary>
     private Refusal? Judge(X509Certificate2 certificate, X509Chain? chain, string purpose)
     {
         X509Certificate2Collection sent = CertificateChain.Sent(chain);

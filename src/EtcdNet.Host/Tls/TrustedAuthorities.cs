@@ -32,13 +32,13 @@ internal sealed class TrustedAuthorities
         }
     }
 
-    /// <summary>All of them.</summary>
+    /// <summary>All trusted certificates.</summary>
     public X509Certificate2Collection All { get; }
 
     /// <summary>The same certificates, indexed for validation.</summary>
     public CertificatePool Pool { get; }
 
-    /// <exception cref="TlsFileException">The file has none.</exception>
+    /// <exception cref="TlsFileException">The file has no valid certificates.</exception>
     public static TrustedAuthorities Read(string path) => new(PemFile.ReadCertificates(path));
 
     private static TrustedAuthorities ReadSystem()

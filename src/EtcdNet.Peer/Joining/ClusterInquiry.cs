@@ -4,36 +4,37 @@ using EtcdNet.StateMachine.Cluster;
 
 namespace EtcdNet.Peer.Joining;
 
-/// <summary>What a cluster that runs says of itself.</summary>
-/// <param name="ClusterId">Its id.</param>
-/// <param name="Members">Its members.</param>
-/// <param name="ServerVersion">Release of the member that answered; null when it does not tell.</param>
-/// <param name="ClusterVersion">Version that it has agreed on; null while none is.</param>
+/// <summary>The description of a running cluster, as one of its members reports it.</summary>
+/// <param name="ClusterId">The cluster ID.</param>
+/// <param name="Members">The members.</param>
+/// <param name="ServerVersion">The version of the responding member, or null if unknown.</param>
+/// <param name="ClusterVersion">The agreed cluster version, or null if there is none yet.</param>
 public sealed record RunningCluster(ulong ClusterId, IReadOnlyList<Member> Members, string? ServerVersion, string? ClusterVersion)
 {
-    /// <summary>Peer URL at which it answered.</summary>
+    /// <summary>The peer URL that responded.</summary>
     public string Url { get; init; } = "";
 
-    /// <summary>The member that answered, as far as the list tells.</summary>
+    /// <summary>The member that responded, or a placeholder if the list does not contain its URL.</summary>
     public Member Answering => Members.FirstOrDefault(member => member.PeerUrls.Contains(Url)) ?? new Member { PeerUrls = [Url] };
 }
 
-/// <summary>Asks members of a cluster who they are, before this one belongs to it (surface section 5.6, join).</summary>
+/// <summary>Fetches the member list and versions from a cluster before this member joins it.</summary>
 public sealed class ClusterInquiry : IDisposable
 {
     private readonly HttpClient _http;
 
-    /// <param name="timeout">Time that each member has for its answer.</param>
-    /// <param name="handler">Makes connections, with TLS as wanted; null for plain HTTP.</param>
+    /// <param name="timeout">The timeout for each request.</param>
+    /// <param name="handler">Opens the connections, with TLS if needed; null for plain HTTP.</param>
     public ClusterInquiry(TimeSpan timeout, SocketsHttpHandler? handler = null) =>
         _http = new HttpClient(handler ?? BoundDialer.NewHandler(null)) { Timeout = timeout };
 
     /// <summary>
-    /// The answers of all that give one. All are waited for: a member that lags behind, or has just been started, knows less than others.
+    /// Queries all URLs concurrently and returns the valid responses. It waits for all of them, because a member that
+    /// lags or has just started knows less than the others.
     /// </summary>
-    /// <param name="urls">Peer URLs, asked at the same time.</param>
-    /// <param name="refused">Told why a member gave no answer.</param>
-    /// <param name="cancellation">Ends the waiting.</param>
+    /// <param name="urls">The peer URLs.</param>
+    /// <param name="refused">Receives the URL and the reason of each failure.</param>
+    /// <param name="cancellation">Cancels the requests.</param>
     public async Task<IReadOnlyList<RunningCluster>> AskAsync(IEnumerable<string> urls, Action<string, string> refused, CancellationToken cancellation)
     {
         var answers = await Task.WhenAll(urls.Select(url => AskOneAsync(url, refused, cancellation))).ConfigureAwait(false);
@@ -46,7 +47,7 @@ public sealed class ClusterInquiry : IDisposable
     private async Task<RunningCluster?> AskOneAsync(string url, Action<string, string> refused, CancellationToken cancellation)
     {
         RunningCluster? members = await AskPartAsync(AskMembersAsync).ConfigureAwait(false);
-        // Who its members are counts without a version too: it may be what keeps a member from voting twice.
+        // Keep the member list even without a version, because it may prevent a member from voting twice.
         return members is not null && await AskPartAsync(AskVersionAsync).ConfigureAwait(false) is { } versions
             ? members with { ServerVersion = versions.Server, ClusterVersion = versions.Cluster }
             : members;

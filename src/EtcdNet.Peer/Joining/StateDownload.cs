@@ -7,12 +7,12 @@ using Microsoft.AspNetCore.Http;
 
 namespace EtcdNet.Peer.Joining;
 
-/// <summary>Fetches the state of another member (<c>GET /etcdnet/state</c>) for one that has lost its own.</summary>
-/// <param name="local">Address that connections leave from; null: the system picks one.</param>
-/// <param name="tls">Makes the settings of one connection; null: the platform's.</param>
+/// <summary>Downloads the state of a peer (<c>GET /etcdnet/state</c>) for a member that has lost its own.</summary>
+/// <param name="local">The source address of connections; null to let the system choose.</param>
+/// <param name="tls">Creates the TLS settings for each connection; null for the platform's defaults.</param>
 /// <param name="listen">Serves the peer URLs with a handler, and returns when they accept connections.</param>
-/// <param name="timeouts">Limits for connecting, and the clock.</param>
-/// <param name="stop">Ends whatever is waited for.</param>
+/// <param name="timeouts">The connection timeouts and the clock.</param>
+/// <param name="stop">Cancels all waits.</param>
 public sealed class StateDownload(
     IPAddress? local, Func<SslClientAuthenticationOptions>? tls, Func<RequestDelegate, Task> listen,
     ConnectTimeouts timeouts, CancellationToken stop) : IStateSource, IDisposable
@@ -92,11 +92,13 @@ public sealed class StateDownload(
         using var reader = new StreamReader(new BlockingReadStream(answer.Content.ReadAsStream(stop), options, stop));
         char[] text = new char[ReasonBytesMax];
         string reason = $"it answered {(int)answer.StatusCode} {answer.ReasonPhrase}: {new string(text, 0, reader.ReadBlock(text)).Trim()}";
-        // What the asker did wrong it will do again.
+        // A 4xx error is permanent: a retry would fail in the same way.
         throw (int)answer.StatusCode is >= 400 and < 500 ? new StateRefusedException(reason) : new IOException(reason);
     }
 
-    /// <summary>Releases that do not tell theirs are older than this one, which reads what they have.</summary>
+    /// <summary>
+    /// Rejects the state of an incompatible release. A peer that sends no version is older, so its format is readable.
+    /// </summary>
     private static void RefuseOtherRelease(PeerTransportOptions own, HttpResponseMessage answer)
     {
         if (Header(PeerHeaders.ServerVersion) is { } release

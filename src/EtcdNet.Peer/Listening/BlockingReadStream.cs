@@ -2,10 +2,12 @@ using EtcdNet.Peer.Transport;
 
 namespace EtcdNet.Peer.Listening;
 
-/// <summary>Lets a blocking reader read the body of a request or an answer, and ends it when nothing comes for too long. Owns the body.</summary>
+/// <summary>
+/// Provides blocking reads of a request or response body, and fails if the sender stalls. It owns the body.
+/// </summary>
 internal sealed class BlockingReadStream(Stream body, PeerTransportOptions options, CancellationToken aborted) : Stream
 {
-    /// <summary>As the sender's: longer than any sync of a disk.</summary>
+    /// <summary>The same limit as the sender's, longer than any disk sync.</summary>
     private static readonly TimeSpan StallLimit = TimeSpan.FromSeconds(60);
 
     private readonly StreamWatch _watch = new(options, aborted);

@@ -4,7 +4,7 @@ using Microsoft.AspNetCore.Http;
 
 namespace EtcdNet.Peer.Listening;
 
-/// <summary>An answer in JSON, whole, with its length.</summary>
+/// <summary>Writes a buffered JSON response with a Content-Length header.</summary>
 internal static class JsonAnswer
 {
     public const string ContentType = "application/json";

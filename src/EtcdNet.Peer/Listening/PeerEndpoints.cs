@@ -9,21 +9,20 @@ using Microsoft.AspNetCore.Http;
 namespace EtcdNet.Peer;
 
 /// <summary>
-/// What a member answers on its peer port (2380): who the members are, which version runs here, whether anybody is there at all,
-/// and, with a transport, the messages and streams of Raft. Bytes as etcd's (surface section 5.1); client requests are not served
-/// here.
+/// The HTTP endpoints of the peer port (2380): the member list, the version, the probe and, with a transport, Raft
+/// messages and streams. The responses match etcd's byte for byte. Client requests are not served here.
 /// </summary>
 /// <param name="members">The members.</param>
-/// <param name="clusterId">Sent with every answer, so that a member of another cluster notices.</param>
-/// <param name="versionJson">The answer of /version.</param>
-/// <param name="time">For the answer of a probe.</param>
-/// <param name="transport">Takes part in the cluster; null for a member that is alone.</param>
+/// <param name="clusterId">Sent with every response, so that a member of another cluster detects the mismatch.</param>
+/// <param name="versionJson">Returns the body for /version.</param>
+/// <param name="time">The clock for probe responses.</param>
+/// <param name="transport">The peer transport; null for a standalone member.</param>
 public sealed class PeerEndpoints(
     MemberStore members, ulong clusterId, Func<string> versionJson, TimeProvider time, PeerTransport? transport = null)
 {
     private readonly MemberRoutes? _routes = transport is null ? null : new MemberRoutes(transport);
 
-    /// <summary>Answers one request.</summary>
+    /// <summary>Handles one request.</summary>
     public Task HandleAsync(HttpContext context)
     {
         context.Response.Headers[PeerHeaders.ClusterId] = PeerHeaders.Hex(clusterId);
@@ -32,7 +31,8 @@ public sealed class PeerEndpoints(
         {
             "/members" => IfGet(context, WriteMembers),
             "/version" => IfGet(context, buffer => buffer.WriteRawValue(versionJson())),
-            "/raft/probing" => IfGet(context, WriteProbe, "text/plain; charset=utf-8"), // as Go's server guesses it
+            // the type that Go's server detects
+            "/raft/probing" => IfGet(context, WriteProbe, "text/plain; charset=utf-8"),
             _ => _routes?.TryHandleAsync(context)
                 ?? PlainText.WriteAsync(context, StatusCodes.Status404NotFound, "404 page not found"),
         };

@@ -2,7 +2,7 @@ using Microsoft.AspNetCore.Http;
 
 namespace EtcdNet.Peer.Listening;
 
-/// <summary>Errors as Go's HTTP server writes them.</summary>
+/// <summary>Writes plain-text responses in the format of Go's http.Error.</summary>
 internal static class PlainText
 {
     public static Task WriteAsync(HttpContext context, int status, string text)

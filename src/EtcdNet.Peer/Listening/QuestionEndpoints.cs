@@ -12,13 +12,16 @@ using Microsoft.AspNetCore.Http;
 
 namespace EtcdNet.Peer.Listening;
 
-/// <summary>Answers what followers pass on to their leader; codes and texts are etcd's (surface section 5.1).</summary>
+/// <summary>
+/// Handles the non-Raft requests of peers: leases, learner promotion, hashes and downgrade status. The status codes and
+/// messages are etcd's.
+/// </summary>
 internal sealed class QuestionEndpoints(IPeerReceiver receiver, PromotionAuthorizer promotions)
 {
     private const string PromotePath = "/members/promote/";
     private const int QuestionBytesMax = 64 << 10;
 
-    /// <returns>Null when the path belongs to somebody else.</returns>
+    /// <summary>Handles a request, or returns null if its path is not one of these endpoints.</summary>
     public Task? TryHandleAsync(HttpContext context) => context.Request.Path.Value switch
     {
         "/leases" => IfAllowed(context, "POST", RenewAsync),
@@ -72,7 +75,7 @@ internal sealed class QuestionEndpoints(IPeerReceiver receiver, PromotionAuthori
             return;
         }
 
-        // A follower that runs etcd fills it for its client, and ends when it is not there.
+        // An etcd follower fills in the header for its client, and crashes if it is missing.
         answer.Header ??= new ResponseHeader();
         await WriteAsync(context, new LeaseInternalResponse { LeaseTimeToLiveResponse = answer }).ConfigureAwait(false);
     }
@@ -96,7 +99,7 @@ internal sealed class QuestionEndpoints(IPeerReceiver receiver, PromotionAuthori
         }).ConfigureAwait(false);
     }
 
-    // By its questions members find out whether one of them keeps something else than the others.
+    // Members compare these hashes to detect diverged state.
     private async Task HashKvAsync(HttpContext context)
     {
         string? cluster = context.Request.Headers[PeerHeaders.ClusterId];
@@ -148,7 +151,7 @@ internal sealed class QuestionEndpoints(IPeerReceiver receiver, PromotionAuthori
         _ => StatusCodes.Status400BadRequest,
     };
 
-    /// <summary>etcd words some of them differently between members.</summary>
+    /// <summary>Returns the message for an error. etcd words some errors differently between members.</summary>
     private static string TextOf(EtcdException error) => error.Message switch
     {
         _ when error.Message == EtcdError.MemberNotFound.Message => "membership: ID not found",

@@ -10,8 +10,8 @@ using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
 namespace EtcdNet.Peer.Listening;
 
 /// <summary>
-/// The listening side of the transport: <c>/raft</c>, <c>/raft/stream/…</c>, <c>/raft/snapshot</c>. Codes and texts of refusals are
-/// etcd's (surface section 5.2), in etcd's order.
+/// The server side of the transport: <c>/raft</c>, <c>/raft/stream/…</c> and <c>/raft/snapshot</c>. Requests are
+/// checked in etcd's order and rejected with etcd's status codes and messages.
 /// </summary>
 internal sealed class RaftEndpoints(PeerTransport transport)
 {
@@ -23,8 +23,10 @@ internal sealed class RaftEndpoints(PeerTransport transport)
     private readonly RefusedRequests _refused = new(transport.Options, transport.Log);
     private readonly RefusedRequests _refusedSnapshots = new(transport.Options, transport.Log);
 
-    /// <summary>Answers the request if its path is one of these. The headers with version and cluster id are set already.</summary>
-    /// <returns>Null when the path belongs to somebody else.</returns>
+    /// <summary>
+    /// Handles a request, or returns null if its path is not one of these endpoints. The caller has already set the
+    /// version and cluster ID headers.
+    /// </summary>
     public Task? TryHandleAsync(HttpContext context) => context.Request.Path.Value switch
     {
         "/raft" => IfAllowed(context, "POST", ReceiveMessageAsync),
@@ -73,7 +75,7 @@ internal sealed class RaftEndpoints(PeerTransport transport)
         await response.BodyWriter.FlushAsync(context.RequestAborted).ConfigureAwait(false);
         await peer.ServeAsync(kind!.Value, response.BodyWriter, context.Request.Headers[PeerHeaders.ServerVersion], context.RequestAborted).ConfigureAwait(false);
 
-        // The other end must see a break, not the proper end of an answer: it opens the stream anew then, at once.
+        // Abort instead of ending the response normally, so that the peer reconnects immediately.
         context.Abort();
     }
 
@@ -249,7 +251,10 @@ internal sealed class RaftEndpoints(PeerTransport transport)
         return context.Response.WriteAsync($"{{\"message\":\"{text}\"}}");
     }
 
-    /// <summary>The member that asks, 0 when it does not say. Who is unknown here but names its URLs becomes known as a stranger.</summary>
+    /// <summary>
+    /// Returns the sender's ID, or 0 if the request has none. An unknown sender that supplies its URLs is added as a
+    /// remote.
+    /// </summary>
     private ulong Sender(HttpContext context)
     {
         if (!PeerHeaders.TryParseId(context.Request.Headers[PeerHeaders.From], out var from))
@@ -258,7 +263,7 @@ internal sealed class RaftEndpoints(PeerTransport transport)
         return from;
     }
 
-    /// <summary>Null when the body is larger than any message.</summary>
+    /// <summary>Reads the request body, or returns null if it exceeds the message size limit.</summary>
     /// <exception cref="OperationCanceledException">The sender disconnected or stalled.</exception>
     private async Task<byte[]?> ReadBodyAsync(HttpContext context)
     {

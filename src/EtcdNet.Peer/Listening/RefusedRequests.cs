@@ -6,8 +6,8 @@ using Serilog.Events;
 namespace EtcdNet.Peer.Listening;
 
 /// <summary>
-/// Tells the operator which members are refused here, why, and what to do. Whoever reaches the port can cause these lines, so there is one in
-/// ten seconds; the next one says how many were left out.
+/// Logs rejected peer requests with the reason and advice for the operator. Any host that reaches the port can trigger
+/// these lines, so at most one is written every ten seconds. The next line reports how many were omitted.
 /// </summary>
 internal sealed class RefusedRequests(PeerTransportOptions options, ILogger log)
 {
@@ -16,10 +16,10 @@ internal sealed class RefusedRequests(PeerTransportOptions options, ILogger log)
     private long? _written;
     private long _omitted;
 
-    /// <summary>Notes a request that is answered with <paramref name="reason"/>.</summary>
+    /// <summary>Logs a rejected request, unless the rate limit is reached.</summary>
     /// <param name="context">The request.</param>
-    /// <param name="what">What it was for.</param>
-    /// <param name="reason">The text of the answer.</param>
+    /// <param name="what">The kind of request.</param>
+    /// <param name="reason">The error message of the response.</param>
     public void Note(HttpContext context, string what, string reason)
     {
         if (!MayWrite(out long omitted))
@@ -32,7 +32,7 @@ internal sealed class RefusedRequests(PeerTransportOptions options, ILogger log)
             line = line.ForContext("remote-peer-cluster-id", PeerHeaders.Hex(cluster)).ForContext("cluster-id", PeerHeaders.Hex(options.ClusterId));
         if (omitted > 0)
             line = line.ForContext("omitted", omitted);
-        // Members of a new cluster ask each other before each of them knows the others.
+        // An unknown sender is normal while the members of a new cluster are still learning of each other.
         line.Write(reason == PeerHeaders.UnknownSender ? LogEventLevel.Information : LogEventLevel.Warning, "rejected {Request} from a peer: {Reason}", what, PeerRefusedException.Advice(reason) is { } advice ? $"{reason}: {advice}" : reason);
     }
 

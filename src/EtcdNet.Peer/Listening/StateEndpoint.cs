@@ -12,7 +12,7 @@ internal sealed class StateEndpoint(PeerTransport transport, SenderVerifier send
 
     private readonly RefusedRequests _rejected = new(transport.Options, transport.Log);
 
-    /// <returns>Null when the path belongs to somebody else.</returns>
+    /// <summary>Handles a request, or returns null if its path is not <see cref="Path"/>.</summary>
     public Task? TryHandleAsync(HttpContext context) => context.Request.Path.Value == Path ? HandleAsync(context) : null;
 
     private async Task HandleAsync(HttpContext context)

@@ -1,6 +1,6 @@
 namespace EtcdNet.Peer.Transport;
 
-/// <summary>Runs work that blocks for long on a thread of its own, so that it takes none from the pool that the streams need.</summary>
+/// <summary>Runs long blocking work on a dedicated thread, so that it does not starve the thread pool.</summary>
 internal static class BlockingThread
 {
     public static Task RunAsync(string name, Action work)

@@ -5,14 +5,13 @@ using System.Net.Sockets;
 namespace EtcdNet.Peer.Transport;
 
 /// <summary>
-/// Opens connections to other members, over TCP or to a unix socket. From one local address when it has one, so that firewalls and certificates see the address that the
-/// member advertises and not whichever the routing table picks (etcd's feature gate SetMemberLocalAddr); a host name is then only looked up in
-/// the family of that address: no other could be reached from it. With TLS where the URL says so, by settings that are made for each
-/// connection: certificates may change while the process runs.
+/// Opens TCP or unix socket connections to peers. It can bind them to a local address, so that firewalls and
+/// certificate checks see the member's advertised address (etcd's feature gate SetMemberLocalAddr). Host names are then
+/// resolved only in that address family. TLS settings are created per connection, because certificates may be reloaded.
 /// </summary>
-/// <param name="local">An address of this machine; connecting fails while it is none. Null: the system picks one.</param>
-/// <param name="tls">Makes the settings of one connection; null: the platform's.</param>
-/// <param name="open">Makes a stream of a connected socket; null: .NET's.</param>
+/// <param name="local">The source address, which must be local; null to let the system choose.</param>
+/// <param name="tls">Creates the TLS settings for each connection; null for the platform's defaults.</param>
+/// <param name="open">Wraps a connected socket in a stream; null for a NetworkStream.</param>
 /// <param name="timeouts">Limits for the steps of connecting; null: only the request's own timeout applies.</param>
 public sealed class BoundDialer(
     IPAddress? local,
@@ -20,7 +19,7 @@ public sealed class BoundDialer(
     Func<Socket, Stream>? open = null,
     ConnectTimeouts? timeouts = null)
 {
-    /// <summary>A handler whose connections are opened in this way.</summary>
+    /// <summary>Creates an HTTP handler that opens its connections with this dialer.</summary>
     public static SocketsHttpHandler NewHandler(
         IPAddress? local,
         Func<SslClientAuthenticationOptions>? tls = null,
@@ -29,9 +28,10 @@ public sealed class BoundDialer(
         new() { UseProxy = false, ConnectCallback = new BoundDialer(local, tls, open, timeouts).ConnectAsync };
 
     /// <summary>
-    /// Proves that connections can leave from there. A member that asks nobody because it cannot would take its cluster for one that does not exist.
+    /// Checks that connections can be bound to an address. Otherwise a member would reach no peer and conclude that its
+    /// cluster does not exist.
     /// </summary>
-    /// <exception cref="SocketException">The address is none of this machine.</exception>
+    /// <exception cref="SocketException">The address is not local.</exception>
     public static void Check(IPAddress local)
     {
         using var socket = new Socket(local.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
@@ -46,13 +46,14 @@ public sealed class BoundDialer(
         var socket = new Socket(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified);
         try
         {
-            // The system answers at once. A call that waits could not be given up while nobody accepts.
+            // A non-blocking connect returns at once. A blocking one could not be cancelled if the peer does not
+            // accept.
             await socket.ConnectAsync(new UnixDomainSocketEndPoint(path), cancellation).ConfigureAwait(false);
             return Opened(socket);
         }
         catch (SocketException error) when (!Path.Exists(path))
         {
-            // The system's words are those of an address that is none of this machine.
+            // The system's message for this case misleadingly refers to an unavailable address.
             socket.Dispose();
             throw new SocketException(error.ErrorCode, $"{path} does not exist");
         }
@@ -70,7 +71,7 @@ public sealed class BoundDialer(
         Stream stream = await LimitAsync("dial", timeouts?.Dial, DialAsync, cancellation).ConfigureAwait(false);
         if (tls is null || context.InitialRequestMessage.RequestUri?.Scheme != Uri.UriSchemeHttps)
             return stream;
-        // A certificate names no path: what counts is the name of the file, as in unixs://localhost:2380.
+        // A certificate cannot name a path, so the file name is the host, as in unixs://localhost:2380.
         string host = socket is null ? to.Host : Path.GetFileName(socket).Split(':')[0];
         return await LimitAsync(
             "TLS handshake", ConnectTimeouts.Handshake, token => SecureAsync(stream, host, tls(), token), cancellation)
@@ -100,7 +101,7 @@ public sealed class BoundDialer(
         }
     }
 
-    /// <summary>The handler leaves a stream alone that is encrypted already.</summary>
+    /// <summary>Runs the TLS handshake. The HTTP handler does not add TLS to a stream that already has it.</summary>
     private static async Task<Stream> SecureAsync(Stream stream, string host, SslClientAuthenticationOptions options, CancellationToken cancellation)
     {
         var secured = new SslStream(stream);
@@ -129,14 +130,14 @@ public sealed class BoundDialer(
             }
             catch (SocketException) when (i + 1 < addresses.Length)
             {
-                // The next one may answer.
+                // Try the next address.
             }
         }
 
         throw new SocketException((int)SocketError.AddressFamilyNotSupported, $"{to.Host} has no address that can be reached from {local}");
     }
 
-    // A socket each: one whose connect has failed is bound no more.
+    // Each attempt needs a new socket, because a failed connect loses the local binding.
     private async Task<Stream> ConnectAsync(EndPoint to, IPAddress? local, CancellationToken cancellation)
     {
         Socket socket = local is null ? new Socket(SocketType.Stream, ProtocolType.Tcp) : new Socket(local.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
@@ -155,7 +156,10 @@ public sealed class BoundDialer(
         }
     }
 
-    /// <summary>.NET watches each socket that it has connected without waiting, and would wake threads for what others read there.</summary>
+    /// <summary>
+    /// Connects a socket. For a custom stream it uses a blocking connect, because an asynchronous one registers the
+    /// socket with .NET's event loop, which would then wake threads for data that the custom stream reads.
+    /// </summary>
     private async Task ConnectAsync(Socket socket, EndPoint to, CancellationToken cancellation)
     {
         if (open is null)
@@ -178,8 +182,9 @@ public sealed class BoundDialer(
     }
 
     /// <summary>
-    /// HttpClient asks each new socket for the other end's address. When that end is gone by then, its error is none that callers of HttpClient
-    /// expect. The socket keeps the address; and what fails here counts as a failed connection.
+    /// Wraps a connected socket in a stream. HttpClient reads each new socket's remote address and throws an unexpected
+    /// exception if the peer has already disconnected. Reading it here caches the address, and turns that failure into
+    /// an ordinary connection error.
     /// </summary>
     private Stream Opened(Socket socket)
     {

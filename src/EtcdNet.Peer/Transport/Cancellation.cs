@@ -1,9 +1,9 @@
 namespace EtcdNet.Peer.Transport;
 
-/// <summary>Ending something from another thread that may have ended by itself just now.</summary>
+/// <summary>Cancels an operation from another thread when it may have just finished.</summary>
 internal static class Cancellation
 {
-    /// <summary>Cancels, unless the owner has disposed the source already: then there is nothing left to end.</summary>
+    /// <summary>Cancels a source, unless its owner has already disposed of it.</summary>
     public static void TryCancel(CancellationTokenSource source)
     {
         try

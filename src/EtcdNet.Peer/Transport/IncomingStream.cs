@@ -5,8 +5,8 @@ using EtcdNet.Server.Consensus;
 namespace EtcdNet.Peer.Transport;
 
 /// <summary>
-/// Messages from one member over a connection that we open to it, and open again when it breaks. A broken connection is tried again
-/// at once: when that fails too, the other process is gone.
+/// Receives messages from one peer over a connection that this member opens. It reconnects immediately after a
+/// disconnect, and reports the peer as gone if that connection is refused.
 /// </summary>
 internal sealed class IncomingStream(PeerLink link, StreamKind kind)
 {
@@ -17,19 +17,19 @@ internal sealed class IncomingStream(PeerLink link, StreamKind kind)
 
     private enum Attempt
     {
-        /// <summary>There was a stream, which ended.</summary>
+        /// <summary>The stream was established and has ended.</summary>
         Connected,
 
-        /// <summary>The machine says that nobody is there.</summary>
+        /// <summary>Connecting failed promptly, so no process is listening.</summary>
         NobodyListens,
 
-        /// <summary>No answer in time, or one that is no stream.</summary>
+        /// <summary>The attempt timed out, or the response was not a stream.</summary>
         Failed,
     }
 
     private TaskCompletionSource _nudge = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
-    /// <summary>The other member shows that it is there: connect now.</summary>
+    /// <summary>Skips the current retry delay, because the peer is known to be up.</summary>
     public void Nudge() => Volatile.Read(ref _nudge).TrySetResult();
 
     /// <summary>Connects and reads until cancelled.</summary>

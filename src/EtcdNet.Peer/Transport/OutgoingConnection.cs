@@ -7,13 +7,17 @@ using EtcdNet.Raft;
 namespace EtcdNet.Peer.Transport;
 
 /// <summary>
-/// One connection and what waits for it. Whoever has a message writes it to the network, as long as that takes it at once: no thread has to be woken for
-/// it. Messages that come meanwhile, and what the network does not take, are left to whoever writes. Any thread.
+/// One outgoing stream connection and its message queue. A sender writes its message directly while the network accepts
+/// it without waiting, which saves a thread wakeup. Messages that arrive meanwhile are queued for the current writer.
+/// Thread-safe.
 /// </summary>
-/// <remarks>What waits is bounded in number and bytes; what does not fit is dropped, as Raft sends it again.</remarks>
+/// <remarks>The queue is bounded in count and bytes. Excess messages are dropped, and Raft resends them.</remarks>
 internal sealed class OutgoingConnection : IDisposable
 {
-    /// <summary>Bytes that may gather before they are sent although more messages wait. With so many a caller is not kept.</summary>
+    /// <summary>
+    /// The number of buffered bytes that triggers a flush even if more messages are queued. A message of this size is
+    /// written on the thread pool, so that it does not delay its sender.
+    /// </summary>
     private const long FlushBytes = 64 << 10;
 
     private readonly PeerLink _link;
@@ -23,12 +27,12 @@ internal sealed class OutgoingConnection : IDisposable
     private readonly CancellationTokenSource _closed;
     private readonly CancellationToken _closing;
     private readonly TaskCompletionSource _ended = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private int _changes; // that nobody has looked at; who makes the first one writes
+    private int _changes; // unhandled signals; the thread that raises this from 0 becomes the writer
     private long _bytes;
 
-    /// <param name="link">To the receiver.</param>
-    /// <param name="encoder">Of this connection.</param>
-    /// <param name="output">The connection; not used any more when <see cref="Ended"/> has completed.</param>
+    /// <param name="link">The link to the receiver.</param>
+    /// <param name="encoder">The encoder of this connection.</param>
+    /// <param name="output">The connection, which is not used after <see cref="Ended"/> has completed.</param>
     /// <param name="aborted">Cancelled when the connection is closed.</param>
     public OutgoingConnection(PeerLink link, StreamEncoder encoder, PipeWriter output, CancellationToken aborted)
     {
@@ -39,13 +43,13 @@ internal sealed class OutgoingConnection : IDisposable
         _closing.UnsafeRegister(static connection => ((OutgoingConnection)connection!).Close("connection closed by the peer"), this);
     }
 
-    /// <summary>Completes when the connection is closed and nobody writes any more.</summary>
+    /// <summary>Completes when the connection is closed and the last write has finished.</summary>
     public Task Ended => _ended.Task;
 
-    /// <summary>Why it is closed.</summary>
+    /// <summary>The reason why the connection was closed.</summary>
     public string Reason { get; private set; } = "ended";
 
-    /// <summary>False when there is no room for the message.</summary>
+    /// <summary>Queues a message. Returns false if the queue is full or closed.</summary>
     public bool TrySend(Message message)
     {
         // The first message always fits, however large, else it could never be sent.
@@ -61,14 +65,14 @@ internal sealed class OutgoingConnection : IDisposable
         return true;
     }
 
-    /// <summary>Shows the other end that this one is there. A full connection needs no heartbeat.</summary>
+    /// <summary>Sends a link heartbeat, unless the queue is full and none is needed.</summary>
     public void Beat()
     {
         if (_messages.Writer.TryWrite(LinkHeartbeat.Message))
             Write();
     }
 
-    /// <summary>Ends it, for the first reason given.</summary>
+    /// <summary>Closes the connection. Only the first reason is kept.</summary>
     public void Close(string why)
     {
         if (!_messages.Writer.TryComplete())
@@ -78,10 +82,12 @@ internal sealed class OutgoingConnection : IDisposable
         Write();
     }
 
-    /// <summary>Reports what was not sent, once. After the end.</summary>
+    /// <summary>
+    /// Discards the unsent messages and reports the loss once. Call this after <see cref="Ended"/> has completed.
+    /// </summary>
     public void Drain()
     {
-        // Who is about to close it may not have come to that yet, and what is added now would be lost without a word.
+        // A concurrent Close may not have closed the queue yet, and messages added now would be lost silently.
         _messages.Writer.TryComplete();
         bool lost = false;
         while (_messages.Reader.TryRead(out Message? message))
@@ -108,7 +114,7 @@ internal sealed class OutgoingConnection : IDisposable
                     return;
             }
 
-            // Nobody can make the first change any more.
+            // The counter never returns to 0, so no other writer can start.
             _ended.SetResult();
         }
         catch (Exception error)
@@ -118,7 +124,7 @@ internal sealed class OutgoingConnection : IDisposable
         }
     }
 
-    /// <summary>False when the connection is closed.</summary>
+    /// <summary>Writes the queued messages. Returns false if the connection is closed.</summary>
     private async ValueTask<bool> TryWriteWaitingAsync()
     {
         try
@@ -126,7 +132,7 @@ internal sealed class OutgoingConnection : IDisposable
             long unsent = 0;
             while (!_closing.IsCancellationRequested && TryTake(out Message? message, out long size))
             {
-                // Its sender has other things to do than to copy that much.
+                // Copy a large message on the thread pool instead of on its sender's thread.
                 if (size >= FlushBytes)
                     await Task.Yield();
                 long bytes = _encoder.Write(_output, message);

@@ -4,16 +4,21 @@ using EtcdNet.Raft;
 
 namespace EtcdNet.Peer.Transport;
 
-/// <summary>Messages to one member over a connection that this member opened to us and reads from. A new connection replaces the old one.</summary>
+/// <summary>
+/// Sends messages to one peer over a connection that the peer opened. A new connection replaces the old one.
+/// </summary>
 internal sealed class OutgoingStream(PeerLink link, StreamKind kind)
 {
     private OutgoingConnection? _connection;
     private volatile bool _isStopped;
 
-    /// <summary>True while a connection is there to send on.</summary>
+    /// <summary>Whether there is a connection to send on.</summary>
     public bool IsConnected => Volatile.Read(ref _connection) is not null;
 
-    /// <summary>False when there is no connection. A message that does not fit counts as taken: it is dropped and reported.</summary>
+    /// <summary>
+    /// Returns false if there is no connection. If the queue is full, it drops the message, reports the loss and
+    /// returns true.
+    /// </summary>
     public bool TrySend(Message message)
     {
         if (Volatile.Read(ref _connection) is not { } connection)
@@ -49,7 +54,7 @@ internal sealed class OutgoingStream(PeerLink link, StreamKind kind)
         }
     }
 
-    /// <summary>Closes the connection, if any, and every later one.</summary>
+    /// <summary>Closes the current connection and every later one.</summary>
     public void Stop()
     {
         _isStopped = true;

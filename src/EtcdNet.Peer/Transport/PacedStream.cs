@@ -3,14 +3,15 @@ using Prometheus;
 namespace EtcdNet.Peer.Transport;
 
 /// <summary>
-/// Lets a blocking writer write to the network: in large pieces, not faster than allowed, and not waiting for a receiver that takes
-/// nothing for too long.
+/// Lets a blocking writer write to the network in large chunks, with a rate limit and a timeout for a stalled receiver.
 /// </summary>
 internal sealed class PacedStream(Stream network, PeerTransportOptions options, StreamWatch watch, Counter.Child sent) : Stream
 {
     private const int PieceBytes = 128 << 10;
 
-    /// <summary>Store and receiver may both stand still for a while, for a sync or a busy disk; a dead receiver stands still longer.</summary>
+    /// <summary>
+    /// The stall timeout. It is long because the store and the receiver may both pause for a sync or a busy disk.
+    /// </summary>
     private static readonly TimeSpan StallLimit = TimeSpan.FromSeconds(60);
 
     private readonly long _started = options.Time.GetTimestamp();

@@ -16,10 +16,10 @@ using Member = EtcdNet.StateMachine.Cluster.Member;
 namespace EtcdNet.Peer.Transport;
 
 /// <summary>
-/// Asks other members, each one for its release and its hash, and the leader for what only it can do: time of leases, promotion of
-/// learners (surface section 5.1).
+/// Sends non-Raft requests to peers. It asks any member for its version or hash, and forwards lease requests and
+/// learner promotions to the leader.
 /// </summary>
-/// <param name="transport">Knows where the members are.</param>
+/// <param name="transport">Provides the links to the members.</param>
 public sealed class PeerClient(PeerTransport transport) : IPeerClient
 {
     private static readonly MediaTypeHeaderValue Protobuf = new("application/protobuf");
@@ -66,7 +66,7 @@ public sealed class PeerClient(PeerTransport transport) : IPeerClient
             case HttpStatusCode.NotFound:
                 throw EtcdError.MemberNotFound.ToException();
             case HttpStatusCode.PreconditionFailed:
-                // One status for both reasons; the text tells them apart.
+                // Both errors have the same status and differ only in their message.
                 var notReady = body.AsSpan().IndexOf("in sync with leader"u8) >= 0;
                 throw (notReady ? EtcdError.LearnerNotReady : EtcdError.MemberNotLearner).ToException();
             case HttpStatusCode.BadRequest when body.AsSpan().IndexOf("not enough started members"u8) >= 0:
@@ -106,7 +106,9 @@ public sealed class PeerClient(PeerTransport transport) : IPeerClient
         }
     }
 
-    /// <summary>408: it could not apply in time. Anything else: it leads no more.</summary>
+    /// <summary>
+    /// Maps a failure status. 408 means that the leader timed out, and any other that it is no longer the leader.
+    /// </summary>
     private static EtcdException Failure(HttpStatusCode status) =>
         (status == HttpStatusCode.RequestTimeout ? EtcdError.Timeout : EtcdError.NotLeader).ToException();
 

@@ -4,7 +4,7 @@ using EtcdNet.Server;
 
 namespace EtcdNet.Peer.Transport;
 
-/// <summary>Header names of requests between members, and the checks on them (surface section 5.2).</summary>
+/// <summary>The header names of requests between members, and the compatibility checks on them.</summary>
 internal static class PeerHeaders
 {
     public const string ClusterId = "X-Etcd-Cluster-ID";
@@ -20,12 +20,12 @@ internal static class PeerHeaders
     public const string RequestDigest = "X-Etcdnet-Request-Digest";
 
     /// <summary>
-    /// The oldest release that this one talks to. Members below it read it in each request and keep away on their own account, so that
-    /// nothing of what they do not know reaches them from here. (etcd says 3.0.0.)
+    /// The oldest release that this one works with, sent with every request. Older members reject such requests, so
+    /// they never receive data that they do not understand. etcd sends 3.0.0.
     /// </summary>
     public const string OldestCluster = EtcdVersion.OldestPeer;
 
-    /// <summary>What a member from before these headers is taken for.</summary>
+    /// <summary>The version assumed for a member that does not send these headers.</summary>
     private const string Ancient = "2.0.0";
 
     public const string IncompatibleVersion = "incompatible version";
@@ -33,13 +33,13 @@ internal static class PeerHeaders
     public const string UnknownSender = "error sender not found";
     public const string WrongReceiver = "to field mismatch";
 
-    /// <summary>Ids are hex without leading zeros.</summary>
+    /// <summary>Formats an ID in hexadecimal without leading zeros.</summary>
     public static string Hex(ulong id) => id.ToString("x", CultureInfo.InvariantCulture);
 
     public static bool TryParseId(string? text, out ulong id) =>
         ulong.TryParse(text, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out id);
 
-    /// <summary>Why a member with these headers cannot be talked to; null when it can.</summary>
+    /// <summary>Returns the reason to reject a member with these headers, or null if it is compatible.</summary>
     public static string? WhyRefused(PeerTransportOptions own, string? serverVersion, string? minClusterVersion, string? clusterId)
     {
         var server = Minor(string.IsNullOrEmpty(serverVersion) ? Ancient : serverVersion);
@@ -49,11 +49,13 @@ internal static class PeerHeaders
         return clusterId == Hex(own.ClusterId) ? null : ClusterMismatch;
     }
 
-    /// <summary>How to write for a member of that release.</summary>
+    /// <summary>Returns the wire encoding for a member of the given release.</summary>
     public static WireForm FormFor(string? serverVersion) =>
         serverVersion is not null && Minor(serverVersion) is { } version && version < new Version(3, 6) ? WireForm.Etcd35 : WireForm.Etcd36;
 
-    /// <summary>Major and minor; what follows does not decide. Null when it is no version.</summary>
+    /// <summary>
+    /// Parses the major and minor version and ignores the rest. Returns null if the string is invalid.
+    /// </summary>
     private static Version? Minor(string text)
     {
         var parts = text.Split('.', 3);

@@ -3,7 +3,7 @@ using System.Text.Json;
 
 namespace EtcdNet.Peer.Transport;
 
-/// <summary>Asks another member something that it answers in JSON.</summary>
+/// <summary>Sends requests with JSON responses to a peer.</summary>
 internal static class PeerInquiry
 {
     private static readonly MediaTypeHeaderValue Json = new("application/json");
@@ -13,7 +13,9 @@ internal static class PeerInquiry
         PeerLink link, Func<JsonElement, T?> read, CancellationToken cancellation) =>
         AskAsync(link, "/version", null, link.Options.ResponseTimeout(link.Urls.Current), read, cancellation);
 
-    /// <summary>The answer, or the default when there is none in time, or none that makes sense.</summary>
+    /// <summary>
+    /// Returns the parsed response, or the default value if the request fails, times out or gets an invalid response.
+    /// </summary>
     public static async ValueTask<T?> AskAsync<T>(
         PeerLink link, string path, byte[]? question, TimeSpan limit, Func<JsonElement, T?> read, CancellationToken cancellation)
     {

@@ -6,10 +6,12 @@ using Serilog;
 
 namespace EtcdNet.Peer.Transport;
 
-/// <summary>What all connections to one other member share: who it is, where it is, how it is doing, and how to ask it. Any thread.</summary>
+/// <summary>
+/// The state that all connections to one peer share: its ID, URLs, connection status and HTTP clients. Thread-safe.
+/// </summary>
 internal sealed class PeerLink
 {
-    /// <summary>Time in which the members of a new cluster are started.</summary>
+    /// <summary>The grace period for the members of a new cluster to start.</summary>
     private static readonly TimeSpan _startLimit = TimeSpan.FromSeconds(30);
 
     private readonly PeerMetrics _metrics;
@@ -39,7 +41,7 @@ internal sealed class PeerLink
     /// <summary>The id in hex.</summary>
     public string Name { get; }
 
-    /// <summary>Where it is, as far as is known.</summary>
+    /// <summary>The last known URLs of the peer.</summary>
     public UrlPicker Urls
     {
         get => _urls;
@@ -52,7 +54,7 @@ internal sealed class PeerLink
 
     public HttpClient Http { get; }
 
-    /// <summary>For answers that are streams of messages. What waits for them must not keep its thread.</summary>
+    /// <summary>The client for message streams. Continuations of its reads must not block their thread.</summary>
     public HttpClient Streams { get; }
 
     public ILogger Log { get; }
@@ -65,10 +67,10 @@ internal sealed class PeerLink
 
     public Counter.Child ReceiveFailures { get; }
 
-    /// <summary>Release of the other member as it last said; null until then.</summary>
+    /// <summary>The version that the peer last reported, or null.</summary>
     public string? Version { get; set; }
 
-    /// <summary>Since when at least one stream has been connected without a break; null for not connected.</summary>
+    /// <summary>The time since which at least one stream has been continuously connected, or null.</summary>
     public DateTimeOffset? ActiveSince
     {
         get
@@ -78,7 +80,7 @@ internal sealed class PeerLink
         }
     }
 
-    /// <summary>A stream is connected, in whichever direction. To be followed by <see cref="Disconnected"/>.</summary>
+    /// <summary>Records a connected stream in either direction. <see cref="Disconnected"/> must follow.</summary>
     public void Connected()
     {
         lock (_gate)
@@ -93,9 +95,9 @@ internal sealed class PeerLink
         Log.Information("peer became active");
     }
 
-    /// <summary>That stream has ended.</summary>
+    /// <summary>Records that a stream has ended.</summary>
     /// <param name="why">The reason.</param>
-    /// <param name="isWanted">This member closed it, because it stops or the other one was removed.</param>
+    /// <param name="isWanted">Whether this member closed it, at shutdown or because the peer was removed.</param>
     public void Disconnected(string why, bool isWanted)
     {
         lock (_gate)
@@ -110,18 +112,18 @@ internal sealed class PeerLink
             Log.Warning("peer became inactive (message send to peer failed): {Reason}", why);
     }
 
-    /// <summary>A message was not delivered.</summary>
+    /// <summary>Reports that a message was not delivered.</summary>
     public void Dropped()
     {
         SendFailures.Inc();
         Receiver.ReportUnreachable(Id);
     }
 
-    /// <summary>Notes that the other member could not be reached, or refused.</summary>
-    /// <param name="url">Where it was tried.</param>
+    /// <summary>Logs that the peer was unreachable or rejected a request.</summary>
+    /// <param name="url">The URL that was tried.</param>
     /// <param name="purpose">What the connection was for.</param>
-    /// <param name="began">When the attempt began, as a timestamp.</param>
-    /// <param name="error">What happened.</param>
+    /// <param name="began">The timestamp of the start of the attempt.</param>
+    /// <param name="error">The failure.</param>
     public void NoteFailure(Uri url, string purpose, long began, Exception error)
     {
         var shown = PeerUri.Text(url);
@@ -132,8 +134,8 @@ internal sealed class PeerLink
     }
 
     /// <summary>
-    /// True for a moment when nobody need wonder that it did not answer: members are started one after the other. It may have become active
-    /// since, for it connects to this one as well.
+    /// Whether a failure at the given time is expected because the peer may not have started yet. The peer may have
+    /// become active since then, because it also connects to this member.
     /// </summary>
     private bool MayHaveBeenStarting(long moment)
     {
@@ -141,7 +143,7 @@ internal sealed class PeerLink
             return (_firstActive is not { } active || moment <= active) && Options.Time.GetElapsedTime(_created, moment) < _startLimit;
     }
 
-    /// <summary>At most one line in ten seconds about what happens again and again.</summary>
+    /// <summary>Writes a recurring log message, at most once every ten seconds.</summary>
     public void Note(Action<ILogger> write)
     {
         var now = Options.Time.GetTimestamp();
@@ -154,7 +156,7 @@ internal sealed class PeerLink
 
     public static string Root(Exception error) => (error.InnerException ?? error).Message;
 
-    /// <summary>A request with the headers that tell the other member who asks.</summary>
+    /// <summary>Creates a request with the headers that identify this member.</summary>
     public HttpRequestMessage Request(HttpMethod method, Uri url, string path)
     {
         var request = new HttpRequestMessage(method, new Uri(url, path)) { Version = System.Net.HttpVersion.Version11 };
@@ -166,8 +168,8 @@ internal sealed class PeerLink
         return request;
     }
 
-    /// <summary>Returns when the answer is <paramref name="wanted"/>.</summary>
-    /// <exception cref="PeerRefusedException">It is another one.</exception>
+    /// <summary>Checks that a response has the status <paramref name="wanted"/>.</summary>
+    /// <exception cref="PeerRefusedException">The response has another status.</exception>
     public static async Task CheckAsync(HttpResponseMessage answer, System.Net.HttpStatusCode wanted, CancellationToken cancellation)
     {
         if (answer.StatusCode == wanted)

@@ -4,10 +4,15 @@ using Prometheus;
 
 namespace EtcdNet.Peer.Transport;
 
-/// <summary>etcd's metrics of the traffic between members; names, help and buckets are those of etcd 3.6. Labels are ids in hex.</summary>
+/// <summary>
+/// The metrics of peer traffic, with the names, help strings and buckets of etcd 3.6. Labels are member IDs in
+/// hexadecimal.
+/// </summary>
 public sealed class PeerMetrics(IMetricFactory factory)
 {
-    /// <summary>Anybody who reaches the peer port can name any sender, which must not fill the memory.</summary>
+    /// <summary>
+    /// Bounds the number of labels, because any host that reaches the peer port can claim any sender ID.
+    /// </summary>
     private const int SendersMax = 10_000;
 
     private static readonly HistogramConfiguration RoundTripBuckets = Buckets.Exponential(0.0001, 2, 16);
@@ -15,11 +20,11 @@ public sealed class PeerMetrics(IMetricFactory factory)
 
     private readonly ConcurrentDictionary<ulong, string> _senders = new();
 
-    /// <summary>1 while a stream of that member is connected.</summary>
+    /// <summary>1 for each peer that has a connected stream.</summary>
     public Gauge ActivePeers { get; } = factory.CreateGauge("etcd_network_active_peers",
         "The current number of active peer connections.", ["Local", "Remote"]);
 
-    /// <summary>Times that a member was lost.</summary>
+    /// <summary>The number of times that a peer became inactive.</summary>
     public Counter DisconnectedPeers { get; } = factory.CreateCounter("etcd_network_disconnected_peers_total",
         "The total number of disconnected peers.", ["Local", "Remote"]);
 
@@ -27,11 +32,11 @@ public sealed class PeerMetrics(IMetricFactory factory)
     public Gauge KnownPeers { get; } = factory.CreateGauge("etcd_network_known_peers",
         "The current number of known peers.", ["Local", "Remote"]);
 
-    /// <summary>Bytes of streams and of the pipeline.</summary>
+    /// <summary>The bytes sent to each peer.</summary>
     public Counter SentBytes { get; } = factory.CreateCounter("etcd_network_peer_sent_bytes_total",
         "The total number of bytes sent to peers.", ["To"]);
 
-    /// <summary>Bytes of streams and of the pipeline.</summary>
+    /// <summary>The bytes received from each peer.</summary>
     public Counter ReceivedBytes { get; } = factory.CreateCounter("etcd_network_peer_received_bytes_total",
         "The total number of bytes received from peers.", ["From"]);
 
@@ -39,27 +44,27 @@ public sealed class PeerMetrics(IMetricFactory factory)
     public Counter SendFailures { get; } = factory.CreateCounter("etcd_network_peer_sent_failures_total",
         "The total number of send failures from peers.", ["To"]);
 
-    /// <summary>Streams that broke or sent something wrong.</summary>
+    /// <summary>Streams that failed or carried invalid data.</summary>
     public Counter ReceiveFailures { get; } = factory.CreateCounter("etcd_network_peer_received_failures_total",
         "The total number of receive failures from peers.", ["From"]);
 
-    /// <summary>Time from a probe to its answer.</summary>
+    /// <summary>The round-trip time of probes.</summary>
     public Histogram RoundTrip { get; } = factory.CreateHistogram("etcd_network_peer_round_trip_time_seconds",
         "Round-Trip-Time histogram between peers", ["To"], RoundTripBuckets);
 
-    /// <summary>Snapshots that arrived.</summary>
+    /// <summary>Snapshots that were sent successfully.</summary>
     public Counter SnapshotSends { get; } = factory.CreateCounter("etcd_network_snapshot_send_success",
         "Total number of successful snapshot sends", ["To"]);
 
-    /// <summary>Snapshots that did not.</summary>
+    /// <summary>Snapshots that could not be sent.</summary>
     public Counter SnapshotSendFailures { get; } = factory.CreateCounter("etcd_network_snapshot_send_failures",
         "Total number of snapshot send failures", ["To"]);
 
-    /// <summary>Snapshots on their way.</summary>
+    /// <summary>Snapshots that are being sent.</summary>
     public Gauge SnapshotSendsInFlight { get; } = factory.CreateGauge("etcd_network_snapshot_send_inflights_total",
         "Total number of inflight snapshot sends", ["To"]);
 
-    /// <summary>How long sending took.</summary>
+    /// <summary>The time taken to send a snapshot.</summary>
     public Histogram SnapshotSendDuration { get; } = factory.CreateHistogram("etcd_network_snapshot_send_total_duration_seconds",
         "Total latency distributions of v3 snapshot sends", ["To"], SnapshotBuckets);
 
@@ -67,19 +72,19 @@ public sealed class PeerMetrics(IMetricFactory factory)
     public Counter SnapshotReceives { get; } = factory.CreateCounter("etcd_network_snapshot_receive_success",
         "Total number of successful snapshot receives", ["From"]);
 
-    /// <summary>Snapshots that were not.</summary>
+    /// <summary>Incoming snapshots that were not saved.</summary>
     public Counter SnapshotReceiveFailures { get; } = factory.CreateCounter("etcd_network_snapshot_receive_failures",
         "Total number of snapshot receive failures", ["From"]);
 
-    /// <summary>Snapshots that are coming in.</summary>
+    /// <summary>Snapshots that are being received.</summary>
     public Gauge SnapshotReceivesInFlight { get; } = factory.CreateGauge("etcd_network_snapshot_receive_inflights_total",
         "Total number of inflight snapshot receives", ["From"]);
 
-    /// <summary>How long receiving took.</summary>
+    /// <summary>The time taken to receive a snapshot.</summary>
     public Histogram SnapshotReceiveDuration { get; } = factory.CreateHistogram("etcd_network_snapshot_receive_total_duration_seconds",
         "Total latency distributions of v3 snapshot receives", ["From"], SnapshotBuckets);
 
-    /// <summary>The label of who sent a request: its id, or <c>unknown</c> when there were too many.</summary>
+    /// <summary>Returns the label for a sender: its ID, or <c>unknown</c> once there are too many labels.</summary>
     public string LabelOf(ulong sender)
     {
         if (_senders.TryGetValue(sender, out string? known))

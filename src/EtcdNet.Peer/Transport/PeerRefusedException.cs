@@ -1,15 +1,20 @@
 namespace EtcdNet.Peer.Transport;
 
-/// <summary>Another member answered, and its answer is no.</summary>
+/// <summary>A peer responded to a request with an error.</summary>
 internal sealed class PeerRefusedException(string message, bool isRemoved = false) : Exception(message)
 {
-    /// <summary>It says that this member is not part of the cluster any more.</summary>
+    /// <summary>Whether the peer reports that this member was removed from the cluster.</summary>
     public bool IsRemoved { get; } = isRemoved;
 
-    /// <summary>The other member does not know this one. It may have to hear of it first: members of a new cluster learn of each other from the log.</summary>
+    /// <summary>
+    /// Whether the peer does not know this member. This can be temporary, because the members of a new cluster learn of
+    /// each other from the Raft log.
+    /// </summary>
     public bool IsUnknown { get; init; }
 
-    /// <summary>What an operator can do when one member refuses another with this text of etcd; null for other texts. For the logs of both.</summary>
+    /// <summary>
+    /// Returns operator advice for one of etcd's rejection messages, or null for other messages. Both members log it.
+    /// </summary>
     public static string? Advice(string refusal) => refusal switch
     {
         PeerHeaders.ClusterMismatch =>

@@ -10,12 +10,12 @@ using Serilog;
 namespace EtcdNet.Peer.Transport;
 
 /// <summary>
-/// Carries messages between members in etcd's way (rafthttp): each member dials two streams to every other one and reads from them,
-/// and writes to the streams that the others dialled. Any thread; nothing blocks.
+/// Carries messages between members with etcd's rafthttp protocol. Each member dials two streams to every peer and
+/// reads from them, and writes to the streams that its peers dialled. Thread-safe and non-blocking.
 /// </summary>
 public sealed class PeerTransport : IPeerTransport, IAsyncDisposable
 {
-    /// <summary>Of answers that are taken whole; streams are not.</summary>
+    /// <summary>The size limit for buffered responses. It does not apply to streams.</summary>
     private const int AnswerBytesMax = 4 << 20;
 
     private readonly IPeerReceiver _receiver;
@@ -27,7 +27,7 @@ public sealed class PeerTransport : IPeerTransport, IAsyncDisposable
     private volatile Dictionary<ulong, RemotePeer> _peers = [];
     private bool _isDisposed;
 
-    /// <summary>Nobody is known before the first <see cref="MembersChanged"/>.</summary>
+    /// <summary>Creates a transport that has no peers until the first <see cref="MembersChanged"/>.</summary>
     public PeerTransport(PeerTransportOptions options, IPeerReceiver receiver, CollectorRegistry metrics, ILogger log)
     {
         ArgumentNullException.ThrowIfNull(options);
@@ -83,7 +83,7 @@ public sealed class PeerTransport : IPeerTransport, IAsyncDisposable
         var wanted = members.Where(m => m.Id != Options.MemberId).ToDictionary(m => m.Id, m => Parse(m.PeerUrls));
         foreach (var (id, _) in wanted.Where(w => w.Value.Count == 0).ToList())
         {
-            // It is in the log, so every member has it; being without this peer is better than all of them failing.
+            // The URL is in the log of every member. Skipping this peer is better than making all of them fail.
             _log.Error("peer {RemotePeerId:x} has no usable peer URL", id);
             wanted.Remove(id);
         }
@@ -112,17 +112,17 @@ public sealed class PeerTransport : IPeerTransport, IAsyncDisposable
     /// <summary>See <see cref="IPeerClient.ActiveSince"/>.</summary>
     public DateTimeOffset? ActiveSince(ulong member) => _peers.TryGetValue(member, out var peer) ? peer.ActiveSince : null;
 
-    /// <summary>True while that member reads both streams to it, so that nothing has to be posted.</summary>
+    /// <summary>Whether both streams to a member are connected, so that no message needs the pipeline.</summary>
     public bool HasStreamsTo(ulong member) => _peers.TryGetValue(member, out var peer) && peer.HasStreams;
 
-    /// <summary>Closes every connection. What waits is dropped.</summary>
+    /// <summary>Closes every connection and drops the queued messages.</summary>
     public async ValueTask DisposeAsync()
     {
         Change(peers =>
         {
             foreach (var peer in peers.Values.ToList())
                 End(peers, peer);
-            // In the same step: nobody would end a peer that is added later.
+            // Set under the same lock, because a peer that is added later would never be stopped.
             _isDisposed = true;
         });
         Task[] ending;
@@ -134,30 +134,32 @@ public sealed class PeerTransport : IPeerTransport, IAsyncDisposable
         _streams.Dispose();
     }
 
-    /// <summary>A member, but no stranger.</summary>
+    /// <summary>Returns the peer for a cluster member, or null for a remote or an unknown ID.</summary>
     internal RemotePeer? FindMember(ulong id) => _peers.TryGetValue(id, out var peer) && !peer.IsStranger ? peer : null;
 
     /// <summary>
-    /// Somebody asks who is no member as far as is known here. Probably this member's configuration is old: with the way to the
-    /// stranger it can at least answer and so catch up (surface section 5.2, X-PeerURLs).
+    /// Adds an unknown sender as a remote, with the URLs from its X-PeerURLs header. This member's configuration is
+    /// probably out of date, and it must be able to respond to the sender in order to catch up.
     /// </summary>
     internal void AddStranger(ulong id, string? urls)
     {
         if (id == 0 || id == Options.MemberId || string.IsNullOrEmpty(urls) || _peers.ContainsKey(id))
             return;
         List<Uri> parsed = Parse(urls.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries));
-        // The sockets of this machine are not for whoever asks.
+        // An unverified sender must not make this member dial local unix sockets.
         if (parsed.RemoveAll(static url => PeerUri.SocketOf(url.Host) is not null) > 0 || parsed.Count == 0)
             return;
         Change(peers =>
         {
-            // Asked under the lock: a removal that is applied later finds the stranger and ends it.
+            // Checked under the lock, so that a removal that is applied later finds the remote and stops it.
             if (!peers.ContainsKey(id) && !_receiver.IsRemoved(id) && peers.Values.Count(p => p.IsStranger) < StrangersMax)
                 Begin(peers, id, parsed, isStranger: true);
         });
     }
 
-    /// <summary>Anybody can claim to be a stranger; a cluster that this member has not heard of for long has no more members than this.</summary>
+    /// <summary>
+    /// The maximum number of remotes. Any host can claim to be one, and a real cluster has no more members.
+    /// </summary>
     private const int StrangersMax = 16;
 
     private HttpClient NewClient(Func<Socket, Stream>? open)
@@ -182,7 +184,7 @@ public sealed class PeerTransport : IPeerTransport, IAsyncDisposable
             change(peers);
             RemotePeer[] added = [.. peers.Values.Except(_peers.Values)];
             _peers = peers;
-            // Only now: a member that is dialled dials back, and must not be refused as unknown.
+            // Start only after publishing the table: a dialled peer dials back and must not be rejected as unknown.
             foreach (RemotePeer peer in added)
                 peer.Start();
             _ending.RemoveAll(t => t.IsCompleted);

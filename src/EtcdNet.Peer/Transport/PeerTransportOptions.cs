@@ -8,16 +8,16 @@ namespace EtcdNet.Peer.Transport;
 /// <summary>Settings of a <see cref="PeerTransport"/>. Defaults are etcd's unless a reason is given.</summary>
 public sealed class PeerTransportOptions
 {
-    /// <summary>This member.</summary>
+    /// <summary>The ID of this member.</summary>
     public required ulong MemberId { get; init; }
 
-    /// <summary>Its cluster; members of another one are refused.</summary>
+    /// <summary>The cluster ID. Members of other clusters are rejected.</summary>
     public required ulong ClusterId { get; init; }
 
     /// <summary>The URLs at which other members find this one.</summary>
     public required IReadOnlyList<string> AdvertisedUrls { get; init; }
 
-    /// <summary>The release that others take us for.</summary>
+    /// <summary>The server version that is reported to peers.</summary>
     public string ServerVersion { get; init; } = EtcdVersion.Server;
 
     /// <summary>The election timeout, from which the dial and request timeouts are derived.</summary>
@@ -26,10 +26,10 @@ public sealed class PeerTransportOptions
     /// <summary>Limits for opening a connection.</summary>
     public ConnectTimeouts Connect => new(ElectionTimeout, Time);
 
-    /// <summary>A stream on which nothing comes for so long, not even a link heartbeat, is opened anew.</summary>
+    /// <summary>A stream that receives nothing for this long, not even a link heartbeat, is reopened.</summary>
     public TimeSpan ReadTimeout { get; init; } = TimeSpan.FromSeconds(5);
 
-    /// <summary>A connection that takes no byte for so long is closed.</summary>
+    /// <summary>A connection that accepts no data for this long is closed.</summary>
     public TimeSpan WriteTimeout { get; init; } = TimeSpan.FromSeconds(5);
 
     /// <summary>
@@ -39,57 +39,68 @@ public sealed class PeerTransportOptions
     public TimeSpan LinkHeartbeatInterval => new[] { ReadTimeout, WriteTimeout, TimeSpan.FromSeconds(5) }.Min() / 3;
 
     /// <summary>
-    /// First pause between two attempts to connect; doubles up to <see cref="DialRetryMax"/>. Shorter than etcd's (100 ms): a dying
-    /// process may still take one connection, and the next attempt shows that it is gone.
+    /// The initial delay between connection attempts, which doubles up to <see cref="DialRetryMax"/>. It is shorter
+    /// than etcd's 100 ms, because a dying process may still accept one connection, and only the next attempt shows
+    /// that it is gone.
     /// </summary>
     public TimeSpan DialRetry { get; init; } = TimeSpan.FromMilliseconds(20);
 
     /// <summary>Longest pause between two attempts to connect.</summary>
     public TimeSpan DialRetryMax { get; init; } = TimeSpan.FromMilliseconds(800);
 
-    /// <summary>Time that the leader may take to answer what was passed on to it (<see cref="PeerClient"/>).</summary>
+    /// <summary>The timeout for requests that are forwarded to the leader (see <see cref="PeerClient"/>).</summary>
     public TimeSpan QuestionTimeout => TimeSpan.FromSeconds(5) + (2 * ElectionTimeout);
 
-    /// <summary>Time that a member may take to hash all its keys: some seconds for some million.</summary>
+    /// <summary>The timeout for a peer to hash all its keys, which takes seconds for millions of keys.</summary>
     public TimeSpan HashTimeout => new[] { TimeSpan.FromSeconds(30), QuestionTimeout }.Max();
 
     /// <summary>Interval of round-trip measurements.</summary>
     public TimeSpan ProbeInterval { get; init; } = TimeSpan.FromSeconds(4);
 
-    /// <summary>Most messages that wait for one stream; what does not fit is dropped and reported.</summary>
+    /// <summary>The maximum number of queued messages per stream. Excess messages are dropped and reported.</summary>
     public int StreamBuffer { get; init; } = 4096;
 
-    /// <summary>Most payload bytes that wait for one stream. The payloads are those of the log, so this bounds what the log must keep.</summary>
+    /// <summary>
+    /// The maximum queued payload bytes per stream. Payloads share memory with the Raft log, so this also bounds how
+    /// much of it the queue keeps alive.
+    /// </summary>
     public long StreamBufferBytes { get; init; } = 256 << 20;
 
-    /// <summary>Most messages that wait while there is no stream.</summary>
+    /// <summary>The maximum number of queued messages while there is no stream.</summary>
     public int PipelineBuffer { get; init; } = 64;
 
-    /// <summary>Most requests at once while there is no stream.</summary>
+    /// <summary>The maximum number of concurrent requests while there is no stream.</summary>
     public int PipelineConnections { get; init; } = 4;
 
-    /// <summary>Most bytes of one snapshot a second, so that sending it leaves room for the log; 0 means no limit.</summary>
+    /// <summary>
+    /// The rate limit for one snapshot, which leaves bandwidth for log replication; 0 means no limit.
+    /// </summary>
     public long SnapshotBytesPerSecond { get; init; }
 
     /// <summary>Time that a receiver may take to save a snapshot after its last byte.</summary>
     public TimeSpan SnapshotSaveTimeout { get; init; } = TimeSpan.FromMinutes(5);
 
     /// <summary>
-    /// How long a leader waits for the answer to a snapshot that this member could not take, for want of room or because another one is under
-    /// way. With the answer it begins to send the next one, which costs it a copy of its state.
+    /// The delay before this member rejects a snapshot, for example for lack of disk space or because another one is in
+    /// progress. The leader retries as soon as it gets the response, and each attempt costs it a copy of its state.
     /// </summary>
     public TimeSpan FailedSnapshotPause { get; init; } = TimeSpan.FromSeconds(5);
 
-    /// <summary>Address that connections to other members leave from; null: the system picks one.</summary>
+    /// <summary>The source address of connections to peers; null to let the system choose.</summary>
     public IPAddress? LocalAddress { get; init; }
 
-    /// <summary>Makes the TLS settings of one connection to a member with an <c>https</c> URL; null: the platform's.</summary>
+    /// <summary>
+    /// Creates the TLS settings for each connection to an <c>https</c> URL; null for the platform's defaults.
+    /// </summary>
     public Func<SslClientAuthenticationOptions>? Tls { get; init; }
 
-    /// <summary>Makes a stream of a connected socket, on which messages of another member will come; null: .NET's.</summary>
+    /// <summary>Wraps the socket of an incoming message stream in a stream; null for a NetworkStream.</summary>
     public Func<Socket, Stream>? OpenStream { get; init; }
 
-    /// <summary>Runs work when what has come on all those streams is read; null without them.</summary>
+    /// <summary>
+    /// Runs work after the available data of all <see cref="OpenStream"/> streams has been read; null if they are not
+    /// used.
+    /// </summary>
     public Action<IThreadPoolWorkItem>? PostLast { get; init; }
 
     /// <summary>The clock.</summary>

@@ -4,16 +4,16 @@ using EtcdNet.Server.Membership;
 namespace EtcdNet.Peer.Transport;
 
 /// <summary>
-/// Peer URLs as an HTTP client takes them. It knows no unix sockets: the path of one stands in the name of the host, where
-/// <see cref="BoundDialer"/> finds it.
+/// Converts peer URLs for HttpClient, which has no URLs for unix sockets. A socket's path is encoded in the host name,
+/// and <see cref="BoundDialer"/> decodes it.
 /// </summary>
 internal static class PeerUri
 {
-    // The DNS has no names that end so (RFC 6761), and takes labels of 63 characters.
+    // No real DNS name has this suffix (RFC 6761). A DNS label has at most 63 characters.
     private const string SocketSuffix = ".socket.invalid";
     private const int LabelLength = 62;
 
-    /// <summary>Null when nobody could connect to it.</summary>
+    /// <summary>Parses a peer URL. Returns null if it cannot be dialled.</summary>
     public static Uri? Parse(string url)
     {
         if (EtcdUrl.TryParseList([url], out IReadOnlyList<EtcdUrl> parsed) is null && parsed[0] is { IsUnix: true } socket)
@@ -21,32 +21,32 @@ internal static class PeerUri
         return OfHost(url);
     }
 
-    /// <summary>The same for a question to one member.</summary>
-    /// <exception cref="HttpRequestException">Nobody could connect to it.</exception>
+    /// <summary>Parses a peer URL for a request.</summary>
+    /// <exception cref="HttpRequestException">The URL cannot be dialled.</exception>
     public static Uri ParseUsable(string url) => Parse(url) ?? throw new HttpRequestException($"nobody can connect to {url}");
 
     /// <summary>The path of the socket that a host name stands for; null for any other name.</summary>
     public static string? SocketOf(string host) => host.EndsWith(SocketSuffix, StringComparison.Ordinal)
         ? Encoding.UTF8.GetString(Convert.FromHexString(host[..^SocketSuffix.Length].Replace(".", "", StringComparison.Ordinal))) : null;
 
-    /// <summary>The URL for people, with the path of a socket.</summary>
+    /// <summary>Formats a URL for display, with the socket path decoded.</summary>
     public static string Text(Uri url) => SocketOf(url.Host) is { } path
         ? $"{(url.Scheme == Uri.UriSchemeHttps ? "unixs" : "unix")}://{path}" : url.GetLeftPart(UriPartial.Authority);
 
     private static Uri? OfHost(string url)
     {
-        // Letters outside ASCII are escaped in the URLs of members, which this class takes for no host.
+        // Member URLs percent-encode non-ASCII characters, which Uri does not accept in a host name.
         string text = url.Contains('[', StringComparison.Ordinal) ? url : Uri.UnescapeDataString(url);
         if (!Uri.TryCreate(text, UriKind.Absolute, out Uri? uri) || uri.Scheme is not ("http" or "https"))
             return null;
         try
         {
-            // A name that looks like a socket would be taken for it, also one of which only the DNS form does.
+            // Reject a host that would be mistaken for a socket, even if only in its IDNA form.
             return uri.IdnHost.EndsWith(SocketSuffix, StringComparison.OrdinalIgnoreCase) ? null : uri;
         }
         catch (UriFormatException)
         {
-            // It has no DNS form.
+            // The host has no IDNA form.
             return null;
         }
     }

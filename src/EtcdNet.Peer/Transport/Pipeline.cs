@@ -7,8 +7,8 @@ using EtcdNet.Raft;
 namespace EtcdNet.Peer.Transport;
 
 /// <summary>
-/// Messages as single requests, as long as there is no stream for them. They go where the member was when they were sent: one of them may tell it
-/// that it has other URLs now, at which it does not listen before it is started anew.
+/// Sends each message as a separate request while there is no stream. A message goes to the URLs that the peer had when
+/// it was queued. It may tell the peer about new URLs, on which the peer does not listen until it restarts.
 /// </summary>
 internal sealed class Pipeline(PeerLink link)
 {
@@ -16,7 +16,7 @@ internal sealed class Pipeline(PeerLink link)
 
     private readonly Channel<(UrlPicker To, Message Message)> _messages = Channel.CreateBounded<(UrlPicker To, Message Message)>(link.Options.PipelineBuffer);
 
-    /// <summary>Takes the message, or drops and reports it when too many wait.</summary>
+    /// <summary>Queues a message, or drops it and reports the loss if the queue is full.</summary>
     public void Send(Message message)
     {
         if (!_messages.Writer.TryWrite((link.Urls, message)))

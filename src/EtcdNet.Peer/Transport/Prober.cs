@@ -4,10 +4,12 @@ using Prometheus;
 
 namespace EtcdNet.Peer.Transport;
 
-/// <summary>Measures the way to another member and back, and notices clocks that differ.</summary>
+/// <summary>Measures the round-trip time to a peer and detects clock drift.</summary>
 internal sealed class Prober(PeerLink link, PeerMetrics metrics)
 {
-    /// <summary>etcd warns from here on: leases and logs of such members are hard to compare.</summary>
+    /// <summary>
+    /// The clock difference above which etcd logs a warning, because leases and logs become hard to compare.
+    /// </summary>
     private static readonly TimeSpan ClockDifferenceMax = TimeSpan.FromSeconds(1);
 
     private readonly Histogram.Child _roundTrip = metrics.RoundTrip.WithLabels(link.Name);

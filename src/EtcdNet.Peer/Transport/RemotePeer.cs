@@ -5,12 +5,16 @@ using EtcdNet.Server.Snapshots;
 namespace EtcdNet.Peer.Transport;
 
 /// <summary>
-/// Everything between this member and one other. Entries have a stream of their own, so that heartbeats and votes never wait behind
-/// them. A stranger, who is known only by a request of its, gets answers but no streams.
+/// All connections between this member and one peer. Entries have their own stream, so that heartbeats and votes never
+/// wait behind them. A remote, which is known only from its requests, gets messages through the pipeline and has no
+/// streams.
 /// </summary>
 internal sealed class RemotePeer : IAsyncDisposable
 {
-    /// <summary>Only a read from a disk that stands still takes so long to notice the end, and must not keep a failed member alive.</summary>
+    /// <summary>
+    /// How long shutdown waits for a cancelled snapshot transfer. Only a stalled disk takes this long, and it must not
+    /// keep a failed member alive.
+    /// </summary>
     private static readonly TimeSpan s_snapshotPatience = TimeSpan.FromSeconds(30);
 
     private readonly Pipeline _pipeline;
@@ -40,7 +44,7 @@ internal sealed class RemotePeer : IAsyncDisposable
 
     public ulong Id => Link.Id;
 
-    /// <summary>Not a member as far as is known here.</summary>
+    /// <summary>Whether the peer is a remote, which is missing from the local member list.</summary>
     public bool IsStranger { get; }
 
     public DateTimeOffset? ActiveSince => Link.ActiveSince;
@@ -56,7 +60,7 @@ internal sealed class RemotePeer : IAsyncDisposable
 
     public void ReplaceUrls(IReadOnlyList<Uri> urls) => Link.Urls = new UrlPicker(urls);
 
-    /// <summary>Never blocks.</summary>
+    /// <summary>Sends a message on its stream or through the pipeline. Never blocks.</summary>
     public void Send(Message message)
     {
         var stream = message.Type == MessageType.App ? _appends : _messages;
@@ -69,13 +73,13 @@ internal sealed class RemotePeer : IAsyncDisposable
     /// <summary>Sends on a connection that the other member opened, until it ends.</summary>
     public Task ServeAsync(StreamKind kind, System.IO.Pipelines.PipeWriter output, string? version, CancellationToken aborted)
     {
-        // Whoever dials in is there: no need to wait out a pause.
+        // The peer has dialled in, so it is up: reconnect without waiting for the retry delay.
         _incomingMessages.Nudge();
         _incomingAppends.Nudge();
         return (kind == StreamKind.Append ? _appends : _messages).ServeAsync(output, version, aborted);
     }
 
-    /// <summary>Ends everything. What waits is dropped.</summary>
+    /// <summary>Stops all connections and drops the queued messages.</summary>
     public async ValueTask DisposeAsync()
     {
         await _stop.CancelAsync().ConfigureAwait(false);

@@ -9,8 +9,8 @@ using EtcdNet.Server.Snapshots;
 namespace EtcdNet.Peer.Transport;
 
 /// <summary>
-/// Sends snapshots to one member, one at a time. The state flows from the store to the network; nothing holds it as a whole. A broken
-/// transfer is reported, and Raft asks for a new one.
+/// Sends snapshots to one peer, one at a time. The state is streamed from the store to the network and is never held in
+/// memory as a whole. A failed transfer is reported, and Raft requests a new one.
 /// </summary>
 internal sealed class SnapshotSender(PeerLink link, PeerMetrics metrics)
 {
@@ -18,7 +18,9 @@ internal sealed class SnapshotSender(PeerLink link, PeerMetrics metrics)
     private Task _sending = Task.CompletedTask;
     private volatile bool _isBusy;
 
-    /// <summary>The last transfer. After the cancellation none begins, so that no state is read once this task has ended.</summary>
+    /// <summary>
+    /// The latest transfer. No transfer starts after cancellation, so no state is read once this task has ended.
+    /// </summary>
     public Task Sending
     {
         get
@@ -28,7 +30,10 @@ internal sealed class SnapshotSender(PeerLink link, PeerMetrics metrics)
         }
     }
 
-    /// <summary>Starts sending and disposes the state in the end. A second one while the first is under way is reported as failed.</summary>
+    /// <summary>
+    /// Starts a transfer and disposes of the state afterwards. If one is already in progress, the new one is reported
+    /// as failed.
+    /// </summary>
     public void Send(Message message, IOutgoingSnapshot state, CancellationToken cancellation)
     {
         lock (_gate)
@@ -61,7 +66,7 @@ internal sealed class SnapshotSender(PeerLink link, PeerMetrics metrics)
         }
         catch (Exception e)
         {
-            // Whatever the store or the network threw: this transfer failed, and the leader goes on.
+            // Any error of the store or the network fails only this transfer, not the leader.
             link.Log.Warning("failed to send a snapshot at index {Index}: {Reason}", message.Snapshot?.Metadata.Index, PeerLink.Root(e));
             if (e is PeerRefusedException { IsRemoved: true })
                 link.Receiver.RemovedFromCluster();
@@ -75,7 +80,9 @@ internal sealed class SnapshotSender(PeerLink link, PeerMetrics metrics)
         link.Receiver.ReportSnapshot(link.Id, ok);
     }
 
-    /// <summary>A member that runs etcd needs the state as etcd stores it: from anything else it does not recover.</summary>
+    /// <summary>
+    /// Sends the state in the receiver's format. An etcd member cannot recover from any format but its own.
+    /// </summary>
     private async Task SendInItsFormAsync(Message message, IOutgoingSnapshot state, CancellationToken cancellation)
     {
         var isEtcdNet = await PeerInquiry.AskVersionAsync<bool?>(
@@ -118,7 +125,10 @@ internal sealed class SnapshotSender(PeerLink link, PeerMetrics metrics)
         }
     }
 
-    /// <summary>The body: the message, then the state, written on a thread of its own because the store writes blockingly.</summary>
+    /// <summary>
+    /// The request body: the message, then the state. It is written on a dedicated thread, because the store's writes
+    /// block.
+    /// </summary>
     private sealed class SnapshotContent : HttpContent
     {
         private readonly PeerLink _link;

@@ -1,6 +1,6 @@
 namespace EtcdNet.Peer.Transport;
 
-/// <summary>Cancels a connection on which nothing happens for too long.</summary>
+/// <summary>Cancels a connection that is idle for too long.</summary>
 internal sealed class StreamWatch : IDisposable
 {
     private readonly CancellationTokenSource _cancellation;
@@ -16,7 +16,7 @@ internal sealed class StreamWatch : IDisposable
 
     public CancellationToken Token { get; }
 
-    /// <summary>From now on something has to happen within that time, which begins anew with every call.</summary>
+    /// <summary>Restarts the timer. The token is cancelled unless this is called again within the given time.</summary>
     public void Expect(TimeSpan within) => _timer.Change(within, Timeout.InfiniteTimeSpan);
 
     public void Dispose()

@@ -1,6 +1,6 @@
 namespace EtcdNet.Peer.Transport;
 
-/// <summary>A member's URLs. One is used until it fails, then the next one. Any thread.</summary>
+/// <summary>Selects among a member's URLs. It uses one until it fails, and then the next. Thread-safe.</summary>
 internal sealed class UrlPicker(IReadOnlyList<Uri> urls)
 {
     private volatile State _state = urls.Count > 0 ? new State([.. urls], 0) : throw new ArgumentException("a member needs at least one URL", nameof(urls));
@@ -9,7 +9,7 @@ internal sealed class UrlPicker(IReadOnlyList<Uri> urls)
 
     public IReadOnlyList<Uri> All => _state.Urls;
 
-    /// <summary>Nobody answered at this URL; ignored when it is not in use any more.</summary>
+    /// <summary>Moves to the next URL after a failure, unless the given URL is no longer the current one.</summary>
     public void Failed(Uri url)
     {
         var state = _state;

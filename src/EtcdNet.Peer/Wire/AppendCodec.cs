@@ -5,12 +5,12 @@ using EtcdNet.Server.Consensus;
 namespace EtcdNet.Peer.Wire;
 
 /// <summary>
-/// etcd's "msgappv2" encoding. As long as appends follow each other in one term, only entries and commit index are written: both ends
-/// know term and index of the last entry.
+/// Writes etcd's "msgappv2" encoding. For consecutive appends in one term it writes only the entries and the commit
+/// index, because both ends know the term and index of the last entry.
 /// </summary>
 /// <remarks>
-/// A byte says what follows: 0 nothing (the link lives); 1 the number of entries, each with its length, and the commit index; 2 length
-/// and a whole raftpb.Message. Numbers have 8 bytes, big-endian.
+/// The first byte is the type. 0 is a link heartbeat. 1 is followed by the number of entries, each entry with its
+/// length, and the commit index. 2 is followed by a length and a full raftpb.Message. Numbers are 8 bytes, big-endian.
 /// </remarks>
 internal sealed class AppendEncoder(WireForm form) : StreamEncoder
 {
@@ -53,10 +53,10 @@ internal sealed class AppendEncoder(WireForm form) : StreamEncoder
     }
 }
 
-/// <summary>See <see cref="AppendEncoder"/>.</summary>
+/// <summary>Reads the encoding of <see cref="AppendEncoder"/>.</summary>
 /// <param name="reader">The stream.</param>
-/// <param name="from">The sender, which the short form does not name.</param>
-/// <param name="to">The receiver, likewise.</param>
+/// <param name="from">The sender's ID, which the short form omits.</param>
+/// <param name="to">The receiver's ID, which the short form omits.</param>
 internal sealed class AppendDecoder(FrameReader reader, ulong from, ulong to) : StreamDecoder(reader)
 {
     private readonly EntryMemory _memory = new();
@@ -86,7 +86,7 @@ internal sealed class AppendDecoder(FrameReader reader, ulong from, ulong to) : 
         ulong bytes = 0;
         for (ulong i = 0; i < count; i++)
         {
-            // Every entry takes bytes of the stream, so an array that grows with them cannot be made to grow by a claim.
+            // Grow the array as entries arrive, so that a false count cannot force a large allocation.
             if (i == (ulong)entries.Length)
                 Array.Resize(ref entries, (int)Math.Min(count, 2 * i));
             if (!Reader.TryReadBlock(_memory, out var block))
@@ -108,14 +108,14 @@ internal sealed class AppendDecoder(FrameReader reader, ulong from, ulong to) : 
     }
 }
 
-/// <summary>What both ends of a stream of appends have to agree on.</summary>
+/// <summary>The constants and rules that both ends of an append stream share.</summary>
 internal static class AppendForm
 {
     public const byte LinkHeartbeat = 0;
     public const byte Entries = 1;
     public const byte Whole = 2;
 
-    /// <summary>True when the append begins where the last one ended, in the same term; the short form says nothing else.</summary>
+    /// <summary>Whether an append continues the previous one in the same term, which the short form requires.</summary>
     public static bool Follows(Message message, EntryId last) =>
         message.Index == last.Index && message.LogTerm == last.Term && message.Term == last.Term;
 

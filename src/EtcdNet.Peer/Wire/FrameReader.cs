@@ -5,11 +5,11 @@ using EtcdNet.Server.Consensus;
 namespace EtcdNet.Peer.Wire;
 
 /// <summary>
-/// Reads numbers and blocks from a stream through a buffer. Memory grows with what arrives, never with what a length only claims.
-/// One reader at a time.
+/// Reads numbers and length-prefixed blocks from a stream through a buffer. Memory use grows with the received bytes,
+/// never with a declared length. One reader at a time.
 /// </summary>
-/// <param name="stream">Where the bytes come from.</param>
-/// <param name="waiting">Called with true when the stream has nothing right now, and with false when something came: the owner watches the clock in between.</param>
+/// <param name="stream">The source stream.</param>
+/// <param name="waiting">Called with true before waiting for data and with false after, to run a timeout.</param>
 internal sealed class FrameReader(Stream stream, Action<bool>? waiting = null) : IDisposable
 {
     /// <summary>etcd's limit for one message: 512 MiB.</summary>
@@ -45,7 +45,7 @@ internal sealed class FrameReader(Stream stream, Action<bool>? waiting = null) :
         return value;
     }
 
-    /// <summary>A length and as many bytes, in an array of their own.</summary>
+    /// <summary>Reads a length-prefixed block into a new array.</summary>
     /// <exception cref="InvalidDataException">The length is above <see cref="MaxFrame"/>.</exception>
     /// <exception cref="EndOfStreamException">The stream ended.</exception>
     public async ValueTask<byte[]> ReadBlockAsync(CancellationToken cancellation)
@@ -64,9 +64,7 @@ internal sealed class FrameReader(Stream stream, Action<bool>? waiting = null) :
         }
     }
 
-    /// <summary>As <see cref="ReadBlockAsync"/> for a block that has arrived whole; false when it has not.</summary>
-    /// <param name="memory">Where it is put.</param>
-    /// <param name="block">The block.</param>
+    /// <summary>Reads a block into the given arena if it is completely buffered. Returns false otherwise.</summary>
     public bool TryReadBlock(EntryMemory memory, out ReadOnlyMemory<byte> block)
     {
         block = default;

@@ -6,10 +6,13 @@ using EtcdNet.Server.Corruption;
 
 namespace EtcdNet.Peer.Wire;
 
-/// <summary>Question and answer of <c>/members/hashkv</c> as Go's JSON has them: numbers as numbers, zeros left out, names in any case.</summary>
+/// <summary>
+/// The request and response of <c>/members/hashkv</c> in Go's JSON format: numbers are unquoted, zero values are
+/// omitted and names are case-insensitive.
+/// </summary>
 internal static class HashKvJson
 {
-    /// <exception cref="JsonException">No object, or a revision that is no whole number.</exception>
+    /// <exception cref="JsonException">The body is not an object, or the revision is not an integer.</exception>
     public static long ReadRevision(byte[] body)
     {
         using var json = JsonDocument.Parse(body);
@@ -29,17 +32,17 @@ internal static class HashKvJson
         return revision;
     }
 
-    /// <summary>The question for a revision (0: now).</summary>
+    /// <summary>Creates the request body for a revision (0: the current one).</summary>
     public static byte[] Question(long revision) => Encoding.ASCII.GetBytes(string.Create(CultureInfo.InvariantCulture, $$"""{"revision":{{revision}}}"""));
 
-    /// <summary>The answer to a question; null when it is none to this one.</summary>
-    /// <exception cref="FormatException">A number does not fit.</exception>
-    /// <exception cref="InvalidOperationException">Something is not what it should be.</exception>
+    /// <summary>Parses a response. Returns null if it has no header or is for another revision.</summary>
+    /// <exception cref="FormatException">A number is out of range.</exception>
+    /// <exception cref="InvalidOperationException">A value has the wrong JSON type.</exception>
     public static MemberHash? ReadAnswer(JsonElement answer, long asked)
     {
         if (!answer.TryGetProperty("header", out var header))
             return null;
-        // etcd tells since 3.6 what it hashed.
+        // etcd 3.6 and later report the revision that they hashed.
         if (asked != 0 && answer.TryGetProperty("hash_revision", out var hashed) && hashed.GetInt64() != asked)
             return null;
         var current = header.TryGetProperty("revision", out var revision) ? revision.GetInt64() : 0;

@@ -3,7 +3,8 @@ using EtcdNet.Raft;
 namespace EtcdNet.Peer.Wire;
 
 /// <summary>
-/// Says on an idle stream that the connection lives. It looks like a heartbeat of Raft from nobody to nobody, and never reaches Raft.
+/// The keepalive message of an idle stream. It is a Raft heartbeat with sender and receiver 0, and is never passed to
+/// Raft.
 /// </summary>
 internal static class LinkHeartbeat
 {

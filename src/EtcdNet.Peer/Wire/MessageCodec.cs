@@ -5,8 +5,8 @@ using EtcdNet.Raft;
 namespace EtcdNet.Peer.Wire;
 
 /// <summary>
-/// raftpb.Message and what it is made of, byte for byte as etcd writes them: scalars always, also when 0; bytes and lists when they
-/// hold something (surface section 5.5).
+/// Encodes and decodes raftpb.Message, byte for byte as etcd does. Scalars are always written, even if 0; bytes and
+/// lists only if they are not empty.
 /// </summary>
 public static class MessageCodec
 {
@@ -23,7 +23,7 @@ public static class MessageCodec
         return writer.Written;
     }
 
-    /// <summary>The message as an array.</summary>
+    /// <summary>Encodes a message into a new array.</summary>
     public static byte[] Encode(Message message, WireForm form = WireForm.Etcd36)
     {
         ArgumentNullException.ThrowIfNull(message);
@@ -32,8 +32,10 @@ public static class MessageCodec
         return buffer.WrittenSpan.ToArray();
     }
 
-    /// <summary>Reads a message. Payloads are parts of <paramref name="data"/>, which must not change any more.</summary>
-    /// <exception cref="InvalidDataException">The bytes are no raftpb.Message.</exception>
+    /// <summary>
+    /// Reads a message. Payloads are slices of <paramref name="data"/>, which must not be modified afterwards.
+    /// </summary>
+    /// <exception cref="InvalidDataException">The bytes are not a valid raftpb.Message.</exception>
     public static Message Read(ReadOnlyMemory<byte> data)
     {
         var reader = new WireReader(data);
@@ -69,13 +71,13 @@ public static class MessageCodec
             Entries = entries is null ? [] : EntrySlice.From(entries.ToArray()), Vote = vote, Reject = reject, RejectHint = hint,
             Context = context,
 
-            // Members up to 3.5 always write a snapshot; an empty one is none.
+            // etcd 3.5 and earlier always write a snapshot, so treat an empty one as absent.
             Snapshot = snapshot is { IsEmpty: true, Data.IsEmpty: true } ? null : snapshot,
         };
     }
 
-    /// <summary>Reads raftpb.Entry; the payload is a part of <paramref name="data"/>.</summary>
-    /// <exception cref="InvalidDataException">The bytes are no entry.</exception>
+    /// <summary>Reads a raftpb.Entry. The payload is a slice of <paramref name="data"/>.</summary>
+    /// <exception cref="InvalidDataException">The bytes are not a valid entry.</exception>
     public static Entry ReadEntry(ReadOnlyMemory<byte> data)
     {
         var reader = new WireReader(data);
@@ -261,10 +263,10 @@ public static class MessageCodec
         return size;
     }
 
-    /// <summary>A field of wire type 0 with a tag of one byte.</summary>
+    /// <summary>Returns the size of a varint field with a one-byte tag.</summary>
     private static int Number(ulong value) => 1 + Varint(value);
 
-    /// <summary>A field of wire type 2 with a tag of one byte.</summary>
+    /// <summary>Returns the size of a length-delimited field with a one-byte tag.</summary>
     private static int Block(int length) => checked(1 + Varint((ulong)length) + length);
 
     private static int Varint(ulong value) => (BitOperations.Log2(value | 1) / 7) + 1;

@@ -4,7 +4,10 @@ using EtcdNet.Raft;
 
 namespace EtcdNet.Peer.Wire;
 
-/// <summary>The start of a snapshot's body: length (8 bytes, big-endian), raftpb.Message; the state machine's bytes follow to the end.</summary>
+/// <summary>
+/// The start of a snapshot request's body: an 8-byte big-endian length and a raftpb.Message. The rest of the body is
+/// the state machine's data.
+/// </summary>
 internal static class SnapshotFrame
 {
     /// <summary>etcd's limit for the message, which holds the configuration and the old v2 store, not the keys: 64 MiB.</summary>
@@ -18,12 +21,12 @@ internal static class SnapshotFrame
         writer.Commit();
     }
 
-    /// <summary>Reads the message and nothing of what follows.</summary>
+    /// <summary>Reads the message without consuming any of the data after it.</summary>
     /// <param name="body">The request body.</param>
     /// <param name="cancellation">Cancels the read.</param>
     /// <param name="progressed">Called after each chunk of the message.</param>
-    /// <exception cref="InvalidDataException">The message is too large or no raftpb.Message.</exception>
-    /// <exception cref="EndOfStreamException">The body ended before.</exception>
+    /// <exception cref="InvalidDataException">The message is too large or malformed.</exception>
+    /// <exception cref="EndOfStreamException">The body ended within the message.</exception>
     public static async Task<Message> ReadAsync(Stream body, CancellationToken cancellation, Action? progressed = null)
     {
         var head = new byte[sizeof(ulong)];
@@ -32,7 +35,7 @@ internal static class SnapshotFrame
         if (length > MaxMessage)
             throw new InvalidDataException($"a snapshot message of {length} bytes");
 
-        // Grows with what arrives: the length alone is only a claim.
+        // Grow the buffer as bytes arrive, because the declared length is untrusted.
         using var message = new MemoryStream();
         var chunk = ArrayPool<byte>.Shared.Rent(64 << 10);
         try

@@ -13,17 +13,17 @@ public enum StreamKind
     Append,
 }
 
-/// <summary>The bytes of one stream of one connection, written. Keeps state: one object a connection.</summary>
+/// <summary>Encodes the messages of a stream. It is stateful, so each connection needs its own instance.</summary>
 internal abstract class StreamEncoder
 {
     public static StreamEncoder For(StreamKind kind, WireForm form) =>
         kind == StreamKind.Append ? new AppendEncoder(form) : new MessageEncoder(form);
 
-    /// <summary>Writes one message; returns its bytes on the wire.</summary>
+    /// <summary>Writes one message and returns its encoded size.</summary>
     public abstract long Write(IBufferWriter<byte> output, Message message);
 }
 
-/// <summary>The bytes of one stream of one connection, read. Keeps state: one object a connection.</summary>
+/// <summary>Decodes the messages of a stream. It is stateful, so each connection needs its own instance.</summary>
 internal abstract class StreamDecoder(FrameReader reader)
 {
     protected FrameReader Reader { get; } = reader;
@@ -31,8 +31,10 @@ internal abstract class StreamDecoder(FrameReader reader)
     public static StreamDecoder For(StreamKind kind, FrameReader reader, ulong from, ulong to) =>
         kind == StreamKind.Append ? new AppendDecoder(reader, from, to) : new MessageDecoder(reader);
 
-    /// <summary>The next message, <see cref="LinkHeartbeat"/> included; null at the end of the stream.</summary>
-    /// <exception cref="InvalidDataException">These are not the bytes of such a stream.</exception>
+    /// <summary>
+    /// Returns the next message, which may be a <see cref="LinkHeartbeat"/>, or null at the end of the stream.
+    /// </summary>
+    /// <exception cref="InvalidDataException">The stream is malformed.</exception>
     /// <exception cref="EndOfStreamException">The stream ended within a message.</exception>
     public async ValueTask<Message?> ReadAsync(CancellationToken cancellation) =>
         await Reader.HasMoreAsync(cancellation).ConfigureAwait(false) ? await NextAsync(cancellation).ConfigureAwait(false) : null;

@@ -1,14 +1,14 @@
 namespace EtcdNet.Peer.Wire;
 
 /// <summary>
-/// How the fields of a message are written. Every etcd reads both forms; a member gets the one that members of its own release
-/// write, so that it never sees bytes it has not seen before.
+/// The variants of the message encoding. Every etcd release reads both, but each peer is sent the variant that its own
+/// release writes, to be safe.
 /// </summary>
 public enum WireForm
 {
-    /// <summary>etcd 3.6: the snapshot only when there is one, and the vote (field 13).</summary>
+    /// <summary>etcd 3.6: the snapshot is optional, and the vote (field 13) is included.</summary>
     Etcd36 = 0,
 
-    /// <summary>etcd 3.4 and 3.5: always a snapshot, if need be an empty one, and no field 13.</summary>
+    /// <summary>etcd 3.4 and 3.5: the snapshot is always written, even if empty, and there is no field 13.</summary>
     Etcd35,
 }

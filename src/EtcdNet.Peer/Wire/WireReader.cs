@@ -3,10 +3,10 @@ using EtcdNet.Protocol.Wire;
 namespace EtcdNet.Peer.Wire;
 
 /// <summary>
-/// Reads the fields of a message from the network one after another, and is strict about them. Bytes are handed out as parts of the
-/// buffer, not copied.
+/// A strict reader for the protobuf fields of a message from the network. Byte fields are returned as slices of the
+/// buffer, not as copies.
 /// </summary>
-/// <remarks>Every method throws <see cref="InvalidDataException"/> when the bytes are no message.</remarks>
+/// <remarks>Every method throws <see cref="InvalidDataException"/> for malformed input.</remarks>
 internal ref struct WireReader(ReadOnlyMemory<byte> data)
 {
     private FieldReader _fields = new(data.Span);
@@ -49,7 +49,7 @@ internal ref struct WireReader(ReadOnlyMemory<byte> data)
             into.Add(packed.Raw());
     }
 
-    /// <summary>Passes over a field that is not known here: newer members may write such, but no groups.</summary>
+    /// <summary>Skips an unknown field, which a newer member may have written. Groups are rejected.</summary>
     public void Skip()
     {
         if (_wireType is not (0 or 1 or 2 or 5))

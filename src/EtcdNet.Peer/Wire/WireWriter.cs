@@ -73,7 +73,7 @@ internal ref struct WireWriter(IBufferWriter<byte> output)
     /// <summary>Hands everything written so far to the output.</summary>
     public void Commit()
     {
-        // A writer may refuse to advance before it was asked for room.
+        // A writer may throw if Advance is called before GetSpan.
         if (_used > 0)
             output.Advance(_used);
         _free = default;
