@@ -2,7 +2,14 @@ using EtcdNet.Embedded.Running;
 
 namespace EtcdNet;
 
-/// <summary>-KEEP</summary>
+/// <summary>An in-process cluster whose members can be killed and restarted.</summary>
+/// <example>
+/// <code>
+/// await using EtcdCluster cluster = await EtcdCluster.StartAsync();
+/// await cluster.KillAsync("m1");
+/// await cluster.RestartAsync("m1");
+/// </code>
+/// </example>
 public sealed class EtcdCluster : IAsyncDisposable
 {
     private readonly IReadOnlyList<MemberPlan> _plans;

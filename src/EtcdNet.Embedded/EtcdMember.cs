@@ -2,7 +2,7 @@ using EtcdNet.Embedded.Running;
 
 namespace EtcdNet;
 
-/// <summary>A member of an etcd cluster in this process: a whole server, which every client of etcd can use.</summary>
+/// <summary>An in-process member of an etcd cluster. It is a complete server that any etcd client can use.</summary>
 /// <example>
 /// <code>
 /// await using EtcdMember member = await EtcdMember.StartAsync();
