@@ -123,7 +123,7 @@ public sealed class EtcdCluster : IAsyncDisposable
         if (plan.PeerUrl is not null)
             return plan;
         plan.Dispose();
-        throw new EtcdMemberException($"the members of a cluster find each other by {nameof(EtcdMemberOptions.PeerUrl)}: leave out the flags for it");
+        throw new EtcdMemberException($"cluster members must be configured with {nameof(EtcdMemberOptions.PeerUrl)}; remove the peer URL flags");
     }
 
     private static async Task<EtcdMember[]> StartAllAsync(IReadOnlyList<MemberPlan> plans, CancellationToken cancellation)
@@ -161,6 +161,6 @@ public sealed class EtcdCluster : IAsyncDisposable
     private int PlaceOf(string name)
     {
         int place = Array.FindIndex(_members, member => member.Name == name);
-        return place >= 0 ? place : throw new ArgumentException($"there is no member {name}, but {string.Join(", ", _members.Select(static member => member.Name))}", nameof(name));
+        return place >= 0 ? place : throw new ArgumentException($"unknown member {name}; the members are {string.Join(", ", _members.Select(static member => member.Name))}", nameof(name));
     }
 }

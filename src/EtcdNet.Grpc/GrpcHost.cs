@@ -62,7 +62,7 @@ public sealed class GrpcHost : IAsyncDisposable
         _transport = options.Transport.CreateServer(_state);
         _methods = [.. methods];
         if (_methods.GroupBy(static method => method.Path, StringComparer.Ordinal).FirstOrDefault(static rows => rows.Count() > 1) is { } twice)
-            throw new ArgumentException($"{twice.Key} is in the table twice", nameof(methods));
+            throw new ArgumentException($"{twice.Key} is registered twice", nameof(methods));
         // The host is built but never run: the server is started directly, without a middleware pipeline. ASPNETCORE_*
         // variables are ignored, because they belong to the embedding application.
         _host = new HostBuilder().ConfigureWebHost(ConfigureWeb, static web => web.SuppressEnvironmentConfiguration = true).Build();
@@ -82,7 +82,7 @@ public sealed class GrpcHost : IAsyncDisposable
     public async Task StartAsync(CancellationToken cancellationToken = default)
     {
         if (Interlocked.Exchange(ref _started, 1) != 0)
-            throw new InvalidOperationException("a host starts once");
+            throw new InvalidOperationException("a host can be started only once");
         try
         {
             await _server.StartAsync(_application, cancellationToken).ConfigureAwait(false);

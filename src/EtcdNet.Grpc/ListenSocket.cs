@@ -85,7 +85,7 @@ public sealed class ListenSocket : IDisposable
 
     /// <summary>Hands the socket to the host that serves it.</summary>
     internal Socket Take() =>
-        Interlocked.Exchange(ref _socket, null) ?? throw new InvalidOperationException($"{SharedListener.Describe(Address)} was given back or is served already");
+        Interlocked.Exchange(ref _socket, null) ?? throw new InvalidOperationException($"{SharedListener.Describe(Address)} was released or is already served");
 
     private static GrpcBindException Refused(EndPoint address, SocketException error) => new(
         SharedListener.Describe(address), error.SocketErrorCode == SocketError.AddressAlreadyInUse ? "address already in use" : error.Message, error);

@@ -18,8 +18,8 @@ internal static class MemberConfiguration
     {
         ["name"] = "use " + nameof(EtcdMemberOptions.Name),
         ["data-dir"] = "use " + nameof(EtcdMemberOptions.DataDirectory),
-        ["config-file"] = "give its settings as options",
-        ["version"] = "it would end the member",
+        ["config-file"] = "pass its settings as options",
+        ["version"] = "it would stop the member",
         ["memory-mlock"] = "it would lock the memory of the whole application",
         ["log-outputs"] = LogIsTheApplications,
         ["log-format"] = LogIsTheApplications,
@@ -39,7 +39,7 @@ internal static class MemberConfiguration
         {
             string bare = name.Trim().TrimStart('-');
             if (values.Find(bare) is { } flag && s_refused.TryGetValue(flag.ReplacedBy ?? flag.Name, out string? reason))
-                throw new ConfigurationException($"the flag {bare} has no place here: {reason}");
+                throw new ConfigurationException($"the flag {bare} is not supported: {reason}");
             ArgumentParser.Parse([$"--{bare}={value}"], values);
         }
         ArgumentParser.Parse([.. plan.Arguments()], values);

@@ -94,7 +94,7 @@ internal sealed class MemberPlan : IDisposable
     {
         string? flag = _flags.Keys.FirstOrDefault(name => flags.Contains(name.TrimStart('-')));
         if (flag is not null)
-            return string.IsNullOrEmpty(option) ? null : throw new EtcdMemberException($"{optionName} and the flag {flag} say the same thing: leave out one of them");
+            return string.IsNullOrEmpty(option) ? null : throw new EtcdMemberException($"{optionName} and the flag {flag} conflict; set only one of them");
         if (EtcdUrl.TryParseList([string.IsNullOrEmpty(option) ? FreeLoopbackPort : option], out IReadOnlyList<EtcdUrl> urls) is { } error)
             throw new EtcdMemberException($"{optionName}: {error}");
         EtcdUrl url = urls[0];

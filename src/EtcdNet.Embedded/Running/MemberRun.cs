@@ -61,7 +61,7 @@ internal sealed class MemberRun : IMemberOwner, IAsyncDisposable
         await run._stop.CancelAsync().ConfigureAwait(false);
         await run.Completion.ConfigureAwait(false);
         cancellation.ThrowIfCancellationRequested();
-        throw new EtcdMemberException($"member {plan.Name} ended while it started: it was removed from its cluster");
+        throw new EtcdMemberException($"member {plan.Name} stopped during startup: it was removed from its cluster");
     }
 
     /// <summary>Stops the member gracefully.</summary>

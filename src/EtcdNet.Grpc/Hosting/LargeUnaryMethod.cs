@@ -30,7 +30,7 @@ internal sealed class LargeUnaryMethod<TRequest, TResponse>(
             if (response is not null)
                 await call.Output.AddAsync(response).ConfigureAwait(false);
             else if (!call.Output.HasMessage || call.IsTorn)
-                throw new InvalidOperationException($"the handler of {Path} gave no response");
+                throw new InvalidOperationException($"the handler of {Path} returned no response");
         }
         catch (Exception error)
         {

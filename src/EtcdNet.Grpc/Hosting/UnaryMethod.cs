@@ -27,7 +27,7 @@ internal sealed class UnaryMethod<TRequest, TResponse>(
             call.Enter(context, responses: null);
             TResponse? response = await handler((TRequest)request, call).ConfigureAwait(false);
             call.Answer = response;
-            return response ?? throw new InvalidOperationException($"the handler of {Path} gave no response");
+            return response ?? throw new InvalidOperationException($"the handler of {Path} returned no response");
         }
         catch (Exception error)
         {

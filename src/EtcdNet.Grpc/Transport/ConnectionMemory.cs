@@ -79,10 +79,10 @@ internal sealed class ConnectionMemory(IMemoryPoolFactory<byte> small) : IMemory
     {
         private Block? _block = block;
 
-        public Memory<byte> Memory => (Volatile.Read(ref _block) ?? throw new ObjectDisposedException(nameof(Rental), "a block of a connection's memory is used after it was given back")).Memory;
+        public Memory<byte> Memory => (Volatile.Read(ref _block) ?? throw new ObjectDisposedException(nameof(Rental), "a block of a connection's memory is used after it was returned")).Memory;
 
         public void Dispose() => owner.TakeBack(
-            Interlocked.Exchange(ref _block, null) ?? throw new InvalidOperationException("a block of a connection's memory is given back twice"));
+            Interlocked.Exchange(ref _block, null) ?? throw new InvalidOperationException("a block of a connection's memory is returned twice"));
     }
 
     private sealed class Pool(ConnectionMemory owner, MemoryPool<byte> small) : MemoryPool<byte>

@@ -84,7 +84,7 @@ internal sealed class Identity
         PemBlock key = PemFile.Blocks(PemFile.ReadBytes(path)).FirstOrDefault(static block => block.IsKey);
         return key.Label switch
         {
-            null => throw new TlsFileException(path, "it holds no private key in PEM form, or an encrypted one"),
+            null => throw new TlsFileException(path, "the file contains no unencrypted PEM private key"),
             "ENCRYPTED PRIVATE KEY" => throw new TlsFileException(path, "the private key is encrypted; store it without a password"),
             _ => key.Data,
         };

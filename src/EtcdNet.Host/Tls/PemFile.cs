@@ -51,8 +51,8 @@ internal static class PemFile
         if (certificates.Length > 0)
             return certificates;
         throw new TlsFileException(path, blocks.Any(static block => block.IsKey)
-            ? "it holds a private key and no certificate; the files may have been switched"
-            : "it holds no certificate in PEM form");
+            ? "the file contains a private key and no certificate; the files may have been switched"
+            : "the file contains no PEM certificate");
     }
 
     private static X509Certificate2 Load(string path, byte[] data)
@@ -63,7 +63,7 @@ internal static class PemFile
         }
         catch (CryptographicException error)
         {
-            throw new TlsFileException(path, $"a certificate in it is damaged: {error.Message}");
+            throw new TlsFileException(path, $"malformed certificate: {error.Message}");
         }
     }
 }

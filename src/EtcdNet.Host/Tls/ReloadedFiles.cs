@@ -81,7 +81,7 @@ internal sealed class ReloadedFiles<T>
             catch (Exception error) when (error is not OutOfMemoryException)
             {
                 if (_reported != error.Message)
-                    _log.With(("files", _paths), ("error", error.Message)).Warning("cannot use changed files; what they held before stays in force");
+                    _log.With(("files", _paths), ("error", error.Message)).Warning("cannot use changed files; keeping their previous contents");
                 (_reported, _failed) = (error.Message, (marks, _time.GetTimestamp()));
             }
             return _version.Value;

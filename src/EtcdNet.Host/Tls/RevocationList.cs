@@ -27,7 +27,7 @@ internal sealed class RevocationList
         IReadOnlyList<PemBlock> blocks = PemFile.Blocks(file);
         byte[][] lists = blocks.Count == 0 ? [file] : [.. blocks.Where(static block => block.Label == "X509 CRL").Select(static block => block.Data)];
         if (lists.Length == 0)
-            throw new TlsFileException(path, "it holds no revocation list");
+            throw new TlsFileException(path, "the file contains no CRL");
         var all = new RevocationList();
         try
         {
@@ -36,7 +36,7 @@ internal sealed class RevocationList
         }
         catch (AsnContentException error)
         {
-            throw new TlsFileException(path, $"it is no revocation list, or damaged: {error.Message}");
+            throw new TlsFileException(path, $"not a valid CRL: {error.Message}");
         }
         return all;
     }

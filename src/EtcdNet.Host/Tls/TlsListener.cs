@@ -117,7 +117,7 @@ internal sealed class TlsListener(TransportSecurity security, bool comparesAddre
     private static string Describe(string error) => error switch
     {
         _ when error.Contains("asn1 encoding routines", StringComparison.Ordinal) =>
-            $"x509: certificate signed by unknown authority: one that came with it has the authority's name and another key ({error})",
+            $"x509: certificate signed by unknown authority: a certificate sent with it has the CA's name but a different key ({error})",
         _ when error.Contains("frame size", StringComparison.Ordinal) => "tls: first record does not look like a TLS handshake",
         _ => error,
     };
@@ -125,7 +125,7 @@ internal sealed class TlsListener(TransportSecurity security, bool comparesAddre
     private async Task<Refusal?> JudgeAddressAsync(X509Certificate2 certificate, EndPoint? remote)
     {
         if (remote is not IPEndPoint { Address: { } address })
-            return new Refusal("tls: the address of the caller is unknown", certificate);
+            return new Refusal("tls: the client address is unknown", certificate);
         using var limit = new CancellationTokenSource(HandshakeTimeout, time);
         try
         {

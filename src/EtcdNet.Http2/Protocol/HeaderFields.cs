@@ -87,7 +87,7 @@ internal sealed class HeaderFields : IHeaderDictionary
     {
         BeginChange();
         if (Find(key) >= 0)
-            throw new ArgumentException($"the header {key} is there already", nameof(key));
+            throw new ArgumentException($"the header {key} already exists", nameof(key));
         Set(key, value);
     }
 

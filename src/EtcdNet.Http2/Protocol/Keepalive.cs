@@ -38,11 +38,11 @@ internal sealed class Keepalive(
         if (_pingedAt > heardAt)
         {
             if (options.TimeProvider.GetElapsedTime(_pingedAt) >= _timeout)
-                connection.Abort(new ConnectionAbortedException("the client does not answer pings"));
+                connection.Abort(new ConnectionAbortedException("the client did not acknowledge a ping"));
         }
         else if (!_wasHeard && silence >= s_greetingMax)
         {
-            connection.Abort(new ConnectionAbortedException("the client says nothing"));
+            connection.Abort(new ConnectionAbortedException("the client sent no preface in time"));
         }
         else if (silence >= _interval)
         {

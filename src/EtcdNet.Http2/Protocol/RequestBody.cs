@@ -74,7 +74,7 @@ internal sealed class RequestBody(MemoryPool<byte> memory, PipeScheduler handler
             }
             ValueTask<FlushResult> flushing = writer.FlushAsync();
             if (!flushing.IsCompletedSuccessfully)
-                throw new InvalidOperationException("a pipe without a limit has one");
+                throw new InvalidOperationException("an unbounded pipe did not flush synchronously");
             _ = flushing.Result;
             return true;
         }

@@ -49,9 +49,9 @@ internal sealed class LoopStream(SocketConnection connection) : Stream
     public override Task WriteAsync(byte[] buffer, int offset, int count, CancellationToken cancellationToken) =>
         WriteAsync(buffer.AsMemory(offset, count), cancellationToken).AsTask();
 
-    public override int Read(byte[] buffer, int offset, int count) => throw new NotSupportedException("nobody may wait here");
+    public override int Read(byte[] buffer, int offset, int count) => throw new NotSupportedException("blocking I/O is not supported");
 
-    public override void Write(byte[] buffer, int offset, int count) => throw new NotSupportedException("nobody may wait here");
+    public override void Write(byte[] buffer, int offset, int count) => throw new NotSupportedException("blocking I/O is not supported");
 
     public override void Flush()
     {

@@ -66,7 +66,7 @@ public sealed class ClusterInquiry : IDisposable
             }
             catch (OperationCanceledException) when (!cancellation.IsCancellationRequested)
             {
-                refused(url, "no answer in time");
+                refused(url, "request timed out");
                 return null;
             }
         }
@@ -78,7 +78,7 @@ public sealed class ClusterInquiry : IDisposable
         answer.EnsureSuccessStatusCode();
         var id = answer.Headers.TryGetValues(PeerHeaders.ClusterId, out var values) ? values.FirstOrDefault() : null;
         if (!PeerHeaders.TryParseId(id, out var clusterId))
-            throw new JsonException($"the answer has no {PeerHeaders.ClusterId}");
+            throw new JsonException($"the response has no {PeerHeaders.ClusterId}");
         using var json = JsonDocument.Parse(await answer.Content.ReadAsByteArrayAsync(cancellation).ConfigureAwait(false));
         return new RunningCluster(clusterId, [.. json.RootElement.EnumerateArray().Select(MemberJson.Read)], null, null) { Url = url };
     }

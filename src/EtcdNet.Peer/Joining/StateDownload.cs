@@ -91,7 +91,7 @@ public sealed class StateDownload(
             return;
         using var reader = new StreamReader(new BlockingReadStream(answer.Content.ReadAsStream(stop), options, stop));
         char[] text = new char[ReasonBytesMax];
-        string reason = $"it answered {(int)answer.StatusCode} {answer.ReasonPhrase}: {new string(text, 0, reader.ReadBlock(text)).Trim()}";
+        string reason = $"the peer responded with {(int)answer.StatusCode} {answer.ReasonPhrase}: {new string(text, 0, reader.ReadBlock(text)).Trim()}";
         // A 4xx error is permanent: a retry would fail in the same way.
         throw (int)answer.StatusCode is >= 400 and < 500 ? new StateRefusedException(reason) : new IOException(reason);
     }
@@ -103,7 +103,7 @@ public sealed class StateDownload(
     {
         if (Header(PeerHeaders.ServerVersion) is { } release
             && PeerHeaders.WhyRefused(own, release, Header(PeerHeaders.MinClusterVersion), PeerHeaders.Hex(own.ClusterId)) is not null)
-            throw new StateRefusedException($"it runs release {release}, whose state can be read by {Header(PeerHeaders.MinClusterVersion)} and later; this is {own.ServerVersion}");
+            throw new StateRefusedException($"the peer runs release {release}, whose state can be read by {Header(PeerHeaders.MinClusterVersion)} and later; this is {own.ServerVersion}");
 
         string? Header(string name) => answer.Headers.TryGetValues(name, out IEnumerable<string>? values) ? values.First() : null;
     }

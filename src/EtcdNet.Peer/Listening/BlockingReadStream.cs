@@ -35,7 +35,7 @@ internal sealed class BlockingReadStream(Stream body, PeerTransportOptions optio
         }
         catch (OperationCanceledException)
         {
-            throw new IOException(aborted.IsCancellationRequested ? "the sender closed the connection" : "the sender stands still");
+            throw new IOException(aborted.IsCancellationRequested ? "the sender closed the connection" : "the sender has stalled");
         }
         finally
         {

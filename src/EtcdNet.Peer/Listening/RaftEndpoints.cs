@@ -205,7 +205,7 @@ internal sealed class RaftEndpoints(PeerTransport transport)
         {
             _metrics.SnapshotReceiveFailures.WithLabels(label).Inc();
             transport.Log.Warning(
-                "failed to take over the snapshot at index {Index} of leader {RemotePeerId:x}: {Reason:l}; this member keeps its state, and the leader tries again",
+                "failed to install the snapshot at index {Index} of leader {RemotePeerId:x}: {Reason:l}; this member keeps its state, and the leader tries again",
                 message.Snapshot?.Metadata.Index, sender, e.Message);
             await PauseAsync(context).ConfigureAwait(false);
             await PlainText.WriteAsync(context, StatusCodes.Status500InternalServerError, $"failed to save KV snapshot ({e.Message})").ConfigureAwait(false);
@@ -224,7 +224,7 @@ internal sealed class RaftEndpoints(PeerTransport transport)
     {
         ReceiveResult.Removed => "the sender was removed from the cluster",
         ReceiveResult.Refused => "it is empty, or not addressed to this member by its sender",
-        ReceiveResult.Busy => "another one is still being received; the leader tries again",
+        ReceiveResult.Busy => "another snapshot is still being received; the leader will retry",
         _ => null,
     };
 

@@ -36,7 +36,7 @@ internal sealed class StateEndpoint(PeerTransport transport, SenderVerifier send
             await PlainText.WriteAsync(context, StatusCodes.Status503ServiceUnavailable, "this member has no state yet").ConfigureAwait(false);
             return;
         }
-        transport.Log.Information("sending the state at index {Index} to member {RemotePeerId:x}, whose own is damaged", state.Metadata.Index, from);
+        transport.Log.Information("sending the state at index {Index} to member {RemotePeerId:x}, whose state is corrupted", state.Metadata.Index, from);
         await SendAsync(context, state, transport.Metrics.LabelOf(from)).ConfigureAwait(false);
     }
 
@@ -50,7 +50,7 @@ internal sealed class StateEndpoint(PeerTransport transport, SenderVerifier send
         {
             return new(
                 StatusCodes.Status403Forbidden,
-                "with authentication the state is only given to members that show a certificate "
+                "with authentication the state is sent only to members with a certificate "
                 + "(--peer-client-cert-auth)");
         }
         return await senders.VerifyAsync(context).ConfigureAwait(false);

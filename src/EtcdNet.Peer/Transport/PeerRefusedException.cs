@@ -18,9 +18,9 @@ internal sealed class PeerRefusedException(string message, bool isRemoved = fals
     public static string? Advice(string refusal) => refusal switch
     {
         PeerHeaders.ClusterMismatch =>
-            "the two members belong to different clusters; compare --initial-cluster and --initial-cluster-token, and give a member that is to join an empty data directory",
+            "the two members belong to different clusters; compare --initial-cluster and --initial-cluster-token, and start a joining member with an empty data directory",
         PeerHeaders.IncompatibleVersion => "the releases of the two members cannot run in one cluster; upgrade the older one first",
-        PeerHeaders.UnknownSender => "the receiver does not know the sender yet, or is stopping; if this lasts, add the sender with 'etcdctl member add'",
+        PeerHeaders.UnknownSender => "the receiver does not know the sender yet, or is stopping; if this persists, add the sender with 'etcdctl member add'",
         PeerHeaders.WrongReceiver => "the sender expects another member at this URL; compare the peer URLs with 'etcdctl member list'",
         _ => null,
     };

@@ -199,7 +199,7 @@ public sealed class PeerTransport : IPeerTransport, IAsyncDisposable
         Metrics.KnownPeers.WithLabels(PeerHeaders.Hex(Options.MemberId), link.Name).Set(1);
         string[] shown = [.. urls.Select(PeerUri.Text)];
         if (isStranger)
-            _log.Information("added remote peer {RemotePeerId:x}, which is no member yet, at {RemotePeerUrls}", id, shown);
+            _log.Information("added remote peer {RemotePeerId:x}, which is not a member yet, at {RemotePeerUrls}", id, shown);
         else
             _log.Information("added peer {RemotePeerId:x} at {RemotePeerUrls}", id, shown);
     }

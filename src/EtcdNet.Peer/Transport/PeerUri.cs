@@ -23,7 +23,7 @@ internal static class PeerUri
 
     /// <summary>Parses a peer URL for a request.</summary>
     /// <exception cref="HttpRequestException">The URL cannot be dialled.</exception>
-    public static Uri ParseUsable(string url) => Parse(url) ?? throw new HttpRequestException($"nobody can connect to {url}");
+    public static Uri ParseUsable(string url) => Parse(url) ?? throw new HttpRequestException($"unusable peer URL {url}");
 
     /// <summary>The path of the socket that a host name stands for; null for any other name.</summary>
     public static string? SocketOf(string host) => host.EndsWith(SocketSuffix, StringComparison.Ordinal)

@@ -48,7 +48,7 @@ internal sealed class Prober(PeerLink link, PeerMetrics metrics)
         catch (Exception e) when (e is HttpRequestException or IOException or OperationCanceledException or JsonException)
         {
             if (!cancellation.IsCancellationRequested)
-                link.Note(log => log.Warning("prober detected unhealthy status; no answer from {PeerUrl}: {Reason}", PeerUri.Text(url), PeerLink.Root(e)));
+                link.Note(log => log.Warning("prober detected unhealthy status; no response from {PeerUrl}: {Reason}", PeerUri.Text(url), PeerLink.Root(e)));
         }
     }
 

@@ -87,7 +87,7 @@ internal sealed class SnapshotSender(PeerLink link, PeerMetrics metrics)
     {
         var isEtcdNet = await PeerInquiry.AskVersionAsync<bool?>(
             link, static json => json.TryGetProperty("etcdnet", out _), cancellation).ConfigureAwait(false)
-            ?? throw new IOException("the member does not tell what it runs");
+            ?? throw new IOException("cannot determine whether the peer runs etcd or EtcdNet");
         if (isEtcdNet)
         {
             await PostAsync(message, state.WriteTo, cancellation).ConfigureAwait(false);

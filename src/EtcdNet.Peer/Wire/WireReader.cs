@@ -61,10 +61,10 @@ internal ref struct WireReader(ReadOnlyMemory<byte> data)
     private readonly void Expect(int wireType)
     {
         if (_wireType != wireType)
-            throw new InvalidDataException($"protobuf wire type {_wireType} where {wireType} belongs");
+            throw new InvalidDataException($"protobuf wire type {_wireType} instead of {wireType}");
     }
 
     private ulong Raw() => _fields.TryReadVarint(out var value) ? value : throw Malformed();
 
-    private static InvalidDataException Malformed() => new("protobuf message is cut off, or a number in it is too long");
+    private static InvalidDataException Malformed() => new("protobuf message is truncated, or a number in it is too long");
 }
