@@ -131,7 +131,7 @@ public sealed partial class FileTests
     [InlineData("compose.yaml")]
     [InlineData("compose.cluster.yaml")]
     [InlineData("README.md")]
-    [InlineData("../src/EtcdNet.Host/OPERATIONS.md")]
+    [InlineData("../docs/install.md")]
     public void The_image_tag_is_the_product_version(string file)
     {
         var properties = XElement.Parse(DockerFolder.Read("../Directory.Build.props"));

@@ -8,7 +8,7 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance.Authentication;
 
-/// <summary>The keys of web tokens are replaced under a running server, step by step as SECURITY.md says. etcd reads them at its start only.</summary>
+/// <summary>The keys of web tokens are replaced under a running server, step by step as docs/operations/security.md says. etcd reads them at its start only.</summary>
 public sealed class TokenKeyTests : IDisposable
 {
     private static readonly TimeSpan _limit = TimeSpan.FromSeconds(20);

@@ -4,14 +4,14 @@ using EtcdNet.Testing.Processes;
 namespace EtcdNet.Conformance.Documentation;
 
 /// <summary>
-/// The commands that people copy from the pages do what the pages say, one after the other. Whoever adds one that cannot run here has to give it a <see cref="Mark"/>.
+/// Runs the commands of the manual in order. A command that cannot run as written needs a <see cref="Mark"/>.
 /// </summary>
 [Trait("needs", "systemd")]
 public sealed class PageTests
 {
     private const string Ready = "ready to serve client requests";
 
-    /// <summary>The founders b and c of the README's cluster. The service that the reader has got before has the ports of the first one.</summary>
+    /// <summary>Starts members b and c of the tutorial, and stops the service that uses a's ports.</summary>
     private const string OtherFounders = """
         systemctl stop etcdnet
         for member in b:2 c:3; do
@@ -33,12 +33,12 @@ public sealed class PageTests
 
     [Fact]
     public Task The_readme_gets_a_new_user_running() => FollowAsync(
-        "README.md",
+        ["README.md", "docs/getting-started.md"],
         PackageScript.Repository,
         ["deb", "binary", "tool"],
         new Mark("dotnet run") { Instead = "dotnet run --no-build", Until = Ready },
         new Mark("etcdctl watch") { Until = "PUT" },
-        new Mark("src/EtcdNet.Host/Packaging/package") { NotHere = "the tests of the packages have made them" },
+        new Mark("src/packaging/package") { NotHere = "the tests of the packages have made them" },
         new Mark("docker") { NotHere = "there is no container engine; the image is started by its own test" },
         new Mark("tests/run") { NotHere = "it is what runs this" },
         new Mark("etcdnet local-cluster") { Until = "Ctrl+C" },
@@ -49,7 +49,12 @@ public sealed class PageTests
 
     [Fact]
     public Task The_operations_guide_leads_to_a_cluster() => FollowAsync(
-        "src/EtcdNet.Host/OPERATIONS.md",
+        [
+            "docs/install.md",
+            "docs/operations/clustering.md",
+            "docs/operations/upgrading.md",
+            "docs/operations/authentication.md",
+        ],
         Path.Combine(PackageScript.Repository, "artifacts", "packages"),
         ["deb", "binary"],
         new Mark("etcdnet config check") { Instead = "check" },
@@ -68,10 +73,9 @@ public sealed class PageTests
 
     [Fact]
     public Task The_security_page_leads_to_certificates() => FollowAsync(
-        "src/EtcdNet.Host/SECURITY.md",
+        ["docs/operations/security.md"],
         "/srv",
         [],
-        new Mark("{\"level\"") { NotHere = "it is a line of the log" },
         new Mark("etcdnet --") { Until = Ready },
         new Mark("--cert-file")
         {
@@ -101,18 +105,18 @@ public sealed class PageTests
         Assert.Contains(said, found.Message, StringComparison.Ordinal);
     }
 
-    /// <param name="page">The page, from the top of the repository.</param>
+    /// <param name="pages">The pages in reading order, relative to the repository root.</param>
     /// <param name="folder">Where its reader begins.</param>
     /// <param name="packages">Those that the reader has.</param>
     /// <param name="marks">What is special about its commands.</param>
-    private static async Task FollowAsync(string page, string folder, string[] packages, params Mark[] marks)
+    private static async Task FollowAsync(string[] pages, string folder, string[] packages, params Mark[] marks)
     {
         if (!PackageScript.CanPack)
             return;
         foreach (string package in packages)
             await PackageScript.MakeAsync(package);
         await using ThrowawayRoot root = packages.Length == 0 ? await CreateAsync() : await ThrowawayRoot.CreateAsync();
-        await new Reader(root, folder, marks).FollowAsync(page);
+        await new Reader(root, folder, marks).FollowAsync(pages);
     }
 
     /// <summary>A system where etcdnet is installed.</summary>

@@ -39,24 +39,31 @@ internal sealed class Reader(ThrowawayRoot root, string folder, params Mark[] ma
     private readonly List<(string Name, string Group, string Output, Task<CommandResult> End)> _running = [];
     private int _typed;
 
-    /// <summary>Follows the page to its end.</summary>
-    public async Task FollowAsync(string page)
+    /// <summary>Runs the pages in order, in one shell environment, and checks that every mark was used.</summary>
+    public async Task FollowAsync(string[] pages)
     {
-        string text = await File.ReadAllTextAsync(Path.Combine(PackageScript.Repository, page));
-        await FollowAsync(page, text);
+        foreach (string page in pages)
+            await RunPageAsync(page, await File.ReadAllTextAsync(Path.Combine(PackageScript.Repository, page)));
+        Assert.Empty(marks.Except(_seen));
     }
 
-    /// <summary>Follows a text as if it stood in a page.</summary>
+    /// <summary>Runs a string as if it were a page, and checks that every mark was used.</summary>
     public async Task FollowAsync(string page, string text)
+    {
+        await RunPageAsync(page, text);
+        Assert.Empty(marks.Except(_seen));
+    }
+
+    private async Task RunPageAsync(string page, string text)
     {
         string[] lines = text.Replace(",http://127.0.0.1:2379", "", StringComparison.Ordinal).Replace("10.0.0.", "127.0.0.", StringComparison.Ordinal).Split('\n');
         foreach (IGrouping<string, CodeBlock> section in CodeBlock.Read(lines).GroupBy(static block => block.Section))
         {
-            foreach (CodeBlock block in section)
+            // A "text" block shows output and is not a command.
+            foreach (CodeBlock block in section.Where(static block => block.Language != "text"))
                 await TypeAsync(block, $"{page}:{block.Line}");
             await InterruptAsync();
         }
-        Assert.Empty(marks.Except(_seen));
     }
 
     private async Task TypeAsync(CodeBlock block, string name)

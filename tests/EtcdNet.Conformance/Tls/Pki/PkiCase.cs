@@ -16,9 +16,9 @@ internal sealed record PkiCase(
 
     public bool UsesTls12 { get; init; }
 
-    /// <summary>A difference in SECURITY.md that lets EtcdNet reject this client although etcd admits it.</summary>
+    /// <summary>A difference in docs/compatibility.md that lets EtcdNet reject this client although etcd admits it.</summary>
     public string? KnownDifference { get; init; }
 
-    /// <summary>A difference in SECURITY.md that lets EtcdNet admit this client although etcd rejects it.</summary>
+    /// <summary>A difference in docs/compatibility.md that lets EtcdNet admit this client although etcd rejects it.</summary>
     public string? KnownLeniency { get; init; }
 }
