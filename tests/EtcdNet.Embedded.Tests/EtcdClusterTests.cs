@@ -87,7 +87,7 @@ public abstract class EtcdClusterTests
     {
         await using EtcdCluster cluster = await EtcdCluster.StartAsync(1);
         ArgumentException error = await Assert.ThrowsAsync<ArgumentException>(() => cluster.KillAsync("m7"));
-        Assert.Contains("there is no member m7, but m1", error.Message, StringComparison.Ordinal);
+        Assert.Contains("unknown member m7; the members are m1", error.Message, StringComparison.Ordinal);
     }
 
     private static async Task<EtcdMember> LeaderAsync(EtcdCluster cluster)

@@ -20,7 +20,7 @@ public sealed class BackupOptionsTests
         Assert.Equal(new S3Options(bucket, prefix, "", ""), Run("--backup-s3-bucket", text).Options.Backups.S3);
 
     [Theory]
-    [InlineData("--backup-interval needs a place for the backups: --backup-dir or --backup-s3-bucket", "--backup-interval", "1h")]
+    [InlineData("--backup-interval requires a destination: --backup-dir or --backup-s3-bucket", "--backup-interval", "1h")]
     [InlineData("--backup-interval must be at least 1s (set to 5ms)", "--backup-interval", "5ms", "--backup-dir", "b")]
     [InlineData("--backup-retention must be a number of backups or a duration like 168h (set to \\\"a week\\\")", "--backup-retention", "a week")]
     [InlineData("--backup-s3-endpoint must be a URL like https://minio.example.com:9000 (set to \\\"minio:9000\\\")", "--backup-s3-bucket", "b", "--backup-s3-endpoint", "minio:9000")]
@@ -33,7 +33,7 @@ public sealed class BackupOptionsTests
 
     [Fact]
     public void A_place_without_an_interval_is_warned_of() =>
-        Assert.Contains("no backups are made", Run("--backup-dir", "b").Error, StringComparison.Ordinal);
+        Assert.Contains("backups are disabled", Run("--backup-dir", "b").Error, StringComparison.Ordinal);
 
     private static Starter Run(params string[] args) => Starter.Run(args);
 }

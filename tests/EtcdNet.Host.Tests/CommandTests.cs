@@ -32,7 +32,7 @@ public sealed class CommandTests
     [InlineData(2, "invalid argument \"x\" for --bump-revision: parse error", "snapshot", "restore", "f", "--bump-revision", "x")]
     [InlineData(2, "snapshot restore needs FILE\n", "snapshot", "restore")]
     [InlineData(2, "snapshot status needs FILE, not a b", "snapshot", "status", "a", "b")]
-    [InlineData(2, "--data-dir is needed", "recover")]
+    [InlineData(2, "--data-dir is required", "recover")]
     [InlineData(1, "the name of the snapshot file is empty", "snapshot", "status", "")]
     [InlineData(1, "/ is a directory, not a snapshot file", "snapshot", "verify", "/")]
     [InlineData(2, "--mark-compacted required if --bump-revision > 0", "snapshot", "restore", "f", "--data-dir=d", "--bump-revision=1")]
@@ -42,11 +42,11 @@ public sealed class CommandTests
     [InlineData(2, "snapshot must be requested to one selected node, not multiple [http://a:1 http://b:1]", "snapshot", "save", "f", "--endpoints=a:1,b:1")]
     [InlineData(1, "KeyFile and CertFile must both be present", "snapshot", "save", "f", "--cert=c")]
     [InlineData(2, "the password of root is missing", "health", "--user", "root")]
-    [InlineData(2, "--endpoints names no member", "health", "--endpoints=")]
+    [InlineData(2, "--endpoints lists no members", "health", "--endpoints=")]
     [InlineData(2, "--endpoints: URL scheme must be", "health", "--endpoints=ftp://127.0.0.1:1")]
     [InlineData(2, "--command-timeout must be >0", "health", "--command-timeout=0s")]
     [InlineData(2, "--cacert /none/ca.pem: ", "health", "--cacert=/none/ca.pem")]
-    [InlineData(2, "--endpoints: nobody can connect to http://127.0.0.1<:1", "health", "--endpoints=http://127.0.0.1<:1")]
+    [InlineData(2, "--endpoints: invalid host in http://127.0.0.1<:1", "health", "--endpoints=http://127.0.0.1<:1")]
     [InlineData(1, "--endpoints: URL must not contain a user: http://***@127.0.0.1:1", "snapshot", "save", "f", "--endpoints=http://root:secret@127.0.0.1:1")]
     [InlineData(2, "--members must be from 1 to 9, not 0", "local-cluster", "--members=0")]
     [InlineData(2, "--port must be from 1 to ", "local-cluster", "--port=70000")]
@@ -91,10 +91,10 @@ public sealed class CommandTests
         using var silent = new TcpListener(IPAddress.Loopback, 0);
         silent.Start();
         (int code, string output, string error) = await RunAsync([], "health", "--endpoints", $"{silent.LocalEndpoint}", "--command-timeout=100ms");
-        Assert.Equal((1, "", $"http://{silent.LocalEndpoint} is unhealthy: no answer within 100ms\n"), (code, output, error));
+        Assert.Equal((1, "", $"http://{silent.LocalEndpoint} is unhealthy: no response within 100ms\n"), (code, output, error));
         (code, output, error) = await RunAsync([], "health", "--endpoints", $"{silent.LocalEndpoint}", "--command-timeout=100ms", "-w", "json");
         using JsonDocument json = JsonDocument.Parse(output);
-        Assert.Equal((1, "", false, "no answer within 100ms"), (code, error, json.RootElement[0].GetProperty("health").GetBoolean(), json.RootElement[0].GetProperty("error").GetString()));
+        Assert.Equal((1, "", false, "no response within 100ms"), (code, error, json.RootElement[0].GetProperty("health").GetBoolean(), json.RootElement[0].GetProperty("error").GetString()));
     }
 
     /// <summary>The path of a socket is no name of a host, and none may end the command.</summary>

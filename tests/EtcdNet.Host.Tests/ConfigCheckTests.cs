@@ -49,7 +49,7 @@ public sealed class ConfigCheckTests : IDisposable
         Assert.Equal($"200 {file}:3", Row(output, "heartbeat-interval"));
         Assert.Null(Row(output, "snapshot-count"));
         Assert.Contains("unrecognized key in the configuration file is ignored (key: nonsense, line: 5)", output, StringComparison.Ordinal);
-        Assert.Contains($"warning: --name is ignored, because the configuration file {file} is in force; set it there\n", output, StringComparison.Ordinal);
+        Assert.Contains($"warning: --name is ignored, because the configuration file {file} takes precedence; set it there\n", output, StringComparison.Ordinal);
         Assert.Contains("warning: ETCD_SNAPSHOT_COUNT is ignored, ", output, StringComparison.Ordinal);
     }
 
@@ -95,7 +95,7 @@ public sealed class ConfigCheckTests : IDisposable
     [Theory]
     [InlineData("http://0.0.0.0:2379 serves clients without TLS", "--listen-client-urls=http://0.0.0.0:2379", "--advertise-client-urls=http://10.0.0.1:2379")]
     [InlineData("http://0.0.0.0:2380 serves other members without TLS", "--listen-peer-urls=http://0.0.0.0:2380")]
-    [InlineData("--advertise-client-urls has http://0.0.0.0:2379, to which nobody can connect", "--listen-client-urls=http://0.0.0.0:2379", "--advertise-client-urls=http://0.0.0.0:2379")]
+    [InlineData("--advertise-client-urls has http://0.0.0.0:2379, which is not a connectable address", "--listen-client-urls=http://0.0.0.0:2379", "--advertise-client-urls=http://0.0.0.0:2379")]
     [InlineData("--advertise-client-urls has only http://localhost:2379, which other machines cannot reach", "--listen-client-urls=http://10.0.0.1:2379", "--advertise-client-urls=http://localhost:2379")]
     [InlineData("has 2 members, an even number", "--name=a", "--initial-cluster=a=http://localhost:2380,b=http://127.0.0.1:1")]
     [InlineData("--election-timeout is only 5 times --heartbeat-interval", "--election-timeout=500")]
@@ -234,7 +234,7 @@ public sealed class ConfigCheckTests : IDisposable
         await File.WriteAllTextAsync(_directory.At("file"), "precious");
         foreach ((string data, string words) in new[]
         {
-            (_directory.Path, $"data directory {_directory.Path} holds file, which is no part of a member's data"),
+            (_directory.Path, $"data directory {_directory.Path} holds file, which is not part of a member's data"),
             (_directory.At("file"), $"data directory {_directory.At("file")} is a file, not a directory"),
             (_directory.At("file/data"), $"data directory {_directory.At("file/data")} cannot be used: {_directory.At("file")} is not a directory"),
         })

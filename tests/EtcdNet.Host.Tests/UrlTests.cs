@@ -50,7 +50,7 @@ public sealed class UrlTests
     [InlineData("http://[::1", "parse \"http://[::1\": missing ']' in host")]
     [InlineData("http://::1:2380", "parse \"http://::1:2380\": invalid port \"::1:2380\" after host; an IPv6 address needs brackets: [::1]:2380")]
     [InlineData("http://a:1:2", "parse \"http://a:1:2\": invalid port \":1:2\" after host")]
-    [InlineData("http://[127.0.0.1]:1", "parse \"http://[127.0.0.1]:1\": invalid host: only an IPv6 address may stand in brackets")]
+    [InlineData("http://[127.0.0.1]:1", "parse \"http://[127.0.0.1]:1\": invalid host: only an IPv6 address may be in brackets")]
     [InlineData("http://a:b", "parse \"http://a:b\": invalid port \":b\" after host")]
     [InlineData("http://a:99999", "parse \"http://a:99999\": port out of range \":99999\"")]
     [InlineData("http://a:1,ftp://b:2", "URL scheme must be http, https, unix, or unixs: ftp://b:2")]

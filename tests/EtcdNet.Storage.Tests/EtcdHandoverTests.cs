@@ -48,7 +48,7 @@ public sealed class EtcdHandoverTests(ITestOutputHelper output)
         SimDisk disk = NewEtcd(null);
         using EtcdHandover? first = EtcdHandover.Begin(disk, Root, null);
         Assert.NotNull(first);
-        Assert.Contains("another process takes over", Assert.Throws<DataDirectoryException>(() => EtcdHandover.Begin(disk, Root, null)).Message, StringComparison.Ordinal);
+        Assert.Contains("another process is importing", Assert.Throws<DataDirectoryException>(() => EtcdHandover.Begin(disk, Root, null)).Message, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -58,7 +58,7 @@ public sealed class EtcdHandoverTests(ITestOutputHelper output)
         disk.CreateDirectory("/data/.importing");
         using IDisposable? older = disk.TryLock("/data/.importing/.lock");
         var error = Assert.Throws<DataDirectoryException>(() => EtcdHandover.Begin(disk, Root, null));
-        Assert.Contains("another process takes over", error.Message, StringComparison.Ordinal);
+        Assert.Contains("another process is importing", error.Message, StringComparison.Ordinal);
     }
 
     [Fact]

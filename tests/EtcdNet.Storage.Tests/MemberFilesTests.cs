@@ -152,7 +152,7 @@ public sealed class MemberFilesTests(ITestOutputHelper output)
         string[] manifests = [.. disk.List(Data + "/member/checkpoint")];
         MemberFilesOptions options = ToyMember.SimOptions with { Givers = (_, _) => [backend => ToyMember.Fill(backend, index, 2, BytesMax)] };
         DataDirectoryException refused = Assert.Throws<DataDirectoryException>(() => new ToyMember(disk, Data, options));
-        Assert.Contains($"entry {index} has another term than 2", refused.Message, StringComparison.Ordinal);
+        Assert.Contains($"entry {index} does not have term 2", refused.Message, StringComparison.Ordinal);
         Assert.Equal(manifests, disk.List(Data + "/member/checkpoint"));
         Assert.Equal(600UL, Wal.Read(disk, Data + "/member/wal").LastIndex);
     }

@@ -49,7 +49,7 @@ public sealed class NewDataDirectoryTests(ITestOutputHelper output)
     {
         var disk = new SimDisk();
         using (NewDataDirectory.Begin(() => disk, Root, "/log", isForEtcd: false))
-            Assert.Contains("is being made by another process", Assert.Throws<DataDirectoryException>(() => NewDataDirectory.Begin(() => disk, Root, "/log", isForEtcd: false)).Message, StringComparison.Ordinal);
+            Assert.Contains("is being created by another process", Assert.Throws<DataDirectoryException>(() => NewDataDirectory.Begin(() => disk, Root, "/log", isForEtcd: false)).Message, StringComparison.Ordinal);
         Assert.Empty(disk.Files());
         Assert.False(disk.DirectoryExists(Root) || disk.DirectoryExists("/log"));
     }

@@ -27,12 +27,12 @@ public sealed class WalLocationTests
     public void A_member_that_was_founded_without_it_is_refused_with_it_wherever_its_log_was_put()
     {
         Run(_disk, null, 0);
-        AssertRefused(_disk, Fast, $"the log of this member is in {Inside}, where it was founded");
+        AssertRefused(_disk, Fast, $"the log of this member is in {Inside}, where it was bootstrapped");
         Run(_disk, Inside, 20); // the same place by its name
         SimDisk moved = _disk.Clone();
         Copy(moved, Inside, Fast + "/wal");
         Remove(moved, Inside);
-        AssertRefused(moved, Fast, $"the log of this member is in {Inside}, where it was founded");
+        AssertRefused(moved, Fast, $"the log of this member is in {Inside}, where it was bootstrapped");
         Assert.DoesNotContain(_disk.Files(), path => path.EndsWith("log-directory", StringComparison.Ordinal));
         Run(_disk, null, 40);
     }
@@ -42,11 +42,11 @@ public sealed class WalLocationTests
     {
         Run(_disk, Fast, 0);
         AssertRefused(_disk, null, $"start it with --wal-dir {Fast}");
-        AssertRefused(_disk, Faster, $"the log of this member is in {Fast}, where it was founded");
+        AssertRefused(_disk, Faster, $"the log of this member is in {Fast}, where it was bootstrapped");
         SimDisk moved = _disk.Clone();
         Copy(moved, Fast, Faster);
         Remove(moved, Fast);
-        AssertRefused(moved, Faster, $"the log of this member is in {Fast}, where it was founded");
+        AssertRefused(moved, Faster, $"the log of this member is in {Fast}, where it was bootstrapped");
         Remove(_disk, Fast + "/wal");
         AssertRefused(_disk, Fast, "empty or missing");
         AssertRefused(_disk, null, $"start it with --wal-dir {Fast}");

@@ -29,7 +29,7 @@ public sealed class LostStoreTests
         await PutAsync(client, missed, 100);
 
         await member.Server.StartAsync();
-        Assert.Contains("took over the state of another member in the place of the damaged one", member.Server.LogSinceStart, StringComparison.Ordinal);
+        Assert.Contains("replaced the corrupted store with a peer's snapshot", member.Server.LogSinceStart, StringComparison.Ordinal);
         await PutAsync(client, 1, 100);
         long revision = (await client.StatusAsync()).Answer.Header.Revision;
         using var healed = new EtcdClient(member.Server.ClientUrl);
@@ -61,12 +61,12 @@ public sealed class LostStoreTests
         await WaitsAsync(member);
         await Task.WhenAll(cluster.Members.Where(other => other != member).Select(static other => other.Server.StartAsync()));
         await member.Server.WaitUntilReadyAsync();
-        Assert.Contains("took over the state of another member in the place of the damaged one", member.Server.LogSinceStart, StringComparison.Ordinal);
+        Assert.Contains("replaced the corrupted store with a peer's snapshot", member.Server.LogSinceStart, StringComparison.Ordinal);
         await cluster.HealthyAsync();
     }
 
     private static Task WaitsAsync(ClusterMember member) => Deadline.UntilAsync(
-        () => Task.FromResult(member.Server.LogSinceStart.Contains("waiting for one that gives it", StringComparison.Ordinal)), TimeSpan.FromSeconds(30));
+        () => Task.FromResult(member.Server.LogSinceStart.Contains("waiting for a peer to provide one", StringComparison.Ordinal)), TimeSpan.FromSeconds(30));
 
     private static async Task PutAsync(EtcdClient client, int count, int bytes)
     {

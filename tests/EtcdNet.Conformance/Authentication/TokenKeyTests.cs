@@ -53,7 +53,7 @@ public sealed class TokenKeyTests : IDisposable
         // The other file is not there yet.
         TestCertificates.Replace(secret, _old.Private);
         await Deadline.UntilAsync(
-            async () => await GetAsync(after) == HttpStatusCode.OK && server.Log.Contains("JWT pub-key and priv-key do not belong together", StringComparison.Ordinal), _limit);
+            async () => await GetAsync(after) == HttpStatusCode.OK && server.Log.Contains("JWT pub-key and priv-key do not match", StringComparison.Ordinal), _limit);
         Assert.True(IsSignedByNewKey(await HttpUsers.TokenAsync(http, "root")));
 
         async Task<HttpStatusCode> GetAsync(string token)

@@ -31,7 +31,7 @@ public sealed class LocalClusterTests : IDisposable
             await EtcdNetCommand.SucceedAsync("health", "--endpoints", endpoints[0]);
             CommandResult end = await StopAsync(cluster);
             Assert.Equal(0, end.ExitCode);
-            Assert.Contains("m3 has ended with exit code 137", end.Error, StringComparison.Ordinal);
+            Assert.Contains("m3 exited with code 137", end.Error, StringComparison.Ordinal);
         }
         // As the shell starts what stands before an ampersand in a script.
         await using (Command cluster = Start("sh", "-c", "trap '' INT; exec \"$@\"", "sh"))

@@ -39,7 +39,7 @@ public sealed class RestoreScriptTests : IDisposable
         CommandResult result = await Command.RunAsync("/bin/sh", ["-c", script], environment: environment, limit: TimeSpan.FromSeconds(120));
         Assert.True(result.ExitCode == 0, result.Error + result.Output);
         Assert.Equal("Snapshot saved at backup.db", result.Lines[0]);
-        Assert.StartsWith($"backup.db is whole: revision {last}, ", result.Lines[1], StringComparison.Ordinal);
+        Assert.StartsWith($"backup.db is valid: revision {last}, ", result.Lines[1], StringComparison.Ordinal);
         Assert.Contains($", {last}, ", result.Lines[2], StringComparison.Ordinal);
         await server.TerminateAsync();
         await AssertServedAsync(places, withEtcd, expected, compacted + 1, last);

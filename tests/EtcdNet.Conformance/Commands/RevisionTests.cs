@@ -35,7 +35,7 @@ public sealed partial class RevisionTests : IDisposable
 
         ServerPlace restored = ServerPlace.OnLoopback("restored");
         string[] flags = ["--data-dir", _directory.At("restored"), .. EtcdNetCommand.FlagsOf(restored)];
-        await EtcdNetCommand.AssertRefusedAsync($"the log beside the backup ends at revision {last + 1}, before revision {last + 2}", ["snapshot", "restore", backup, "--to-revision", Text(last + 2), .. flags]);
+        await EtcdNetCommand.AssertRefusedAsync($"the archived log ends at revision {last + 1}, before revision {last + 2}", ["snapshot", "restore", backup, "--to-revision", Text(last + 2), .. flags]);
         await EtcdNetCommand.SucceedAsync(["snapshot", "restore", backup, "--to-revision", Text(last), .. flags]);
         await using ServerProcess member = ServerProcess.Create(ServerTarget.UnderTest, restored, _directory.At("restored"));
         await member.StartAsync();
@@ -95,7 +95,7 @@ public sealed partial class RevisionTests : IDisposable
             File.Copy(await BackupAsync(later), backup);
         }
         await EtcdNetCommand.AssertRefusedAsync(
-            "there is no log that goes on from the backup",
+            "no archived log continues the backup",
             ["snapshot", "restore", backup, "--to-revision", "10", "--data-dir", _directory.At("again"), .. EtcdNetCommand.FlagsOf(restored)]);
     }
 

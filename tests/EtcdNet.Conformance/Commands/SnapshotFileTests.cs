@@ -47,7 +47,7 @@ public sealed class SnapshotFileTests : IDisposable
                 Assert.True(expected.ExitCode == 0, expected.Error);
                 Assert.Equal(expected.Output, await EtcdNetCommand.SucceedAsync("snapshot", "status", file, "-w", form));
             }
-            Assert.Contains("is whole", await EtcdNetCommand.SucceedAsync("snapshot", "verify", file), StringComparison.Ordinal);
+            Assert.Contains("is valid", await EtcdNetCommand.SucceedAsync("snapshot", "verify", file), StringComparison.Ordinal);
         }
     }
 
@@ -84,7 +84,7 @@ public sealed class SnapshotFileTests : IDisposable
         byte[] flipped = [.. bytes];
         // In the value of a key, where only the checksum can tell.
         flipped[bytes.AsSpan().LastIndexOf(new byte[500]) + 250] ^= 4;
-        await AssertDamagedAsync("cut.db", bytes[..(bytes.Length / 2)], "the database is cut off");
+        await AssertDamagedAsync("cut.db", bytes[..(bytes.Length / 2)], "the database is truncated");
         await AssertDamagedAsync("flipped.db", flipped, "its SHA-256 is ");
         await AssertDamagedAsync("text.db", [.. Enumerable.Repeat((byte)'x', 8192)], "the file is text");
         await AssertDamagedAsync("empty.db", [], "the file is empty");

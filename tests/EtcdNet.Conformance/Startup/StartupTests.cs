@@ -214,7 +214,7 @@ public sealed class StartupTests
         await member.TerminateAsync();
         await member.StartAsync();
         await Deadline.UntilAsync(() => Task.FromResult(member.LogSinceStart.Contains("defragmented; size", StringComparison.Ordinal)), TimeSpan.FromSeconds(60));
-        Assert.Contains("defragmenting at the start", member.LogSinceStart, StringComparison.Ordinal);
+        Assert.Contains("defragmenting at startup", member.LogSinceStart, StringComparison.Ordinal);
         var size = (await client.Grpc.CallAsync<StatusResponse>("/etcdserverpb.Maintenance/Status", new StatusRequest())).Answer.DbSize;
         Assert.InRange(size, 1, 6 << 20);
         await AssertServesAsync(member);

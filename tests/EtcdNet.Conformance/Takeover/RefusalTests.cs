@@ -22,13 +22,13 @@ public sealed class RefusalTests : IDisposable
             _ = (await client.PutAsync($"k{i}", new string('v', 2000))).Answer;
         await AssertRefusedAsync(server, server.DataDirectory, "is in use: stop the etcd");
         await server.TerminateAsync();
-        await AssertRefusedAsync(server, "cut", "the database is cut off", static path => Cut(Path.Combine(path, "member/snap/db"), 20_000));
+        await AssertRefusedAsync(server, "cut", "the database is truncated", static path => Cut(Path.Combine(path, "member/snap/db"), 20_000));
         await AssertRefusedAsync(server, "empty", "the file is empty", static path => Cut(Path.Combine(path, "member/snap/db"), 0));
-        await AssertRefusedAsync(server, "text", "it is no bbolt database", static path => File.WriteAllText(Path.Combine(path, "member/snap/db"), new string('x', 100_000)));
+        await AssertRefusedAsync(server, "text", "it is not a bbolt database", static path => File.WriteAllText(Path.Combine(path, "member/snap/db"), new string('x', 100_000)));
         await AssertRefusedAsync(server, "without-db", "is missing", static path => File.Delete(Path.Combine(path, "member/snap/db")));
         await AssertRefusedAsync(server, "without-log", "its log (*.wal) is not in", static path => Directory.Delete(Path.Combine(path, "member/wal"), recursive: true));
         await AssertRefusedAsync(server, "flipped-log", "a record's checksum does not match", static path => Flip(Log(path), 100_000));
-        await AssertRefusedAsync(server, "neighbour", "holds photos, which is no part of a member's data", static path => Directory.CreateDirectory(Path.Combine(path, "photos")));
+        await AssertRefusedAsync(server, "neighbour", "holds photos, which is not part of a member's data", static path => Directory.CreateDirectory(Path.Combine(path, "photos")));
     }
 
     /// <summary>With a log elsewhere, and what cannot be renamed away.</summary>
@@ -44,7 +44,7 @@ public sealed class RefusalTests : IDisposable
         await server.TerminateAsync();
         await AssertRefusedAsync(server, server.DataDirectory, "is in use: stop the etcd whose log it is", null, "--wal-dir", _etcd.At("its-log"));
         Directory.CreateDirectory(_etcd.At("log/photos"));
-        await AssertRefusedAsync(server, server.DataDirectory, "holds photos, which is no part of a log", null, "--wal-dir", _etcd.At("log"));
+        await AssertRefusedAsync(server, server.DataDirectory, "holds photos, which is not part of a log", null, "--wal-dir", _etcd.At("log"));
         Directory.Delete(_etcd.At("log/photos"));
         await AssertRefusedAsync(server, "linked", "member/wal is a link or a mount point", path =>
         {

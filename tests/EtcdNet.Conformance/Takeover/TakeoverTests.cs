@@ -50,7 +50,7 @@ public sealed class TakeoverTests(ITestOutputHelper output) : IDisposable
 
         await using (ServerProcess member = await _etcd.TakeOverAsync(killed))
         {
-            Assert.Contains("took over the data of the etcd in", member.Log, StringComparison.Ordinal);
+            Assert.Contains("imported etcd data in", member.Log, StringComparison.Ordinal);
             Assert.Equal(expected, await ServerContents.ReportAsync(client, revisions));
             for (int writer = 0; writer < acknowledged.Length; writer++)
                 Assert.InRange(int.Parse((await client.RangeAsync($"writer{writer}")).Answer.Kvs.Single().Value.ToStringUtf8()), acknowledged[writer], acknowledged[writer] + 1);
@@ -73,7 +73,7 @@ public sealed class TakeoverTests(ITestOutputHelper output) : IDisposable
         await MistakenEtcd.AssertRefusedAsync(
             $"{member.DataDirectory}/member/snap", [member.DataDirectory], "--data-dir", member.DataDirectory);
         await member.StartAsync();
-        Assert.DoesNotContain("taking over", member.LogSinceStart, StringComparison.Ordinal);
+        Assert.DoesNotContain("importing etcd data", member.LogSinceStart, StringComparison.Ordinal);
         Assert.Equal(expected, await ServerContents.ReportAsync(client, revisions));
         string file = _etcd.At("back.db");
         await SnapshotTool.SaveAsync(member, file);

@@ -106,7 +106,7 @@ public sealed class S3TargetTests
         Task<bool> next = pieces.MoveNextAsync().AsTask();
         time.Advance(TimeSpan.FromMinutes(2));
         IOException error = await Assert.ThrowsAsync<IOException>(() => next.WaitAsync(TimeSpan.FromSeconds(30)));
-        Assert.Equal("cannot read in s3://backups/: nothing more came in 100 seconds", error.Message);
+        Assert.Equal("cannot read in s3://backups/: no data received for 100 seconds", error.Message);
     }
 
     [Fact]

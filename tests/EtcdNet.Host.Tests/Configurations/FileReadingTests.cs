@@ -141,7 +141,7 @@ public sealed class FileReadingTests
     [InlineData("data-dir: /srv/etcd\u00A0")]
     public void Quotes_that_are_none_for_YAML_are_warned_of(string text)
     {
-        Assert.Contains("\"msg\":\"value in the configuration file begins or ends with a typographic quote or space, which YAML takes for a part of it\",\"key\":\"data-dir\",\"line\":1", ReadFile.Of(text).Log, StringComparison.Ordinal);
+        Assert.Contains("\"msg\":\"value in the configuration file begins or ends with a typographic quote or space, which YAML treats as part of the value\",\"key\":\"data-dir\",\"line\":1", ReadFile.Of(text).Log, StringComparison.Ordinal);
         Assert.Empty(ReadFile.Of("data-dir: /srv/größe\n").Log);
     }
 

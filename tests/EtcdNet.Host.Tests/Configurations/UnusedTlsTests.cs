@@ -16,7 +16,7 @@ public sealed class UnusedTlsTests : IDisposable
     [InlineData("client-transport-security: {cert-file: none}", "ignoring key and cert files")]
     [InlineData("client-transport-security: {cert-file: none, key-file: none, client-cert-file: none}", "ignoring key and cert files")]
     [InlineData("client-transport-security: {cert-file: none, key-file: none, allowed-cn: [a], allowed-hostname: [b]}", "ignoring key and cert files")]
-    [InlineData("client-transport-security: {trusted-ca-file: none}", "no certificate is demanded for this URL")]
+    [InlineData("client-transport-security: {trusted-ca-file: none}", "no certificate is required for this URL")]
     [InlineData("client-transport-security: {auto-tls: true, client-cert-auth: true}\nself-signed-cert-validity: 0", "ignoring client cert auth for this URL")]
     [InlineData("peer-transport-security: {client-cert-file: none}", "--peer-client-cert-file and --peer-client-key-file have no effect without --peer-cert-file and --peer-key-file")]
     [InlineData("peer-transport-security: {auto-tls: true, client-cert-auth: true, client-cert-file: none}", "ignoring client cert auth for this URL")]

@@ -36,7 +36,7 @@ public sealed class SnapshotInputTests(ITestOutputHelper output) : IDisposable
     {
         ["empty"] = (static () => [], "the file is empty"),
         ["a few bytes"] = (static () => Saved[..30], "is truncated"),
-        ["half"] = (static () => Saved[..(10 * 4096)], "is cut off"),
+        ["half"] = (static () => Saved[..(10 * 4096)], "is truncated"),
         ["half of a gzip"] = (static () => Half(Gzip(Saved)), "is truncated"),
         ["gzip header"] = (static () => Gzip(Saved)[..10], "is truncated, or its content is empty"),
         ["damaged gzip"] = (static () => Flip(Gzip(Saved), ^6), "the gzip data is damaged"),

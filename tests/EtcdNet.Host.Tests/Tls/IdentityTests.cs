@@ -61,13 +61,13 @@ public sealed class IdentityTests : IDisposable
         File.WriteAllText(damaged, PemEncoding.WriteString("CERTIFICATE", [0x30, 0x03, 1, 2, 3]));
 
         Refused("open /nonexistent: no such file or directory", "/nonexistent", key);
-        Refused($"{text}: it holds no certificate in PEM form", text, key);
-        Refused($"{key}: it holds a private key and no certificate; the files may have been switched", key, certificate);
-        Refused($"{text}: it holds no private key in PEM form, or an encrypted one", certificate, text);
+        Refused($"{text}: the file contains no PEM certificate", text, key);
+        Refused($"{key}: the file contains a private key and no certificate; the files may have been switched", key, certificate);
+        Refused($"{text}: the file contains no unencrypted PEM private key", certificate, text);
         Refused($"{locked}: the private key is encrypted; store it without a password", certificate, locked);
         Refused($"{otherKey}: the private key does not match the public key of {certificate}, or is damaged", certificate, otherKey);
         Refused($"{key}: the private key does not match the public key of {other}, or is damaged", other, key);
-        Refused($"{damaged}: a certificate in it is damaged", damaged, key);
+        Refused($"{damaged}: malformed certificate", damaged, key);
 
         static void Refused(string message, string certificate, string key) =>
             Assert.StartsWith(message, Assert.Throws<TlsFileException>(() => Identity.Read(certificate, key)).Message, StringComparison.Ordinal);
@@ -93,8 +93,8 @@ public sealed class IdentityTests : IDisposable
     {
         string file = _root.At("list");
         File.WriteAllText(file, "nothing");
-        Assert.Contains("it is no revocation list", Assert.Throws<TlsFileException>(() => RevocationList.Read(file)).Message, StringComparison.Ordinal);
-        Assert.Contains("it holds no revocation list", Assert.Throws<TlsFileException>(() => RevocationList.Read(_root.Authority)).Message, StringComparison.Ordinal);
+        Assert.Contains("not a valid CRL", Assert.Throws<TlsFileException>(() => RevocationList.Read(file)).Message, StringComparison.Ordinal);
+        Assert.Contains("the file contains no CRL", Assert.Throws<TlsFileException>(() => RevocationList.Read(_root.Authority)).Message, StringComparison.Ordinal);
     }
 
     [Fact]

@@ -32,7 +32,7 @@ public sealed class TlsOptionsTests
     [InlineData("--auto-tls", "--client-cert-auth", "--listen-client-urls=https://127.0.0.1:2379", "--advertise-client-urls=https://127.0.0.1:2379")]
     [InlineData("--peer-auto-tls", "--peer-trusted-ca-file=ca", "--listen-peer-urls=https://127.0.0.1:2380")]
     public void A_certificate_cannot_be_demanded_and_made_up_at_once(params string[] arguments) =>
-        Assert.Contains("certificates of others cannot be checked", Starter.Run(arguments).Error, StringComparison.Ordinal);
+        Assert.Contains("remote certificates cannot be verified", Starter.Run(arguments).Error, StringComparison.Ordinal);
 
     [Fact]
     public void Without_TLS_both_are_ignored() => Assert.NotNull(Starter.Run("--auto-tls", "--client-cert-auth").Options);

@@ -242,7 +242,7 @@ public sealed class SnapshotTests
     [Theory]
     [InlineData(ReceiveResult.Removed, "the sender was removed from the cluster")]
     [InlineData(ReceiveResult.Refused, "it is empty, or not addressed to this member by its sender")]
-    [InlineData(ReceiveResult.Busy, "another one is still being received; the leader tries again")]
+    [InlineData(ReceiveResult.Busy, "another snapshot is still being received; the leader will retry")]
     public async Task The_log_says_why_a_snapshot_is_refused(ReceiveResult verdict, string reason)
     {
         var lines = new LogLines();
@@ -266,7 +266,7 @@ public sealed class SnapshotTests
         Assert.StartsWith("HTTP/1.1 500 ", answer.StartLine, StringComparison.Ordinal);
         Assert.Equal("failed to save KV snapshot (no space left on device)\n", Encoding.UTF8.GetString(await answer.ReadWholeBodyAsync()));
         Assert.Contains(
-            "failed to take over the snapshot at index 5 of leader 321b4ccd5c32edea: no space left on device; this member keeps its state, and the leader tries again",
+            "failed to install the snapshot at index 5 of leader 321b4ccd5c32edea: no space left on device; this member keeps its state, and the leader tries again",
             lines.Texts);
         Assert.Matches("etcd_network_snapshot_receive_failures\\{From=\"321b4ccd5c32edea\"\\} 1", peer.MetricsText());
     }

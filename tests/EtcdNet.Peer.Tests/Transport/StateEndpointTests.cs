@@ -13,7 +13,7 @@ public sealed class StateEndpointTests
 
     [Theory]
     [InlineData(Member, "8d9fa1f3dd2c1d34", false, HttpStatusCode.Forbidden, "the request has no proof")]
-    [InlineData(Member, "8d9fa1f3dd2c1d34", true, HttpStatusCode.Forbidden, "with authentication the state is only given")]
+    [InlineData(Member, "8d9fa1f3dd2c1d34", true, HttpStatusCode.Forbidden, "with authentication the state is sent only")]
     [InlineData(Member, "1", false, HttpStatusCode.PreconditionFailed, "cluster ID mismatch")]
     [InlineData("77", "8d9fa1f3dd2c1d34", false, HttpStatusCode.Forbidden, "only members of the cluster")]
     public async Task Only_members_get_it_and_with_users_only_those_with_a_certificate(string from, string cluster, bool hasUsers, HttpStatusCode status, string text)
@@ -59,7 +59,7 @@ public sealed class StateEndpointTests
         using RawHttp asker = await RawHttp.AcceptAsync(listener);
         await asker.WriteAsync("HTTP/1.1 200 OK\r\nX-Server-Version: 3.8.1\r\nX-Min-Cluster-Version: 3.7.0\r\nContent-Length: 0\r\n\r\n");
         StateRefusedException refused = await Assert.ThrowsAsync<StateRefusedException>(() => opening.WaitAsync(Wait.Limit));
-        Assert.StartsWith("it runs release 3.8.1, whose state can be read by 3.7.0 and later; this is 3.6.", refused.Message, StringComparison.Ordinal);
+        Assert.StartsWith("the peer runs release 3.8.1, whose state can be read by 3.7.0 and later; this is 3.6.", refused.Message, StringComparison.Ordinal);
     }
 
     [Theory]

@@ -113,8 +113,8 @@ public sealed class JwtTokensTests : IDisposable
     [InlineData("jwt,sign-method=none", "JWT sign-method \"none\" is not one of")]
     [InlineData("jwt,sign-method=RS256", "JWT pub-key or priv-key is missing")]
     [InlineData("jwt,sign-method=HS256", "JWT priv-key is missing")]
-    [InlineData("jwt,sign-method=RS256,ttl=0s", "JWT ttl \"0s\" is no positive duration")]
-    [InlineData("jwt,sign-method=RS256,ttl=soon", "JWT ttl \"soon\" is no positive duration")]
+    [InlineData("jwt,sign-method=RS256,ttl=0s", "JWT ttl \"0s\" is not a positive duration")]
+    [InlineData("jwt,sign-method=RS256,ttl=soon", "JWT ttl \"soon\" is not a positive duration")]
     [InlineData("jwt,sign-method=RS256,pub-key=/nowhere", "JWT pub-key: ")]
     public void What_is_wrong_is_named(string text, string error) =>
         Assert.StartsWith(error, Assert.Throws<FormatException>(() => Parse(text)).Message, StringComparison.Ordinal);
@@ -126,7 +126,7 @@ public sealed class JwtTokensTests : IDisposable
         (_, string secret) = Keys("RS256");
         (string elliptic, _) = Keys("ES256");
         string shortSecret = Write("short", "x");
-        Assert.Equal("JWT pub-key and priv-key do not belong together", Wrong($"jwt,sign-method=RS256,pub-key={open},priv-key={secret}"));
+        Assert.Equal("JWT pub-key and priv-key do not match", Wrong($"jwt,sign-method=RS256,pub-key={open},priv-key={secret}"));
         Assert.StartsWith("JWT priv-key cannot sign with RS256: ", Wrong($"jwt,sign-method=RS256,priv-key={open}"), StringComparison.Ordinal);
         Assert.StartsWith("JWT pub-key: ", Wrong($"jwt,sign-method=RS256,pub-key={elliptic}"), StringComparison.Ordinal);
         Assert.StartsWith("JWT priv-key: HS256 needs at least 32 bytes", Wrong($"jwt,sign-method=HS256,priv-key={shortSecret}"), StringComparison.Ordinal);
@@ -150,7 +150,7 @@ public sealed class JwtTokensTests : IDisposable
         Assert.Equal((true, true), await AcceptedAsync($"pub-key={both},priv-key={newSecret}"));
         Assert.Equal((false, true), await AcceptedAsync($"pub-key={newOpen},priv-key={newSecret}"));
         (_, string third) = Keys(method);
-        Assert.Equal("JWT pub-key and priv-key do not belong together", Assert.Throws<FormatException>(() => Parse($"jwt,sign-method={method},pub-key={both},priv-key={third}")).Message);
+        Assert.Equal("JWT pub-key and priv-key do not match", Assert.Throws<FormatException>(() => Parse($"jwt,sign-method={method},pub-key={both},priv-key={third}")).Message);
 
         JwtTokens Signer(string secret) => new(Options($"jwt,sign-method={method},priv-key={secret}"), _time);
 
@@ -205,8 +205,8 @@ public sealed class JwtTokensTests : IDisposable
         (string otherOpen, string otherSecret) = Keys("EdDSA");
         (string rsa, string rsaSecret) = Keys("RS256");
         Assert.NotEmpty(new JwtTokens(Options($"jwt,sign-method=EdDSA,pub-key={open},priv-key={secret}"), _time).Issue("bob", 7, ""));
-        Assert.Equal("JWT pub-key and priv-key do not belong together", Wrong($"pub-key={otherOpen},priv-key={secret}"));
-        Assert.StartsWith("JWT pub-key: the key is of another kind (1.2.840.113549.1.1.1)", Wrong($"pub-key={rsa}"), StringComparison.Ordinal);
+        Assert.Equal("JWT pub-key and priv-key do not match", Wrong($"pub-key={otherOpen},priv-key={secret}"));
+        Assert.StartsWith("JWT pub-key: not an Ed25519 key (algorithm 1.2.840.113549.1.1.1)", Wrong($"pub-key={rsa}"), StringComparison.Ordinal);
         Assert.StartsWith("JWT priv-key: the file has \"RSA PRIVATE KEY\"", Wrong($"priv-key={rsaSecret}"), StringComparison.Ordinal);
         Assert.StartsWith("JWT priv-key: the file has \"PUBLIC KEY\"", Wrong($"priv-key={open}"), StringComparison.Ordinal);
         Assert.StartsWith("JWT priv-key: ", Wrong($"priv-key={Write("empty", "")}"), StringComparison.Ordinal);

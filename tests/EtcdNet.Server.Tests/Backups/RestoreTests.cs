@@ -31,10 +31,10 @@ public sealed class RestoreTests
             static file => file.Value));
         string message = Failure(restorer, world, world.Revision);
         Assert.StartsWith(
-            "there is no log that goes on from the backup: it is of cluster c7, and m_",
+            "no archived log continues the backup: the backup belongs to cluster c7, but m_",
             message,
             StringComparison.Ordinal);
-        Assert.EndsWith(".log of cluster d8", message, StringComparison.Ordinal);
+        Assert.EndsWith(".log belongs to cluster d8", message, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -46,7 +46,7 @@ public sealed class RestoreTests
         world.Target.Damage(world.Target.LogFiles[^1]);
         using var restorer = new Restorer(world.Target.Files);
         Assert.EndsWith(
-            $"{world.Target.LogFiles[^1]}: it is damaged: its checksum does not match",
+            $"{world.Target.LogFiles[^1]}: the file is corrupt: its checksum does not match",
             Failure(restorer, world, world.Revision),
             StringComparison.Ordinal);
         restorer.AssertRestores(world.Target.Backups[0], world.Revision - 1, world.Machine);

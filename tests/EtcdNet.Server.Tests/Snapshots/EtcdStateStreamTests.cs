@@ -71,7 +71,7 @@ public sealed class EtcdStateStreamTests(ITestOutputHelper output) : IAsyncLifet
         SnapshotMetadata right = _message.Metadata;
         SnapshotMetadata wrong = right with { Index = (ulong)((long)right.Index + entries), Term = right.Term + (ulong)terms };
         var error = Assert.Throws<InvalidDataException>(() => Receive(_message with { Metadata = wrong }, _database));
-        Assert.Equal($"the database is that of entry {right.Term}/{right.Index}, the message speaks of {wrong.Term}/{wrong.Index}", error.Message);
+        Assert.Equal($"the database is at entry {right.Term}/{right.Index}, but the message announces {wrong.Term}/{wrong.Index}", error.Message);
     }
 
     [Fact]
@@ -80,7 +80,7 @@ public sealed class EtcdStateStreamTests(ITestOutputHelper output) : IAsyncLifet
         int at = _database.AsSpan().IndexOf("storageVersion3.6.0"u8);
         "storageVersion3.7.0"u8.CopyTo(_database.AsSpan(at));
         var error = Assert.Throws<InvalidDataException>(() => Receive(_message, _database));
-        Assert.Equal("the database is of etcd 3.7.0, this member knows those up to 3.6.0", error.Message);
+        Assert.Equal("the database is from etcd 3.7.0, but this member supports up to 3.6.0", error.Message);
     }
 
     [Fact]
@@ -147,7 +147,7 @@ public sealed class EtcdStateStreamTests(ITestOutputHelper output) : IAsyncLifet
         _disk.FreeIn = _ => free - _disk.Files().Where(static path => path.EndsWith(".tmp", StringComparison.Ordinal)).Sum(path => _disk.Bytes(path).LongLength);
         using var large = new MemoryStream([.. _database, .. new byte[8 << 20]]);
         IOException error = Assert.Throws<IOException>(() => _storage.Receive(_message, large));
-        Assert.StartsWith("there is no room for the leader's snapshot: /data", error.Message, StringComparison.Ordinal);
+        Assert.StartsWith("not enough disk space for the leader's snapshot: /data", error.Message, StringComparison.Ordinal);
         Assert.InRange(large.Position, 1 << 20, 4 << 20);
         Assert.Null(_disk.StoppedBy);
         Assert.Single(_disk.List(Store));

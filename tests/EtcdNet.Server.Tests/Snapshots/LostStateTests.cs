@@ -37,7 +37,7 @@ public sealed class LostStateTests : IDisposable, ILogEventSink
         {
             await WaitsAsync();
             Assert.Equal(2 * ++pauses, _source.Asked.Count);
-            Assert.Contains("waiting for one that gives it", _lines.Last(), StringComparison.Ordinal);
+            Assert.Contains("waiting for a peer to provide one", _lines.Last(), StringComparison.Ordinal);
             Assert.Contains("""peer-urls=["http://127.0.0.1:2", "http://127.0.0.1:3"]""", _lines.Last(), StringComparison.Ordinal);
             if (seconds > 1)
                 _time.Advance(TimeSpan.FromSeconds(seconds - 1));
@@ -74,7 +74,7 @@ public sealed class LostStateTests : IDisposable, ILogEventSink
         StateStream.Write(state, new StateImage(9, 1, 1, 0, 0, 0, 0, small.ToByteArray()), new MemoryBackend());
         _source.Answer = _ => new MemoryStream(state.ToArray());
         Assert.Equal([null, null], Ask().Select(static fetch => fetch(null!)));
-        Assert.Equal(2, _lines.Count(static line => line.Contains("its cluster is of version 3.7.0, and this release reads the state of those up to 3.6.0", StringComparison.Ordinal)));
+        Assert.Equal(2, _lines.Count(static line => line.Contains("the cluster version is 3.7.0, but this release supports up to 3.6.0", StringComparison.Ordinal)));
     }
 
     private Task WaitsAsync() => Deadline.UntilAsync(() => _time.ActiveTimers == 1, "a pause");

@@ -82,7 +82,7 @@ public sealed class EtcdTakeoverTests
         EtcdOnDisk etcd = NewEtcd(7);
         etcd.StoreDatabase(EtcdOnDisk.NewState(term: 2, keys: 5, 100));
         etcd.Log.Entry(6, 2, Put("a")).State(2, 7, 6);
-        Assert.Contains("are not of the same cluster", Assert.Throws<DataDirectoryException>(() => TakeOver(etcd)).Message, StringComparison.Ordinal);
+        Assert.Contains("belong to different clusters", Assert.Throws<DataDirectoryException>(() => TakeOver(etcd)).Message, StringComparison.Ordinal);
         Assert.Equal(["/data/member/snap/0000000000000002-0000000000000005.snap", "/data/member/snap/db", "/data/member/wal/0000000000000000-0000000000000000.wal"], etcd.Disk.Files());
     }
 

@@ -62,8 +62,8 @@ public sealed class BoltDatabaseTests(ITestOutputHelper output)
 
     [Theory]
     [InlineData(0, "the file is empty")]
-    [InlineData(50, "it is no bbolt database, or both of its meta pages are damaged")]
-    [InlineData(8192, "the database is cut off: it has")]
+    [InlineData(50, "it is not a bbolt database, or both of its meta pages are damaged")]
+    [InlineData(8192, "the database is truncated: it has")]
     public void A_file_that_ends_too_early_is_named(int length, string message)
     {
         byte[] right = RandomBolt.Write([new BoltBucket("a", [new BoltPair("k"u8.ToArray(), "v"u8.ToArray())])]);

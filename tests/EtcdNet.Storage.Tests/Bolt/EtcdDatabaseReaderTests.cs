@@ -97,7 +97,7 @@ public sealed class EtcdDatabaseReaderTests(ITestOutputHelper output)
         using IDiskFile file = disk.Open("/db", DiskOpenMode.Create);
         file.Write(0, RandomBolt.Write([new BoltBucket("jobs", []), new BoltBucket("users", [])]));
         var error = Assert.Throws<InvalidDataException>(() => new EtcdDatabaseReader(new BoltDatabase(file)).ReadState());
-        Assert.Equal("it is a bbolt database, but none of etcd: it has the buckets jobs, users", error.Message);
+        Assert.Equal("it is a bbolt database, but not an etcd database: it has the buckets jobs, users", error.Message);
     }
 
     private StateMachine.StateMachine Copy()

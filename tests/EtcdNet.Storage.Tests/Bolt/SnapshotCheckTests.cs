@@ -76,7 +76,7 @@ public sealed class SnapshotCheckTests : IDisposable
         byte[] other = [.. _database];
         int at = other.AsSpan().IndexOf("storageVersion"u8) + "storageVersion".Length;
         System.Text.Encoding.ASCII.GetBytes(release).CopyTo(other, at);
-        Assert.Equal(passes ? [] : [$"it is a database of an etcd {release}; those up to 3.6.0 can be read"], Check(other, needsChecksum: false));
+        Assert.Equal(passes ? [] : [$"it is a database of etcd {release}; the newest supported version is 3.6.0"], Check(other, needsChecksum: false));
     }
 
     [Fact]
