@@ -20,7 +20,7 @@ public sealed class ManualTests
     [InlineData("", "etcdnet", "--data-dir", "")]
     public async Task Bash_completes(string expected, params string[] words)
     {
-        string script = $"{Completion.For("bash")}\nCOMP_WORDS=(\"$@\"); COMP_CWORD=$(($# - 1)); _etcdnet; echo \"${{COMPREPLY[*]}}\"";
+        string script = $"{ShellCompletion.For("bash")}\nCOMP_WORDS=(\"$@\"); COMP_CWORD=$(($# - 1)); _etcdnet; echo \"${{COMPREPLY[*]}}\"";
         (string output, string error) = await RunAsync("bash", ["-c", script, "bash", .. words], "");
         Assert.Equal((expected + "\n", ""), (output, error));
     }
@@ -28,9 +28,9 @@ public sealed class ManualTests
     [Fact]
     public void Every_shell_is_told_of_every_command_and_flag()
     {
-        Assert.All(Completion.Shells, static shell =>
+        Assert.All(ShellCompletion.Shells, static shell =>
         {
-            string script = Completion.For(shell);
+            string script = ShellCompletion.For(shell);
             string dashes = shell == "fish" ? "-l " : "--";
             Assert.All(CommandTable.All, command =>
             {

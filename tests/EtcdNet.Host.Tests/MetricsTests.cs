@@ -8,8 +8,8 @@ namespace EtcdNet.Host.Tests;
 
 public sealed class MetricsTests
 {
-    private static readonly GrpcMethod Put = new("etcdserverpb.KV", "Put", "unary");
-    private static readonly GrpcMethod Watch = new("etcdserverpb.Watch", "Watch", "bidi_stream");
+    private static readonly GrpcMethodLabels Put = new("etcdserverpb.KV", "Put", "unary");
+    private static readonly GrpcMethodLabels Watch = new("etcdserverpb.Watch", "Watch", "bidi_stream");
 
     [Fact]
     public void Everything_is_there_with_zeros_and_is_valid()

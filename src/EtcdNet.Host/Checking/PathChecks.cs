@@ -74,7 +74,7 @@ internal static class PathChecks
         options.Backups.Interval != TimeSpan.Zero && options.Backups.Directory.Length > 0;
 
     private static IEnumerable<string> LogFiles(EtcdOptions options) =>
-        options.LogOutputs.Where(static output => !ServerLog.IsStream(output));
+        options.LogOutputs.Where(static output => !LogOutput.IsStream(output));
 
     private static IEnumerable<EtcdUrl> SocketUrls(EtcdOptions options) =>
         options.ListenPeerUrls.Concat(options.ListenClientUrls).Concat(options.ListenClientHttpUrls)

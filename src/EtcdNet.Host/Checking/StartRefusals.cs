@@ -29,7 +29,7 @@ internal static class StartRefusals
 
     private static void CheckJournal(EtcdOptions options)
     {
-        if (options.LogOutputs.Contains(ServerLog.Journal) && JournalSink.Missing(JournalSink.SocketPath) is { } reason)
+        if (options.LogOutputs.Contains(LogOutput.Journal) && JournalSink.Missing(JournalSink.SocketPath) is { } reason)
             throw new ConfigurationException(reason);
     }
 

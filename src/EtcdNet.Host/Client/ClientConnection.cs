@@ -1,5 +1,4 @@
 using System.Net.Security;
-using System.Text;
 using EtcdNet.Host.Configuration;
 using EtcdNet.Peer.Transport;
 using EtcdNet.Protocol.Etcdserverpb;
@@ -43,7 +42,7 @@ internal sealed class ClientConnection : IDisposable
         };
         if (endpoint.IsUnix)
             handler.ConnectCallback = (_, cancellation) => BoundDialer.ConnectSocketAsync(endpoint.UnixPath, cancellation);
-        Uri address = AddressOf(endpoint) ?? throw new ConfigurationException($"invalid host in {endpoint}");
+        Uri address = EndpointAddress.Of(endpoint) ?? throw new ConfigurationException($"invalid host in {endpoint}");
         _channel = GrpcChannel.ForAddress(address, new GrpcChannelOptions { HttpHandler = handler, DisposeHttpClient = true, MaxReceiveMessageSize = null });
         Calls = _channel.CreateCallInvoker();
     }
@@ -53,21 +52,6 @@ internal sealed class ClientConnection : IDisposable
 
     /// <summary>The headers to send with every call, which hold the auth token.</summary>
     public Metadata Headers { get; private set; } = [];
-
-    /// <summary>
-    /// Converts an endpoint to a URI for the HTTP client; null if its host is invalid. For a Unix socket, the host is
-    /// the file name if a certificate could contain that name, and localhost otherwise.
-    /// </summary>
-    public static Uri? AddressOf(EtcdUrl endpoint)
-    {
-        string host = endpoint.IsUnix ? Path.GetFileName(endpoint.UnixPath).Split(':')[0] : endpoint.Text[(endpoint.Text.IndexOf("://", StringComparison.Ordinal) + 3)..];
-        if (endpoint.IsUnix && (Uri.CheckHostName(host) == UriHostNameType.Unknown || !Ascii.IsValid(host)))
-            host = "localhost";
-        // The URL text percent-encodes non-ASCII characters.
-        if (!host.StartsWith('['))
-            host = Uri.UnescapeDataString(host);
-        return Uri.TryCreate($"{(endpoint.IsTls ? "https" : "http")}://{host}", UriKind.Absolute, out Uri? address) ? address : null;
-    }
 
     /// <summary>Creates the descriptor of a gRPC method.</summary>
     public static Method<TRequest, TResponse> Define<TRequest, TResponse>(MethodType type, string service, string name)

@@ -54,7 +54,7 @@ internal sealed class ClientReader(FlagValues values, string prefix)
             throw new ConfigurationException($"--{prefix}endpoints: {error}");
         if (parsed[0].Host.Length == 0 && !parsed[0].IsUnix)
             throw new ConfigurationException($"--{prefix}endpoints: \"{text}\" has no host");
-        return ClientConnection.AddressOf(parsed[0]) is null ? throw new ConfigurationException(
+        return EndpointAddress.Of(parsed[0]) is null ? throw new ConfigurationException(
             $"--{prefix}endpoints: invalid host in {text}") : parsed[0];
     }
 

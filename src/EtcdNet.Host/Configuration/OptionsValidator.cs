@@ -124,9 +124,9 @@ public static class OptionsValidator
         if (options.LogOutputs.Count == 0) throw new ConfigurationException("--log-outputs is empty; use 'stderr', 'stdout' or paths of files");
         if (options.LogOutputs.Count > 1 && options.LogOutputs.Contains("default"))
             throw new ConfigurationException("multi logoutput for \"default\" is not supported yet");
-        if (options.LogOutputs.Count > 1 && options.LogOutputs.Contains(ServerLog.Journal))
+        if (options.LogOutputs.Count > 1 && options.LogOutputs.Contains(LogOutput.Journal))
             throw new ConfigurationException($"running with systemd/journal but other '--log-outputs' values ([{string.Join(' ', options.LogOutputs.Select(output => $"\"{output}\""))}]) are configured with 'default'; override 'default' value with something else");
-        var files = options.LogOutputs.Where(static output => !ServerLog.IsStream(output)).ToArray();
+        var files = options.LogOutputs.Where(static output => !LogOutput.IsStream(output)).ToArray();
         if (options.LogRotation is not null && files.Length != 1)
             throw new ConfigurationException("--log-outputs requires a single file path when --log-rotate-config-json is defined");
         foreach (var path in files)

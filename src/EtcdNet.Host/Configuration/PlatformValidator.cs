@@ -17,8 +17,8 @@ internal static class PlatformValidator
             throw NeedsLinux("--memory-mlock");
         if (options.SocketReusePort)
             throw NeedsLinux("--socket-reuse-port");
-        if (options.LogOutputs.Contains(ServerLog.Journal))
-            throw NeedsLinux($"--log-outputs={ServerLog.Journal}");
+        if (options.LogOutputs.Contains(LogOutput.Journal))
+            throw NeedsLinux($"--log-outputs={LogOutput.Journal}");
         if (runsOn(OSPlatform.Windows) && options.CipherSuites.Count > 0)
         {
             throw new ConfigurationException(

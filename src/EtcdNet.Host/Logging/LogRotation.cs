@@ -51,8 +51,8 @@ public sealed record LogRotation
             MaxBytes = (size == 0 ? MaxSizeDefault : size) * MegabyteBytes,
             MaxAge = TimeSpan.FromDays(Number(root, "maxage", MaxAgeMax)),
             MaxBackups = (int)Number(root, "maxbackups", int.MaxValue),
-            LocalTime = Flag(root, "localtime"),
-            Compress = Flag(root, "compress"),
+            LocalTime = ReadBoolean(root, "localtime"),
+            Compress = ReadBoolean(root, "compress"),
         };
     }
 
@@ -63,7 +63,7 @@ public sealed record LogRotation
         throw new ConfigurationException($"invalid log rotation config: {name} must be a whole number from 0 to {max} (set to {value.GetRawText()})");
     }
 
-    private static bool Flag(JsonElement root, string name) => Find(root, name) switch
+    private static bool ReadBoolean(JsonElement root, string name) => Find(root, name) switch
     {
         null or { ValueKind: JsonValueKind.False } => false,
         { ValueKind: JsonValueKind.True } => true,

@@ -37,7 +37,7 @@ public sealed class ServerLog : IDisposable
     public static ServerLog Open(EtcdOptions options)
     {
         OtlpQueue<LogEvent>? forwarded = Forwarding(options);
-        if (options.LogOutputs.Contains(Journal))
+        if (options.LogOutputs.Contains(LogOutput.Journal))
         {
             if (JournalSink.Missing(JournalSink.SocketPath) is { } reason)
                 throw new ConfigurationException(reason);
@@ -80,12 +80,6 @@ public sealed class ServerLog : IDisposable
         else
             log.With(("error", string.Join("; ", failures))).Error("failed to reopen a log file; still writing to the old one");
     }
-
-    /// <summary>Whether an output is a standard stream or the journal. Any other output is a file path.</summary>
-    public static bool IsStream(string output) => output is "default" or "stderr" or "stdout" or Journal;
-
-    /// <summary>The output that is the systemd journal.</summary>
-    public const string Journal = "systemd/journal";
 
     /// <summary>A log on <paramref name="stream"/>.</summary>
     public static ServerLog ToStream(Stream stream, LogFormat format, LogEventLevel level) =>

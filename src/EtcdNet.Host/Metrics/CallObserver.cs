@@ -18,16 +18,16 @@ internal sealed class CallObserver : IGrpcObserver
     private readonly ILogger _log;
 
     public CallObserver(
-        IReadOnlyList<EtcdNet.Grpc.GrpcMethod> methods, CollectorRegistry registry, ServerMetrics metrics, bool extensive, SlowCalls slow, CallTracing? tracing, ILogger log)
+        IReadOnlyList<GrpcMethod> methods, CollectorRegistry registry, ServerMetrics metrics, bool extensive, SlowCalls slow, CallTracing? tracing, ILogger log)
     {
         _metrics = metrics;
         _slow = slow;
         _tracing = tracing;
         _log = log.ForContext<CallObserver>();
-        var labels = methods.ToDictionary(method => method, method => new GrpcMethod(method.Service, method.Name, TypeOf(method.Kind)));
+        var labels = methods.ToDictionary(method => method, method => new GrpcMethodLabels(method.Service, method.Name, TypeOf(method.Kind)));
         var series = new GrpcServerMetrics(registry.Factory(), labels.Values, extensive);
         Dictionary<string, Action<GrpcStatusCode, TimeSpan>> special = Special(metrics);
-        foreach (EtcdNet.Grpc.GrpcMethod method in methods)
+        foreach (GrpcMethod method in methods)
             method.Tag = new MethodSeries(series[labels[method]], special.GetValueOrDefault(method.Path));
     }
 
@@ -54,13 +54,13 @@ internal sealed class CallObserver : IGrpcObserver
         _tracing?.Begin(call);
     }
 
-    public void MessageReceived(EtcdNet.Grpc.GrpcMethod method, int bytes)
+    public void MessageReceived(GrpcMethod method, int bytes)
     {
         Of(method).MessagesReceived.Inc();
         _metrics.Health.ReceivedBytes.Inc(bytes);
     }
 
-    public void MessageSent(EtcdNet.Grpc.GrpcMethod method, int bytes)
+    public void MessageSent(GrpcMethod method, int bytes)
     {
         Of(method).MessagesSent.Inc();
         _metrics.Health.SentBytes.Inc(bytes);
@@ -76,10 +76,10 @@ internal sealed class CallObserver : IGrpcObserver
         _slow.Note(call, code, message, elapsed);
     }
 
-    public void HandlerFailed(EtcdNet.Grpc.GrpcMethod method, Exception error) =>
+    public void HandlerFailed(GrpcMethod method, Exception error) =>
         _log.ForContext("method", method.Path).Error(error, "handler failed");
 
-    private static GrpcMethodMetrics Of(EtcdNet.Grpc.GrpcMethod method) => ((MethodSeries)method.Tag!).Common;
+    private static GrpcMethodMetrics Of(GrpcMethod method) => ((MethodSeries)method.Tag!).Common;
 
     private static string TypeOf(MethodType kind) => kind switch
     {

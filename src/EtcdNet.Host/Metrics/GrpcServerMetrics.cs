@@ -11,10 +11,10 @@ namespace EtcdNet.Host.Metrics;
 public sealed class GrpcServerMetrics
 {
     private static readonly string[] MethodLabels = ["grpc_method", "grpc_service", "grpc_type"];
-    private readonly Dictionary<GrpcMethod, GrpcMethodMetrics> methods;
+    private readonly Dictionary<GrpcMethodLabels, GrpcMethodMetrics> methods;
 
     /// <summary>Defines the metrics in <paramref name="factory"/>, with the histogram only when <paramref name="extensive"/>.</summary>
-    public GrpcServerMetrics(IMetricFactory factory, IEnumerable<GrpcMethod> methods, bool extensive)
+    public GrpcServerMetrics(IMetricFactory factory, IEnumerable<GrpcMethodLabels> methods, bool extensive)
     {
         var started = factory.CreateCounter("grpc_server_started_total", "Total number of RPCs started on the server.", MethodLabels);
         var handled = factory.CreateCounter("grpc_server_handled_total",
@@ -34,5 +34,5 @@ public sealed class GrpcServerMetrics
     }
 
     /// <summary>The metrics of one method. This is a dictionary lookup, so cache the result.</summary>
-    public GrpcMethodMetrics this[GrpcMethod method] => methods[method];
+    public GrpcMethodMetrics this[GrpcMethodLabels method] => methods[method];
 }

@@ -192,7 +192,7 @@ internal sealed class MemberCore : IDisposable
         if (since == 0 || !State.IsLeader || Loop.Node.LeadTransferee != 0 || _time.GetElapsedTime(since) < _electionTimeout)
             return;
         // Transfer only to a member that has persisted more. If all disks are stalled, a transfer does not help.
-        if (Leadership.Successor(Loop.Node.Status, mustBeAhead: true) is not { } successor)
+        if (LeaderSuccessor.Choose(Loop.Node.Status, mustBeAhead: true) is not { } successor)
             return;
         _log.Warning(
             "a WAL write has stalled for {Elapsed}; transferring the leadership to {RemotePeerId:x}",

@@ -1,5 +1,4 @@
 using EtcdNet.Raft;
-using EtcdNet.Raft.Tracking;
 using EtcdNet.Server.Consensus;
 using EtcdNet.StateMachine.Cluster;
 using EtcdNet.StateMachine.Errors;
@@ -44,7 +43,7 @@ internal sealed class Leadership(MemberCore core, MemberStore members, MemberOpt
         try
         {
             RaftStatus status = await core.Loop.InspectAsync(static node => node.Status, cancellation).ConfigureAwait(false);
-            if (Successor(status) is { } target)
+            if (LeaderSuccessor.Choose(status) is { } target)
                 await MoveAsync(target, 2 * options.ElectionTimeout, cancellation).ConfigureAwait(false);
         }
         catch (Exception error) when (error is EtcdException or OperationCanceledException)
@@ -53,24 +52,5 @@ internal sealed class Leadership(MemberCore core, MemberStore members, MemberOpt
                 "failed to transfer the leadership before shutdown: {Reason}; the other members elect a new leader",
                 error.Message);
         }
-    }
-
-    /// <summary>
-    /// Returns the active, replicating voter with the longest log. Returns null if there is none or this member is not
-    /// the leader.
-    /// </summary>
-    /// <param name="status">This member's Raft status.</param>
-    /// <param name="mustBeAhead">True to require that the voter has persisted more of the log than this member.</param>
-    public static ulong? Successor(RaftStatus status, bool mustBeAhead = false)
-    {
-        ProgressStatus? best = null;
-        ulong own = mustBeAhead ? status.Progress.FirstOrDefault(progress => progress.Id == status.Id).Match : 0;
-        foreach (ProgressStatus progress in status.Progress)
-        {
-            bool fits = progress.Id != status.Id && status.Config.Voters.Contains(progress.Id) && progress.IsActive && progress.State == ProgressState.Replicate;
-            if (fits && (!mustBeAhead || progress.Match > own) && (best is null || progress.Match > best.Value.Match))
-                best = progress;
-        }
-        return status.Role == RaftRole.Leader ? best?.Id : null;
     }
 }

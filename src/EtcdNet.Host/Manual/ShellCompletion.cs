@@ -11,7 +11,7 @@ namespace EtcdNet.Host.Manual;
 internal sealed record CompletionPlace(string Path, IReadOnlyList<string> Words, IReadOnlyList<Flag> Flags);
 
 /// <summary>Generates shell completion scripts from the tables of commands and flags.</summary>
-internal static class Completion
+internal static class ShellCompletion
 {
     /// <summary>The supported shells.</summary>
     public static string[] Shells { get; } = ["bash", "zsh", "fish"];
