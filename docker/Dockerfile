@@ -12,7 +12,7 @@ COPY Directory.Build.props .editorconfig ./
 COPY protos/ protos/
 COPY src/ src/
 RUN dotnet publish src/EtcdNet.Host -c Release -o /out
-RUN src/EtcdNet.Host/Packaging/image-root /out/etcdnet /image
+RUN src/packaging/image-root /out/etcdnet /image
 
 FROM scratch AS server
 COPY --from=build /image/server/ /

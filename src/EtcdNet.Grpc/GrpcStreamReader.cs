@@ -1,5 +1,4 @@
 using System.Runtime.CompilerServices;
-using EtcdNet.Grpc.Hosting;
 using Grpc.Core;
 using Microsoft.AspNetCore.Connections;
 

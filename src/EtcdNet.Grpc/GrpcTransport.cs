@@ -1,4 +1,3 @@
-using EtcdNet.Grpc.Hosting;
 using EtcdNet.Grpc.Transport;
 using EtcdNet.Grpc.Transport.Epoll;
 using EtcdNet.Grpc.Transport.Kestrel;

@@ -1,11 +1,12 @@
 using System.Collections;
 using System.Runtime;
 using System.Runtime.InteropServices;
-using EtcdNet.Host;
 using EtcdNet.Host.Commands;
-using EtcdNet.Host.Configuration;
-using EtcdNet.Host.Logging;
-using EtcdNet.Host.Platform;
+using EtcdNet.Hosting;
+using EtcdNet.Hosting.Common;
+using EtcdNet.Hosting.Configuration.Options;
+using EtcdNet.Hosting.Observability;
+using EtcdNet.Hosting.Platform;
 using Serilog.Events;
 
 var environment = new Dictionary<string, string>(StringComparer.Ordinal);

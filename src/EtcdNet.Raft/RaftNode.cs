@@ -1,4 +1,3 @@
-using EtcdNet.Raft.Membership;
 using EtcdNet.Raft.Reads;
 using EtcdNet.Raft.Tracking;
 

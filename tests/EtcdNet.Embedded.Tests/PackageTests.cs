@@ -103,7 +103,13 @@ public sealed partial class PackageTests : IDisposable
     {
         using ZipArchive files = ZipFile.OpenRead(package);
         Assert.Equal(["ref/net10.0/EtcdNet.Embedded.dll", "ref/net10.0/EtcdNet.Embedded.xml"], Names("ref/"));
-        string[] own = [.. Directory.GetDirectories(Path.Combine(Root, "src")).Select(static folder => Path.GetFileName(folder) is "EtcdNet.Host" ? "etcdnet" : Path.GetFileName(folder)).Order(StringComparer.Ordinal)];
+        string[] own =
+        [
+            .. Directory.GetDirectories(Path.Combine(Root, "src"), "EtcdNet.*")
+                .Select(static folder => Path.GetFileName(folder))
+                .Where(static project => project != "EtcdNet.Host")
+                .Order(StringComparer.Ordinal),
+        ];
         Assert.Equal(own.Select(static name => $"lib/net10.0/{name}.dll"), Names("lib/").Where(static name => name.EndsWith(".dll", StringComparison.Ordinal)));
         using (ZipArchive symbols = ZipFile.OpenRead(Path.ChangeExtension(package, "snupkg")))
             Assert.All(own, name => Assert.NotNull(symbols.GetEntry($"lib/net10.0/{name}.pdb")));

@@ -1,5 +1,5 @@
 using System.Runtime;
-using EtcdNet.Host.Platform;
+using EtcdNet.Hosting.Platform;
 
 namespace EtcdNet.Host.Tests;
 

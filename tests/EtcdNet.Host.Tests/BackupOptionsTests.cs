@@ -1,4 +1,4 @@
-using EtcdNet.Host.Configuration;
+using EtcdNet.Hosting.Configuration.Options;
 using EtcdNet.Server.Backups;
 
 namespace EtcdNet.Host.Tests;

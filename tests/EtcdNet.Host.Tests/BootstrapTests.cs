@@ -1,8 +1,10 @@
 using System.Net;
 using System.Net.Sockets;
 using System.Text;
-using EtcdNet.Host.Configuration;
-using EtcdNet.Server;
+using EtcdNet.Hosting;
+using EtcdNet.Hosting.Common;
+using EtcdNet.Hosting.Configuration.Options;
+using EtcdNet.Server.Options;
 using EtcdNet.StateMachine.Cluster;
 using EtcdNet.Storage.WriteAhead;
 using Serilog.Core;

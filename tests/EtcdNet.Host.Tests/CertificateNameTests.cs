@@ -1,6 +1,6 @@
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
-using EtcdNet.Host.Tls;
+using EtcdNet.Hosting.Tls;
 
 namespace EtcdNet.Host.Tests;
 

@@ -1,5 +1,5 @@
 using System.Text.Json;
-using EtcdNet.Host.Configuration;
+using EtcdNet.Hosting.Configuration.Options;
 
 namespace EtcdNet.Host.Tests;
 

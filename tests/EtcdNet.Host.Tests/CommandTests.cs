@@ -1,9 +1,9 @@
 using System.Net;
 using System.Net.Sockets;
 using System.Text.Json;
-using EtcdNet.Host.Client;
 using EtcdNet.Host.Commands;
-using EtcdNet.Host.Configuration;
+using EtcdNet.Hosting.Client;
+using EtcdNet.Hosting.Configuration;
 
 namespace EtcdNet.Host.Tests;
 

@@ -2,9 +2,10 @@ using System.Net;
 using System.Net.Sockets;
 using System.Runtime.Versioning;
 using System.Text.Json;
-using EtcdNet.Host.Checking;
 using EtcdNet.Host.Commands;
-using EtcdNet.Host.Configuration;
+using EtcdNet.Host.ConfigCheck;
+using EtcdNet.Hosting.Configuration;
+using EtcdNet.Hosting.Configuration.Flags;
 using EtcdNet.Testing.Certificates;
 using EtcdNet.Testing.Processes;
 

@@ -1,4 +1,6 @@
-using EtcdNet.Host.Configuration;
+using EtcdNet.Hosting.Configuration.Files;
+using EtcdNet.Hosting.Configuration.Flags;
+using EtcdNet.Hosting.Configuration.Options;
 using Serilog;
 
 namespace EtcdNet.Host.Tests;

@@ -1,5 +1,6 @@
-using EtcdNet.Host.Configuration;
-using EtcdNet.Host.Discovery;
+using EtcdNet.Hosting.Configuration.Flags;
+using EtcdNet.Hosting.Configuration.Options;
+using EtcdNet.Hosting.Discovery;
 
 namespace EtcdNet.Host.Tests;
 

@@ -1,8 +1,10 @@
 using System.Net;
-using EtcdNet.Host.Configuration;
-using EtcdNet.Host.Logging;
-using EtcdNet.Host.Platform;
-using EtcdNet.Host.Tls;
+using EtcdNet.Hosting;
+using EtcdNet.Hosting.Common;
+using EtcdNet.Hosting.Configuration.Options;
+using EtcdNet.Hosting.Observability;
+using EtcdNet.Hosting.Platform;
+using EtcdNet.Hosting.Tls;
 using Serilog.Core;
 using Serilog.Events;
 

@@ -1,6 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
-using EtcdNet.Host.Platform;
+using EtcdNet.Hosting.Platform;
 using EtcdNet.Testing;
 
 namespace EtcdNet.Host.Tests;

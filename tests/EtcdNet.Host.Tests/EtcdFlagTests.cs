@@ -1,6 +1,8 @@
 using System.Diagnostics;
 using System.Text.RegularExpressions;
-using EtcdNet.Host.Configuration;
+using EtcdNet.Hosting.Common;
+using EtcdNet.Hosting.Configuration.Flags;
+using EtcdNet.Hosting.Configuration.Options;
 using EtcdNet.Testing.Processes;
 using Serilog.Events;
 

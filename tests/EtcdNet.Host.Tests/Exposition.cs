@@ -2,7 +2,7 @@ using System.Buffers;
 using System.Globalization;
 using System.Text;
 using System.Text.RegularExpressions;
-using EtcdNet.Host.Metrics;
+using EtcdNet.Hosting.Observability;
 using Prometheus;
 
 namespace EtcdNet.Host.Tests;

@@ -1,7 +1,8 @@
 using System.Runtime.Versioning;
 using System.Text.Json;
-using EtcdNet.Host.Logging;
-using EtcdNet.Host.Platform;
+using EtcdNet.Hosting.Logging;
+using EtcdNet.Hosting.Observability;
+using EtcdNet.Hosting.Platform;
 using Serilog.Events;
 
 namespace EtcdNet.Host.Tests;

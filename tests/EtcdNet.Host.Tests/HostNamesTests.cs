@@ -1,7 +1,7 @@
 using System.Net;
 using System.Security.Cryptography.X509Certificates;
-using EtcdNet.Host.Platform;
-using EtcdNet.Host.Tls;
+using EtcdNet.Hosting.Platform;
+using EtcdNet.Hosting.Tls;
 using EtcdNet.Testing.Certificates;
 
 namespace EtcdNet.Host.Tests;

@@ -1,7 +1,7 @@
 using System.Text;
-using EtcdNet.Host.Configuration;
-using EtcdNet.Host.Http;
-using EtcdNet.Host.Logging;
+using EtcdNet.Hosting.Configuration;
+using EtcdNet.Hosting.Http;
+using EtcdNet.Hosting.Observability;
 using EtcdNet.Server.Metrics;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;

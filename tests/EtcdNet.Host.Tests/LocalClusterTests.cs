@@ -1,7 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
-using EtcdNet.Host.Configuration;
 using EtcdNet.Host.LocalCluster;
+using EtcdNet.Hosting.Common;
 
 namespace EtcdNet.Host.Tests;
 

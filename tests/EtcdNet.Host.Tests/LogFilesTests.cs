@@ -1,4 +1,4 @@
-using EtcdNet.Host.Logging;
+using EtcdNet.Hosting.Observability;
 
 namespace EtcdNet.Host.Tests;
 

@@ -1,7 +1,8 @@
 using System.IO.Compression;
 using System.Text;
-using EtcdNet.Host.Configuration;
-using EtcdNet.Host.Logging;
+using EtcdNet.Hosting.Common;
+using EtcdNet.Hosting.Configuration.Flags;
+using EtcdNet.Hosting.Logging;
 using EtcdNet.Testing;
 
 namespace EtcdNet.Host.Tests;

@@ -1,7 +1,6 @@
 using System.Diagnostics;
 using EtcdNet.Host.Commands;
-using EtcdNet.Host.Configuration;
-using EtcdNet.Host.Manual;
+using EtcdNet.Hosting.Configuration.Flags;
 
 namespace EtcdNet.Host.Tests;
 

@@ -1,5 +1,5 @@
-using EtcdNet.Host.Configuration;
-using EtcdNet.Host.Metrics;
+using EtcdNet.Hosting.Configuration.Options;
+using EtcdNet.Hosting.Observability;
 using EtcdNet.Protocol;
 using EtcdNet.Server.Metrics;
 using Prometheus;

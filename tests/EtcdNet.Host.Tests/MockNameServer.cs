@@ -3,7 +3,7 @@ using System.Collections.Concurrent;
 using System.Net;
 using System.Net.Sockets;
 using System.Text;
-using EtcdNet.Host.Platform;
+using EtcdNet.Hosting.Platform;
 
 namespace EtcdNet.Host.Tests;
 

@@ -1,6 +1,6 @@
 using System.Net.Sockets;
 using System.Text;
-using EtcdNet.Host.Platform;
+using EtcdNet.Hosting.Platform;
 
 namespace EtcdNet.Host.Tests;
 

@@ -1,5 +1,6 @@
 using System.Runtime.InteropServices;
-using EtcdNet.Host.Configuration;
+using EtcdNet.Hosting.Configuration;
+using EtcdNet.Hosting.Configuration.Options;
 
 namespace EtcdNet.Host.Tests;
 

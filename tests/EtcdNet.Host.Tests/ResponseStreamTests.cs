@@ -1,7 +1,7 @@
 using System.Net;
 using System.Net.Http.Headers;
 using EtcdNet.Grpc;
-using EtcdNet.Host.Rpc;
+using EtcdNet.Hosting.Rpc;
 using EtcdNet.Protocol.Etcdserverpb;
 using Google.Protobuf;
 

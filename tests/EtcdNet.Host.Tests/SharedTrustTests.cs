@@ -1,7 +1,8 @@
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
-using EtcdNet.Host.Checking;
-using EtcdNet.Host.Configuration;
+using EtcdNet.Host.ConfigCheck;
+using EtcdNet.Hosting.Configuration;
+using EtcdNet.Hosting.Configuration.Flags;
 using EtcdNet.Testing.Certificates;
 using Serilog.Core;
 

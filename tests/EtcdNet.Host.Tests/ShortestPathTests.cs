@@ -1,4 +1,4 @@
-using EtcdNet.Host.Http;
+using EtcdNet.Hosting.Http;
 
 namespace EtcdNet.Host.Tests;
 

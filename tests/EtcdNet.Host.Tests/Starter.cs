@@ -1,4 +1,5 @@
-using EtcdNet.Host.Configuration;
+using EtcdNet.Hosting;
+using EtcdNet.Hosting.Configuration.Options;
 
 namespace EtcdNet.Host.Tests;
 

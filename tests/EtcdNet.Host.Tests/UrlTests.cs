@@ -1,10 +1,12 @@
 using System.Net;
 using System.Net.Sockets;
 using EtcdNet.Grpc;
-using EtcdNet.Host.Configuration;
-using EtcdNet.Host.Logging;
-using EtcdNet.Host.Tls;
-using EtcdNet.Server;
+using EtcdNet.Hosting;
+using EtcdNet.Hosting.Configuration;
+using EtcdNet.Hosting.Configuration.Options;
+using EtcdNet.Hosting.Observability;
+using EtcdNet.Hosting.Tls;
+using EtcdNet.Server.Options;
 using EtcdNet.StateMachine.Cluster;
 using EtcdNet.Testing;
 using Serilog.Core;

@@ -1,4 +1,4 @@
-using EtcdNet.Host.Configuration;
+using EtcdNet.Hosting.Common;
 using EtcdNet.Testing;
 
 namespace EtcdNet.Host.Tests;

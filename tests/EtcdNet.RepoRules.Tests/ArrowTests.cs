@@ -2,7 +2,7 @@ using System.Xml.Linq;
 
 namespace EtcdNet.RepoRules.Tests;
 
-/// <summary>Projects refer to each other as drawn in src/README.md, and to no package that is not theirs.</summary>
+/// <summary>Each project references only the projects and packages that are listed here.</summary>
 public sealed class ArrowTests
 {
     public static TheoryData<string, string[], string[]> Rooms => new()
@@ -16,16 +16,17 @@ public sealed class ArrowTests
         { "EtcdNet.Grpc", ["EtcdNet.Http2"], ["Google.Protobuf", "Grpc.AspNetCore"] },
         { "EtcdNet.Peer", ["EtcdNet.Server"], [] },
         {
-            "EtcdNet.Host", ["EtcdNet.Grpc", "EtcdNet.Peer", "EtcdNet.Server"],
+            "EtcdNet.Hosting", ["EtcdNet.Grpc", "EtcdNet.Peer", "EtcdNet.Server"],
             [
                 "AWSSDK.S3", "AWSSDK.SSO", "AWSSDK.SSOOIDC", "AWSSDK.SecurityToken",
                 "DnsClient", "Grpc.AspNetCore.Server.Reflection", "Grpc.Net.Client", "Serilog", "YamlDotNet",
                 "prometheus-net.AspNetCore",
             ]
         },
-        // Its package holds all of the above, and has to name what they use.
+        { "EtcdNet.Host", ["EtcdNet.Hosting"], [] },
+        // The NuGet package contains all libraries, so it must list their dependencies.
         {
-            "EtcdNet.Embedded", ["EtcdNet.Host"],
+            "EtcdNet.Embedded", ["EtcdNet.Hosting"],
             [
                 "AWSSDK.S3", "AWSSDK.SSO", "AWSSDK.SSOOIDC", "AWSSDK.SecurityToken",
                 "BCrypt.Net-Next", "DnsClient", "Google.Protobuf", "Grpc.AspNetCore",
@@ -49,7 +50,8 @@ public sealed class ArrowTests
     [Fact]
     public void Every_room_is_on_the_plan()
     {
-        IEnumerable<string?> folders = Directory.GetDirectories(Path.Combine(Repository.Root, "src")).Select(Path.GetFileName);
+        IEnumerable<string?> folders =
+            Directory.GetDirectories(Path.Combine(Repository.Root, "src"), "EtcdNet.*").Select(Path.GetFileName);
         IEnumerable<string?> planned = Rooms.Select(static row => (string?)row[0]);
         Assert.Equal(planned.Order(StringComparer.Ordinal), folders.Order(StringComparer.Ordinal));
     }

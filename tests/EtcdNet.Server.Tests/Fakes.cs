@@ -1,7 +1,7 @@
 using System.Threading.Channels;
 using EtcdNet.Protocol.Etcdserverpb;
-using EtcdNet.Server.Consensus;
-using EtcdNet.Server.Services;
+using EtcdNet.Server.Calls;
+using EtcdNet.Server.Consensus.Proposals;
 
 namespace EtcdNet.Server.Tests;
 

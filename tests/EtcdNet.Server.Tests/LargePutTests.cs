@@ -1,6 +1,6 @@
 using System.Buffers;
 using EtcdNet.Protocol.Etcdserverpb;
-using EtcdNet.Server.Consensus;
+using EtcdNet.Server.Consensus.Entries;
 using EtcdNet.Server.Services;
 using EtcdNet.Testing;
 using Google.Protobuf;

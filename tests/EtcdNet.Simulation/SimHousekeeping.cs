@@ -1,4 +1,6 @@
 using EtcdNet.Server.Consensus;
+using EtcdNet.Server.Consensus.Apply;
+using EtcdNet.Server.Consensus.Loop;
 
 namespace EtcdNet.Simulation;
 

@@ -1,5 +1,9 @@
 using EtcdNet.Raft;
 using EtcdNet.Server.Consensus;
+using EtcdNet.Server.Consensus.Apply;
+using EtcdNet.Server.Consensus.Entries;
+using EtcdNet.Server.Consensus.Loop;
+using EtcdNet.Server.Consensus.Proposals;
 using EtcdNet.Storage.Disk;
 using EtcdNet.Storage.WriteAhead;
 using EtcdNet.Testing;

@@ -1,6 +1,7 @@
 using EtcdNet.Raft;
-using EtcdNet.Server.Consensus;
-using EtcdNet.Server.Snapshots;
+using EtcdNet.Server.Consensus.Entries;
+using EtcdNet.Server.Consensus.Snapshots;
+using EtcdNet.Server.Persistence;
 using EtcdNet.Simulation.Mutations;
 using EtcdNet.StateMachine;
 using EtcdNet.Storage.Checkpoints;

@@ -1,6 +1,6 @@
 using EtcdNet.Raft;
-using EtcdNet.Server.Consensus;
-using EtcdNet.Server.Snapshots;
+using EtcdNet.Server.Consensus.Peers;
+using EtcdNet.Server.Consensus.Snapshots;
 using EtcdNet.StateMachine.Cluster;
 
 namespace EtcdNet.Simulation;

@@ -1,5 +1,4 @@
 using EtcdNet.Raft;
-using EtcdNet.Raft.Membership;
 using EtcdNet.StateMachine.Cluster;
 
 namespace EtcdNet.Simulation;

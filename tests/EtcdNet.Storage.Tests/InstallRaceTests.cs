@@ -1,6 +1,6 @@
 using EtcdNet.Raft;
 using EtcdNet.StateMachine;
-using EtcdNet.Storage.Checkpoints;
+using EtcdNet.Storage.Faster;
 using EtcdNet.Storage.WriteAhead;
 using EtcdNet.Testing;
 

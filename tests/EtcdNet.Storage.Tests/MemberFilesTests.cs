@@ -1,6 +1,5 @@
 using EtcdNet.Raft;
 using EtcdNet.Storage.Disk;
-using EtcdNet.Storage.Faster;
 using EtcdNet.Storage.WriteAhead;
 using EtcdNet.Testing;
 using Xunit.Abstractions;

@@ -1,4 +1,4 @@
-using EtcdNet.Host.Logging;
+using EtcdNet.Hosting.Logging;
 using Microsoft.Extensions.Logging;
 using Serilog.Core;
 using Serilog.Events;

@@ -1,4 +1,7 @@
-using EtcdNet.Host.Configuration;
+using EtcdNet.Hosting.Common;
+using EtcdNet.Hosting.Configuration;
+using EtcdNet.Hosting.Configuration.Flags;
+using EtcdNet.Hosting.Configuration.Options;
 using Serilog;
 
 namespace EtcdNet.Embedded.Running;

@@ -1,7 +1,9 @@
-using EtcdNet.Host;
-using EtcdNet.Host.Configuration;
-using EtcdNet.Host.Http;
-using EtcdNet.Host.Logging;
+using EtcdNet.Hosting;
+using EtcdNet.Hosting.Common;
+using EtcdNet.Hosting.Configuration.Flags;
+using EtcdNet.Hosting.Configuration.Options;
+using EtcdNet.Hosting.Http;
+using EtcdNet.Hosting.Observability;
 using EtcdNet.Server;
 
 namespace EtcdNet.Embedded.Running;

@@ -1,5 +1,6 @@
-using EtcdNet.Host.Configuration;
-using EtcdNet.Host.Logging;
+using EtcdNet.Hosting.Common;
+using EtcdNet.Hosting.Configuration.Flags;
+using EtcdNet.Hosting.Logging;
 using Serilog;
 
 namespace EtcdNet.Host.Commands;

@@ -1,5 +1,5 @@
 using System.Collections.Frozen;
-using EtcdNet.Host.Configuration;
+using EtcdNet.Hosting.Configuration.Flags;
 
 namespace EtcdNet.Host.Commands;
 

@@ -1,4 +1,5 @@
-using EtcdNet.Host.Configuration;
+using EtcdNet.Hosting.Common;
+using EtcdNet.Hosting.Configuration.Flags;
 
 namespace EtcdNet.Host.Commands;
 

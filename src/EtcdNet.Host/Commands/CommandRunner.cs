@@ -1,4 +1,5 @@
-using EtcdNet.Host.Configuration;
+using EtcdNet.Hosting.Common;
+using EtcdNet.Hosting.Configuration.Flags;
 using EtcdNet.StateMachine;
 using EtcdNet.Storage;
 using EtcdNet.Storage.Disk;

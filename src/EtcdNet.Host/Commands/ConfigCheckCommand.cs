@@ -1,5 +1,6 @@
-using EtcdNet.Host.Checking;
-using EtcdNet.Host.Configuration;
+using EtcdNet.Host.ConfigCheck;
+using EtcdNet.Hosting.Common;
+using EtcdNet.Hosting.Configuration.Flags;
 
 namespace EtcdNet.Host.Commands;
 

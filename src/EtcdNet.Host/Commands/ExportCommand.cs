@@ -1,4 +1,4 @@
-using EtcdNet.Server.Offline;
+using EtcdNet.Server.Migration;
 
 namespace EtcdNet.Host.Commands;
 

@@ -1,7 +1,10 @@
-using EtcdNet.Host.Client;
-using EtcdNet.Host.Configuration;
-using EtcdNet.Host.Http;
-using EtcdNet.Host.Logging;
+using EtcdNet.Hosting.Client;
+using EtcdNet.Hosting.Common;
+using EtcdNet.Hosting.Configuration;
+using EtcdNet.Hosting.Configuration.Flags;
+using EtcdNet.Hosting.Configuration.Options;
+using EtcdNet.Hosting.Logging;
+using EtcdNet.Hosting.Observability;
 using Serilog.Events;
 
 namespace EtcdNet.Host.Commands;

@@ -1,8 +1,11 @@
 using System.Net;
-using EtcdNet.Host.Client;
-using EtcdNet.Host.Configuration;
 using EtcdNet.Host.LocalCluster;
-using EtcdNet.Host.Platform;
+using EtcdNet.Hosting.Client;
+using EtcdNet.Hosting.Common;
+using EtcdNet.Hosting.Configuration;
+using EtcdNet.Hosting.Configuration.Flags;
+using EtcdNet.Hosting.Configuration.Options;
+using EtcdNet.Hosting.Platform;
 
 namespace EtcdNet.Host.Commands;
 

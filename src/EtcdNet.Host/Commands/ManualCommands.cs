@@ -1,14 +1,12 @@
-using EtcdNet.Host.Manual;
-
 namespace EtcdNet.Host.Commands;
 
 /// <summary><c>etcdnet completion</c> and <c>etcdnet man</c>.</summary>
 internal static class ManualCommands
 {
-    public static Command Completion { get; } = new("completion", string.Join('|', Manual.ShellCompletion.Shells), """
+    public static Command Completion { get; } = new("completion", string.Join('|', ShellCompletion.Shells), """
         Prints a shell completion script for commands, flags and values.
         Run 'source <(etcdnet completion bash)', and add that line to ~/.bashrc to keep it. For fish: 'etcdnet completion fish | source'.
-        """, [], static call => PrintAsync(call, Manual.ShellCompletion.For(call.Words[0])));
+        """, [], static call => PrintAsync(call, ShellCompletion.For(call.Words[0])));
 
     public static Command Man { get; } = new("man", "", """
         Prints the manual page with all commands and flags.

@@ -1,6 +1,6 @@
-using EtcdNet.Host.Configuration;
-using EtcdNet.Host.Logging;
-using EtcdNet.Server.Offline;
+using EtcdNet.Hosting.Configuration.Flags;
+using EtcdNet.Hosting.Observability;
+using EtcdNet.Server.Migration;
 using EtcdNet.StateMachine.Cluster;
 using Serilog.Events;
 

@@ -1,6 +1,9 @@
-using EtcdNet.Host.Configuration;
-using EtcdNet.Host.Logging;
-using EtcdNet.Server.Offline;
+using EtcdNet.Hosting.Common;
+using EtcdNet.Hosting.Configuration;
+using EtcdNet.Hosting.Configuration.Flags;
+using EtcdNet.Hosting.Logging;
+using EtcdNet.Hosting.Observability;
+using EtcdNet.Server.Migration;
 using Serilog;
 using Serilog.Events;
 

@@ -1,6 +1,6 @@
 using System.Globalization;
-using EtcdNet.Host.Client;
-using EtcdNet.Host.Configuration;
+using EtcdNet.Hosting.Client;
+using EtcdNet.Hosting.Configuration.Flags;
 using EtcdNet.Storage.Bolt;
 using EtcdNet.Storage.Snapshots;
 

@@ -1,6 +1,6 @@
 using System.Globalization;
 using System.Net;
-using EtcdNet.Host.Configuration;
+using EtcdNet.Hosting.Common;
 using EtcdNet.Storage.Disk;
 
 namespace EtcdNet.Host.LocalCluster;

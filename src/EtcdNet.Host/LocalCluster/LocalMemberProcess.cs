@@ -1,5 +1,5 @@
 using System.Diagnostics;
-using EtcdNet.Host.Platform;
+using EtcdNet.Hosting.Platform;
 
 namespace EtcdNet.Host.LocalCluster;
 

@@ -1,6 +1,6 @@
 using System.Globalization;
 using EtcdNet.Peer.Wire;
-using EtcdNet.Server;
+using EtcdNet.Server.Versioning;
 
 namespace EtcdNet.Peer.Transport;
 

@@ -1,8 +1,8 @@
 using System.Net.Sockets;
 using EtcdNet.Raft;
-using EtcdNet.Server.Consensus;
+using EtcdNet.Server.Consensus.Peers;
+using EtcdNet.Server.Consensus.Snapshots;
 using EtcdNet.Server.Metrics;
-using EtcdNet.Server.Snapshots;
 using EtcdNet.StateMachine.Cluster;
 using Prometheus;
 using Serilog;

@@ -1,7 +1,7 @@
 using System.Net;
 using System.Net.Security;
 using System.Net.Sockets;
-using EtcdNet.Server;
+using EtcdNet.Server.Versioning;
 
 namespace EtcdNet.Peer.Transport;
 

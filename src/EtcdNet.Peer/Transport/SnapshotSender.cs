@@ -3,8 +3,8 @@ using System.Net;
 using System.Net.Http.Headers;
 using EtcdNet.Peer.Wire;
 using EtcdNet.Raft;
+using EtcdNet.Server.Consensus.Snapshots;
 using EtcdNet.Server.Metrics;
-using EtcdNet.Server.Snapshots;
 
 namespace EtcdNet.Peer.Transport;
 

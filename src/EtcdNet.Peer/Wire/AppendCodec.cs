@@ -1,6 +1,6 @@
 using System.Buffers;
 using EtcdNet.Raft;
-using EtcdNet.Server.Consensus;
+using EtcdNet.Server.Consensus.Entries;
 
 namespace EtcdNet.Peer.Wire;
 

@@ -2,7 +2,7 @@ using System.Globalization;
 using System.Text;
 using System.Text.Json;
 using EtcdNet.Protocol.Etcdserverpb;
-using EtcdNet.Server.Corruption;
+using EtcdNet.Server.Consensus.Peers;
 
 namespace EtcdNet.Peer.Wire;
 

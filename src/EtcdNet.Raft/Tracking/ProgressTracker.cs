@@ -1,4 +1,3 @@
-using EtcdNet.Raft.Membership;
 using EtcdNet.Raft.Quorum;
 
 namespace EtcdNet.Raft.Tracking;

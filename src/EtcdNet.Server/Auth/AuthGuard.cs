@@ -1,8 +1,6 @@
 using EtcdNet.Protocol.Etcdserverpb;
-using EtcdNet.Server.Consensus;
-using EtcdNet.Server.Leasing;
-using EtcdNet.Server.Services;
-using EtcdNet.Server.Watching;
+using EtcdNet.Server.Calls;
+using EtcdNet.Server.Consensus.Proposals;
 using EtcdNet.StateMachine.Auth;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.StateMachine.Leases;

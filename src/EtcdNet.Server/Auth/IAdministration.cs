@@ -1,4 +1,4 @@
-using EtcdNet.Server.Services;
+using EtcdNet.Server.Calls;
 using EtcdNet.StateMachine.Auth;
 
 namespace EtcdNet.Server.Auth;

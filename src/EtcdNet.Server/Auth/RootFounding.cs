@@ -1,5 +1,5 @@
 using EtcdNet.Protocol.Etcdserverpb;
-using EtcdNet.Server.Consensus;
+using EtcdNet.Server.Consensus.Proposals;
 using EtcdNet.StateMachine.Auth;
 using EtcdNet.StateMachine.Errors;
 using Serilog;

@@ -1,7 +1,7 @@
 using System.Collections.Concurrent;
 using System.Globalization;
 using System.Security.Cryptography;
-using EtcdNet.Server.Consensus;
+using EtcdNet.Server.Consensus.Proposals;
 using EtcdNet.StateMachine.Auth;
 
 namespace EtcdNet.Server.Auth;

@@ -1,5 +1,5 @@
 using System.Globalization;
-using EtcdNet.Server.Consensus;
+using EtcdNet.Server.Consensus.Proposals;
 
 namespace EtcdNet.Server.Auth;
 

@@ -1,4 +1,3 @@
-using EtcdNet.Server.Services;
 using Serilog;
 
 namespace EtcdNet.Server.Backups;

@@ -1,6 +1,6 @@
 using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Raft;
-using EtcdNet.Server.Consensus;
+using EtcdNet.Server.Consensus.Entries;
 using EtcdNet.StateMachine;
 using EtcdNet.Storage.Bolt;
 using EtcdNet.Storage.Faster;

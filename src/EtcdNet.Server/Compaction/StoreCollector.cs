@@ -1,3 +1,4 @@
+using EtcdNet.Server.Persistence;
 using EtcdNet.StateMachine;
 using EtcdNet.Storage;
 using EtcdNet.Storage.Faster;

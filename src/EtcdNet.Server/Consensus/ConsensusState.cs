@@ -1,4 +1,6 @@
 using EtcdNet.Raft;
+using EtcdNet.Server.Consensus.Loop;
+using EtcdNet.Server.Consensus.Proposals;
 
 namespace EtcdNet.Server.Consensus;
 

@@ -1,3 +1,6 @@
+using EtcdNet.Server.Consensus.Apply;
+using EtcdNet.Server.Consensus.Entries;
+using EtcdNet.Server.Consensus.Loop;
 using Serilog;
 
 namespace EtcdNet.Server.Consensus;

@@ -1,7 +1,11 @@
 using System.Numerics;
 using EtcdNet.Raft;
-using EtcdNet.Server.Membership;
-using EtcdNet.Server.Snapshots;
+using EtcdNet.Server.Consensus.Apply;
+using EtcdNet.Server.Consensus.Loop;
+using EtcdNet.Server.Consensus.Peers;
+using EtcdNet.Server.Consensus.Proposals;
+using EtcdNet.Server.Consensus.Reads;
+using EtcdNet.Server.Consensus.Snapshots;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.Storage.WriteAhead;
 using Serilog;

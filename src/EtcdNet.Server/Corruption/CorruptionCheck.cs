@@ -1,6 +1,6 @@
 using EtcdNet.Protocol.Etcdserverpb;
-using EtcdNet.Server.Consensus;
-using EtcdNet.Server.Membership;
+using EtcdNet.Server.Consensus.Peers;
+using EtcdNet.Server.Consensus.Proposals;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.StateMachine.Mvcc;
 using EtcdNet.Storage;

@@ -1,4 +1,4 @@
-using EtcdNet.Server.Consensus;
+using EtcdNet.Server.Consensus.Proposals;
 using EtcdNet.StateMachine.Errors;
 using Serilog;
 

@@ -1,5 +1,7 @@
 using EtcdNet.Raft;
 using EtcdNet.Server.Consensus;
+using EtcdNet.Server.Consensus.Loop;
+using EtcdNet.Server.Options;
 using EtcdNet.StateMachine.Cluster;
 using EtcdNet.StateMachine.Errors;
 using Serilog;

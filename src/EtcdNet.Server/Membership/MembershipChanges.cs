@@ -1,5 +1,8 @@
 using EtcdNet.Raft;
 using EtcdNet.Server.Consensus;
+using EtcdNet.Server.Consensus.Entries;
+using EtcdNet.Server.Consensus.Peers;
+using EtcdNet.Server.Consensus.Proposals;
 using EtcdNet.StateMachine.Cluster;
 using EtcdNet.StateMachine.Errors;
 

@@ -1,7 +1,8 @@
 using System.Collections.Concurrent;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Membershippb;
-using EtcdNet.Server.Consensus;
+using EtcdNet.Server.Consensus.Peers;
+using EtcdNet.Server.Versioning;
 using EtcdNet.StateMachine.Cluster;
 using Serilog;
 using Member = EtcdNet.StateMachine.Cluster.Member;

@@ -1,4 +1,4 @@
-using EtcdNet.Server.Consensus;
+using EtcdNet.Server.Consensus.Peers;
 using EtcdNet.StateMachine.Cluster;
 using EtcdNet.StateMachine.Errors;
 

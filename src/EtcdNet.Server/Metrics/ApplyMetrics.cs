@@ -1,5 +1,6 @@
 using EtcdNet.Protocol.Etcdserverpb;
-using EtcdNet.Server.Consensus;
+using EtcdNet.Server.Calls;
+using EtcdNet.Server.Consensus.Apply;
 using EtcdNet.StateMachine;
 using Prometheus;
 using Serilog;

@@ -1,5 +1,5 @@
 using EtcdNet.Protocol.Etcdserverpb;
-using EtcdNet.Server.Metrics;
+using EtcdNet.Server.Calls;
 using EtcdNet.StateMachine.Auth;
 using EtcdNet.StateMachine.Errors;
 using Serilog;

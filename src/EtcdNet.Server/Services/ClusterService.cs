@@ -1,6 +1,9 @@
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Server.Auth;
-using EtcdNet.Server.Consensus;
+using EtcdNet.Server.Calls;
+using EtcdNet.Server.Consensus.Entries;
+using EtcdNet.Server.Consensus.Peers;
+using EtcdNet.Server.Consensus.Proposals;
 using EtcdNet.Server.Membership;
 using EtcdNet.StateMachine.Auth;
 using EtcdNet.StateMachine.Cluster;

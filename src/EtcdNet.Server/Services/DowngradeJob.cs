@@ -3,7 +3,8 @@ using System.Text.RegularExpressions;
 using EtcdNet.Protocol;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Membershippb;
-using EtcdNet.Server.Consensus;
+using EtcdNet.Server.Consensus.Proposals;
+using EtcdNet.Server.Versioning;
 using EtcdNet.StateMachine.Cluster;
 using EtcdNet.StateMachine.Errors;
 

@@ -1,4 +1,5 @@
 using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Server.Calls;
 using EtcdNet.Server.Consensus;
 
 namespace EtcdNet.Server.Services;

@@ -1,5 +1,6 @@
 using EtcdNet.Protocol;
 using EtcdNet.Protocol.Health;
+using EtcdNet.Server.Calls;
 using EtcdNet.StateMachine.Errors;
 using Serilog;
 using Serilog.Events;

@@ -1,7 +1,9 @@
 using System.Runtime.CompilerServices;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Server.Auth;
-using EtcdNet.Server.Consensus;
+using EtcdNet.Server.Calls;
+using EtcdNet.Server.Compaction;
+using EtcdNet.Server.Consensus.Proposals;
 using EtcdNet.StateMachine.Alarms;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.StateMachine.Mvcc;

@@ -1,7 +1,7 @@
 using System.Buffers;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Wire;
-using EtcdNet.Server.Consensus;
+using EtcdNet.Server.Consensus.Entries;
 using Google.Protobuf;
 
 namespace EtcdNet.Server.Services;

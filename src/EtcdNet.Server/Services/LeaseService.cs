@@ -1,8 +1,10 @@
 using System.Buffers.Binary;
 using EtcdNet.Protocol.Etcdserverpb;
-using EtcdNet.Server.Consensus;
-using EtcdNet.Server.Leasing;
-using EtcdNet.Server.Watching;
+using EtcdNet.Server.Auth;
+using EtcdNet.Server.Calls;
+using EtcdNet.Server.Consensus.Proposals;
+using EtcdNet.Server.Leases;
+using EtcdNet.Server.Watch;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.StateMachine.Mvcc;
 using Google.Protobuf;

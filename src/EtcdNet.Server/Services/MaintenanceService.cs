@@ -1,8 +1,13 @@
 using EtcdNet.Protocol;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Server.Auth;
+using EtcdNet.Server.Backups;
+using EtcdNet.Server.Calls;
 using EtcdNet.Server.Consensus;
+using EtcdNet.Server.Consensus.Apply;
+using EtcdNet.Server.Consensus.Proposals;
 using EtcdNet.Server.Membership;
+using EtcdNet.Server.Versioning;
 using EtcdNet.StateMachine;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.StateMachine.Mvcc;

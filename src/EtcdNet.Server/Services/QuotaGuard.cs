@@ -1,6 +1,7 @@
 using System.Diagnostics.CodeAnalysis;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Wire;
+using EtcdNet.Server.Calls;
 using EtcdNet.Server.Capacity;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.Storage.Disk;

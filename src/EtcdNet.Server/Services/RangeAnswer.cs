@@ -1,5 +1,6 @@
 using System.Buffers;
 using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Server.Calls;
 using EtcdNet.StateMachine.Mvcc;
 using Google.Protobuf;
 

@@ -3,6 +3,7 @@ using EtcdNet.Protocol;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Mvccpb;
 using EtcdNet.Protocol.Wire;
+using EtcdNet.Server.Calls;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.StateMachine.Mvcc;
 using Google.Protobuf;

@@ -1,5 +1,7 @@
 using EtcdNet.Protocol.Etcdserverpb;
-using EtcdNet.Server.Watching;
+using EtcdNet.Server.Auth;
+using EtcdNet.Server.Calls;
+using EtcdNet.Server.Watch;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.StateMachine.Mvcc;
 

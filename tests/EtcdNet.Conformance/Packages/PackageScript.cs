@@ -3,7 +3,7 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance.Packages;
 
-/// <summary><c>src/EtcdNet.Host/Packaging/package</c>, which packs the native executable that the tests examine.</summary>
+/// <summary><c>src/packaging/package</c>, which packs the native executable that the tests examine.</summary>
 internal static class PackageScript
 {
     private static readonly TimeSpan s_limit = TimeSpan.FromSeconds(300);
@@ -30,7 +30,7 @@ internal static class PackageScript
     private static async Task<string> RunAsync(string word)
     {
         var environment = new Dictionary<string, string> { ["ETCDNET_BINARY"] = ServerTarget.EtcdNet.Binary };
-        CommandResult made = await Command.RunAsync(Path.Combine(Repository, "src", "EtcdNet.Host", "Packaging", "package"), [word], environment: environment, limit: s_limit);
+        CommandResult made = await Command.RunAsync(Path.Combine(Repository, "src", "packaging", "package"), [word], environment: environment, limit: s_limit);
         Assert.True(made.ExitCode == 0, made.Error + made.Output);
         return made.Lines[^1];
     }

@@ -1,4 +1,4 @@
-using EtcdNet.Host.Backups;
+using EtcdNet.Hosting.Backups;
 using EtcdNet.Server.Backups;
 using EtcdNet.Testing;
 using Microsoft.AspNetCore.Http.Features;

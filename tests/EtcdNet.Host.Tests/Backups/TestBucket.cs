@@ -1,7 +1,7 @@
 using System.Runtime.CompilerServices;
 using Amazon.Runtime;
-using EtcdNet.Host.Backups;
-using EtcdNet.Host.Configuration;
+using EtcdNet.Hosting.Backups;
+using EtcdNet.Hosting.Configuration.Options;
 using EtcdNet.Server.Backups;
 using Serilog;
 using Serilog.Core;

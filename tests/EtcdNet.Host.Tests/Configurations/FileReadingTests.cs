@@ -1,5 +1,5 @@
 using System.Text;
-using EtcdNet.Host.Configuration;
+using EtcdNet.Hosting.Configuration.Flags;
 
 namespace EtcdNet.Host.Tests.Configurations;
 

@@ -1,4 +1,4 @@
-using EtcdNet.Host.Configuration;
+using EtcdNet.Hosting.Configuration.Options;
 using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Host.Tests.Configurations;

@@ -1,7 +1,9 @@
 using System.Globalization;
 using System.Text;
-using EtcdNet.Host.Configuration;
-using EtcdNet.Host.Logging;
+using EtcdNet.Hosting.Common;
+using EtcdNet.Hosting.Configuration.Files;
+using EtcdNet.Hosting.Configuration.Flags;
+using EtcdNet.Hosting.Observability;
 using EtcdNet.Testing.Processes;
 using Serilog.Events;
 

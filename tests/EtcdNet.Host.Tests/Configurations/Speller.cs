@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Text;
-using EtcdNet.Host.Configuration;
+using EtcdNet.Hosting.Common;
+using EtcdNet.Hosting.Configuration.Flags;
 
 namespace EtcdNet.Host.Tests.Configurations;
 

@@ -1,5 +1,7 @@
 using System.Globalization;
-using EtcdNet.Host.Configuration;
+using EtcdNet.Hosting.Common;
+using EtcdNet.Hosting.Configuration.Files;
+using EtcdNet.Hosting.Configuration.Flags;
 using EtcdNet.Testing;
 using Serilog.Core;
 using Xunit.Abstractions;

@@ -1,5 +1,5 @@
-using EtcdNet.Host.Configuration;
-using EtcdNet.Host.Tls;
+using EtcdNet.Hosting.Configuration.Options;
+using EtcdNet.Hosting.Tls;
 using EtcdNet.Testing.Processes;
 using Serilog;
 

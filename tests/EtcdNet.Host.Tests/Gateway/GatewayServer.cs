@@ -2,7 +2,7 @@ using System.Net;
 using System.Net.WebSockets;
 using System.Security.Cryptography.X509Certificates;
 using EtcdNet.Grpc;
-using EtcdNet.Host.Gateway;
+using EtcdNet.Hosting.Http.Gateway;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Testing.Certificates;
 using Microsoft.AspNetCore.Server.Kestrel.Https;

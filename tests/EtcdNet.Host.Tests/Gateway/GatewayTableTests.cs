@@ -1,5 +1,5 @@
 using EtcdNet.Grpc;
-using EtcdNet.Host.Gateway;
+using EtcdNet.Hosting.Http.Gateway;
 using EtcdNet.Protocol.Etcdserverpb;
 using Microsoft.AspNetCore.Http;
 

@@ -1,6 +1,6 @@
 using System.Buffers;
 using System.Text;
-using EtcdNet.Host.Gateway;
+using EtcdNet.Hosting.Http.Gateway;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Mvccpb;
 using EtcdNet.Testing;

@@ -2,9 +2,9 @@ using System.Security.Authentication;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using EtcdNet.Host.Commands;
-using EtcdNet.Host.Configuration;
-using EtcdNet.Host.Logging;
-using EtcdNet.Host.Tls;
+using EtcdNet.Hosting.Configuration.Options;
+using EtcdNet.Hosting.Observability;
+using EtcdNet.Hosting.Tls;
 using EtcdNet.Testing.Processes;
 using Serilog.Events;
 

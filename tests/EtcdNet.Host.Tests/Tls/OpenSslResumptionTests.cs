@@ -3,7 +3,7 @@ using System.Net.Security;
 using System.Net.Sockets;
 using System.Security.Authentication;
 using EtcdNet.Grpc;
-using EtcdNet.Host.Tls;
+using EtcdNet.Hosting.Tls;
 using EtcdNet.Testing.Certificates;
 using EtcdNet.Testing.Processes;
 using Microsoft.AspNetCore.Http;

@@ -1,7 +1,7 @@
 using System.Net;
-using EtcdNet.Host.Configuration;
-using EtcdNet.Host.Logging;
-using EtcdNet.Host.Tls;
+using EtcdNet.Hosting.Common;
+using EtcdNet.Hosting.Observability;
+using EtcdNet.Hosting.Tls;
 using EtcdNet.Server.Auth;
 using EtcdNet.Testing;
 using EtcdNet.Testing.Certificates;

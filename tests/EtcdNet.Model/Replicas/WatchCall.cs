@@ -1,5 +1,6 @@
 using System.Threading.Channels;
 using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Server.Calls;
 using EtcdNet.Server.Services;
 
 namespace EtcdNet.Model.Replicas;

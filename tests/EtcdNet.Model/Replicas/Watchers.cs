@@ -1,9 +1,10 @@
 using EtcdNet.Model.Naive;
+using EtcdNet.Model.Script;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Mvccpb;
+using EtcdNet.Server.Calls;
 using EtcdNet.Server.Services;
-using EtcdNet.Server.Watching;
-using EtcdNet.Model.Script;
+using EtcdNet.Server.Watch;
 using Google.Protobuf;
 
 namespace EtcdNet.Model.Replicas;

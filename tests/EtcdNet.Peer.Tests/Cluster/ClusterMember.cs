@@ -1,10 +1,12 @@
 using System.Net;
+using EtcdNet.Peer.Endpoints;
 using EtcdNet.Peer.Tests.Support;
 using EtcdNet.Peer.Transport;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Raft;
 using EtcdNet.Server;
-using EtcdNet.Server.Services;
+using EtcdNet.Server.Calls;
+using EtcdNet.Server.Options;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.Storage.Faster;
 using EtcdNet.Testing.Processes;

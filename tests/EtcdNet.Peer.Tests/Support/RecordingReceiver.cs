@@ -1,6 +1,6 @@
 using System.Collections.Concurrent;
 using EtcdNet.Raft;
-using EtcdNet.Server.Consensus;
+using EtcdNet.Server.Consensus.Peers;
 
 namespace EtcdNet.Peer.Tests.Support;
 

@@ -1,7 +1,8 @@
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Raft;
-using EtcdNet.Server.Consensus;
-using EtcdNet.Server.Snapshots;
+using EtcdNet.Server.Consensus.Entries;
+using EtcdNet.Server.Consensus.Peers;
+using EtcdNet.Server.Consensus.Snapshots;
 using EtcdNet.StateMachine.Errors;
 using Member = EtcdNet.StateMachine.Cluster.Member;
 

@@ -1,6 +1,7 @@
 using System.Net;
+using EtcdNet.Peer.Endpoints;
 using EtcdNet.Peer.Transport;
-using EtcdNet.Server.Consensus;
+using EtcdNet.Server.Consensus.Peers;
 using EtcdNet.StateMachine.Cluster;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;

@@ -1,6 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
-using EtcdNet.Peer.Joining;
+using EtcdNet.Peer.Bootstrap;
 using EtcdNet.Peer.Tests.Support;
 
 namespace EtcdNet.Peer.Tests.Transport;

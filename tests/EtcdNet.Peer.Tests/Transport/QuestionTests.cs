@@ -2,8 +2,7 @@ using System.Text;
 using EtcdNet.Peer.Tests.Support;
 using EtcdNet.Peer.Transport;
 using EtcdNet.Protocol.Etcdserverpb;
-using EtcdNet.Server.Consensus;
-using EtcdNet.Server.Membership;
+using EtcdNet.Server.Consensus.Entries;
 using EtcdNet.StateMachine.Errors;
 using Member = EtcdNet.StateMachine.Cluster.Member;
 

@@ -2,7 +2,7 @@ using System.Text;
 using EtcdNet.Peer.Tests.Support;
 using EtcdNet.Peer.Transport;
 using EtcdNet.Raft;
-using EtcdNet.Server.Consensus;
+using EtcdNet.Server.Consensus.Peers;
 using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Peer.Tests.Transport;

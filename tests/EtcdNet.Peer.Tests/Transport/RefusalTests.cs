@@ -1,8 +1,8 @@
 using System.Text;
-using EtcdNet.Peer.Joining;
+using EtcdNet.Peer.Bootstrap;
 using EtcdNet.Peer.Tests.Support;
 using EtcdNet.Peer.Transport;
-using EtcdNet.Server.Consensus;
+using EtcdNet.Server.Consensus.Peers;
 using EtcdNet.Testing;
 using Serilog.Events;
 

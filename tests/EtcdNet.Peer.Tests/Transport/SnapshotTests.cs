@@ -1,8 +1,8 @@
 using System.Text;
 using EtcdNet.Peer.Tests.Support;
 using EtcdNet.Raft;
-using EtcdNet.Server.Consensus;
-using EtcdNet.Server.Snapshots;
+using EtcdNet.Server.Consensus.Peers;
+using EtcdNet.Server.Consensus.Snapshots;
 
 namespace EtcdNet.Peer.Tests.Transport;
 

@@ -1,8 +1,8 @@
 using System.Net;
 using System.Net.Sockets;
-using EtcdNet.Peer.Joining;
+using EtcdNet.Peer.Bootstrap;
 using EtcdNet.Peer.Tests.Support;
-using EtcdNet.Server.Snapshots;
+using EtcdNet.Server.Consensus.Snapshots;
 
 namespace EtcdNet.Peer.Tests.Transport;
 

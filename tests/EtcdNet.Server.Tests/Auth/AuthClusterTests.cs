@@ -2,7 +2,7 @@ using System.Collections.Concurrent;
 using EtcdNet.Protocol.Authpb;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Server.Auth;
-using EtcdNet.Server.Leasing;
+using EtcdNet.Server.Calls;
 using EtcdNet.Server.Services;
 using EtcdNet.Server.Tests.Cluster;
 using EtcdNet.StateMachine.Errors;

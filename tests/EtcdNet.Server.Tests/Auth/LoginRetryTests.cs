@@ -1,7 +1,7 @@
 using EtcdNet.Protocol;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Server.Auth;
-using EtcdNet.Server.Services;
+using EtcdNet.Server.Calls;
 using EtcdNet.Server.Tests.Cluster;
 using EtcdNet.StateMachine.Errors;
 

@@ -3,6 +3,7 @@ using EtcdNet.Protocol.Authpb;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.V3electionpb;
 using EtcdNet.Protocol.V3lockpb;
+using EtcdNet.Server.Calls;
 using EtcdNet.Server.Services;
 using EtcdNet.Server.Tests.Cluster;
 using EtcdNet.StateMachine.Errors;

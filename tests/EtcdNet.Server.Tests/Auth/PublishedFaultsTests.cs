@@ -1,6 +1,6 @@
 using EtcdNet.Protocol.Authpb;
 using EtcdNet.Protocol.Etcdserverpb;
-using EtcdNet.Server.Services;
+using EtcdNet.Server.Calls;
 using EtcdNet.Server.Tests.Cluster;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.Testing.Permissions;

@@ -1,4 +1,5 @@
 using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Server.Calls;
 using EtcdNet.Server.Services;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.Testing.Permissions;

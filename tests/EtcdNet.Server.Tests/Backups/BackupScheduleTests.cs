@@ -1,7 +1,6 @@
 using System.Security.Cryptography;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Server.Backups;
-using EtcdNet.Server.Services;
 using EtcdNet.Storage.Bolt;
 using EtcdNet.Storage.Disk;
 using EtcdNet.Storage.Records;

@@ -3,7 +3,6 @@ using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Raft;
 using EtcdNet.Server.Backups;
 using EtcdNet.Server.Consensus;
-using EtcdNet.Server.Services;
 using EtcdNet.Storage.Disk;
 using EtcdNet.Storage.Records;
 using EtcdNet.Storage.WriteAhead;

@@ -1,6 +1,7 @@
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Server.Backups;
-using EtcdNet.Server.Services;
+using EtcdNet.Server.Calls;
+using EtcdNet.Server.Options;
 using EtcdNet.Server.Tests.Damage;
 using EtcdNet.Storage.Disk;
 using EtcdNet.Testing;

@@ -1,6 +1,6 @@
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Server.Backups;
-using EtcdNet.Server.Offline;
+using EtcdNet.Server.Migration;
 using EtcdNet.Storage.Disk;
 
 namespace EtcdNet.Server.Tests.Backups;

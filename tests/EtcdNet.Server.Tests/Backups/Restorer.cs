@@ -1,6 +1,6 @@
 using EtcdNet.Raft;
 using EtcdNet.Server.Backups;
-using EtcdNet.Server.Offline;
+using EtcdNet.Server.Migration;
 using EtcdNet.Storage.Bolt;
 using EtcdNet.Storage.Disk;
 using EtcdNet.Storage.Records;

@@ -1,6 +1,7 @@
 using System.Text;
 using EtcdNet.Server.Backups;
 using EtcdNet.Server.Metrics;
+using EtcdNet.Server.Options;
 using EtcdNet.Server.Tests.Damage;
 using EtcdNet.Storage;
 using EtcdNet.Storage.Disk;

@@ -1,6 +1,7 @@
 using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Server.Calls;
 using EtcdNet.Server.Capacity;
-using EtcdNet.Server.Services;
+using EtcdNet.Server.Options;
 using EtcdNet.Server.Tests.Cluster;
 using EtcdNet.Server.Tests.Damage;
 using EtcdNet.StateMachine.Errors;

@@ -1,6 +1,6 @@
 using EtcdNet.Protocol;
 using EtcdNet.Protocol.Etcdserverpb;
-using EtcdNet.Server.Services;
+using EtcdNet.Server.Calls;
 using EtcdNet.StateMachine.Errors;
 using Google.Protobuf;
 

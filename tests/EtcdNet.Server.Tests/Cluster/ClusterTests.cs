@@ -1,6 +1,7 @@
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Raft;
-using EtcdNet.Server.Consensus;
+using EtcdNet.Server.Calls;
+using EtcdNet.Server.Consensus.Peers;
 using EtcdNet.Server.Services;
 using EtcdNet.StateMachine.Errors;
 using Google.Protobuf;

@@ -1,8 +1,8 @@
 using System.Collections.Concurrent;
 using EtcdNet.Raft;
-using EtcdNet.Server.Consensus;
-using EtcdNet.Server.Corruption;
-using EtcdNet.Server.Snapshots;
+using EtcdNet.Server.Consensus.Peers;
+using EtcdNet.Server.Consensus.Snapshots;
+using EtcdNet.Server.Versioning;
 using EtcdNet.StateMachine.Cluster;
 using EtcdNet.StateMachine.Errors;
 

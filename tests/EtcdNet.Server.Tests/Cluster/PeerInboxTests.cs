@@ -1,5 +1,6 @@
 using EtcdNet.Raft;
 using EtcdNet.Server.Consensus;
+using EtcdNet.Server.Consensus.Peers;
 using EtcdNet.StateMachine.Cluster;
 using EtcdNet.Storage.Records;
 using Google.Protobuf;

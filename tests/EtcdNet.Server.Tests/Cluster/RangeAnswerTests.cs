@@ -2,6 +2,7 @@ using System.Buffers;
 using EtcdNet.Protocol;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Mvccpb;
+using EtcdNet.Server.Calls;
 using EtcdNet.Server.Services;
 using EtcdNet.StateMachine.Errors;
 using Google.Protobuf;

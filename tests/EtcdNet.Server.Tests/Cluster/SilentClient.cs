@@ -1,6 +1,6 @@
 using EtcdNet.Protocol.Etcdserverpb;
-using EtcdNet.Server.Consensus;
-using EtcdNet.Server.Corruption;
+using EtcdNet.Server.Consensus.Entries;
+using EtcdNet.Server.Consensus.Peers;
 using EtcdNet.StateMachine.Errors;
 using Member = EtcdNet.StateMachine.Cluster.Member;
 

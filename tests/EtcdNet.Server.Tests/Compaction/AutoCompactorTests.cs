@@ -1,6 +1,6 @@
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Server.Compaction;
-using EtcdNet.Server.Consensus;
+using EtcdNet.Server.Consensus.Proposals;
 using EtcdNet.Server.Tests.Watching;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.Testing;

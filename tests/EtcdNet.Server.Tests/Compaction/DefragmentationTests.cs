@@ -1,5 +1,6 @@
 using EtcdNet.Protocol.Etcdserverpb;
-using EtcdNet.Server.Services;
+using EtcdNet.Server.Calls;
+using EtcdNet.Server.Options;
 using EtcdNet.Server.Tests.Damage;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.Testing;

@@ -1,6 +1,8 @@
 using System.Collections.Concurrent;
 using EtcdNet.Protocol.Etcdserverpb;
-using EtcdNet.Server.Services;
+using EtcdNet.Server.Calls;
+using EtcdNet.Server.Options;
+using EtcdNet.Server.Persistence;
 using EtcdNet.Server.Tests.Damage;
 using EtcdNet.Testing;
 using Google.Protobuf;

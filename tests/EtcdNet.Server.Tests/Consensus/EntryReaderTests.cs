@@ -1,5 +1,5 @@
 using EtcdNet.Protocol.Etcdserverpb;
-using EtcdNet.Server.Consensus;
+using EtcdNet.Server.Consensus.Entries;
 using EtcdNet.Testing;
 using EtcdNet.Testing.Requests;
 using Google.Protobuf;

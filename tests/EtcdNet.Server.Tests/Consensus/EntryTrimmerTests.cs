@@ -1,5 +1,6 @@
 using EtcdNet.Raft;
 using EtcdNet.Server.Consensus;
+using EtcdNet.Server.Consensus.Loop;
 using EtcdNet.Storage.WriteAhead;
 
 namespace EtcdNet.Server.Tests.Consensus;

@@ -1,6 +1,7 @@
 using EtcdNet.Protocol.Etcdserverpb;
-using EtcdNet.Server.Consensus;
-using EtcdNet.Server.Services;
+using EtcdNet.Server.Calls;
+using EtcdNet.Server.Consensus.Loop;
+using EtcdNet.Server.Consensus.Proposals;
 using EtcdNet.Server.Tests.Cluster;
 using EtcdNet.StateMachine.Errors;
 using Google.Protobuf;

@@ -1,6 +1,11 @@
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Raft;
+using EtcdNet.Server.Calls;
 using EtcdNet.Server.Consensus;
+using EtcdNet.Server.Consensus.Apply;
+using EtcdNet.Server.Consensus.Proposals;
+using EtcdNet.Server.Consensus.Reads;
+using EtcdNet.Server.Consensus.Snapshots;
 using EtcdNet.Server.Services;
 using EtcdNet.Server.Tests.Cluster;
 using EtcdNet.StateMachine;
@@ -54,7 +59,7 @@ public sealed class FailedThreadTests
             member.Services.Watch.WatchAsync(
                 new FakeRequests<WatchRequest>(), new FakeResponses<WatchResponse>(), new CallContext()),
         ];
-        Task<Server.Snapshots.IOutgoingSnapshot?> captured = member.Receiver.CaptureAsync(default).AsTask();
+        Task<IOutgoingSnapshot?> captured = member.Receiver.CaptureAsync(default).AsTask();
 
         await (abandons ? world.AbandonAsync(1) : world.StopAsync(1)).WaitAsync(Deadline.Limit);
 

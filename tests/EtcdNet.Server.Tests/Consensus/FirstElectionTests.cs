@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using EtcdNet.Raft;
 using EtcdNet.Server.Consensus;
+using EtcdNet.Server.Consensus.Loop;
 using EtcdNet.Server.Tests.Cluster;
 using EtcdNet.Storage.WriteAhead;
 using EtcdNet.Testing;

@@ -1,7 +1,7 @@
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Raft;
-using EtcdNet.Server.Consensus;
-using EtcdNet.Server.Services;
+using EtcdNet.Server.Calls;
+using EtcdNet.Server.Consensus.Proposals;
 using EtcdNet.Server.Tests.Cluster;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.Testing;

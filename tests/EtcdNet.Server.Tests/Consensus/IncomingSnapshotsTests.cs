@@ -1,5 +1,5 @@
 using EtcdNet.Raft;
-using EtcdNet.Server.Snapshots;
+using EtcdNet.Server.Consensus.Snapshots;
 
 namespace EtcdNet.Server.Tests.Consensus;
 

@@ -1,6 +1,9 @@
 using EtcdNet.Raft;
 using EtcdNet.Server.Consensus;
-using EtcdNet.Server.Snapshots;
+using EtcdNet.Server.Consensus.Loop;
+using EtcdNet.Server.Consensus.Peers;
+using EtcdNet.Server.Consensus.Proposals;
+using EtcdNet.Server.Consensus.Snapshots;
 using EtcdNet.Storage.WriteAhead;
 using EtcdNet.Testing;
 using Serilog.Core;

@@ -1,4 +1,5 @@
-using EtcdNet.Server.Consensus;
+using EtcdNet.Server.Consensus.Loop;
+using EtcdNet.Server.Threading;
 using EtcdNet.Testing;
 using Xunit.Abstractions;
 

@@ -1,4 +1,4 @@
-using EtcdNet.Server.Consensus;
+using EtcdNet.Server.Threading;
 
 namespace EtcdNet.Server.Tests.Consensus;
 

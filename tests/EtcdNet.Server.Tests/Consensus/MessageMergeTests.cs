@@ -1,5 +1,5 @@
 using EtcdNet.Raft;
-using EtcdNet.Server.Consensus;
+using EtcdNet.Server.Consensus.Loop;
 
 namespace EtcdNet.Server.Tests.Consensus;
 

@@ -1,6 +1,6 @@
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Raft;
-using EtcdNet.Server.Consensus;
+using EtcdNet.Server.Consensus.Proposals;
 using EtcdNet.StateMachine.Errors;
 using Google.Protobuf;
 

@@ -1,5 +1,5 @@
 using EtcdNet.Protocol.Etcdserverpb;
-using EtcdNet.Server.Consensus;
+using EtcdNet.Server.Consensus.Proposals;
 
 namespace EtcdNet.Server.Tests.Consensus;
 

@@ -1,5 +1,7 @@
 using EtcdNet.Raft;
 using EtcdNet.Server.Consensus;
+using EtcdNet.Server.Consensus.Proposals;
+using EtcdNet.Server.Consensus.Reads;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.Testing;
 

@@ -1,7 +1,7 @@
 using System.Diagnostics;
 using EtcdNet.Protocol.Etcdserverpb;
-using EtcdNet.Server.Consensus;
-using EtcdNet.Server.Services;
+using EtcdNet.Server.Calls;
+using EtcdNet.Server.Consensus.Loop;
 using EtcdNet.Server.Tests.Cluster;
 using EtcdNet.Testing;
 using Google.Protobuf;

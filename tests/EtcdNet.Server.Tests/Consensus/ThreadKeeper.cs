@@ -1,6 +1,6 @@
 using EtcdNet.Protocol.Etcdserverpb;
-using EtcdNet.Server.Consensus;
-using EtcdNet.Server.Services;
+using EtcdNet.Server.Calls;
+using EtcdNet.Server.Consensus.Loop;
 using Google.Protobuf;
 
 namespace EtcdNet.Server.Tests.Consensus;

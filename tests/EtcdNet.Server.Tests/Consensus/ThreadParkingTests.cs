@@ -1,5 +1,5 @@
 using System.Diagnostics;
-using EtcdNet.Server.Consensus;
+using EtcdNet.Server.Threading;
 
 namespace EtcdNet.Server.Tests.Consensus;
 

@@ -1,6 +1,6 @@
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Membershippb;
-using EtcdNet.Server.Consensus;
+using EtcdNet.Server.Consensus.Entries;
 using EtcdNet.Testing;
 using Google.Protobuf;
 

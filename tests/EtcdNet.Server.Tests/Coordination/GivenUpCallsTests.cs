@@ -2,8 +2,8 @@ using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Mvccpb;
 using EtcdNet.Protocol.V3electionpb;
 using EtcdNet.Protocol.V3lockpb;
-using EtcdNet.Server.Concurrency;
-using EtcdNet.Server.Services;
+using EtcdNet.Server.Calls;
+using EtcdNet.Server.Locks;
 using EtcdNet.Server.Tests.Cluster;
 using Google.Protobuf;
 

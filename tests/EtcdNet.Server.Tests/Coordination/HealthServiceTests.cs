@@ -1,5 +1,6 @@
 using System.Threading.Channels;
 using EtcdNet.Protocol.Health;
+using EtcdNet.Server.Calls;
 using EtcdNet.Server.Services;
 using EtcdNet.StateMachine.Errors;
 using Serilog.Core;

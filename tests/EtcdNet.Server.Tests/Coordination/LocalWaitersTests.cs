@@ -1,6 +1,6 @@
 using EtcdNet.Protocol.Mvccpb;
-using EtcdNet.Server.Concurrency;
-using EtcdNet.Server.Services;
+using EtcdNet.Server.Calls;
+using EtcdNet.Server.Locks;
 using Google.Protobuf;
 
 namespace EtcdNet.Server.Tests.Coordination;

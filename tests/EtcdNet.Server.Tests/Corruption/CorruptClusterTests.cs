@@ -1,4 +1,5 @@
 using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Server.Calls;
 using EtcdNet.Server.Tests.Cluster;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.Storage;
@@ -31,7 +32,7 @@ public sealed class CorruptClusterTests
         await ClusterWorld.PutAsync(world[1], "a", "1");
         await ClusterWorld.PutAsync(world[1], "a", "2");
         world.Network.Liar = world.Running.First(static member => !member.Status.Current.IsLeader).Peers.MemberId;
-        await ClusterWorld.RetryAsync(async () => await world[1].Services.Kv.CompactAsync(new CompactionRequest { Revision = 2 }, new Services.CallContext()));
+        await ClusterWorld.RetryAsync(async () => await world[1].Services.Kv.CompactAsync(new CompactionRequest { Revision = 2 }, new CallContext()));
         await world.UntilAsync(() => world.Running.All(member => AlarmOf(member) == world.Network.Liar), "the alarm on all members");
     }
 

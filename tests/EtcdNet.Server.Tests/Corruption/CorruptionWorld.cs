@@ -1,7 +1,7 @@
 using EtcdNet.Protocol.Etcdserverpb;
-using EtcdNet.Server.Consensus;
+using EtcdNet.Server.Consensus.Peers;
+using EtcdNet.Server.Consensus.Proposals;
 using EtcdNet.Server.Corruption;
-using EtcdNet.Server.Membership;
 using EtcdNet.Server.Tests.Membership;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.StateMachine.Mvcc;

@@ -1,7 +1,9 @@
 using System.Globalization;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Mvccpb;
-using EtcdNet.Server.Services;
+using EtcdNet.Server.Calls;
+using EtcdNet.Server.Options;
+using EtcdNet.Server.Persistence;
 using EtcdNet.Storage;
 using EtcdNet.Storage.Disk;
 using EtcdNet.Testing;

@@ -1,5 +1,6 @@
 using System.Buffers;
 using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Server.Calls;
 using EtcdNet.Server.Capacity;
 using EtcdNet.Server.Services;
 using EtcdNet.StateMachine;

@@ -1,6 +1,8 @@
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Raft;
-using EtcdNet.Server.Services;
+using EtcdNet.Server.Calls;
+using EtcdNet.Server.Options;
+using EtcdNet.Server.Persistence;
 using EtcdNet.Storage;
 using EtcdNet.Storage.Disk;
 using EtcdNet.Storage.Faster;

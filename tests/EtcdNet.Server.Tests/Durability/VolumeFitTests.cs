@@ -1,3 +1,5 @@
+using EtcdNet.Server.Options;
+using EtcdNet.Server.Persistence;
 using EtcdNet.Storage;
 using EtcdNet.Storage.Disk;
 using EtcdNet.Testing;

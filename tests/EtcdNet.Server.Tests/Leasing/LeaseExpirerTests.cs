@@ -1,5 +1,5 @@
 using EtcdNet.Protocol.Etcdserverpb;
-using EtcdNet.Server.Leasing;
+using EtcdNet.Server.Leases;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.StateMachine.Leases;
 using Xunit.Abstractions;

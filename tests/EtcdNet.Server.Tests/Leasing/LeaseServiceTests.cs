@@ -1,9 +1,11 @@
 using EtcdNet.Protocol;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Raft;
-using EtcdNet.Server.Consensus;
-using EtcdNet.Server.Leasing;
-using EtcdNet.Server.Services;
+using EtcdNet.Server.Auth;
+using EtcdNet.Server.Calls;
+using EtcdNet.Server.Consensus.Entries;
+using EtcdNet.Server.Leases;
+using EtcdNet.Server.Options;
 using EtcdNet.Server.Tests.Cluster;
 using EtcdNet.Server.Tests.Damage;
 using EtcdNet.StateMachine.Errors;

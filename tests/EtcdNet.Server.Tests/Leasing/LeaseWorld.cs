@@ -1,9 +1,12 @@
 using EtcdNet.Protocol.Etcdserverpb;
-using EtcdNet.Server.Consensus;
-using EtcdNet.Server.Leasing;
+using EtcdNet.Server.Auth;
+using EtcdNet.Server.Calls;
+using EtcdNet.Server.Consensus.Peers;
+using EtcdNet.Server.Consensus.Proposals;
+using EtcdNet.Server.Leases;
 using EtcdNet.Server.Services;
 using EtcdNet.Server.Tests.Watching;
-using EtcdNet.Server.Watching;
+using EtcdNet.Server.Watch;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.StateMachine.Leases;
 using EtcdNet.Testing;

@@ -1,6 +1,6 @@
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Membershippb;
-using EtcdNet.Server.Consensus;
+using EtcdNet.Server.Consensus.Proposals;
 using EtcdNet.Server.Membership;
 using EtcdNet.StateMachine.Cluster;
 using EtcdNet.Testing;

@@ -1,6 +1,7 @@
 using EtcdNet.Protocol.Etcdserverpb;
-using EtcdNet.Server.Consensus;
+using EtcdNet.Server.Consensus.Entries;
 using EtcdNet.Server.Membership;
+using EtcdNet.Server.Versioning;
 using EtcdNet.StateMachine.Cluster;
 using EtcdNet.Storage.Records;
 using EtcdNet.Testing;

@@ -1,4 +1,4 @@
-using EtcdNet.Server.Corruption;
+using EtcdNet.Server.Consensus.Peers;
 using EtcdNet.Server.Membership;
 using EtcdNet.Server.Tests.Cluster;
 using EtcdNet.StateMachine.Cluster;

@@ -1,7 +1,8 @@
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Raft;
-using EtcdNet.Server.Services;
-using EtcdNet.Server.Snapshots;
+using EtcdNet.Server.Calls;
+using EtcdNet.Server.Consensus.Snapshots;
+using EtcdNet.Server.Persistence;
 using EtcdNet.Server.Tests.Damage;
 using EtcdNet.StateMachine;
 using EtcdNet.StateMachine.Cluster;

@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using EtcdNet.Protocol.Etcdnetpb;
-using EtcdNet.Server.Snapshots;
+using EtcdNet.Server.Consensus.Snapshots;
+using EtcdNet.Server.Persistence;
 using EtcdNet.Server.Tests.Damage;
 using EtcdNet.StateMachine;
 using EtcdNet.StateMachine.Cluster;

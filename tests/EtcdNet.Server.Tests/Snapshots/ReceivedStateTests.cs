@@ -1,5 +1,6 @@
 using EtcdNet.Raft;
-using EtcdNet.Server.Snapshots;
+using EtcdNet.Server.Consensus.Snapshots;
+using EtcdNet.Server.Persistence;
 using EtcdNet.Server.Tests.Damage;
 using EtcdNet.Testing;
 using Serilog.Core;

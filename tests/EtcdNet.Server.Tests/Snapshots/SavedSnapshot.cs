@@ -1,7 +1,7 @@
 using System.Buffers.Binary;
 using System.Security.Cryptography;
 using EtcdNet.Protocol.Etcdserverpb;
-using EtcdNet.Server.Services;
+using EtcdNet.Server.Calls;
 using EtcdNet.Testing.Bolt;
 using Google.Protobuf;
 

@@ -1,5 +1,5 @@
 using EtcdNet.Protocol.Etcdserverpb;
-using EtcdNet.Server.Services;
+using EtcdNet.Server.Backups;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.Storage.Records;
 using EtcdNet.Testing;

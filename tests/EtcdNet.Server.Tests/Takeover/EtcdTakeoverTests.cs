@@ -1,6 +1,7 @@
 using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Protocol.Raftpb;
-using EtcdNet.Server.Takeover;
+using EtcdNet.Server.Migration;
+using EtcdNet.Server.Options;
 using EtcdNet.Storage;
 using EtcdNet.Storage.Faster;
 using EtcdNet.Storage.WriteAhead;

@@ -1,5 +1,5 @@
 using EtcdNet.Protocol.Mvccpb;
-using EtcdNet.Server.Watching;
+using EtcdNet.Server.Auth;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.StateMachine.Mvcc;
 using Google.Protobuf;

@@ -2,8 +2,10 @@ using System.Collections.Concurrent;
 using System.Diagnostics.CodeAnalysis;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Mvccpb;
+using EtcdNet.Server.Auth;
+using EtcdNet.Server.Calls;
 using EtcdNet.Server.Services;
-using EtcdNet.Server.Watching;
+using EtcdNet.Server.Watch;
 using EtcdNet.Testing;
 using Google.Protobuf;
 

@@ -1,7 +1,8 @@
 using System.Runtime.InteropServices;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Mvccpb;
-using EtcdNet.Server.Watching;
+using EtcdNet.Server.Auth;
+using EtcdNet.Server.Watch;
 using EtcdNet.StateMachine.Mvcc;
 
 namespace EtcdNet.Server.Tests.Watching;

@@ -1,5 +1,5 @@
 using EtcdNet.Protocol.Etcdserverpb;
-using EtcdNet.Server.Watching;
+using EtcdNet.Server.Watch;
 
 namespace EtcdNet.Server.Tests.Watching;
 

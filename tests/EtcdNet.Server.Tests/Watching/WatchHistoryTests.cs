@@ -1,6 +1,6 @@
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Mvccpb;
-using EtcdNet.Server.Watching;
+using EtcdNet.Server.Watch;
 
 namespace EtcdNet.Server.Tests.Watching;
 

@@ -1,8 +1,8 @@
 using EtcdNet.Protocol;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Mvccpb;
-using EtcdNet.Server.Services;
-using EtcdNet.Server.Watching;
+using EtcdNet.Server.Auth;
+using EtcdNet.Server.Calls;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.StateMachine.Mvcc;
 using Filter = EtcdNet.Protocol.Etcdserverpb.WatchCreateRequest.Types.FilterType;

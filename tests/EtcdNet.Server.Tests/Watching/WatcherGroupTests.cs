@@ -1,6 +1,7 @@
 using System.Text;
 using EtcdNet.Protocol.Mvccpb;
-using EtcdNet.Server.Watching;
+using EtcdNet.Server.Auth;
+using EtcdNet.Server.Watch;
 using EtcdNet.StateMachine.Mvcc;
 using Google.Protobuf;
 using Xunit.Abstractions;

@@ -1,6 +1,6 @@
 using EtcdNet.Raft;
-using EtcdNet.Raft.Membership;
 using EtcdNet.Raft.Quorum;
+using EtcdNet.Raft.Tracking;
 
 namespace EtcdNet.Simulation.Mutations;
 

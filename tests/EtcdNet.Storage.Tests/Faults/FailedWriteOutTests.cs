@@ -1,5 +1,5 @@
-using EtcdNet.Storage.Checkpoints;
 using EtcdNet.Storage.Disk;
+using EtcdNet.Storage.Faster;
 using EtcdNet.Testing;
 
 namespace EtcdNet.Storage.Tests.Faults;

@@ -1,7 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Net;
 using System.Net.Sockets;
-using EtcdNet.Grpc.Hosting;
 using EtcdNet.Http2;
 using EtcdNet.Http2.Protocol;
 using EtcdNet.Http2.Sockets;

@@ -1,6 +1,6 @@
 using Amazon.Runtime;
-using EtcdNet.Host.Backups;
-using EtcdNet.Host.Backups.S3;
+using EtcdNet.Hosting.Backups;
+using EtcdNet.Hosting.Backups.S3;
 using EtcdNet.Testing;
 
 namespace EtcdNet.Host.Tests.Backups.S3;

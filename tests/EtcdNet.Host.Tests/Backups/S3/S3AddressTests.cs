@@ -1,8 +1,8 @@
 using Amazon.Runtime.Endpoints;
 using Amazon.S3;
 using Amazon.S3.Model;
-using EtcdNet.Host.Backups.S3;
-using EtcdNet.Host.Configuration;
+using EtcdNet.Hosting.Backups.S3;
+using EtcdNet.Hosting.Configuration.Options;
 
 namespace EtcdNet.Host.Tests.Backups.S3;
 

@@ -2,7 +2,7 @@ using System.Net;
 using System.Net.Sockets;
 using System.Xml.Linq;
 using Amazon.Runtime;
-using EtcdNet.Host.Backups;
+using EtcdNet.Hosting.Backups;
 using EtcdNet.Testing;
 using Microsoft.AspNetCore.Http;
 

@@ -1,0 +1,63 @@
+using Grpc.Core;
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Logging.Abstractions;
+
+namespace EtcdNet.Grpc;
+
+/// <summary>The state that all calls of a host share.</summary>
+internal sealed partial class HostState : IDisposable
+{
+    private readonly CancellationTokenSource _stopping = new();
+    private readonly CancellationTokenSource _closing = new();
+    private readonly ILogger _log;
+
+    public HostState(GrpcServerOptions options)
+    {
+        Options = options;
+        Observer = options.Observer;
+        Stopping = _stopping.Token;
+        Closing = _closing.Token;
+        _log = (options.LoggerFactory ?? NullLoggerFactory.Instance).CreateLogger(typeof(GrpcHost).FullName!);
+    }
+
+    public GrpcServerOptions Options { get; }
+
+    public IGrpcObserver? Observer { get; }
+
+    /// <summary>After GOAWAY has been sent: calls with <see cref="GrpcMethod.IsLongLived"/> are cancelled.</summary>
+    public CancellationToken Stopping { get; }
+
+    /// <summary>The last step of a shutdown: each HTTP/2 connection closes as soon as it has no calls.</summary>
+    public CancellationToken Closing { get; }
+
+    public bool IsStopping => _stopping.IsCancellationRequested;
+
+    /// <summary>Cancels long-lived calls.</summary>
+    public Task StopCallsAsync() => _stopping.CancelAsync();
+
+    /// <summary>Lets the connections close.</summary>
+    public Task CloseAsync() => _closing.CancelAsync();
+
+    /// <summary>
+    /// Maps a service's exception to a status. Grpc.AspNetCore would hide the message of anything but an RpcException.
+    /// </summary>
+    public Status StatusOf(GrpcMethod method, Exception error)
+    {
+        if ((error as RpcException)?.Status is { } said)
+            return said;
+        if (Options.TranslateError?.Invoke(error) is { } known)
+            return new Status(known.StatusCode, known.Detail, error);
+        Observer?.HandlerFailed(method, error);
+        return new Status(StatusCode.Unknown, error.Message, error);
+    }
+
+    /// <summary>Logs an unhandled exception from the fallback delegate or the transport.</summary>
+    [LoggerMessage(Level = LogLevel.Error, Message = "a request failed")]
+    public partial void RequestFailed(Exception error);
+
+    public void Dispose()
+    {
+        _stopping.Dispose();
+        _closing.Dispose();
+    }
+}

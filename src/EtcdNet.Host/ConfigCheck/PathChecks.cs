@@ -1,0 +1,89 @@
+using EtcdNet.Hosting.Configuration.Options;
+using EtcdNet.Hosting.Logging;
+using EtcdNet.Hosting.Platform;
+
+namespace EtcdNet.Host.ConfigCheck;
+
+/// <summary>Checks, without writing, that the server can create its backups, rotated logs and unix sockets.</summary>
+internal static class PathChecks
+{
+    public static IEnumerable<Finding> Find(EtcdOptions options) =>
+        [.. Sockets(options), .. Backups(options), .. LogRotation(options), .. InsideDataDirectory(options)];
+
+    private static IEnumerable<Finding> Sockets(EtcdOptions options)
+    {
+        foreach (EtcdUrl url in SocketUrls(options))
+        {
+            string path = Path.GetFullPath(url.UnixPath);
+            string? obstacle = Directory.Exists(path)
+                ? $"{path} is a directory"
+                : MissingParent(path) ?? WriteAccess.DirectoryObstacle(ParentOf(path));
+            if (obstacle is not null)
+                yield return Finding.Error($"cannot create the socket of {url}: {obstacle}");
+        }
+    }
+
+    /// <summary>Only a warning, because the server starts and serves clients even if every backup fails.</summary>
+    private static IEnumerable<Finding> Backups(EtcdOptions options)
+    {
+        if (!UsesBackupDirectory(options))
+            yield break;
+        string path = FullPath(options.Backups.Directory);
+        string parent = ParentOf(path);
+        // The data directory and the directories above it exist by the time of the first backup.
+        bool parentWillExist = $"{FullPath(options.DataDir)}/".StartsWith($"{parent}/", StringComparison.Ordinal);
+        if ((WriteAccess.DirectoryObstacle(path) ?? (parentWillExist ? null : MissingParent(path))) is { } obstacle)
+            yield return Finding.Warning($"--backup-dir {path} cannot be used, so every backup will fail: {obstacle}");
+    }
+
+    /// <summary>Rotation renames the log file and creates a new one, which needs a writable directory.</summary>
+    private static IEnumerable<Finding> LogRotation(EtcdOptions options)
+    {
+        if (options.LogRotation is null)
+            yield break;
+        foreach (string file in LogFiles(options))
+        {
+            if (WriteAccess.DirectoryObstacle(ParentOf(FullPath(file))) is { } obstacle)
+                yield return Finding.Warning($"the log file {file} cannot be rotated: {obstacle}");
+        }
+    }
+
+    /// <summary>The server does not open a data directory that holds other files, unless they are hidden.</summary>
+    private static IEnumerable<Finding> InsideDataDirectory(EtcdOptions options)
+    {
+        const string Problem = "is inside the data directory, which must not hold other files";
+        bool IsInside(string path) =>
+            Path.GetRelativePath(options.DataDir, FullPath(path)) is [not '.', ..] inner && !Path.IsPathRooted(inner);
+
+        foreach (string path in LogFiles(options).Concat(SocketUrls(options).Select(static url => url.UnixPath)))
+        {
+            if (IsInside(path))
+                yield return Finding.Error($"{path} {Problem}");
+        }
+        string data = FullPath(options.DataDir);
+        if (options.WalDir is { } wal && $"{FullPath(wal)}/".StartsWith($"{data}/", StringComparison.Ordinal)
+            && FullPath(wal) != Path.Combine(data, "member", "wal"))
+        {
+            yield return Finding.Error($"--wal-dir {wal} is inside the data directory; give it a directory of its own");
+        }
+        if (UsesBackupDirectory(options) && IsInside(options.Backups.Directory))
+            yield return Finding.Warning($"--backup-dir {Problem}; the server will not restart after the first backup");
+    }
+
+    private static bool UsesBackupDirectory(EtcdOptions options) =>
+        options.Backups.Interval != TimeSpan.Zero && options.Backups.Directory.Length > 0;
+
+    private static IEnumerable<string> LogFiles(EtcdOptions options) =>
+        options.LogOutputs.Where(static output => !LogOutput.IsStream(output));
+
+    private static IEnumerable<EtcdUrl> SocketUrls(EtcdOptions options) =>
+        options.ListenPeerUrls.Concat(options.ListenClientUrls).Concat(options.ListenClientHttpUrls)
+            .Concat(options.ListenMetricsUrls).Where(static url => url.IsUnix);
+
+    private static string? MissingParent(string path) =>
+        Path.Exists(ParentOf(path)) ? null : $"its parent directory {ParentOf(path)} does not exist";
+
+    private static string FullPath(string path) => Path.TrimEndingDirectorySeparator(Path.GetFullPath(path));
+
+    private static string ParentOf(string path) => Path.GetDirectoryName(path) ?? path;
+}

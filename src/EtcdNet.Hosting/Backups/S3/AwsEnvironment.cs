@@ -1,0 +1,83 @@
+using Amazon;
+using Amazon.Runtime;
+using Amazon.Runtime.CredentialManagement;
+
+namespace EtcdNet.Hosting.Backups.S3;
+
+/// <summary>Prepares the AWS SDK where it would interpret the environment differently from the AWS CLI.</summary>
+internal static class AwsEnvironment
+{
+    private const string ConfigFileVariable = "AWS_CONFIG_FILE";
+
+    private static readonly Lazy<AwsProfiles> s_profiles = new(LocateProfiles);
+
+    /// <summary>The profiles in the credentials file and the config file.</summary>
+    public static AwsProfiles Profiles => s_profiles.Value;
+
+    /// <summary>Whether the environment has keys, which take precedence over all other credentials.</summary>
+    public static bool HasKeys =>
+        Variable("AWS_ACCESS_KEY_ID") is not null && Variable("AWS_SECRET_ACCESS_KEY") is not null;
+
+    /// <summary>Whether the environment has a web identity, which takes precedence over the profile.</summary>
+    public static bool HasWebIdentity =>
+        Variable("AWS_ROLE_ARN") is not null && Path.IsPathRooted(Variable("AWS_WEB_IDENTITY_TOKEN_FILE"));
+
+    /// <summary>Must succeed before any other use of the SDK. Reads files, but does not use the network.</summary>
+    /// <returns>The region that the environment or the profile names, if any.</returns>
+    /// <exception cref="InvalidDataException">A profile file is malformed, and the environment has no keys.</exception>
+    public static string? Prepare()
+    {
+        // The SDK also reads the profile in a type initializer, where a failure would last until a restart.
+        CredentialProfile? profile = null;
+        try
+        {
+            profile = Profiles.Selected();
+        }
+        catch (Exception) when (HasKeys)
+        {
+            HideProfiles();
+        }
+
+        // The SDK does not read AWS_DEFAULT_REGION, and its STS client needs a region too.
+        string? region = Variable("AWS_REGION") ?? Variable("AWS_DEFAULT_REGION");
+        if (region is not null && FallbackRegionFactory.GetRegionEndpoint(includeInstanceMetadata: false) is null)
+            AWSConfigs.AWSRegion = region;
+
+        MetadataProxyBypass.Install(
+            Variable("AWS_EC2_METADATA_SERVICE_ENDPOINT"), Variable("AWS_CONTAINER_CREDENTIALS_FULL_URI"));
+        return region ?? profile?.Region?.SystemName;
+    }
+
+    /// <summary>The trimmed value of an environment variable; null if it is unset or blank.</summary>
+    public static string? Variable(string name) =>
+        Environment.GetEnvironmentVariable(name)?.Trim() is { Length: > 0 } value ? value : null;
+
+    /// <summary>
+    /// The SDK selects both files once. It permanently replaces a file that is missing then, as when a sidecar writes
+    /// it later, with the one in <c>~/.aws</c>.
+    /// </summary>
+    private static AwsProfiles LocateProfiles()
+    {
+        AWSConfigs.AWSProfilesLocation ??= Variable("AWS_SHARED_CREDENTIALS_FILE");
+        if (Variable(ConfigFileVariable) is not { } config)
+        {
+            // Without this variable the SDK looks for the config file next to the credentials file.
+            if (AWSConfigs.AWSProfilesLocation is not null)
+                Environment.SetEnvironmentVariable(ConfigFileVariable, SharedCredentialsFile.DefaultConfigFilePath);
+            return new AwsProfiles(lateConfigFile: null);
+        }
+
+        // The SDK has no setting for the config file. Let it select an empty one instead of ~/.aws/config.
+        Environment.SetEnvironmentVariable(ConfigFileVariable, File.Exists(config) ? config : "/dev/null");
+        string selected = SharedCredentialsFile.DefaultConfigFilePath;
+        Environment.SetEnvironmentVariable(ConfigFileVariable, config);
+        return new AwsProfiles(selected == config ? null : config);
+    }
+
+    /// <summary>Directs the SDK to a directory that does not exist for both profile files.</summary>
+    private static void HideProfiles()
+    {
+        AWSConfigs.AWSProfilesLocation = Path.Combine(AppContext.BaseDirectory, $"{Guid.NewGuid()}", "credentials");
+        Environment.SetEnvironmentVariable(ConfigFileVariable, null);
+    }
+}

@@ -1,0 +1,46 @@
+using System.Diagnostics.CodeAnalysis;
+using Amazon.Runtime;
+using Amazon.Runtime.CredentialManagement;
+using Amazon.Runtime.Credentials;
+
+namespace EtcdNet.Hosting.Backups.S3;
+
+/// <summary>
+/// Reads profiles with the SDK, and selects keys, then <c>credential_process</c>, where a profile has several kinds of
+/// credentials. The SDK would skip such a profile and continue with the identity of the container or instance.
+/// </summary>
+/// <param name="lateConfigFile">A config file that the SDK ignores because it was missing at first, if any.</param>
+internal sealed class AwsProfiles(string? lateConfigFile) : ICredentialProfileSource
+{
+    /// <summary>The profile that <c>AWS_PROFILE</c> names, or the default one; null if it does not exist.</summary>
+    public CredentialProfile? Selected() =>
+        TryGetProfile(DefaultAWSCredentialsIdentityResolver.GetProfileName(), out var profile) ? profile : null;
+
+    /// <summary>The credential provider of the selected profile; null if the profile configures none.</summary>
+    public AWSCredentials? Credentials() => Selected() is { CanCreateAWSCredentials: true } profile
+        ? AWSCredentialsFactory.GetAWSCredentials(profile, this, nonCallbackOnly: true)
+        : null;
+
+    /// <inheritdoc/>
+    public bool TryGetProfile(string profileName, [NotNullWhen(true)] out CredentialProfile? profile)
+    {
+        profile = Read(new CredentialProfileStoreChain(), profileName);
+        if (profile is not { CanCreateAWSCredentials: true } && lateConfigFile is not null)
+            profile = Read(new SharedCredentialsFile(lateConfigFile), profileName) ?? profile;
+        return profile is not null;
+    }
+
+    private static CredentialProfile? Read(ICredentialProfileSource source, string name)
+    {
+        if (!source.TryGetProfile(name, out CredentialProfile profile))
+            return null;
+        CredentialProfileOptions? preferred = profile.Options switch
+        {
+            { AccessKey.Length: > 0, SecretKey.Length: > 0 } keys =>
+                new() { AccessKey = keys.AccessKey, SecretKey = keys.SecretKey, Token = keys.Token },
+            { CredentialProcess: { Length: > 0 } command } => new() { CredentialProcess = command },
+            _ => null,
+        };
+        return preferred is null ? profile : new CredentialProfile(name, preferred) { Region = profile.Region };
+    }
+}

@@ -1,0 +1,104 @@
+using System.Net.Security;
+using EtcdNet.Hosting.Common;
+using EtcdNet.Hosting.Configuration;
+using EtcdNet.Hosting.Configuration.Options;
+using EtcdNet.Peer.Transport;
+using EtcdNet.Protocol.Etcdserverpb;
+using Google.Protobuf;
+using Grpc.Core;
+using Grpc.Net.Client;
+using Metadata = Grpc.Core.Metadata;
+
+namespace EtcdNet.Hosting.Client;
+
+/// <summary>A client connection to one etcd endpoint. Calls fail only with <see cref="RpcException"/>.</summary>
+internal sealed class ClientConnection : IDisposable
+{
+    // The same minimums as in grpc-go. Servers close connections that ping too often.
+    private static readonly TimeSpan s_keepAliveTimeMin = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan s_keepAliveTimeoutMin = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan s_connectTimeoutMax = TimeSpan.FromDays(24);
+
+    private static readonly Method<AuthenticateRequest, AuthenticateResponse> s_authenticate =
+        Define<AuthenticateRequest, AuthenticateResponse>(MethodType.Unary, "etcdserverpb.Auth", "Authenticate");
+
+    private readonly ClientOptions _options;
+    private readonly GrpcChannel _channel;
+
+    /// <param name="endpoint">The endpoint to connect to.</param>
+    /// <param name="options">The timeouts and credentials.</param>
+    /// <param name="tls">Used if the endpoint's scheme requires TLS.</param>
+    public ClientConnection(EtcdUrl endpoint, ClientOptions options, SslClientAuthenticationOptions tls)
+    {
+        _options = options;
+        var handler = new SocketsHttpHandler
+        {
+            ConnectTimeout = options.DialTimeout > TimeSpan.Zero && options.DialTimeout < s_connectTimeoutMax ? options.DialTimeout : Timeout.InfiniteTimeSpan,
+            KeepAlivePingDelay = options.KeepAliveTime > TimeSpan.Zero ? Max(s_keepAliveTimeMin, options.KeepAliveTime) : Timeout.InfiniteTimeSpan,
+            KeepAlivePingTimeout = Max(s_keepAliveTimeoutMin, options.KeepAliveTimeout),
+            KeepAlivePingPolicy = HttpKeepAlivePingPolicy.WithActiveRequests,
+            SslOptions = tls,
+            UseProxy = false,
+            UseCookies = false,
+            ActivityHeadersPropagator = null,
+        };
+        if (endpoint.IsUnix)
+            handler.ConnectCallback = (_, cancellation) => BoundDialer.ConnectSocketAsync(endpoint.UnixPath, cancellation);
+        Uri address = EndpointAddress.Of(endpoint) ?? throw new ConfigurationException($"invalid host in {endpoint}");
+        _channel = GrpcChannel.ForAddress(address, new GrpcChannelOptions { HttpHandler = handler, DisposeHttpClient = true, MaxReceiveMessageSize = null });
+        Calls = _channel.CreateCallInvoker();
+    }
+
+    /// <summary>The invoker for streaming calls.</summary>
+    public CallInvoker Calls { get; }
+
+    /// <summary>The headers to send with every call, which hold the auth token.</summary>
+    public Metadata Headers { get; private set; } = [];
+
+    /// <summary>Creates the descriptor of a gRPC method.</summary>
+    public static Method<TRequest, TResponse> Define<TRequest, TResponse>(MethodType type, string service, string name)
+        where TRequest : class, IMessage<TRequest>, new()
+        where TResponse : class, IMessage<TResponse>, new() => new(type, service, name, MarshallerOf<TRequest>(), MarshallerOf<TResponse>());
+
+    /// <summary>
+    /// Obtains an auth token. Calls carry no token if there is no user or authentication is disabled.
+    /// </summary>
+    public async Task AuthenticateAsync(CancellationToken cancellation)
+    {
+        Headers = [];
+        if (_options.User.Length == 0 || _options.Password.Length == 0)
+            return;
+        try
+        {
+            AuthenticateResponse answer = await CallAsync(
+                s_authenticate, new AuthenticateRequest { Name = _options.User, Password = _options.Password }, cancellation).ConfigureAwait(false);
+            Headers = new Metadata { { "token", answer.Token } };
+        }
+        catch (RpcException error) when (error.StatusCode == StatusCode.FailedPrecondition)
+        {
+            // Authentication is not enabled.
+        }
+    }
+
+    /// <summary>Makes a unary call.</summary>
+    public async Task<TResponse> CallAsync<TRequest, TResponse>(Method<TRequest, TResponse> method, TRequest request, CancellationToken cancellation)
+        where TRequest : class
+        where TResponse : class
+    {
+        DateTime deadline = DateTime.UtcNow + _options.DialTimeout + _options.RequestTimeout;
+        using AsyncUnaryCall<TResponse> call = Calls.AsyncUnaryCall(method, null, new CallOptions(Headers, deadline, cancellation), request);
+        return await call.ResponseAsync.ConfigureAwait(false);
+    }
+
+    /// <inheritdoc/>
+    public void Dispose() => _channel.Dispose();
+
+    private static Marshaller<T> MarshallerOf<T>()
+        where T : class, IMessage<T>, new()
+    {
+        var parser = new MessageParser<T>(static () => new T());
+        return Marshallers.Create(static message => message.ToByteArray(), bytes => parser.ParseFrom(bytes));
+    }
+
+    private static TimeSpan Max(TimeSpan a, TimeSpan b) => a > b ? a : b;
+}

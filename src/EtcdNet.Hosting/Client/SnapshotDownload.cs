@@ -1,0 +1,84 @@
+using System.Diagnostics;
+using EtcdNet.Hosting.Configuration.Options;
+using EtcdNet.Hosting.Logging;
+using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Storage.Bolt;
+using EtcdNet.Storage.Disk;
+using Grpc.Core;
+using Serilog;
+
+namespace EtcdNet.Hosting.Client;
+
+/// <summary>
+/// Downloads a snapshot from a running member. The file gets its final name only after it is complete and verified.
+/// </summary>
+/// <param name="endpoint">The member's endpoint.</param>
+/// <param name="options">The client options.</param>
+/// <param name="log">Receives the same progress messages that etcdctl logs.</param>
+internal sealed class SnapshotDownload(EtcdUrl endpoint, ClientOptions options, ILogger log)
+{
+    private const string UnfinishedSuffix = ".part";
+
+    private static readonly Method<SnapshotRequest, SnapshotResponse> s_snapshot =
+        ClientConnection.Define<SnapshotRequest, SnapshotResponse>(MethodType.ServerStreaming, "etcdserverpb.Maintenance", "Snapshot");
+
+    /// <summary>Saves the snapshot. An existing file is replaced only on success.</summary>
+    /// <param name="path">The destination file.</param>
+    /// <param name="deadline">The deadline of the transfer; null for none.</param>
+    /// <exception cref="IOException">The call or a disk operation failed.</exception>
+    /// <exception cref="InvalidDataException">The checksum does not match.</exception>
+    public async Task SaveAsync(string path, DateTime? deadline)
+    {
+        string part = Path.GetFullPath(path) + UnfinishedSuffix;
+        if (Directory.Exists(path))
+            throw new IOException($"{path} is a directory; name a file in it");
+        var disk = FileDisk.Create();
+        IDiskFile file = disk.Open(part, DiskOpenMode.Create);
+        try
+        {
+            using (file)
+            {
+                log.With(("path", path + UnfinishedSuffix)).Information("created temporary db file");
+                await FetchAsync(file, deadline).ConfigureAwait(false);
+                file.Sync();
+            }
+            using (SnapshotFile saved = SnapshotFile.Open(part))
+                saved.VerifyChecksum();
+            disk.Rename(part, Path.GetFullPath(path));
+            disk.SyncDirectory(Path.GetDirectoryName(part)!);
+            log.With(("path", path)).Information("saved");
+        }
+        catch
+        {
+            // Use a new disk object, because the first one is unusable after a failure.
+            FileDisk.Create().Delete(part);
+            throw;
+        }
+    }
+
+    private async Task FetchAsync(IDiskFile file, DateTime? deadline)
+    {
+        long started = Stopwatch.GetTimestamp();
+        (long bytes, string version) = (0, "");
+        try
+        {
+            using var connection = new ClientConnection(endpoint, options, ClientTls.Load(options));
+            await connection.AuthenticateAsync(CancellationToken.None).ConfigureAwait(false);
+            log.With(("endpoint", endpoint.Text)).Information("fetching snapshot");
+            using AsyncServerStreamingCall<SnapshotResponse> call = connection.Calls.AsyncServerStreamingCall(s_snapshot, null, new CallOptions(connection.Headers, deadline), new SnapshotRequest());
+            while (await call.ResponseStream.MoveNext(CancellationToken.None).ConfigureAwait(false))
+            {
+                SnapshotResponse piece = call.ResponseStream.Current;
+                file.Write(bytes, piece.Blob.Span);
+                bytes += piece.Blob.Length;
+                if (piece.Version.Length > 0)
+                    version = piece.Version;
+            }
+        }
+        catch (RpcException error)
+        {
+            throw new IOException(ClientFailure.Describe(error, endpoint, options), error);
+        }
+        log.With(("endpoint", endpoint.Text), ("size", SizeText.Of(bytes)), ("took", Stopwatch.GetElapsedTime(started)), ("etcd-version", version)).Information("fetched snapshot");
+    }
+}

@@ -1,0 +1,62 @@
+using EtcdNet.Hosting.Common;
+using EtcdNet.Hosting.Configuration;
+using EtcdNet.Hosting.Configuration.Flags;
+using EtcdNet.Hosting.Configuration.Options;
+using EtcdNet.Hosting.Logging;
+using EtcdNet.Hosting.Observability;
+using Serilog;
+using Serilog.Events;
+
+namespace EtcdNet.Hosting;
+
+/// <summary>The result of parsing the command line: options to start with, or an exit code.</summary>
+/// <param name="Options">The validated options, or null.</param>
+/// <param name="ExitCode">The exit code if there are no options.</param>
+public sealed record CommandLineResult(EtcdOptions? Options, int ExitCode);
+
+/// <summary>
+/// Turns arguments and environment variables into validated options or an exit code. It reads the files that they name,
+/// but changes nothing.
+/// </summary>
+public static class CommandLine
+{
+    /// <summary>
+    /// Reads and validates the configuration. Help and version go to <paramref name="stdout"/>.
+    /// <paramref name="stderr"/> receives usage errors as text, and warnings and other errors as JSON log lines.
+    /// </summary>
+    public static CommandLineResult Run(
+        IReadOnlyList<string> args, IReadOnlyDictionary<string, string> environment, TextWriter stdout, TextWriter stderr)
+    {
+        using var serverLog = ServerLog.ToWriter(stderr, LogEventLevel.Information);
+        var log = serverLog.Logger.ForContext(typeof(CommandLine));
+        try
+        {
+            var values = new FlagValues();
+            if (ArgumentParser.Parse(args, values)) return Print(stdout, Usage.Full());
+            if (values.Bool("version")) return Print(stdout, Versions.Text());
+            return new CommandLineResult(new ConfigurationLoader(values, environment, log).Load(), 0);
+        }
+        catch (ConfigurationException error) when (error.ExitCode == 2)
+        {
+            stderr.WriteLine(error.Message);
+            stderr.Write(Usage.Synopsis);
+            return new CommandLineResult(null, 2);
+        }
+        catch (ConfigurationException error)
+        {
+            Report(error, log);
+            return new CommandLineResult(null, error.ExitCode);
+        }
+    }
+
+    /// <summary>Logs a configuration error as etcd does, with passwords redacted.</summary>
+    public static void Report(ConfigurationException error, ILogger log) =>
+        log.With((error.FieldName, ShownValue.Of(error.Message)))
+            .Write(error.IsFatal ? LogEventLevel.Fatal : LogEventLevel.Warning, error.LogMessage);
+
+    private static CommandLineResult Print(TextWriter stdout, string text)
+    {
+        stdout.Write(text);
+        return new CommandLineResult(null, 0);
+    }
+}

@@ -1,0 +1,19 @@
+namespace EtcdNet.Hosting.Common;
+
+/// <summary>The configuration is invalid, and the process exits with <see cref="ExitCode"/>.</summary>
+/// <param name="message">The message for the user; the same as etcd's where one exists.</param>
+/// <param name="exitCode">2 for command-line syntax errors, 1 otherwise.</param>
+public sealed class ConfigurationException(string message, int exitCode = 1) : Exception(message)
+{
+    /// <summary>Exit code of the process.</summary>
+    public int ExitCode { get; } = exitCode;
+
+    /// <summary>Message of the log line; the exception's message is a field of it.</summary>
+    public string LogMessage { get; init; } = "failed to verify flags";
+
+    /// <summary>Name of the field that holds the exception's message.</summary>
+    public string FieldName { get; init; } = "error";
+
+    /// <summary>The line is logged as fatal instead of as a warning.</summary>
+    public bool IsFatal { get; init; }
+}

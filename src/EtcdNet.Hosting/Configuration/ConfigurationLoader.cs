@@ -1,0 +1,74 @@
+using EtcdNet.Hosting.Common;
+using EtcdNet.Hosting.Configuration.Files;
+using EtcdNet.Hosting.Configuration.Flags;
+using EtcdNet.Hosting.Configuration.Options;
+using EtcdNet.Hosting.Logging;
+using Serilog;
+
+namespace EtcdNet.Hosting.Configuration;
+
+/// <summary>
+/// Builds validated options from flags, environment variables and the configuration file, for both the server and
+/// <c>etcdnet config check</c>. It reads the files that they name, but changes nothing.
+/// </summary>
+/// <param name="commandLine">The flags from the command line.</param>
+/// <param name="environment">The environment variables.</param>
+/// <param name="log">Receives warnings about unknown, ignored and risky settings.</param>
+internal sealed class ConfigurationLoader(FlagValues commandLine, IReadOnlyDictionary<string, string> environment, ILogger log)
+{
+    /// <summary>
+    /// The configuration file, which replaces flags and environment variables; empty if there is none.
+    /// </summary>
+    public string Path { get; } = commandLine.Text("config-file") is { Length: > 0 } path ? path : environment.GetValueOrDefault("ETCD_CONFIG_FILE", "");
+
+    /// <summary>The values that <see cref="Load"/> has read, even if it failed partway.</summary>
+    public FlagValues Values { get; private set; } = commandLine;
+
+    /// <summary>Reads and validates the configuration.</summary>
+    /// <exception cref="ConfigurationException">The configuration is invalid.</exception>
+    public EtcdOptions Load()
+    {
+        Read();
+        RenamedFlags.Resolve(Values, log);
+        foreach (var flag in Values.WithoutEffect())
+            log.With(("flag-name", flag.Name), ("reason", flag.Help)).Warning("flag is no longer supported - ignoring");
+        if (Values.NotBuilt() is [var notBuilt, ..])
+            throw new ConfigurationException($"--{notBuilt.Name}={Values.Text(notBuilt.Name)} is not supported; {notBuilt.Instead}");
+        var options = OptionsAdjuster.Adjust(OptionsReader.Read(Values) with { Root = RootReader.Read(environment, log) }, log);
+        OptionsValidator.Validate(options, log);
+        MemberData.RefuseToLeave(Values, options);
+        WarnOfValues(options);
+        return options;
+    }
+
+    private void Read()
+    {
+        if (Path.Length > 0)
+        {
+            Values = new FlagValues();
+            ConfigurationFile.Read(Path, Values, log);
+            log.With(("path", Path)).Information("loaded server configuration, other configuration command line flags and environment variables will be ignored if provided");
+            return;
+        }
+        EnvironmentReader.Read(environment, Values, log);
+        ImageDefaults.Apply(environment, Values);
+        // The default would advertise an address that the server may not listen on. As in etcd, configuration files
+        // skip this check.
+        if (Values.IsGiven("listen-client-urls") && !Values.IsGiven("advertise-client-urls"))
+            throw new ConfigurationException("--advertise-client-urls is required when --listen-client-urls is set explicitly");
+    }
+
+    private void WarnOfValues(EtcdOptions options)
+    {
+        DiscoveryReader.WarnOfUnused(Values, options.Discovery, log);
+        if (Values.Text("data-dir").Length == 0) log.With(("data-dir", options.DataDir)).Warning("'data-dir' was empty; using default");
+        if (Values.Text("data-dir").Length == 0)
+            DefaultDataDirectory.Warn(options.Name, log);
+        else
+            MemberData.WarnIfLost(options.DataDir, log);
+        if (Values.Text("metrics") is not ("basic" or "extensive") and var metrics)
+            log.With(("metrics", metrics)).Warning("unknown value of --metrics; using 'basic'");
+        if (Values.Text("auto-compaction-mode").Length == 0 && Values.Text("auto-compaction-retention") != "0")
+            log.With(("auto-compaction-retention", Values.Text("auto-compaction-retention"))).Warning("automatic compaction is off because --auto-compaction-mode is empty; set it to 'periodic' or 'revision'");
+    }
+}

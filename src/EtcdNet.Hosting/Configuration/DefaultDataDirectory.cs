@@ -1,0 +1,61 @@
+using EtcdNet.Hosting.Logging;
+using EtcdNet.Storage;
+using EtcdNet.Storage.Disk;
+using Serilog;
+
+namespace EtcdNet.Hosting.Configuration;
+
+/// <summary>
+/// Chooses the data directory when <c>--data-dir</c> is not given: <c>NAME.etcdnet</c>, unless only <c>NAME.etcd</c>
+/// holds a member. The latter is the default of etcd and of <c>etcdutl snapshot restore</c>.
+/// </summary>
+internal static class DefaultDataDirectory
+{
+    /// <summary>Returns the directory for a member name, relative to the working directory.</summary>
+    public static string Choose(string name) =>
+        !MayHoldMember(Own(name)) && MayHoldMember(Etcd(name)) ? Etcd(name) : Own(name);
+
+    /// <summary>Logs a warning if both directories hold a member, or if one of them has lost its member.</summary>
+    public static void Warn(string name, ILogger log)
+    {
+        if (!MayHoldMember(Own(name)))
+        {
+            if (MemberData.WarnIfLost(Own(name), log) && MayHoldMember(Etcd(name)))
+            {
+                log.With(("data-dir", Etcd(name)), ("ignored-data-dir", Own(name))).Warning(
+                    "using etcd's default data directory instead; if it is an old copy of a member of a running "
+                    + "cluster, stop this member and replace it, because an old copy can lose acknowledged writes");
+            }
+            MemberData.WarnIfLost(Etcd(name), log);
+        }
+        else if (MayHoldMember(Etcd(name)))
+        {
+            log.With(("data-dir", Own(name)), ("ignored-data-dir", Etcd(name))).Warning(
+                "both default data directories hold a member and only one is used; set --data-dir to choose");
+        }
+    }
+
+    private static string Own(string name) => $"{name}.etcdnet";
+
+    private static string Etcd(string name) => $"{name}.etcd";
+
+    /// <summary>Damaged and unreadable directories count too: opening them reports the problem.</summary>
+    private static bool MayHoldMember(string directory)
+    {
+        if (!Directory.Exists(directory))
+            return false;
+        try
+        {
+            var disk = FileDisk.Create();
+            // Listing throws for an unreadable directory, in which every other check would find nothing.
+            _ = disk.List(directory);
+            if (Path.Combine(directory, "member") is var member && disk.DirectoryExists(member))
+                _ = disk.List(member);
+            return MemberData.IsIn(directory) || DataDirectory.HasUnmarkedData(disk, directory);
+        }
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+        {
+            return true;
+        }
+    }
+}

@@ -1,0 +1,41 @@
+using EtcdNet.Grpc;
+
+namespace EtcdNet.Hosting.Configuration.Flags;
+
+public static partial class FlagTable
+{
+    /// <summary>
+    /// EtcdNet's own flags, apart from <see cref="BackupFlags"/>. The prefix etcdnet- prevents collisions with etcd's
+    /// flags.
+    /// </summary>
+    private static Flag[] OwnFlags =>
+    [
+        new("etcdnet-client-cert-allowed-cn", FlagKind.List, "", FlagGroup.Security, FlagStatus.Built,
+            "Allowed common names; client certificates must have one of them. In etcd only available in the configuration file.")
+            { YamlPath = "client-transport-security.allowed-cn", Versions = "EtcdNet" },
+        new("etcdnet-metrics-skip-client-san-verification", FlagKind.Bool, "false", FlagGroup.Security, FlagStatus.Built,
+            "Do not check the remote address against the SANs of client certificates on metrics listeners. In etcd only available in the configuration file.")
+            { YamlPath = "client-transport-security.skip-client-san-verification", Versions = "EtcdNet" },
+        new("etcdnet-otlp-metrics", FlagKind.Bool, "false", FlagGroup.Tracing, FlagStatus.Built,
+            "Also export the metrics to the collector at --distributed-tracing-address.") { Versions = "EtcdNet" },
+        new("etcdnet-otlp-metrics-interval", FlagKind.Duration, "1m", FlagGroup.Tracing, FlagStatus.Built,
+            "Interval between metrics exports; at least 1s.") { Versions = "EtcdNet" },
+        new("etcdnet-otlp-logs", FlagKind.Bool, "false", FlagGroup.Tracing, FlagStatus.Built,
+            "Also export the log to the collector at --distributed-tracing-address.") { Versions = "EtcdNet" },
+        new("etcdnet-memory-quota-bytes", FlagKind.Int, "0", FlagGroup.Member, FlagStatus.Built,
+            "Estimated memory for keys, revisions and leases, in bytes, at which the NOSPACE alarm is raised "
+            + "(0: derived from the memory limit of the process; negative: unlimited).") { Versions = "EtcdNet" },
+        new("etcdnet-grpc-reflection", FlagKind.Bool, "false", FlagGroup.Member, FlagStatus.Built,
+            "Enable gRPC reflection, for tools such as grpcurl.") { Versions = "EtcdNet" },
+        new("etcdnet-transport", FlagKind.Choice, GrpcTransport.Fastest.Name, FlagGroup.Member, FlagStatus.Built,
+            "Implementation of sockets and HTTP/2: 'epoll' is EtcdNet's own (faster, Linux only), 'kestrel' is that of "
+            + "ASP.NET Core.")
+        {
+            Choices = [.. GrpcTransport.All.Select(static transport => transport.Name)],
+            IgnoresCase = true, EmptyIsDefault = true, Versions = "EtcdNet",
+        },
+        new("etcdnet-infer-peer-urls", FlagKind.Bool, "false", FlagGroup.Clustering, FlagStatus.Built,
+            "Without --initial-advertise-peer-urls, advertise the URLs that --initial-cluster lists for this member.")
+            { Versions = "EtcdNet" },
+    ];
+}

@@ -1,0 +1,50 @@
+using EtcdNet.Hosting.Common;
+using EtcdNet.Hosting.Configuration.Flags;
+
+namespace EtcdNet.Hosting.Configuration;
+
+/// <summary>
+/// Defaults that a container image sets in <c>ETCDNET_DEFAULT_*</c> variables. Unlike <c>ETCD_*</c> variables they
+/// never conflict with a flag, so command lines written for etcd's image work unchanged.
+/// </summary>
+internal static class ImageDefaults
+{
+    private const string DataDirFlag = "data-dir";
+
+    private static readonly (string Flag, string Variable)[] s_variables =
+    [
+        (DataDirFlag, "ETCDNET_DEFAULT_DATA_DIR"),
+        ("listen-client-urls", "ETCDNET_DEFAULT_LISTEN_CLIENT_URLS"),
+        ("advertise-client-urls", "ETCDNET_DEFAULT_ADVERTISE_CLIENT_URLS"),
+    ];
+
+    /// <summary>
+    /// Sets the flags that neither the command line nor the environment mentions. An empty <c>ETCD_*</c> variable
+    /// selects the built-in default instead of the image's.
+    /// </summary>
+    /// <exception cref="ConfigurationException">A value is invalid.</exception>
+    public static void Apply(IReadOnlyDictionary<string, string> environment, FlagValues values)
+    {
+        foreach ((string name, string variable) in s_variables)
+        {
+            Flag flag = FlagTable.ByName[name];
+            string text = environment.GetValueOrDefault(variable, "");
+            if (text.Length == 0 || values.IsGiven(name) || environment.ContainsKey(flag.EnvironmentName))
+                continue;
+            if (FlagCheck.Error(flag, text) is { } error)
+                throw new ConfigurationException(ShownValue.Of($"invalid value \"{text}\" for {variable}: {error}"));
+            if (name == DataDirFlag && FindEtcdDirectory(text, values.Text("name")) is { } existing)
+                text = existing;
+            values.Set(flag, text, new ValueOrigin(ValueSource.Variable, variable));
+        }
+    }
+
+    /// <summary>Without --data-dir, etcd's image keeps its data in <c>NAME.etcd</c> inside the same volume.</summary>
+    private static string? FindEtcdDirectory(string volume, string memberName)
+    {
+        string directory = Path.Combine(volume, $"{memberName}.etcd");
+        return HasMemberDirectory(directory) && !HasMemberDirectory(volume) ? directory : null;
+    }
+
+    private static bool HasMemberDirectory(string directory) => Directory.Exists(Path.Combine(directory, "member"));
+}

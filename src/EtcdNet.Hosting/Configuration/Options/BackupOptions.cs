@@ -1,0 +1,29 @@
+using EtcdNet.Server.Backups;
+
+namespace EtcdNet.Hosting.Configuration.Options;
+
+/// <summary>The settings of automatic backups.</summary>
+public sealed record BackupOptions
+{
+    /// <summary>The interval between backups; zero disables them.</summary>
+    public TimeSpan Interval { get; init; }
+
+    /// <summary>Which backups are kept.</summary>
+    public BackupRetention Retention { get; init; }
+
+    /// <summary>Whether the log is archived too.</summary>
+    public bool WithLog { get; init; }
+
+    /// <summary>The backup directory; empty for none.</summary>
+    public string Directory { get; init; } = "";
+
+    /// <summary>The backup bucket; null for none.</summary>
+    public S3Options? S3 { get; init; }
+}
+
+/// <summary>A bucket in Amazon S3 or a compatible store.</summary>
+/// <param name="Bucket">The bucket name.</param>
+/// <param name="Prefix">The prefix of all keys; may be empty.</param>
+/// <param name="Endpoint">The URL of the store; empty for Amazon S3.</param>
+/// <param name="Region">The region; empty to take it from the environment or the AWS profile.</param>
+public sealed record S3Options(string Bucket, string Prefix, string Endpoint, string Region);

@@ -1,0 +1,179 @@
+using EtcdNet.Grpc;
+using EtcdNet.Hosting.Common;
+using EtcdNet.Hosting.Configuration.Flags;
+using EtcdNet.Hosting.Configuration.Options;
+using EtcdNet.Hosting.Logging;
+using EtcdNet.Server.Auth;
+using Serilog.Events;
+
+namespace EtcdNet.Hosting.Configuration;
+
+/// <summary>Converts flag values to <see cref="EtcdOptions"/>.</summary>
+public static class OptionsReader
+{
+    private const string DefaultName = "default";
+    private const long CompactionBatchDefault = 1000;
+    private const long CatchUpEntriesDefault = 5000;
+    private static readonly TimeSpan RaftTimeoutMin = TimeSpan.FromSeconds(5);
+
+    /// <summary>Timers support at most 49 days, and other timeouts are added to this one.</summary>
+    private static readonly TimeSpan RaftTimeoutMax = TimeSpan.FromDays(30);
+
+    /// <summary>
+    /// Reads <paramref name="values"/>, in which deprecated names must already be resolved.
+    /// <see cref="OptionsValidator"/> checks the combinations.
+    /// </summary>
+    /// <exception cref="ConfigurationException">A value is invalid.</exception>
+    public static EtcdOptions Read(FlagValues values)
+    {
+        return ReadAllButTls(values) with
+        {
+            ClientTls = TlsReader.Client(values),
+            PeerTls = TlsReader.Peer(values),
+            TlsVersions = TlsReader.Versions(values),
+            CipherSuites = values.List("cipher-suites"),
+            SelfSignedCertValidity = values.Integer("self-signed-cert-validity"),
+            Transport = Transport(values.Text("etcdnet-transport")),
+        };
+    }
+
+    private static GrpcTransport Transport(string name) => GrpcTransport.Find(name) is { IsSupported: true } transport
+        ? transport
+        : throw new ConfigurationException($"--etcdnet-transport={name} needs Linux; use {GrpcTransport.Kestrel}");
+
+    private static EtcdOptions ReadAllButTls(FlagValues values)
+    {
+        var name = values.Text("name");
+        var advertisePeer = AdvertisedPeerUrls(values, name);
+        var discovery = DiscoveryReader.Read(values);
+        return new EtcdOptions
+        {
+            Name = name,
+            DataDir = values.Text("data-dir") is { Length: > 0 } dataDir ? dataDir : DefaultDataDirectory.Choose(name),
+            WalDir = values.Text("wal-dir") is { Length: > 0 } walDir ? walDir : null,
+            MemoryMlock = values.Bool("memory-mlock"),
+            BootstrapDefragThresholdMegabytes = values.Integer("bootstrap-defrag-threshold-megabytes"),
+            ListenClientUrls = values.Urls("listen-client-urls"),
+            ListenClientHttpUrls = values.Urls("listen-client-http-urls"),
+            AdvertiseClientUrls = values.Urls("advertise-client-urls"),
+            ListenPeerUrls = values.Urls("listen-peer-urls"),
+            InitialAdvertisePeerUrls = advertisePeer,
+            ListenMetricsUrls = values.Urls("listen-metrics-urls"),
+            Discovery = discovery,
+            OldDiscoveryUrl = values.Text("discovery"),
+            DiscoverySrv = values.Text("discovery-srv"),
+            DiscoverySrvName = values.Text("discovery-srv-name"),
+            InitialCluster = InitialCluster.Parse(discovery is null ? InitialClusterText(values, name, advertisePeer) : OnlyMember(name, advertisePeer)),
+            NamesInitialCluster = values.IsGiven("initial-cluster") && values.Text("initial-cluster").Length > 0,
+            IsNewCluster = values.Text("initial-cluster-state") == "new",
+            ForceNewCluster = values.Bool("force-new-cluster"),
+            StrictReconfigCheck = values.Bool("strict-reconfig-check"),
+            InitialClusterToken = discovery?.Token ?? values.Text("initial-cluster-token"),
+            HeartbeatInterval = Milliseconds(values, "heartbeat-interval"),
+            ElectionTimeout = Milliseconds(values, "election-timeout"),
+            InitialElectionTickAdvance = values.Bool("initial-election-tick-advance"),
+            MaxLearners = values.Integer("max-learners"),
+            SnapshotCount = (ulong)values.Integer("snapshot-count"),
+            SnapshotCatchUpEntries = (ulong)(values.Integer("snapshot-catchup-entries") is var kept && kept == 0 ? CatchUpEntriesDefault : kept),
+            DowngradeCheckTime = values.Duration("downgrade-check-time"),
+            CompactionBatchLimit = values.Integer("compaction-batch-limit") is var batch && batch == 0 ? CompactionBatchDefault : batch,
+            RaftReadTimeout = RaftTimeout(values.Duration("raft-read-timeout")),
+            RaftWriteTimeout = RaftTimeout(values.Duration("raft-write-timeout")),
+            SocketReusePort = values.Bool("socket-reuse-port"),
+            Telemetry = Telemetry(values),
+            LogRotation = values.Bool("enable-log-rotation") ? LogRotation.Parse(values.Text("log-rotation-config-json")) : null,
+            MaxTxnOps = values.Integer("max-txn-ops"),
+            MaxRequestBytes = values.Integer("max-request-bytes"),
+            MaxConcurrentStreams = (uint)values.Integer("max-concurrent-streams"),
+            GrpcKeepaliveMinTime = values.Duration("grpc-keepalive-min-time"),
+            GrpcKeepaliveInterval = values.Duration("grpc-keepalive-interval"),
+            GrpcKeepaliveTimeout = values.Duration("grpc-keepalive-timeout"),
+            QuotaBackendBytes = values.Integer("quota-backend-bytes"),
+            MemoryQuotaBytes = values.Integer("etcdnet-memory-quota-bytes"),
+            AutoCompaction = CompactionRetention.Parse(values.Text("auto-compaction-mode"), values.Text("auto-compaction-retention")),
+            CorruptCheckTime = values.Duration("corrupt-check-time"),
+            CompactHashCheckTime = values.Duration("compact-hash-check-time"),
+            WatchProgressNotifyInterval = values.Duration("watch-progress-notify-interval"),
+            WarningApplyDuration = values.Duration("warning-apply-duration"),
+            WarningUnaryRequestDuration = values.Duration("warning-unary-request-duration"),
+            AuthToken = AuthToken(values),
+            BcryptCost = values.Integer("bcrypt-cost"),
+            UnsafeNoFsync = values.Bool("unsafe-no-fsync"),
+            PreVote = values.Bool("pre-vote"),
+            ExtensiveMetrics = values.Text("metrics") == "extensive",
+            EnableGrpcGateway = values.Bool("enable-grpc-gateway"),
+            EnableGrpcReflection = values.Bool("etcdnet-grpc-reflection"),
+            Cors = AllWhenEmpty(values.List("cors")),
+            HostWhitelist = AllWhenEmpty(values.List("host-whitelist")),
+            LogLevel = Level(values),
+            LogFormat = values.Text("log-format") == "console" ? LogFormat.Console : LogFormat.Json,
+            LogOutputs = values.List("log-outputs"),
+            FeatureGates = Gates(values),
+            Backups = BackupReader.Read(values),
+        };
+    }
+
+    private static IReadOnlyList<EtcdUrl> AdvertisedPeerUrls(FlagValues values, string name)
+    {
+        const string Flag = "initial-advertise-peer-urls";
+        return values.Bool("etcdnet-infer-peer-urls") && !values.IsGiven(Flag)
+            && InitialCluster.Parse(values.Text("initial-cluster")).Members.TryGetValue(name, out var listed)
+            ? listed
+            : values.Urls(Flag);
+    }
+
+    private static LogEventLevel Level(FlagValues values) =>
+        ZapLevel.TryParse(values.Text("log-level").ToLowerInvariant(), out var level) ? level : throw new FormatException("log-level");
+
+    private static FeatureGates Gates(FlagValues values) => FeatureGates.Parse(
+        values.Text("feature-gates"),
+        FeatureGates.OldFlags.Where(old => values.IsGiven(old.Flag)).ToDictionary(old => old.Flag, old => values.Bool(old.Flag)));
+
+    private static TokenOptions AuthToken(FlagValues values)
+    {
+        try
+        {
+            return TokenOptions.Parse(
+                values.Text("auth-token"), values.Integer("auth-token-ttl"), static text => GoValue.TryParseDuration(text, out TimeSpan duration) ? duration : null);
+        }
+        catch (FormatException error)
+        {
+            throw new ConfigurationException($"--auth-token: {error.Message}");
+        }
+    }
+
+    /// <summary>
+    /// As in etcd, a custom name with the default initial cluster means a single-member cluster at the advertised URLs.
+    /// An empty name gives an empty cluster, with which only a member that has data can start.
+    /// </summary>
+    private static string InitialClusterText(FlagValues values, string name, IReadOnlyList<EtcdUrl> advertised)
+    {
+        var given = values.Text("initial-cluster");
+        if (name == DefaultName || given != FlagTable.ByName["initial-cluster"].Default) return given;
+        return name.Length == 0 ? "" : OnlyMember(name, advertised);
+    }
+
+    private static string OnlyMember(string name, IReadOnlyList<EtcdUrl> advertised) => string.Join(',', advertised.Select(url => $"{name}={url}"));
+
+    private static TelemetryOptions Telemetry(FlagValues values) => new()
+    {
+        Traces = values.Bool("enable-distributed-tracing"),
+        Address = values.Text("distributed-tracing-address"),
+        ServiceName = values.Text("distributed-tracing-service-name"),
+        InstanceId = values.Text("distributed-tracing-instance-id"),
+        SamplesPerMillion = (int)Math.Clamp(values.Integer("distributed-tracing-sampling-rate"), int.MinValue, int.MaxValue),
+        Metrics = values.Bool("etcdnet-otlp-metrics"),
+        MetricsInterval = values.Duration("etcdnet-otlp-metrics-interval"),
+        Logs = values.Bool("etcdnet-otlp-logs"),
+    };
+
+    /// <summary>Clamps the timeout silently, as etcd does.</summary>
+    private static TimeSpan RaftTimeout(TimeSpan value) =>
+        TimeSpan.FromTicks(Math.Clamp(value.Ticks, RaftTimeoutMin.Ticks, RaftTimeoutMax.Ticks));
+
+    private static TimeSpan Milliseconds(FlagValues values, string name) =>
+        TimeSpan.FromMilliseconds(Math.Min(values.Integer(name), int.MaxValue));
+
+    private static HashSet<string> AllWhenEmpty(IReadOnlyList<string> list) =>
+        list.Count == 0 ? ["*"] : list.ToHashSet(StringComparer.Ordinal);
+}

@@ -1,0 +1,32 @@
+using System.Runtime.InteropServices;
+using EtcdNet.Hosting.Common;
+using EtcdNet.Hosting.Configuration.Options;
+using EtcdNet.Hosting.Logging;
+
+namespace EtcdNet.Hosting.Configuration;
+
+/// <summary>Rejects options that the operating system cannot honor, instead of silently ignoring them.</summary>
+internal static class PlatformValidator
+{
+    /// <param name="options">The options to check.</param>
+    /// <param name="runsOn">Tests for an operating system, like <see cref="RuntimeInformation.IsOSPlatform"/>.</param>
+    /// <exception cref="ConfigurationException">The message names the option.</exception>
+    public static void Validate(EtcdOptions options, Func<OSPlatform, bool> runsOn)
+    {
+        if (runsOn(OSPlatform.Linux))
+            return;
+        if (options.MemoryMlock)
+            throw NeedsLinux("--memory-mlock");
+        if (options.SocketReusePort)
+            throw NeedsLinux("--socket-reuse-port");
+        if (options.LogOutputs.Contains(LogOutput.Journal))
+            throw NeedsLinux($"--log-outputs={LogOutput.Journal}");
+        if (runsOn(OSPlatform.Windows) && options.CipherSuites.Count > 0)
+        {
+            throw new ConfigurationException(
+                "--cipher-suites is not supported on Windows, where the system's TLS policy selects the cipher suites");
+        }
+    }
+
+    private static ConfigurationException NeedsLinux(string option) => new($"{option} requires Linux");
+}

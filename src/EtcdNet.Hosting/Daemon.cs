@@ -1,0 +1,333 @@
+using System.Net.Sockets;
+using EtcdNet.Grpc;
+using EtcdNet.Hosting.Common;
+using EtcdNet.Hosting.Configuration;
+using EtcdNet.Hosting.Configuration.Options;
+using EtcdNet.Hosting.Logging;
+using EtcdNet.Hosting.Observability;
+using EtcdNet.Hosting.Platform;
+using EtcdNet.Hosting.Tls;
+using EtcdNet.Peer.Bootstrap;
+using EtcdNet.Server;
+using EtcdNet.Server.Membership;
+using EtcdNet.Server.Metrics;
+using EtcdNet.Server.Migration;
+using EtcdNet.Server.Options;
+using EtcdNet.Storage;
+using EtcdNet.Storage.Disk;
+using EtcdNet.Storage.WriteAhead;
+using Prometheus;
+using Serilog;
+
+namespace EtcdNet.Hosting;
+
+/// <summary>
+/// Runs a member: recovers it, opens the listeners, reports readiness, waits for a signal and shuts down gracefully. A
+/// failed startup logs one fatal line with the reason and returns exit code 1.
+/// </summary>
+internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
+{
+    private static readonly TimeSpan ReadyTimeout = TimeSpan.FromSeconds(5);
+
+    private readonly ILogger _log = serverLog.Logger.ForContext<Daemon>();
+    private readonly TaskCompletionSource<Exception> _fatal = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private bool _isStopping;
+
+    /// <summary>The cause of a nonzero exit code.</summary>
+    public Exception? Failure { get; private set; }
+
+    /// <summary>Stops a running member abruptly, as <c>kill -9</c> would.</summary>
+    public void Kill() => _fatal.TrySetResult(new MemberKilledException());
+
+    /// <summary>Runs until the owner stops the member or the member fails. Returns the exit code.</summary>
+    public async Task<int> RunAsync(IMemberOwner owner)
+    {
+        try
+        {
+            int code = await ServeAsync(owner).ConfigureAwait(false);
+            // The shutdown itself can fail, for example in the final checkpoint.
+            if (code != 0 || _fatal.Task.IsCompleted)
+                return Failed(await _fatal.Task.ConfigureAwait(false));
+            Identified().Information("closed etcd server");
+            return 0;
+        }
+        catch (ConfigurationException error)
+        {
+            CommandLine.Report(error, _log);
+            return Failed(error, error.ExitCode);
+        }
+        catch (Exception error) when (IsExpected(error))
+        {
+            _log.With(("error", error.Message)).Fatal("failed to start or run etcdnet");
+            return Failed(error);
+        }
+        catch (OperationCanceledException) when (owner.Token.IsCancellationRequested)
+        {
+            LogStop(owner);
+            Identified().Information("closed etcd server");
+            return 0;
+        }
+        catch (Exception error)
+        {
+            // This is a bug, so log the stack trace.
+            _log.Fatal(error, "unexpected error");
+            return Failed(error);
+        }
+    }
+
+    private int Failed(Exception reason, int exitCode = 1)
+    {
+        Failure = reason;
+        return exitCode;
+    }
+
+    private static bool IsExpected(Exception error) =>
+        error is DataDirectoryException or WalDamagedException or GrpcBindException or IOException or UnauthorizedAccessException
+            or SocketException or StateMachine.StateDamagedException or StateMachine.BackendDamagedException
+            or IncompatibleMemberException or Storage.Faster.IncompatibleFasterException;
+
+    private async Task<int> ServeAsync(IMemberOwner owner)
+    {
+        LogStart();
+        if (options.MemoryMlock)
+            MemoryLock.LockAll();
+        // An embedded member does not pass through Program.
+        HomeDirectory.EnsureKnown();
+        // Run all checks before a new member writes any data, so that a failed startup leaves no files.
+        MemberTls tls = MemberTls.Load(options, TimeProvider.System, serverLog.Logger);
+        using var addresses = ListenAddresses.Bind(options, tls);
+        int connections = Listeners.ConnectionsMax();
+        await using PeerListener peers = Listeners.ForPeers(options, addresses, connections, serverLog.Logger);
+        using var states = new StateDownload(
+            options.PeerLocalAddress, tls.ForPeer, peers.ServeAsync,
+            new(options.ElectionTimeout, TimeProvider.System), owner.Token);
+        MemberOptions settings = await BootstrapAsync(tls, owner.Token).ConfigureAwait(false) with { States = states };
+        (CollectorRegistry registry, ServerMetrics metrics) = NewMetrics();
+        using var expiry = new ExpiryMonitor(tls.Files, registry, TimeProvider.System, serverLog.Logger);
+        await using OtlpExport? export = options.Telemetry.Any ? new OtlpExport(options.Telemetry, serverLog.Forwarded, registry, serverLog.Logger) : null;
+        RunningMember member = OpenPatiently(settings, addresses, metrics, owner);
+        bool hasFailed = false;
+        try
+        {
+            MemberMetrics.Bind(registry, metrics, member);
+            options.FeatureGates.PublishTo(metrics.Consensus.FeatureEnabled);
+            await using var listeners = new Listeners(
+                options, addresses, peers, connections, tls.ForPeer, member, registry, metrics,
+                export?.Tracing, serverLog);
+            await listeners.StartPeersAsync().ConfigureAwait(false);
+            LogPeers();
+            Task removed = WaitRemovedAsync(member);
+            Task started = member.StartAsync(owner.Token);
+            // Without a leader, serve clients after a timeout, so that they get status, local reads and useful errors.
+            // A joining member has no data to serve yet, and the initial corruption check must finish first.
+            Task patience = Task.Delay(ReadyTimeout, owner.Token);
+            Task first = await FirstAsync(started, removed, _fatal.Task, patience).ConfigureAwait(false);
+            WarnIfClusterIsIgnored(settings, member);
+            bool early = first == patience && settings.Joins is null && !settings.InitialCorruptCheck && !member.AwaitsRoot && !owner.Token.IsCancellationRequested;
+            if (early)
+            {
+                _log.Warning("timed out waiting for the ready notification: no leader after {Timeout}; serving clients anyway, writes will fail", ReadyTimeout);
+                await listeners.StartClientsAsync().ConfigureAwait(false);
+                owner.Serving(member);
+            }
+            if (first == patience)
+            {
+                // Otherwise systemd would time out the startup and restart the service indefinitely.
+                owner.Notify(SystemdNotifier.Ready);
+                first = await FirstAsync(started, removed, _fatal.Task).ConfigureAwait(false);
+            }
+            if (first == started)
+            {
+                if (started.IsCanceled && owner.Token.IsCancellationRequested)
+                    LogStop(owner);
+                await started.ConfigureAwait(false);
+                if (!early)
+                    await listeners.StartClientsAsync().ConfigureAwait(false);
+                AnnounceReady(owner);
+                owner.Serving(member);
+                owner.Notify(SystemdNotifier.Ready);
+                first = await FirstAsync(WaitAsync(owner.Token), removed, _fatal.Task).ConfigureAwait(false);
+            }
+            hasFailed = first == _fatal.Task || !await LeaveAsync(member, first == removed, owner).ConfigureAwait(false);
+            return hasFailed ? await FailAsync(listeners, owner).ConfigureAwait(false) : 0;
+        }
+        finally
+        {
+            await EndAsync(member, hasFailed, owner).ConfigureAwait(false);
+        }
+    }
+
+    private Task<MemberOptions> BootstrapAsync(MemberTls tls, CancellationToken cancellation)
+    {
+        var token = TokenKeys.Watch(options.AuthToken, TimeProvider.System, serverLog.Logger);
+        var bootstrap = new Bootstrap(options with { AuthToken = token }, serverLog.Logger, tls.ForPeer)
+        {
+            DiscoveredTlsPeers = tls.RequireDiscoveryDomain,
+        };
+        return bootstrap.PrepareAsync(cancellation);
+    }
+
+    private async Task<int> FailAsync(Listeners listeners, IMemberOwner owner)
+    {
+        Exception reason = await _fatal.Task.ConfigureAwait(false);
+        if (reason is MemberKilledException)
+            Identified().Warning("killed etcd server");
+        else
+            _log.With(("error", reason.Message)).Fatal("the member cannot continue; shutting down");
+        if (owner.OutlivesMember)
+            await listeners.CutAsync().ConfigureAwait(false);
+        return 1;
+    }
+
+    /// <summary>
+    /// Closes the member. After a failure, the state that a dead thread owned must not be used or written.
+    /// </summary>
+    private async Task EndAsync(RunningMember member, bool hasFailed, IMemberOwner owner)
+    {
+        if (!hasFailed)
+            await member.DisposeAsync().ConfigureAwait(false);
+        else if (owner.OutlivesMember && !await member.AbandonAsync().ConfigureAwait(false))
+            _log.Error("a thread of the member did not exit; its memory is leaked");
+    }
+
+    /// <summary>
+    /// Prepares for shutdown after a removal or a signal. Returns false if the member fails meanwhile.
+    /// </summary>
+    private async Task<bool> LeaveAsync(RunningMember member, bool isRemoved, IMemberOwner owner)
+    {
+        owner.Notify(SystemdNotifier.Stopping);
+        if (isRemoved)
+        {
+            _log.With(("data-dir", options.DataDir)).Warning("this member was removed from the cluster; shutting down. Its data directory cannot be used again and should be removed");
+            Identified().Information("closing etcd server");
+            return true;
+        }
+        LogStop(owner);
+        Task leave = member.LeaveLeadershipAsync(CancellationToken.None);
+        return await FirstAsync(leave, _fatal.Task).ConfigureAwait(false) == leave;
+    }
+
+    /// <summary>
+    /// Opens the member while extending systemd's startup timeout. Importing etcd's data or fetching a peer's state can
+    /// take minutes, and a restart would begin it again.
+    /// </summary>
+    private RunningMember OpenPatiently(MemberOptions settings, ListenAddresses addresses, ServerMetrics metrics, IMemberOwner owner)
+    {
+        using var patience = new Timer(_ => owner.Notify(SystemdNotifier.StillStarting), null, TimeSpan.FromSeconds(10), TimeSpan.FromSeconds(10));
+        EtcdTakeover.RunIfDue(settings, FileDisk.Create, TimeProvider.System, serverLog.Logger, owner.Token);
+        return Open(settings, addresses, metrics);
+    }
+
+    private RunningMember Open(MemberOptions settings, ListenAddresses addresses, ServerMetrics metrics)
+    {
+        if (settings.IsFirstStart)
+            addresses.Listen();
+        foreach (string directory in new[] { options.DataDir, Path.Combine(options.DataDir, "member"), options.WalDir ?? options.DataDir }.Distinct())
+            DirectoryMode.WarnIfWide(directory, _log);
+        RunningMember member = RunningMember.Open(
+            settings, error => _fatal.TrySetResult(error), TimeProvider.System, serverLog.Logger, MemberMetrics.WalObserver(metrics.Disk));
+        UpdateDirectoryLayout();
+        return member;
+    }
+
+    private void WarnIfClusterIsIgnored(MemberOptions settings, RunningMember member)
+    {
+        if (!settings.IsFirstStart)
+            new EarlierFounding(options, serverLog.Logger).WarnIfIgnored(member.Status.Current.ClusterId, member.Machine.Members.Members, member.Machine.Members.Removed);
+    }
+
+    /// <summary>
+    /// Updates the directory's markers. A failure only logs a warning, because a full disk must not prevent startup.
+    /// </summary>
+    private void UpdateDirectoryLayout()
+    {
+        try
+        {
+            DirectoryLayout.Update(FileDisk.Create(), options.DataDir, options.WalDir);
+        }
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+        {
+            _log.ForContext("data-dir", options.DataDir).ForContext("error", error.Message)
+                .Warning("cannot mark the data directory as one that etcd must not open, or cannot migrate its hidden "
+                    + "files; never start etcd on it, since it would delete the data");
+        }
+    }
+
+    private static (CollectorRegistry Registry, ServerMetrics Metrics) NewMetrics()
+    {
+        var registry = new CollectorRegistry();
+        var metrics = new ServerMetrics(registry.Factory());
+        ProcessMetrics.Define(registry);
+        AbsentMetrics.Define(registry.Factory());
+        return (registry, metrics);
+    }
+
+    private static async Task<Task> FirstAsync(params Task[] tasks) => await Task.WhenAny(tasks).ConfigureAwait(false);
+
+    /// <summary>
+    /// Waits for the removal, then lingers, because peers may need this member to tell them that it is committed.
+    /// </summary>
+    private async Task WaitRemovedAsync(RunningMember member)
+    {
+        await member.Removed.ConfigureAwait(false);
+        await Task.Delay(2 * options.ElectionTimeout).ConfigureAwait(false);
+    }
+
+    private static async Task WaitAsync(CancellationToken token)
+    {
+        var done = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        await using CancellationTokenRegistration registration = token.UnsafeRegister(static state => ((TaskCompletionSource)state!).TrySetResult(), done);
+        await done.Task.ConfigureAwait(false);
+    }
+
+    /// <summary>Logs the shutdown once, at whatever stage of startup it occurs.</summary>
+    private void LogStop(IMemberOwner owner)
+    {
+        if (_isStopping)
+            return;
+        _isStopping = true;
+        _log.With(("signal", owner.Received)).Information("received signal; shutting down");
+        Identified().Information("closing etcd server");
+    }
+
+    /// <summary>Returns a logger whose lines identify this member in a log shared by several members.</summary>
+    private ILogger Identified() => _log.With(
+        ("name", options.Name), ("data-dir", options.DataDir),
+        ("advertise-peer-urls", Texts(options.InitialAdvertisePeerUrls)), ("advertise-client-urls", Texts(options.AdvertiseClientUrls)));
+
+    private static string[] Texts(IEnumerable<EtcdUrl> urls) => [.. urls.Select(static url => url.Text)];
+
+    private void LogStart()
+    {
+        LogSettings();
+        if (!options.SetsPeerLocalAddress)
+            return;
+        ILogger line = _log.With(("advertise-peer-urls", Texts(options.InitialAdvertisePeerUrls)));
+        if (options.PeerLocalAddress is { } local)
+            line.With(("local-addr", local.ToString())).Information("setting member local address");
+        else
+            line.Warning("unable to set a member local address due to lack of suitable local addresses");
+    }
+
+    private void LogSettings() => _log
+        .With([("etcd-version", Versions.Etcd), ("etcdnet-version", Versions.EtcdNet), .. EffectiveSettings.Of(options)])
+        .Information("starting an etcd server");
+
+    private void LogPeers()
+    {
+        foreach (EtcdUrl url in options.ListenPeerUrls)
+            _log.With(("address", url.Text)).Information("serving peer traffic");
+    }
+
+    private void AnnounceReady(IMemberOwner owner)
+    {
+        if (!owner.OutlivesMember)
+            StartupGarbage.Release();
+        _log.Information("ready to serve client requests");
+        foreach (EtcdUrl url in options.ListenClientUrls)
+        {
+            _log.ForContext("address", url.Text)
+                .Information(url.IsTls ? "serving client traffic securely" : "serving client traffic insecurely; this is strongly discouraged!");
+        }
+    }
+}

@@ -1,0 +1,61 @@
+using System.Net.Security;
+using EtcdNet.Hosting.Client;
+using EtcdNet.Hosting.Configuration.Options;
+using EtcdNet.Protocol.Etcdserverpb;
+using Grpc.Core;
+using Metadata = Grpc.Core.Metadata;
+
+namespace EtcdNet.Hosting.Discovery;
+
+/// <summary>
+/// A client for one endpoint of the discovery service. Calls fail only with <see cref="RpcException"/>.
+/// </summary>
+internal sealed class DiscoveryClient(EtcdUrl endpoint, DiscoveryOptions options, SslClientAuthenticationOptions tls) : IDisposable
+{
+    private static readonly Method<RangeRequest, RangeResponse> s_range = ClientConnection.Define<RangeRequest, RangeResponse>(MethodType.Unary, "etcdserverpb.KV", "Range");
+    private static readonly Method<TxnRequest, TxnResponse> s_txn = ClientConnection.Define<TxnRequest, TxnResponse>(MethodType.Unary, "etcdserverpb.KV", "Txn");
+    private static readonly Method<WatchRequest, WatchResponse> s_watch = ClientConnection.Define<WatchRequest, WatchResponse>(MethodType.DuplexStreaming, "etcdserverpb.Watch", "Watch");
+    private readonly ClientConnection _connection = new(endpoint, options, tls);
+
+    /// <summary>
+    /// Obtains an auth token. Calls carry no token if there is no user or authentication is disabled.
+    /// </summary>
+    public Task AuthenticateAsync(CancellationToken cancellation) => _connection.AuthenticateAsync(cancellation);
+
+    public Task<RangeResponse> RangeAsync(RangeRequest request, CancellationToken cancellation) => _connection.CallAsync(s_range, request, cancellation);
+
+    public Task<TxnResponse> TxnAsync(TxnRequest request, CancellationToken cancellation) => _connection.CallAsync(s_txn, request, cancellation);
+
+    /// <summary>
+    /// Waits without a timeout until a key in the range changes. It may return early, so the caller must read the range
+    /// again.
+    /// </summary>
+    public async Task WaitForChangeAsync(WatchCreateRequest request, CancellationToken cancellation)
+    {
+        // Makes a server that loses its leader fail the watch, which would otherwise stall.
+        var headers = new Metadata { { "hasleader", "true" } };
+        foreach (Metadata.Entry header in _connection.Headers)
+            headers.Add(header);
+        using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> call = _connection.Calls.AsyncDuplexStreamingCall(s_watch, null, new CallOptions(headers, cancellationToken: cancellation));
+        try
+        {
+            await call.RequestStream.WriteAsync(new WatchRequest { CreateRequest = request }, cancellation).ConfigureAwait(false);
+        }
+        catch (InvalidOperationException)
+        {
+            // The call has already ended. The read below reports its status.
+        }
+        while (await call.ResponseStream.MoveNext(cancellation).ConfigureAwait(false))
+        {
+            WatchResponse answer = call.ResponseStream.Current;
+            if (answer.Events.Count > 0 || answer.CompactRevision > 0)
+                return;
+            if (answer.Canceled)
+                throw new RpcException(new Status(StatusCode.Unavailable, $"the watch was canceled: {answer.CancelReason}"));
+        }
+        throw new RpcException(new Status(StatusCode.Unavailable, "the server ended the watch"));
+    }
+
+    /// <inheritdoc/>
+    public void Dispose() => _connection.Dispose();
+}

@@ -1,0 +1,12 @@
+using EtcdNet.Server.Versioning;
+
+namespace EtcdNet.Hosting.Http;
+
+/// <summary>The versions of <c>/version</c> that are only known at run time.</summary>
+/// <param name="Cluster">Version of the cluster, or null while it is not decided.</param>
+/// <param name="Storage">Version of the stored data, or null while it is not known.</param>
+public sealed record ClusterVersions(string? Cluster, string? Storage)
+{
+    /// <summary>The versions of a member whose cluster has agreed on <paramref name="cluster"/>.</summary>
+    public static ClusterVersions Of(string cluster) => new(cluster, EtcdVersion.Storage(cluster));
+}

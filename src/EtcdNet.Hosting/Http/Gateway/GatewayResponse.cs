@@ -1,0 +1,143 @@
+using System.Buffers;
+using System.Globalization;
+using System.Text;
+using EtcdNet.Grpc;
+using EtcdNet.Hosting.Logging;
+using Serilog;
+
+namespace EtcdNet.Hosting.Http.Gateway;
+
+/// <summary>
+/// Sends the response to one gateway request: one JSON object for a unary call, or one line per message for a stream.
+/// Large messages are sent in parts while they are produced.
+/// </summary>
+/// <remarks>
+/// A failure is reported as JSON unless part of a message has been sent. In that case the exchange is aborted, so
+/// that the client cannot mistake the partial body for a complete one.
+/// </remarks>
+/// <param name="exchange">The client.</param>
+/// <param name="unsplitBytesMax">How much JSON is buffered where a message should not be split.</param>
+/// <param name="log">Receives the cause of an abort, which an HTTP client cannot be given.</param>
+internal sealed class GatewayResponse(GatewayExchange exchange, long unsplitBytesMax, ILogger log)
+{
+    /// <summary>How much JSON is buffered before a part is sent. Smaller responses have a Content-Length.</summary>
+    public const int PartBytes = 200 << 10;
+
+    private bool _isStream;
+    private bool _hasBegun;
+    private bool _isInsideMessage;
+
+    /// <summary>Sends the result of a unary call.</summary>
+    public async Task SendUnaryAsync(GrpcLoopbackCall call, JsonShape shape)
+    {
+        using var json = new PooledBuffer();
+        bool isComplete = await call.NextMessageAsync().ConfigureAwait(false) is { } size
+            && await ConvertAsync(call, new JsonTranscoder(json, shape, size, escapeHtml: false), json)
+                .ConfigureAwait(false);
+        // The last part waits for the status: a call can still fail after its message.
+        if (await SucceedsAsync(call, isComplete).ConfigureAwait(false))
+            await SendAsync(json, endsMessage: true).ConfigureAwait(false);
+    }
+
+    /// <summary>Sends one line for each message of a stream, and a final error line if the call fails.</summary>
+    public async Task SendLinesAsync(GrpcLoopbackCall call, JsonShape shape)
+    {
+        _isStream = true;
+        bool isComplete = true;
+        while (await call.NextMessageAsync().ConfigureAwait(false) is { } size)
+        {
+            // One buffer per line, so that an idle stream holds none.
+            using var line = new PooledBuffer();
+            line.Append("{\"result\":"u8);
+            var transcoder = new JsonTranscoder(line, shape, size, escapeHtml: true);
+            isComplete = await ConvertAsync(call, transcoder, line).ConfigureAwait(false);
+            if (!isComplete)
+                break;
+            line.Append("}\n"u8);
+            await SendAsync(line, endsMessage: true).ConfigureAwait(false);
+        }
+        await SucceedsAsync(call, isComplete).ConfigureAwait(false);
+    }
+
+    /// <summary>Ends the response with an error.</summary>
+    public async ValueTask FailAsync(GrpcStatusCode code, string message)
+    {
+        if (_isInsideMessage)
+        {
+            if (!exchange.Aborted.IsCancellationRequested)
+                log.With(("error", message)).Warning("aborted a partially sent gateway response");
+            await exchange.AbortAsync(message).ConfigureAwait(false);
+            return;
+        }
+        using var json = new PooledBuffer();
+        json.Append(_isStream ? "{\"error\":"u8 : ""u8);
+        WriteError(json, code, message);
+        json.Append(_isStream ? "}\n"u8 : ""u8);
+        await SendAsync(json, endsMessage: true, code, message).ConfigureAwait(false);
+    }
+
+    /// <summary>Waits for the status of the call, and reports it if it is a failure.</summary>
+    private async ValueTask<bool> SucceedsAsync(GrpcLoopbackCall call, bool isMessageComplete)
+    {
+        (GrpcStatusCode code, string message) = await call.End.ConfigureAwait(false);
+        if (code != GrpcStatusCode.OK)
+            await FailAsync(code, message).ConfigureAwait(false);
+        else if (!isMessageComplete)
+            await FailAsync(GrpcStatusCode.Internal, "the response is incomplete").ConfigureAwait(false);
+        return code == GrpcStatusCode.OK && isMessageComplete;
+    }
+
+    /// <summary>
+    /// Converts the current message and sends all but its last part, which stays in <paramref name="json"/>. Returns
+    /// false if the call ended in the middle of the message.
+    /// </summary>
+    private async ValueTask<bool> ConvertAsync(GrpcLoopbackCall call, JsonTranscoder transcoder, PooledBuffer json)
+    {
+        // Some clients, such as python-etcd3gw, parse each HTTP/1.1 chunk of a stream as one message.
+        bool avoidsSplit = exchange.Framing == BodyFraming.None
+            || (_isStream && exchange.Framing == BodyFraming.Chunks);
+        long bufferBytes = avoidsSplit ? unsplitBytesMax : PartBytes;
+        Func<ReadOnlySequence<byte>, long> convert = bytes => transcoder.Write(bytes, bufferBytes);
+        while (await call.ReadAsync(convert).ConfigureAwait(false))
+        {
+            if (transcoder.IsComplete)
+                return true;
+            if (json.Written.Length < bufferBytes)
+                continue;
+            if (exchange.Framing == BodyFraming.None)
+                throw new GatewayResponseTooLargeException(unsplitBytesMax);
+            await SendAsync(json, endsMessage: false).ConfigureAwait(false);
+            json.Clear();
+            bufferBytes = PartBytes;
+        }
+        return false;
+    }
+
+    /// <exception cref="IOException">The client has disconnected.</exception>
+    private async ValueTask SendAsync(
+        PooledBuffer json, bool endsMessage, GrpcStatusCode code = GrpcStatusCode.OK, string message = "")
+    {
+        _isInsideMessage = true;
+        if (!_hasBegun)
+            exchange.Begin(code, message, endsMessage && !_isStream ? json.Written.Length : null);
+        _hasBegun = true;
+        if (!await exchange.SendAsync(json.Written, endsMessage).ConfigureAwait(false))
+            throw new IOException("the client has disconnected");
+        // Only a stream can be followed by an error line.
+        _isInsideMessage = !(endsMessage && _isStream);
+    }
+
+    /// <summary>Writes <c>{"code":5,"message":"…"}</c>.</summary>
+    private void WriteError(PooledBuffer output, GrpcStatusCode code, string message)
+    {
+        var writer = new JsonMessageWriter(output, escapeHtml: _isStream);
+        writer.Raw("{\"code\":"u8);
+        writer.Raw(Encoding.ASCII.GetBytes(((int)code).ToString(CultureInfo.InvariantCulture)));
+        if (message.Length > 0)
+        {
+            writer.Raw(",\"message\":"u8);
+            writer.WriteString(message);
+        }
+        writer.Raw("}"u8);
+    }
+}

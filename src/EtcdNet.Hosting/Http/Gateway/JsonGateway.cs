@@ -1,0 +1,120 @@
+using System.Collections.Frozen;
+using EtcdNet.Grpc;
+using EtcdNet.Hosting.Logging;
+using Google.Protobuf;
+using Grpc.Core;
+using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.Http.Features;
+using Microsoft.Net.Http.Headers;
+using Serilog;
+
+namespace EtcdNet.Hosting.Http.Gateway;
+
+/// <summary>
+/// Serves the gRPC methods as JSON over HTTP, like etcd's grpc-gateway. Calls pass through the gRPC host's loopback, so
+/// the same authentication, limits and metrics apply.
+/// </summary>
+internal sealed class JsonGateway(IEnumerable<GrpcMethod> methods, ILogger log)
+{
+    private const string Root = "/v3/";
+    private const string OldRoot = "/v3beta/";
+
+    private readonly FrozenDictionary<string, GrpcMethod> _routes = GatewayRoutes.For(methods);
+    private readonly ILogger _log = log.ForContext<JsonGateway>();
+
+    /// <summary>
+    /// How much JSON is buffered for a line of an HTTP/1.1 stream, or for an HTTP/1.0 response. Beyond it the line is
+    /// split into several chunks and the HTTP/1.0 request fails. The default is 1/16 of the memory limit.
+    /// </summary>
+    public long UnsplitBytesMax { get; init; } =
+        Math.Min(GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 16, 1 << 30);
+
+    /// <summary>Handles a request under <c>/v3/</c>. Returns false for other paths.</summary>
+    public async ValueTask<bool> TryHandleAsync(HttpContext context)
+    {
+        string path = context.Request.Path.Value ?? "";
+        if (path.StartsWith(OldRoot, StringComparison.Ordinal))
+            path = Root + path[OldRoot.Length..];
+        if (path == "/v3")
+        {
+            HttpAnswer.MovedTo(context, Root);
+            return true;
+        }
+        if (!path.StartsWith(Root, StringComparison.Ordinal))
+            return false;
+        if (WebSocketExchange.IsUpgrade(context.Request))
+            await WebSocketExchange.RunAsync(context, exchange => RunAsync(context, exchange, path, HttpMethods.Post)).ConfigureAwait(false);
+        else
+            await RunAsync(context, new HttpExchange(context), path, context.Request.Method).ConfigureAwait(false);
+        return true;
+    }
+
+    private async Task RunAsync(HttpContext context, GatewayExchange exchange, string path, string verb)
+    {
+        var response = new GatewayResponse(exchange, UnsplitBytesMax, _log);
+        try
+        {
+            if (await TryCallAsync(context, exchange, response, path, verb).ConfigureAwait(false) is var (code, text))
+                await response.FailAsync(code, text).ConfigureAwait(false);
+        }
+        catch (Exception error) when (IsClientGone(error))
+        {
+            context.Abort();
+        }
+    }
+
+    /// <summary>Runs the call of a request. Returns the error that remains to be reported, or null.</summary>
+    private async ValueTask<(GrpcStatusCode Code, string Message)?> TryCallAsync(
+        HttpContext context, GatewayExchange exchange, GatewayResponse response, string path, string verb)
+    {
+        if (!_routes.TryGetValue(path, out GrpcMethod? method))
+            return (GrpcStatusCode.NotFound, "Not Found");
+        // etcd accepts only POST, but users often try PUT for a put.
+        if (!HttpMethods.IsPost(verb) && !HttpMethods.IsPut(verb))
+            return (GrpcStatusCode.Unimplemented, "Method Not Allowed");
+        try
+        {
+            await CallAsync(context, exchange, response, method).ConfigureAwait(false);
+            return null;
+        }
+        catch (GatewayRequestException error)
+        {
+            return (GrpcStatusCode.InvalidArgument, error.Message);
+        }
+        catch (Exception error) when (error is GatewayBodyTooLargeException or GatewayResponseTooLargeException)
+        {
+            return (GrpcStatusCode.ResourceExhausted, error.Message);
+        }
+        catch (Exception error) when (!IsClientGone(error))
+        {
+            _log.With(("path", path)).Error(error, "failed to serve a gateway request");
+            return error is OutOfMemoryException
+                ? (GrpcStatusCode.ResourceExhausted, "the server does not have enough memory for this request")
+                : (GrpcStatusCode.Internal, error.Message);
+        }
+    }
+
+    /// <summary>Whether the client has disconnected or violated the protocol, and cannot receive an error.</summary>
+    private static bool IsClientGone(Exception error) =>
+        error is OperationCanceledException or IOException or BadHttpRequestException;
+
+    private static async Task CallAsync(
+        HttpContext context, GatewayExchange exchange, GatewayResponse response, GrpcMethod method)
+    {
+        GrpcLoopback loopback = context.Features.Get<GrpcLoopback>()
+            ?? throw new InvalidOperationException("the gateway requires a gRPC host");
+        HeaderDictionary metadata = GatewayMetadata.Of(context.Request.Headers);
+        if (GatewayMetadata.Timeout(context.Request.Headers) is not null)
+            metadata[HeaderNames.GrpcTimeout] = context.Request.Headers.GrpcTimeout;
+        // Allow for base64, which adds a third, and for whitespace.
+        using var body = new JsonBodyReader(exchange.Body, checked(2 * loopback.MaxReceiveMessageSize));
+        Func<IMessage?, GrpcLoopbackCall> start = request => loopback.Start(method, metadata, context.Features, request, exchange.Aborted);
+        Task run = method.Kind switch
+        {
+            MethodType.Unary => GatewayCalls.UnaryAsync(exchange, response, method, body, start),
+            MethodType.ServerStreaming => GatewayCalls.ServerStreamAsync(exchange, response, method, body, start),
+            _ => GatewayCalls.DuplexAsync(exchange, response, method, body, start),
+        };
+        await run.ConfigureAwait(false);
+    }
+}

@@ -1,0 +1,112 @@
+using EtcdNet.Hosting.Common;
+using EtcdNet.Hosting.Configuration;
+using EtcdNet.Hosting.Http.Gateway;
+using EtcdNet.Server.Metrics;
+using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.Http.Features;
+using Prometheus;
+using Serilog;
+
+namespace EtcdNet.Hosting.Http;
+
+/// <summary>
+/// Routes the HTTP requests that are not gRPC: the JSON gateway, version, health and metrics. There is one
+/// <see cref="RequestDelegate"/> for each kind of listener.
+/// </summary>
+public sealed class HttpEndpoints
+{
+    private readonly AccessControl access;
+    private readonly MetricsEndpoint metricsEndpoint;
+    private readonly LegacyHealth health;
+    private readonly HealthChecks checks;
+    private readonly Func<ClusterVersions> versions;
+    private JsonGateway? gateway;
+    private DebugVars? vars;
+    private LogLevelEndpoint? logLevel;
+
+    /// <summary>
+    /// Registers the promhttp_* metrics, so create only one instance per <paramref name="registry"/>.
+    /// </summary>
+    public HttpEndpoints(
+        AccessControl access, CollectorRegistry registry, ServerMetrics metrics, IHealthProbe probe, Func<ClusterVersions> versions, ILogger log)
+    {
+        this.access = access;
+        this.versions = versions;
+        metricsEndpoint = new MetricsEndpoint(registry);
+        health = new LegacyHealth(probe, metrics, log);
+        checks = new HealthChecks(probe, metrics, log);
+    }
+
+    /// <summary>Enables the JSON gateway.</summary>
+    internal void Add(JsonGateway jsonGateway) => gateway = jsonGateway;
+
+    /// <summary>Enables /debug/vars.</summary>
+    internal void Add(DebugVars debugVars) => vars = debugVars;
+
+    /// <summary>Enables /config/local/log.</summary>
+    internal void Add(LogLevelEndpoint endpoint) => logLevel = endpoint;
+
+    /// <summary>Handles a request on the client port, applying access control first.</summary>
+    public async Task HandleClientAsync(HttpContext context)
+    {
+        if (access.TryAnswer(context)) return;
+        if (ShortestPath.Of(context.Features.Get<IHttpRequestFeature>()!.RawTarget) is { } place)
+        {
+            HttpAnswer.MovedTo(context, place);
+            return;
+        }
+        if (gateway is not null && await gateway.TryHandleAsync(context)) return;
+        if (vars is not null && context.Request.Path.Value == "/debug/vars")
+        {
+            vars.Handle(context);
+            return;
+        }
+        if (logLevel is not null && context.Request.Path.Value == LogLevelEndpoint.Path)
+        {
+            await logLevel.HandleAsync(context);
+            return;
+        }
+        if (await TryHandleAsync(context)) return;
+        HttpAnswer.NotFound(context);
+    }
+
+    /// <summary>
+    /// Handles a request on <c>--listen-metrics-urls</c>. As in etcd, it serves only metrics and health, without access
+    /// control.
+    /// </summary>
+    public async Task HandleMetricsAsync(HttpContext context)
+    {
+        if (context.Request.Path.Value == "/version" || !await TryHandleAsync(context)) HttpAnswer.NotFound(context);
+    }
+
+    /// <summary>Handles the metrics, health and version endpoints. Returns false for other paths.</summary>
+    public async ValueTask<bool> TryHandleAsync(HttpContext context)
+    {
+        var path = context.Request.Path.Value ?? "";
+        switch (path)
+        {
+            case "/metrics":
+                await metricsEndpoint.HandleAsync(context);
+                return true;
+            case "/health":
+                await health.HandleAsync(context);
+                return true;
+            case "/version":
+                if (HttpAnswer.AllowGet(context)) WriteVersion(context);
+                return true;
+            default:
+                return await checks.TryHandleAsync(context, path);
+        }
+    }
+
+    /// <summary>Returns the body of /version, for both the client port and the peer port.</summary>
+    public string VersionJson()
+    {
+        var known = versions();
+        return $"{{\"etcdserver\":{JsonText.Quote(Versions.Etcd)},\"etcdcluster\":{JsonText.Quote(known.Cluster ?? "not_decided")}," +
+            $"\"storage\":{JsonText.Quote(known.Storage ?? "")},\"etcdnet\":{JsonText.Quote(Versions.EtcdNet)}}}";
+    }
+
+    private void WriteVersion(HttpContext context) =>
+        HttpAnswer.Write(context, StatusCodes.Status200OK, "application/json", VersionJson());
+}

@@ -1,0 +1,88 @@
+using System.Net;
+using System.Net.Sockets;
+using EtcdNet.Grpc;
+using EtcdNet.Hosting.Configuration.Options;
+using EtcdNet.Hosting.Tls;
+using Microsoft.AspNetCore.Server.Kestrel.Core;
+
+namespace EtcdNet.Hosting;
+
+/// <summary>
+/// Binds all listen addresses before a member is bootstrapped, so that a port conflict leaves no data behind.
+/// <see cref="Listeners"/> serves them.
+/// </summary>
+internal sealed class ListenAddresses : IDisposable
+{
+    private readonly List<ListenSocket> _sockets = [];
+    private readonly bool _reusePort;
+
+    private ListenAddresses(bool reusePort) => _reusePort = reusePort;
+
+    /// <summary>The client endpoints. Each serves gRPC and HTTP, unless HTTP has its own URLs.</summary>
+    public IReadOnlyList<GrpcEndpoint> Clients { get; private set; } = [];
+
+    /// <summary>The peer endpoints.</summary>
+    public IReadOnlyList<GrpcEndpoint> Peers { get; private set; } = [];
+
+    /// <summary>The endpoints that serve only metrics and health checks.</summary>
+    public IReadOnlyList<GrpcEndpoint> Metrics { get; private set; } = [];
+
+    /// <summary>Binds all addresses, or none if one fails.</summary>
+    /// <exception cref="GrpcBindException">An address cannot be bound.</exception>
+    public static ListenAddresses Bind(EtcdOptions options, MemberTls tls)
+    {
+        var addresses = new ListenAddresses(options.SocketReusePort);
+        try
+        {
+            addresses.Peers = addresses.Take(options.ListenPeerUrls, GrpcEndpointServes.Http, tls.Peers);
+            addresses.Clients = options.ListenClientHttpUrls.Count == 0
+                ? addresses.Take(options.ListenClientUrls, GrpcEndpointServes.GrpcAndHttp, tls.Clients)
+                : [.. addresses.Take(options.ListenClientUrls, GrpcEndpointServes.Grpc, tls.Clients), .. addresses.Take(options.ListenClientHttpUrls, GrpcEndpointServes.Http, tls.Clients)];
+            addresses.Metrics = addresses.Take(options.ListenMetricsUrls, GrpcEndpointServes.Http, tls.Metrics);
+            return addresses;
+        }
+        catch
+        {
+            addresses.Dispose();
+            throw;
+        }
+    }
+
+    /// <summary>
+    /// Listens on the client and metrics ports to exclude other processes, as the last step before bootstrap. The peer
+    /// port keeps refusing connections, because other starting members would wait for a response. If that port is lost
+    /// at the last moment, the bootstrap can be discarded (<see cref="Storage.UnusedFounding"/>). A restarting member
+    /// skips this step, so that clients fail over while it recovers.
+    /// </summary>
+    /// <exception cref="GrpcBindException">
+    /// Another process listens first, or two listeners share an address.
+    /// </exception>
+    public void Listen()
+    {
+        foreach (GrpcEndpoint endpoint in Clients.Concat(Metrics))
+            endpoint.Socket!.Listen();
+        foreach (GrpcEndpoint endpoint in Peers)
+            endpoint.Socket!.ThrowIfServed();
+    }
+
+    /// <summary>Closes the sockets that no listener has taken over.</summary>
+    public void Dispose() => _sockets.ForEach(static socket => socket.Dispose());
+
+    private GrpcEndpoint[] Take(IReadOnlyList<EtcdUrl> urls, GrpcEndpointServes serves, Action<ListenOptions> secure) => [.. urls.Select(url =>
+    {
+        ListenSocket socket = ListenSocket.Bind(AddressOf(url), _reusePort);
+        _sockets.Add(socket);
+        return new GrpcEndpoint { Address = socket.Address, Socket = socket, Serves = serves, Secure = url.IsTls ? secure : null };
+    })];
+
+    /// <summary>Converts a listen URL to an address. The only host name that it can have is localhost.</summary>
+    private static EndPoint AddressOf(EtcdUrl url)
+    {
+        if (!url.IsUnix)
+            return new IPEndPoint(url.Address ?? IPAddress.Loopback, url.Port);
+        // .NET would report a misleading "cannot assign requested address".
+        if (!Directory.Exists(Path.GetDirectoryName(Path.GetFullPath(url.UnixPath))))
+            throw new GrpcBindException($"unix {url.UnixPath}", "no such file or directory");
+        return new UnixDomainSocketEndPoint(url.UnixPath);
+    }
+}

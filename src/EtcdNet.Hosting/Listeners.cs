@@ -1,0 +1,150 @@
+using System.Net.Security;
+using EtcdNet.Grpc;
+using EtcdNet.Hosting.Common;
+using EtcdNet.Hosting.Configuration.Options;
+using EtcdNet.Hosting.Http;
+using EtcdNet.Hosting.Http.Gateway;
+using EtcdNet.Hosting.Logging;
+using EtcdNet.Hosting.Observability;
+using EtcdNet.Hosting.Platform;
+using EtcdNet.Hosting.Rpc;
+using EtcdNet.Server;
+using EtcdNet.Server.Metrics;
+using Microsoft.AspNetCore.Http;
+using Prometheus;
+using Serilog;
+using GrpcMethod = EtcdNet.Grpc.GrpcMethod;
+
+namespace EtcdNet.Hosting;
+
+/// <summary>Runs the client, peer and metrics servers on the <see cref="ListenAddresses"/>.</summary>
+internal sealed class Listeners : IAsyncDisposable
+{
+    // How far a request may exceed the maximum entry size, to allow for its other fields.
+    private const int ReceiveOverheadBytes = 512 << 10;
+
+    // As in etcd (reservedInternalFDNum), keep file descriptors for the WAL and the store. The .NET runtime needs some
+    // too, and aborts the process if it cannot get one.
+    private const int ReservedDescriptors = 150;
+    private const int ConnectionsMin = 16;
+
+    private readonly List<GrpcHost> _clients = [];
+    private readonly List<GrpcHost> _others = [];
+    private readonly PeerNetwork _peers;
+    private readonly PeerListener _peerListener;
+
+    /// <param name="options">The options.</param>
+    /// <param name="addresses">The bound addresses. The listeners close the ones that they serve.</param>
+    /// <param name="peerListener">From <see cref="ForPeers"/>; it may be running already.</param>
+    /// <param name="connections">From <see cref="ConnectionsMax"/>.</param>
+    /// <param name="peerTls">Creates the TLS settings of a peer connection.</param>
+    /// <param name="member">The member to serve.</param>
+    /// <param name="registry">The registry of all metrics.</param>
+    /// <param name="metrics">The etcd metrics.</param>
+    /// <param name="tracing">Creates spans for calls; null disables tracing.</param>
+    /// <param name="serverLog">The log of the process.</param>
+    public Listeners(
+        EtcdOptions options, ListenAddresses addresses, PeerListener peerListener, int connections,
+        Func<SslClientAuthenticationOptions> peerTls, RunningMember member,
+        CollectorRegistry registry, ServerMetrics metrics, CallTracing? tracing, ServerLog serverLog)
+    {
+        ILogger log = serverLog.Logger;
+        var gate = new CallGate(metrics, member.Status) { CertificatesAreUsers = options.ClientTls.ClientCertAuth };
+        IReadOnlyList<GrpcMethod> methods = new RpcTable(gate).Build(member.Services);
+        var http = new HttpEndpoints(
+            new AccessControl(options.Cors, options.HostWhitelist), registry, metrics, new HealthProbe(member),
+            () => ClusterVersions.Of(member.Machine.Members.ClusterVersion), log);
+        if (options.EnableGrpcGateway)
+            http.Add(new JsonGateway(methods, log));
+        if (options.EnableGrpcReflection)
+            methods = [.. methods, .. ReflectionRows.Of(gate, methods)];
+        http.Add(new DebugVars(() => member.Status.Current));
+        http.Add(new LogLevelEndpoint(serverLog.Level, member.Administration, log));
+        _peers = new PeerNetwork(options, peerTls, member, http.VersionJson, registry, log);
+        var frameworkLog = new FrameworkLog(log);
+        var slow = new SlowCalls(options.WarningApplyDuration, options.WarningUnaryRequestDuration, metrics.Consensus.SlowReads, log);
+        GrpcServerOptions client = ClientOptions(options, connections - (connections / 4), new CallObserver(methods, registry, metrics, options.ExtensiveMetrics, slow, tracing, log), frameworkLog);
+
+        _clients.Add(new GrpcHost(client, addresses.Clients, methods, http.HandleClientAsync));
+        _peerListener = peerListener;
+        if (addresses.Metrics.Count > 0)
+            _others.Add(
+                new GrpcHost(HttpOptions(options, connections, log), addresses.Metrics, [], http.HandleMetricsAsync));
+    }
+
+    /// <summary>Creates the server for the peer URLs, which may be needed before the member is open.</summary>
+    public static PeerListener ForPeers(EtcdOptions options, ListenAddresses addresses, int connections, ILogger log) =>
+        new(addresses.Peers, HttpOptions(options, connections, log) with { ReadTimeout = options.RaftReadTimeout });
+
+    /// <summary>
+    /// Starts the peer and metrics listeners. They run before the member is ready, because it needs its peers to become
+    /// ready.
+    /// </summary>
+    public async Task StartPeersAsync()
+    {
+        await _peerListener.ServeAsync(_peers.HandleAsync).ConfigureAwait(false);
+        foreach (GrpcHost host in _others)
+            await host.StartAsync().ConfigureAwait(false);
+    }
+
+    public async Task StartClientsAsync()
+    {
+        foreach (GrpcHost host in _clients)
+            await host.StartAsync().ConfigureAwait(false);
+    }
+
+    /// <summary>Aborts all connections, for use when the member can no longer respond.</summary>
+    public Task CutAsync() => Task.WhenAll(_clients.Concat(_others)
+        .Select(static host => host.StopAsync(new CancellationToken(canceled: true)))
+        .Append(_peerListener.StopAsync(new CancellationToken(canceled: true))));
+
+    public async ValueTask DisposeAsync()
+    {
+        foreach (GrpcHost host in _clients)
+            await host.DisposeAsync().ConfigureAwait(false);
+        await _peers.DisposeAsync().ConfigureAwait(false);
+        await _peerListener.DisposeAsync().ConfigureAwait(false);
+        foreach (GrpcHost host in _others)
+            await host.DisposeAsync().ConfigureAwait(false);
+    }
+
+    private static GrpcServerOptions ClientOptions(EtcdOptions options, int maxConnections, CallObserver observer, FrameworkLog frameworkLog) => new()
+    {
+        Transport = options.Transport,
+        MaxReceiveMessageSize = checked((int)options.MaxRequestBytes) + ReceiveOverheadBytes,
+        MaxConnections = maxConnections,
+        MaxConcurrentStreams = (int)Math.Min(options.MaxConcurrentStreams, 1_000_000),
+        KeepaliveMinTime = options.GrpcKeepaliveMinTime,
+        KeepaliveInterval = options.GrpcKeepaliveInterval,
+        KeepaliveTimeout = options.GrpcKeepaliveTimeout,
+        ShutdownMessage = StateMachine.Errors.EtcdError.Stopped.Message,
+        Observer = observer,
+        LoggerFactory = frameworkLog,
+        TranslateError = ErrorTranslation.Translate,
+    };
+
+    /// <summary>Returns how many connections the file descriptor limit allows, after the reserve.</summary>
+    /// <exception cref="ConfigurationException">The limit is too low.</exception>
+    public static int ConnectionsMax()
+    {
+        double limit = ProcFile.FileDescriptorLimit();
+        if (limit == 0 || limit >= int.MaxValue)
+            return int.MaxValue;
+        int used = ProcFile.OpenFileDescriptors();
+        int left = (int)limit - used - ReservedDescriptors;
+        if (left < ConnectionsMin)
+            throw new ConfigurationException(
+                $"file descriptor limit of etcdnet process is too low: it is {limit}, {used} are in use and "
+                + $"{ReservedDescriptors} are reserved for the WAL and the store; raise it (ulimit -n, LimitNOFILE=) "
+                + $"to {used + ReservedDescriptors + ConnectionsMin} at least");
+        return left;
+    }
+
+    private static GrpcServerOptions HttpOptions(EtcdOptions options, int connections, ILogger log) =>
+        new()
+        {
+            Transport = options.Transport,
+            MaxConnections = connections / 8,
+            LoggerFactory = new FrameworkLog(log),
+        };
+}

@@ -1,0 +1,53 @@
+using System.Net.Security;
+using EtcdNet.Grpc;
+using EtcdNet.Hosting.Configuration;
+using EtcdNet.Hosting.Configuration.Options;
+using EtcdNet.Peer.Endpoints;
+using EtcdNet.Peer.Transport;
+using EtcdNet.Server;
+using EtcdNet.Server.Consensus.Proposals;
+using Microsoft.AspNetCore.Http;
+using Prometheus;
+using Serilog;
+
+namespace EtcdNet.Hosting;
+
+/// <summary>Connects a member to its peers, and handles their requests on the peer port.</summary>
+internal sealed class PeerNetwork : IAsyncDisposable
+{
+    private readonly IOutgoingSockets? _streams;
+    private readonly PeerTransport _transport;
+    private readonly PeerEndpoints _endpoints;
+
+    public PeerNetwork(EtcdOptions options, Func<SslClientAuthenticationOptions> tls, RunningMember member, Func<string> versionJson, CollectorRegistry registry, ILogger log)
+    {
+        ConsensusStatus self = member.Status.Current;
+        _streams = options.Transport.CreateOutgoingSockets("peers");
+        var settings = new PeerTransportOptions
+        {
+            MemberId = self.MemberId,
+            ClusterId = self.ClusterId,
+            ElectionTimeout = options.ElectionTimeout,
+            ReadTimeout = options.RaftReadTimeout,
+            WriteTimeout = options.RaftWriteTimeout,
+            LocalAddress = options.PeerLocalAddress,
+            Tls = tls,
+            OpenStream = _streams is null ? null : _streams.Open,
+            PostLast = _streams is null ? null : _streams.PostLast,
+            AdvertisedUrls = [.. options.InitialAdvertisePeerUrls.Select(static url => url.Text)],
+        };
+        _transport = new PeerTransport(settings, member.Receiver, registry, log);
+        _endpoints = new PeerEndpoints(member.Machine.Members, self.ClusterId, versionJson, TimeProvider.System, _transport);
+        member.Connect(_transport, new PeerClient(_transport));
+    }
+
+    /// <summary>Handles one request from a peer.</summary>
+    public Task HandleAsync(HttpContext context) => _endpoints.HandleAsync(context);
+
+    /// <summary>Closes every connection that this member opened.</summary>
+    public async ValueTask DisposeAsync()
+    {
+        await _transport.DisposeAsync().ConfigureAwait(false);
+        _streams?.Dispose();
+    }
+}

@@ -1,0 +1,69 @@
+using System.Text;
+using EtcdNet.Grpc;
+using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Protocol.Health;
+using EtcdNet.Server.Calls;
+using EtcdNet.Server.Consensus.Proposals;
+using EtcdNet.Server.Metrics;
+using EtcdNet.StateMachine.Errors;
+using Google.Protobuf;
+
+namespace EtcdNet.Hosting.Rpc;
+
+/// <summary>Runs the checks that precede every service call, like etcd's interceptors.</summary>
+internal sealed class CallGate(ServerMetrics metrics, IConsensusStatus status)
+{
+    private const string UnknownVersion = "unknown";
+    private static readonly UTF8Encoding s_utf8 = new(encoderShouldEmitUTF8Identifier: false, throwOnInvalidBytes: true);
+    private static readonly HashSet<string> s_learnerStreams = ["/etcdserverpb.Maintenance/Snapshot", "/grpc.health.v1.Health/Watch"];
+
+    /// <summary>Whether client certificates are verified and identify users (<c>--client-cert-auth</c>).</summary>
+    public bool CertificatesAreUsers { get; init; }
+
+    /// <summary>
+    /// Counts a unary call by client version. Rejects it if this learner cannot serve it, or if it requires a leader
+    /// and there is none.
+    /// </summary>
+    /// <exception cref="EtcdException">InvalidClientAPIVersion, NotSupportedForLearner, NoLeader.</exception>
+    public CallContext Enter(GrpcCall call, IMessage request)
+    {
+        metrics.CountClientRequest(VersionOf(call), stream: false);
+        var context = new GrpcCallContext(call, CertificatesAreUsers) { Request = request };
+        call.State = context;
+        if (status.IsLearner && request is not (StatusRequest or RangeRequest { Serializable: true } or HealthCheckRequest or HealthListRequest))
+            throw EtcdError.NotSupportedForLearner.ToException();
+        if (status.Leader == 0 && context.RequireLeader)
+            throw EtcdError.NoLeader.ToException();
+        return context;
+    }
+
+    /// <summary>
+    /// Counts a stream, and rejects it if this learner cannot serve it. The stream itself handles leader loss.
+    /// </summary>
+    /// <exception cref="EtcdException">InvalidClientAPIVersion, NotSupportedForLearner.</exception>
+    public CallContext EnterStream(GrpcCall call, string path)
+    {
+        metrics.CountClientRequest(VersionOf(call), stream: true);
+        if (status.IsLearner && !s_learnerStreams.Contains(path))
+            throw EtcdError.NotSupportedForLearner.ToException();
+        return new GrpcCallContext(call, CertificatesAreUsers);
+    }
+
+    // The version becomes a metric label, which must be valid UTF-8. etcd 3.6 rejects other values; 3.5 panics.
+    private static string VersionOf(GrpcCall call)
+    {
+        string? version = call.Metadata("client-api-version");
+        if (version is null)
+            return UnknownVersion;
+        if (Ascii.IsValid(version))
+            return version;
+        try
+        {
+            return s_utf8.GetString(Encoding.Latin1.GetBytes(version));
+        }
+        catch (DecoderFallbackException)
+        {
+            throw EtcdError.InvalidClientAPIVersion.ToException();
+        }
+    }
+}

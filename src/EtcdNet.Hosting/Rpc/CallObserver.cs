@@ -1,0 +1,92 @@
+using EtcdNet.Grpc;
+using EtcdNet.Hosting.Observability;
+using EtcdNet.Protocol;
+using EtcdNet.Server.Metrics;
+using Grpc.Core;
+using Prometheus;
+using Serilog;
+
+namespace EtcdNet.Hosting.Rpc;
+
+/// <summary>Counts the calls, messages and bytes on the client port, and logs unexpected handler exceptions.</summary>
+internal sealed class CallObserver : IGrpcObserver
+{
+    private readonly ServerMetrics _metrics;
+    private readonly SlowCalls _slow;
+    private readonly CallTracing? _tracing;
+    private readonly ILogger _log;
+
+    public CallObserver(
+        IReadOnlyList<GrpcMethod> methods, CollectorRegistry registry, ServerMetrics metrics, bool extensive, SlowCalls slow, CallTracing? tracing, ILogger log)
+    {
+        _metrics = metrics;
+        _slow = slow;
+        _tracing = tracing;
+        _log = log.ForContext<CallObserver>();
+        var labels = methods.ToDictionary(method => method, method => new GrpcMethodLabels(method.Service, method.Name, TypeOf(method.Kind)));
+        var series = new GrpcServerMetrics(registry.Factory(), labels.Values, extensive);
+        Dictionary<string, Action<GrpcStatusCode, TimeSpan>> special = Special(metrics);
+        foreach (GrpcMethod method in methods)
+            method.Tag = new MethodSeries(series[labels[method]], special.GetValueOrDefault(method.Path));
+    }
+
+    /// <summary>
+    /// Returns the recorders of etcd's RPC-specific metrics. Unlike etcd's, the range duration includes the wait for
+    /// the quorum.
+    /// </summary>
+    private static Dictionary<string, Action<GrpcStatusCode, TimeSpan>> Special(ServerMetrics metrics)
+    {
+        Histogram.Child succeeded = metrics.Consensus.RangeDuration.WithLabels("true"), failed = metrics.Consensus.RangeDuration.WithLabels("false");
+        return new(StringComparer.Ordinal)
+        {
+            ["/etcdserverpb.KV/Range"] = (code, elapsed) => (code == GrpcStatusCode.OK ? succeeded : failed).Observe(elapsed),
+            ["/etcdserverpb.Maintenance/Hash"] = (_, elapsed) => metrics.Mvcc.HashDuration.Observe(elapsed),
+            ["/etcdserverpb.Maintenance/HashKV"] = (_, elapsed) => metrics.Mvcc.HashRevDuration.Observe(elapsed),
+            ["/etcdserverpb.Cluster/MemberPromote"] = (code, _) =>
+                (code == GrpcStatusCode.OK ? (ICounter)metrics.Consensus.LearnerPromotions : metrics.Consensus.LearnerPromotionFailures.WithLabels(code.ToString())).Inc(),
+        };
+    }
+
+    public void CallStarted(GrpcCall call)
+    {
+        Of(call.Method).Started.Inc();
+        _tracing?.Begin(call);
+    }
+
+    public void MessageReceived(GrpcMethod method, int bytes)
+    {
+        Of(method).MessagesReceived.Inc();
+        _metrics.Health.ReceivedBytes.Inc(bytes);
+    }
+
+    public void MessageSent(GrpcMethod method, int bytes)
+    {
+        Of(method).MessagesSent.Inc();
+        _metrics.Health.SentBytes.Inc(bytes);
+    }
+
+    public void CallHandled(GrpcCall call, GrpcStatusCode code, string message, TimeSpan elapsed)
+    {
+        var series = (MethodSeries)call.Method.Tag!;
+        series.Common.Handled((GrpcStatus)code, elapsed);
+        series.Special?.Invoke(code, elapsed);
+        if (_tracing is not null)
+            CallTracing.End(call, code, message);
+        _slow.Note(call, code, message, elapsed);
+    }
+
+    public void HandlerFailed(GrpcMethod method, Exception error) =>
+        _log.ForContext("method", method.Path).Error(error, "handler failed");
+
+    private static GrpcMethodMetrics Of(GrpcMethod method) => ((MethodSeries)method.Tag!).Common;
+
+    private static string TypeOf(MethodType kind) => kind switch
+    {
+        MethodType.Unary => "unary",
+        MethodType.ClientStreaming => "client_stream",
+        MethodType.ServerStreaming => "server_stream",
+        _ => "bidi_stream",
+    };
+
+    private sealed record MethodSeries(GrpcMethodMetrics Common, Action<GrpcStatusCode, TimeSpan>? Special);
+}

@@ -1,0 +1,42 @@
+using EtcdNet.Grpc;
+using EtcdNet.Hosting.Tls;
+using EtcdNet.Server.Auth;
+using EtcdNet.Server.Calls;
+using Google.Protobuf;
+
+namespace EtcdNet.Hosting.Rpc;
+
+/// <summary>
+/// Exposes a gRPC call to the services. Properties are computed on demand, because most requests do not use them.
+/// </summary>
+/// <param name="call">The call.</param>
+/// <param name="certificatesAreUsers">Whether client certificates are verified and identify users.</param>
+internal sealed class GrpcCallContext(GrpcCall call, bool certificatesAreUsers) : CallContext
+{
+    /// <summary>Marks a call that a gateway forwarded. Its certificate identifies the gateway, not the user.</summary>
+    private const string GatewayMark = "grpcgateway-accept";
+
+    /// <summary>The request of a unary call.</summary>
+    public IMessage? Request { get; init; }
+
+    public override CancellationToken Cancellation => call.Cancellation;
+
+    public override TimeSpan? TimeLeft => call.TimeLeft;
+
+    public override Action<IThreadPoolWorkItem>? PostAnswer => call.Post;
+
+    public override Action<IThreadPoolWorkItem>? PostBatch => call.PostLast;
+
+    public override string? Token => BearerToken.Of(call.Metadata("token") ?? call.Metadata("authorization"));
+
+    public override string? CertificateUser =>
+        certificatesAreUsers && call.ClientCertificate is { } certificate && call.Metadata(GatewayMark) is null
+            ? CertificateNames.CommonName(certificate)
+            : null;
+
+    public override bool RequireLeader => call.Metadata("hasleader") == "true";
+
+    public override string ClientApiVersion => call.Metadata("client-api-version") ?? base.ClientApiVersion;
+
+    public override string Remote => call.Peer;
+}

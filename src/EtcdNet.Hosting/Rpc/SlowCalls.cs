@@ -1,0 +1,102 @@
+using EtcdNet.Grpc;
+using EtcdNet.Hosting.Logging;
+using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Server.Calls;
+using EtcdNet.StateMachine.Txn;
+using Google.Protobuf;
+using Google.Protobuf.Collections;
+using Grpc.Core;
+using Prometheus;
+using Serilog;
+using Serilog.Events;
+
+namespace EtcdNet.Hosting.Rpc;
+
+/// <summary>
+/// Logs slow unary calls with etcd's messages and fields: <c>apply request took too long</c> for reads, a trace for
+/// reads and writes, and <c>request stats</c> for all calls. The applier logs slow applies of writes.
+/// </summary>
+/// <param name="read">
+/// The threshold for slow reads and traces (<c>--warning-apply-duration</c>). etcd uses a fixed 100 ms for traces,
+/// which is this flag's default.
+/// </param>
+/// <param name="unary">The threshold for any call (<c>--warning-unary-request-duration</c>).</param>
+/// <param name="slowReads">Counts slow reads.</param>
+/// <param name="log">The logger.</param>
+internal sealed class SlowCalls(TimeSpan read, TimeSpan unary, Counter slowReads, ILogger log)
+{
+    private readonly ILogger _log = log.ForContext<SlowCalls>();
+
+    /// <summary>Logs a completed call if it was slow. A fast call costs only a few comparisons.</summary>
+    public void Note(GrpcCall call, GrpcStatusCode code, string message, TimeSpan took)
+    {
+        bool every = _log.IsEnabled(LogEventLevel.Debug);
+        if ((took < read && took < unary && !every) || call.Method.Kind != MethodType.Unary)
+            return;
+        var context = call.State as GrpcCallContext;
+        if (took >= read && context?.Request is { } request)
+        {
+            NoteRead(call, code, message, took, context);
+            RequestTrace.Write(_log, request, call.Answer, context, took, read);
+        }
+        if (took >= unary || every)
+            NoteAny(call, took, context);
+    }
+
+    private static string? ContentOf(IMessage? request) => request switch
+    {
+        RangeRequest range => RequestText.Of(range),
+        PutRequest put => RequestText.Of(put),
+        DeleteRangeRequest delete => RequestText.Of(delete),
+        TxnRequest txn => RequestText.Of(txn),
+        // Names and passwords of users are not logged.
+        _ => null,
+    };
+
+    private void NoteRead(GrpcCall call, GrpcStatusCode code, string message, TimeSpan took, GrpcCallContext context)
+    {
+        string? kind = context.Request switch
+        {
+            RangeRequest => "read-only range ",
+            TxnRequest txn when RequestChecks.IsReadOnly(txn) => "read-only txn ",
+            _ => null,
+        };
+        if (kind is null)
+            return;
+        slowReads.Inc();
+        ILogger line = _log.With(
+            ("took", took), ("expected-duration", read), ("prefix", kind), ("request", ContentOf(context.Request)), ("response", ResponseOf(call)));
+        if (code != GrpcStatusCode.OK)
+            line = line.ForContext("error", message);
+        line.Warning("apply request took too long");
+    }
+
+    private static string ResponseOf(GrpcCall call) => call.Answer switch
+    {
+        RangeResponse range => $"range_response_count:{range.Kvs.Count} size:{call.AnswerBytes}",
+        TxnResponse txn => $"responses:<{string.Join(' ', txn.Responses.Select(static part => $"range_response_count:{part.ResponseRange?.Kvs.Count ?? 0}"))}> size:{call.AnswerBytes}",
+        // The response was sent in chunks, or there was none.
+        _ => call.AnswerBytes > 0 ? $"size:{call.AnswerBytes}" : "",
+    };
+
+    private void NoteAny(GrpcCall call, TimeSpan took, GrpcCallContext? context)
+    {
+        (long requestCount, long requestSize, long responseCount, long responseSize) = (context?.Request, call.Answer) switch
+        {
+            (RangeRequest range, var answer) => (0, range.CalculateSize(), (answer as RangeResponse)?.Count ?? 0, call.AnswerBytes),
+            (PutRequest put, _) => (1, put.CalculateSize(), 0, call.AnswerBytes),
+            (DeleteRangeRequest delete, var answer) => (0, delete.CalculateSize(), (answer as DeleteRangeResponse)?.Deleted ?? 0, call.AnswerBytes),
+            (TxnRequest txn, TxnResponse answer) => Sizes(answer.Succeeded ? txn.Success : txn.Failure, call.AnswerBytes),
+            _ => (-1L, -1L, -1L, -1L),
+        };
+        _log.With(
+            ("start time", ZapFormatter.Timestamp(DateTimeOffset.UtcNow - took)), ("time spent", took), ("remote", context?.Remote ?? ""),
+            ("response type", call.Method.Path), ("request count", requestCount), ("request size", requestSize), ("response count", responseCount),
+            ("response size", responseSize), ("request content", ContentOf(context?.Request) ?? ""))
+            .Write(took >= unary ? LogEventLevel.Warning : LogEventLevel.Debug, "request stats");
+    }
+
+    /// <summary>Returns the request statistics of the transaction branch that ran.</summary>
+    private static (long, long, long, long) Sizes(RepeatedField<RequestOp> branch, long responseSize) =>
+        (branch.Count, branch.Sum(static part => (long)part.CalculateSize()), 0, responseSize);
+}

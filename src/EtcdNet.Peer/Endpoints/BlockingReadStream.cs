@@ -1,0 +1,65 @@
+using EtcdNet.Peer.Transport;
+
+namespace EtcdNet.Peer.Endpoints;
+
+/// <summary>
+/// Provides blocking reads of a request or response body, and fails if the sender stalls. It owns the body.
+/// </summary>
+internal sealed class BlockingReadStream(Stream body, PeerTransportOptions options, CancellationToken aborted) : Stream
+{
+    /// <summary>The same limit as the sender's, longer than any disk sync.</summary>
+    private static readonly TimeSpan StallLimit = TimeSpan.FromSeconds(60);
+
+    private readonly StreamWatch _watch = new(options, aborted);
+
+    public override bool CanRead => true;
+
+    public override bool CanSeek => false;
+
+    public override bool CanWrite => false;
+
+    public override long Length => throw new NotSupportedException();
+
+    public override long Position
+    {
+        get => throw new NotSupportedException();
+        set => throw new NotSupportedException();
+    }
+
+    public override int Read(byte[] buffer, int offset, int count)
+    {
+        _watch.Expect(StallLimit);
+        try
+        {
+            return body.ReadAsync(buffer.AsMemory(offset, count), _watch.Token).AsTask().GetAwaiter().GetResult();
+        }
+        catch (OperationCanceledException)
+        {
+            throw new IOException(aborted.IsCancellationRequested ? "the sender closed the connection" : "the sender has stalled");
+        }
+        finally
+        {
+            _watch.Expect(Timeout.InfiniteTimeSpan);
+        }
+    }
+
+    public override void Flush()
+    {
+    }
+
+    public override void Write(byte[] buffer, int offset, int count) => throw new NotSupportedException();
+
+    public override long Seek(long offset, SeekOrigin origin) => throw new NotSupportedException();
+
+    public override void SetLength(long value) => throw new NotSupportedException();
+
+    protected override void Dispose(bool disposing)
+    {
+        if (disposing)
+        {
+            _watch.Dispose();
+            body.Dispose();
+        }
+        base.Dispose(disposing);
+    }
+}

@@ -1,0 +1,87 @@
+using System.Globalization;
+using System.Text.Json;
+using EtcdNet.Peer.Transport;
+using EtcdNet.Server.Versioning;
+using EtcdNet.StateMachine.Cluster;
+using Microsoft.AspNetCore.Http;
+
+namespace EtcdNet.Peer.Endpoints;
+
+/// <summary>
+/// The HTTP endpoints of the peer port (2380): the member list, the version, the probe and, with a transport, Raft
+/// messages and streams. The responses match etcd's byte for byte. Client requests are not served here.
+/// </summary>
+/// <param name="members">The members.</param>
+/// <param name="clusterId">Sent with every response, so that a member of another cluster detects the mismatch.</param>
+/// <param name="versionJson">Returns the body for /version.</param>
+/// <param name="time">The clock for probe responses.</param>
+/// <param name="transport">The peer transport; null for a standalone member.</param>
+public sealed class PeerEndpoints(
+    MemberStore members, ulong clusterId, Func<string> versionJson, TimeProvider time, PeerTransport? transport = null)
+{
+    private readonly MemberRoutes? _routes = transport is null ? null : new MemberRoutes(transport);
+
+    /// <summary>Handles one request.</summary>
+    public Task HandleAsync(HttpContext context)
+    {
+        context.Response.Headers[PeerHeaders.ClusterId] = PeerHeaders.Hex(clusterId);
+        context.Response.Headers[PeerHeaders.ServerVersion] = transport?.Options.ServerVersion ?? EtcdVersion.Server;
+        return context.Request.Path.Value switch
+        {
+            "/members" => IfGet(context, WriteMembers),
+            "/version" => IfGet(context, buffer => buffer.WriteRawValue(versionJson())),
+            // the type that Go's server detects
+            "/raft/probing" => IfGet(context, WriteProbe, "text/plain; charset=utf-8"),
+            _ => _routes?.TryHandleAsync(context)
+                ?? PlainText.WriteAsync(context, StatusCodes.Status404NotFound, "404 page not found"),
+        };
+    }
+
+    private static Task IfGet(HttpContext context, Action<Utf8JsonWriter> write, string contentType = JsonAnswer.ContentType)
+    {
+        if (!HttpMethods.IsGet(context.Request.Method))
+        {
+            context.Response.Headers.Allow = "GET";
+            return PlainText.WriteAsync(context, StatusCodes.Status405MethodNotAllowed, "Method Not Allowed");
+        }
+        return JsonAnswer.WriteAsync(context, write, contentType);
+    }
+
+    private void WriteMembers(Utf8JsonWriter json)
+    {
+        json.WriteStartArray();
+        foreach (Member member in members.Members)
+            MemberJson.Write(json, member);
+        json.WriteEndArray();
+    }
+
+    private void WriteProbe(Utf8JsonWriter json)
+    {
+        json.WriteStartObject();
+        json.WriteBoolean("OK", true);
+        json.WriteString("Now", time.GetUtcNow().ToString("yyyy-MM-dd'T'HH:mm:ss.fffffff'Z'", CultureInfo.InvariantCulture));
+        json.WriteEndObject();
+    }
+
+    /// <summary>The routes that need a transport.</summary>
+    private sealed class MemberRoutes
+    {
+        private readonly PeerTransport _transport;
+        private readonly RaftEndpoints _raft;
+        private readonly QuestionEndpoints _questions;
+        private readonly StateEndpoint _state;
+
+        public MemberRoutes(PeerTransport transport)
+        {
+            var senders = new SenderVerifier(transport);
+            _transport = transport;
+            _raft = new RaftEndpoints(transport);
+            _questions = new QuestionEndpoints(transport.Receiver, new PromotionAuthorizer(transport, senders));
+            _state = new StateEndpoint(transport, senders);
+        }
+
+        public Task? TryHandleAsync(HttpContext context) => context.Request.Path.Value == PendingRequests.Path
+            ? ConfirmationEndpoint.HandleAsync(context, _transport.Options.MemberId, _transport.Pending)
+            : _raft.TryHandleAsync(context) ?? _questions.TryHandleAsync(context) ?? _state.TryHandleAsync(context);
+    }
+}

@@ -1,0 +1,139 @@
+using EtcdNet.Server.Consensus;
+using EtcdNet.Server.Persistence;
+using EtcdNet.Storage.Faster;
+using Serilog;
+
+namespace EtcdNet.Server.Compaction;
+
+/// <summary>
+/// Starts checkpoints of the running store, one at a time, and releases the WAL that they cover. Call on the applier's
+/// thread unless stated otherwise.
+/// </summary>
+internal sealed class CheckpointScheduler
+{
+    // An upper bound on the manifest size of a store that fits on a small disk.
+    private const long ManifestBytesMax = 1 << 20;
+
+    private readonly MemberStorage _storage;
+    private readonly MemberCore _core;
+    private readonly StoreCollector _collector;
+    private readonly long _intervalBytes;
+    private readonly Action<CheckpointResult> _checkpointed;
+    private readonly ILogger _log;
+    private readonly ulong _recoveredIndex;
+    private Task<CheckpointResult>? _running;
+    private volatile bool _isRunning;
+    private ulong _index;
+
+    // Positions in the log, in bytes written since startup. A checkpoint covers only the applied part of the log.
+    private long _writtenAtNewest;
+    private long _appliedAtNewest;
+    private bool _keepsLongLog;
+
+    /// <param name="storage">The store and the log.</param>
+    /// <param name="core">Provides the log writer and the applier.</param>
+    /// <param name="collector">Reports collected space that is waiting for checkpoints.</param>
+    /// <param name="intervalBytes">Bytes of log, or of collected records, after which a checkpoint is due.</param>
+    /// <param name="checkpointed">Called for each checkpoint that was stored.</param>
+    /// <param name="log">The process log.</param>
+    public CheckpointScheduler(
+        MemberStorage storage, MemberCore core, StoreCollector collector, long intervalBytes,
+        Action<CheckpointResult> checkpointed, ILogger log)
+    {
+        (_storage, _core, _collector, _intervalBytes) = (storage, core, collector, intervalBytes);
+        (_checkpointed, _log) = (checkpointed, log);
+        _index = storage.Machine.ConsistentIndex;
+        _recoveredIndex = storage.Log.LastIndex;
+        // The replayed log counts too, or a member that is killed repeatedly would never write a checkpoint.
+        _writtenAtNewest = _appliedAtNewest = -storage.UnappliedBytes;
+        // The size of the log between the recovered checkpoints is unknown, so it is assumed to be large.
+        _keepsLongLog = storage.Checkpointer.LowestNeededIndex <= _index;
+    }
+
+    /// <summary>A checkpoint has begun and its log has not been released yet. Any thread.</summary>
+    public bool IsRunning => _isRunning;
+
+    /// <summary>
+    /// Whether a checkpoint is due because the WAL has grown or the disk is low on space. Any thread.
+    /// </summary>
+    public bool IsDueForLog =>
+        (HasGrownSince(_writtenAtNewest)
+            || ((_keepsLongLog || HasGrownSince(_appliedAtNewest)) && !_collector.HasAmpleRoom))
+        && CanBegin;
+
+    /// <summary>Collected space should be released now, without waiting for the log to grow. Any thread.</summary>
+    public bool IsDueForStore => _collector.IsReleaseDue(_intervalBytes) && CanBegin;
+
+    // A checkpoint that finds the disk full would stop the member.
+    private bool CanBegin =>
+        _storage.Machine.ConsistentIndex > 0
+        && _storage.Space.HasBytes(_storage.Backend.UnwrittenBytes + ManifestBytesMax);
+
+    /// <summary>Begins a checkpoint, unless there is nothing to store or no space for it.</summary>
+    public bool TryBegin()
+    {
+        if (!CanBegin)
+            return false;
+        Begin();
+        return true;
+    }
+
+    /// <summary>Completes a checkpoint whose background work is done. A failed checkpoint stops the member.</summary>
+    public void Poll()
+    {
+        if (_running is not { IsCompleted: true } finished)
+            return;
+        _running = null;
+        CheckpointResult result = finished.GetAwaiter().GetResult();
+        _core.Writer.ReleaseBefore(result.LowestNeededIndex);
+        _collector.CheckpointEnded(isStored: !result.IsDiscarded);
+        _isRunning = false;
+        if (result.IsDiscarded)
+        {
+            _log.Information(
+                "checkpoint discarded, because a snapshot from the leader replaces it; applied index {AppliedIndex}",
+                result.Checkpoint.Image.AppliedIndex);
+            return;
+        }
+
+        _checkpointed(result);
+        _log.Information(
+            "checkpoint made; applied index {AppliedIndex}, revision {Revision}, log kept from {LogIndex}, took {Took}",
+            result.Checkpoint.Image.AppliedIndex, result.Checkpoint.Image.Revision, result.LowestNeededIndex,
+            result.Duration);
+    }
+
+    /// <summary>Waits for the running checkpoint, and writes a last one if entries were applied since.</summary>
+    public void Finish()
+    {
+        _storage.Checkpointer.IsUrgent = true;
+        _running?.Wait();
+        Poll();
+        if (_storage.Machine.ConsistentIndex == _index)
+            return;
+        Begin();
+        _running!.Wait();
+        Poll();
+    }
+
+    private bool HasGrownSince(long position) =>
+        _storage.Log.WrittenBytes - position >= _intervalBytes
+        && _storage.Machine.ConsistentIndex >= Math.Max(_recoveredIndex, _index + 1);
+
+    private void Begin()
+    {
+        _isRunning = true;
+        _index = _storage.Machine.ConsistentIndex;
+        _writtenAtNewest = _storage.Log.WrittenBytes;
+        long applied = _writtenAtNewest - _storage.Entries.BytesBehind(_index);
+        // The log is kept from the older checkpoint on, which may be far back after a slow checkpoint.
+        _keepsLongLog = (applied - _appliedAtNewest) / 2 >= _intervalBytes;
+        _appliedAtNewest = applied;
+        _log.Information("checkpoint begins; applied index {AppliedIndex}", _index);
+        _collector.CheckpointBegins();
+        _running = _storage.Checkpointer.Begin(_storage.Machine.Capture());
+        _running.ContinueWith(
+            _ => _core.Applier.Run(static () => { }), CancellationToken.None, TaskContinuationOptions.None,
+            TaskScheduler.Default);
+    }
+}

@@ -1,0 +1,238 @@
+using System.Diagnostics;
+using EtcdNet.Server.Capacity;
+using EtcdNet.Server.Consensus;
+using EtcdNet.Server.Consensus.Apply;
+using EtcdNet.Server.Consensus.Loop;
+using EtcdNet.Server.Options;
+using EtcdNet.Server.Persistence;
+using EtcdNet.StateMachine;
+using EtcdNet.StateMachine.Errors;
+using EtcdNet.Storage.Faster;
+using Serilog;
+
+namespace EtcdNet.Server.Compaction;
+
+/// <summary>
+/// Runs maintenance on the applier's thread between batches, a few milliseconds at a time. It removes compacted
+/// revisions, reclaims their space, starts checkpoints, and trims the in-memory log.
+/// </summary>
+internal sealed class Housekeeping : IHousekeeping
+{
+    // Under a small quota, dead space of 1/16 of the quota is already collected.
+    private const int QuotaShare = 16;
+
+    // Kept small, because each record may need a disk read.
+    private const int RecordsPerStep = 20;
+
+    private const double NearQuotaFraction = 0.75;
+
+    // Compacting one write costs two units of the compactor's budget. Near a quota, slices do twice that.
+    private const int UnitsPerWrite = 4;
+    private const int RequiredUnitsMax = 50_000;
+
+    // Deleting a WAL segment takes tens of milliseconds.
+    private static readonly TimeSpan s_releaseCheck = TimeSpan.FromMilliseconds(10);
+
+    private readonly MemberStorage _storage;
+    private readonly MemberOptions _options;
+    private readonly MemberCore _core;
+    private readonly EntryTrimmer _entries;
+    private readonly ILogger _log;
+    private readonly CompactionHasher _hasher;
+    private readonly StoreCollector _collector;
+    private readonly CheckpointScheduler _checkpoints;
+    private Defragmentation? _defragmentation;
+    private long _puts;
+    private long _writesAtSlice;
+    private readonly SlicePace _pace = new();
+    private ulong _appliedAtSlice;
+
+    /// <param name="storage">The storage to maintain.</param>
+    /// <param name="options">The checkpoint and collection settings.</param>
+    /// <param name="core">Provides the applier, and the WAL writer that releases segments after a checkpoint.</param>
+    /// <param name="checkpointed">Called for each checkpoint.</param>
+    /// <param name="log">The process log.</param>
+    public Housekeeping(
+        MemberStorage storage, MemberOptions options, MemberCore core, Action<CheckpointResult> checkpointed, ILogger log)
+    {
+        _storage = storage;
+        _options = options;
+        _core = core;
+        _entries = new EntryTrimmer(
+            storage.Entries, core.State, options.CatchUpEntries, options.SnapshotCount, options.CatchUpBytes);
+        _log = log.ForContext<Housekeeping>();
+        _hasher = new CompactionHasher(storage.Machine.Store, () => core.Applier.Run(static () => { }), log);
+        long quota = StoreQuota.Effective(options.QuotaBytes);
+        long deadBytesMin = Math.Min(options.CollectDeadBytesMin, quota < 0 ? long.MaxValue : quota / QuotaShare);
+        var policy = new CollectionPolicy(deadBytesMin, quota, options.MemoryQuotaBytes);
+        _collector = new StoreCollector(storage, policy, log);
+        _checkpoints = new CheckpointScheduler(
+            storage, core, _collector, options.CheckpointAfterBytes, checkpointed, _log);
+    }
+
+    /// <summary>Called when keys have been put since the last call, whichever member proposed them.</summary>
+    public Action StoreGrew { get; set; } = static () => { };
+
+    /// <summary>Returns the used fraction of the fuller quota.</summary>
+    public Func<double> UsedQuota { get; set; } = static () => 0;
+
+    /// <summary>Called with the duration of each compaction slice, and whether it was the last one.</summary>
+    public Action<TimeSpan, bool> Compacted { get; set; } = static (_, _) => { };
+
+    /// <summary>Called with the duration of each defragmentation.</summary>
+    public Action<TimeSpan> Defragmented { get; set; } = static _ => { };
+
+    /// <summary>The store is being defragmented. Any thread.</summary>
+    public bool IsDefragmenting => Volatile.Read(ref _defragmentation) is not null;
+
+    /// <summary>
+    /// Whether collection, a checkpoint or the deletion of WAL segments is about to free disk space. Any thread.
+    /// </summary>
+    /// <remarks>
+    /// The steps are checked in the order in which they occur, so a transition between two is not missed.
+    /// </remarks>
+    public bool IsMakingRoom =>
+        _collector.IsCollecting || IsCheckpointDue || _checkpoints.IsRunning || _core.Writer.IsReleasing;
+
+    /// <summary>Clients that wait for a physical compaction.</summary>
+    public CompactionWaits Compactions { get; } = new();
+
+    /// <inheritdoc/>
+    public bool HasWork => HasSlices && _pace.Rest == TimeSpan.Zero;
+
+    /// <inheritdoc/>
+    public TimeSpan Interval => HasSlices ? _pace.Rest : AwaitsRelease ? s_releaseCheck : _options.HousekeepingInterval;
+
+    /// <inheritdoc/>
+    public bool Step()
+    {
+        _entries.Trim(_core.Applier.IsCalm);
+        _checkpoints.Poll();
+        _hasher.Step();
+        // The compactor waits for the hashes, and above a quota the writes wait for the compactor.
+        if (_hasher.IsBusy && UsedQuota() > 1 && !_storage.Machine.Alarms.HasNoSpace)
+            _hasher.CancelPending();
+        _collector.Observe();
+        _storage.CloseRetired();
+        TellOfGrowth();
+        // When space is low, writes will soon depend on the space that the checkpoint releases.
+        _storage.Checkpointer.IsUrgent = !_collector.HasAmpleRoom;
+        // A snapshot that is being sent to a peer pins its records.
+        bool isPinned = _storage.IsPinned;
+        if (isPinned || _defragmentation is not null)
+            _collector.Pause();
+        bool worked = !isPinned && (IsBehind || _pace.Rest == TimeSpan.Zero) && WorkASlice();
+        if (!_checkpoints.IsRunning && IsCheckpointDue)
+            _checkpoints.TryBegin();
+        return worked;
+    }
+
+    /// <summary>
+    /// Reclaims all dead space in one pass over the store, while reads and writes continue. Concurrent calls share the
+    /// pass. Call on the applier's thread.
+    /// </summary>
+    /// <exception cref="EtcdException">The task fails if the disk is too full or the member stops.</exception>
+    public Task DefragmentAsync() =>
+        (_defragmentation ??= new Defragmentation(_collector, _pace, _checkpoints.TryBegin)).Done;
+
+    /// <inheritdoc/>
+    public void Finish()
+    {
+        _defragmentation?.Abandon();
+        _hasher.Stop();
+        _checkpoints.Finish();
+    }
+
+    /// <summary>
+    /// Waits for background reads to stop. Call if the applier's thread has exited without <see cref="Finish"/>.
+    /// </summary>
+    public void Abandon()
+    {
+        _defragmentation?.Abandon();
+        _hasher.Stop();
+    }
+
+    private bool HasSlices =>
+        !_storage.IsPinned && (_storage.Machine.Compactor.HasWork || _collector.IsCollecting || MayDefragment);
+
+    private bool IsBehind => _collector.IsBehind || (_storage.Machine.Compactor.HasWork && IsNearQuota);
+
+    // Near a quota, compaction must keep pace with writes.
+    private bool IsNearQuota => UsedQuota() >= NearQuotaFraction;
+
+    private bool WorkASlice()
+    {
+        _pace.Begin();
+        bool worked = (_defragmentation is null ? Collect() : Defragment(_defragmentation)) | Compact();
+        if (!worked)
+            return false;
+        ulong applied = _storage.Machine.ConsistentIndex;
+        // Do not yield when space is low, because writes would soon have to wait for space instead.
+        _pace.End(yields: applied != _appliedAtSlice && _collector.HasAmpleRoom && !IsBehind);
+        _appliedAtSlice = applied;
+        return true;
+    }
+
+    // A defragmentation starts the checkpoints that release its space itself.
+    private bool IsCheckpointDue => _checkpoints.IsDueForLog || (!IsDefragmenting && _checkpoints.IsDueForStore);
+
+    // Earlier compactions finish first, so that the defragmentation reclaims their space.
+    private bool MayDefragment =>
+        _defragmentation is not null && !_checkpoints.IsRunning && !_hasher.IsBusy && !AwaitsRelease;
+
+    // The WAL segments released by the last checkpoint may free the space that is needed.
+    private bool AwaitsRelease => _defragmentation is not null && _core.Writer.IsReleasing && !_collector.MayMove;
+
+    private bool Defragment(Defragmentation pass)
+    {
+        if (!MayDefragment || _storage.Machine.Compactor.HasWork)
+            return false;
+        if (pass.Step())
+            return true;
+        _defragmentation = null;
+        Defragmented(pass.Elapsed);
+        if (pass.Done.IsCompletedSuccessfully)
+            _log.Information("defragmented; size {Size} bytes, {InUse} in use", _storage.Backend.SizeInBytes, _storage.Backend.SizeInUseInBytes);
+        return true;
+    }
+
+    private void TellOfGrowth()
+    {
+        long puts = _storage.Machine.Store.PutTotal;
+        if (puts == _puts)
+            return;
+        _puts = puts;
+        StoreGrew();
+    }
+
+    private bool Compact()
+    {
+        long writes = _storage.Machine.Store.PutTotal + _storage.Machine.Store.DeleteTotal;
+        (long newWrites, _writesAtSlice) = (writes - _writesAtSlice, writes);
+        if (!_storage.Machine.Compactor.HasWork)
+            return false;
+        bool isUrgent = IsNearQuota;
+        // Collection cannot run during a pass, so passes that follow each other directly would starve it.
+        if (!isUrgent && !_storage.Machine.Compactor.IsRunning && _collector is { IsBehind: true, IsCollecting: true })
+            return false;
+        long started = Stopwatch.GetTimestamp();
+        int required = isUrgent ? (int)Math.Clamp(UnitsPerWrite * newWrites, 0, RequiredUnitsMax) : 0;
+        int left = Math.Max(required, _options.CompactionBatch);
+        bool more;
+        do
+        {
+            more = _storage.Machine.Compactor.Step(Math.Min(left, RecordsPerStep));
+            left -= RecordsPerStep;
+            required -= RecordsPerStep;
+        }
+        while (more && left > 0 && (required > 0 || _pace.HasTime));
+        if (!more)
+            _collector.Resume();
+        Compacted(Stopwatch.GetElapsedTime(started), !more);
+        Compactions.Finished(_storage.Machine.Compactor.FinishedRevision);
+        return true;
+    }
+
+    // During a compaction pass the index omits records that a checkpoint still counts, so collect only between passes.
+    private bool Collect() => !_storage.Machine.Compactor.IsRunning && _collector.CollectIfWorthwhile(_pace);
+}

@@ -1,0 +1,381 @@
+using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Raft;
+using EtcdNet.Server.Consensus.Entries;
+using EtcdNet.Server.Consensus.Loop;
+using EtcdNet.Server.Consensus.Proposals;
+using EtcdNet.Server.Consensus.Snapshots;
+using EtcdNet.Server.Threading;
+using EtcdNet.StateMachine;
+using EtcdNet.StateMachine.Errors;
+using Serilog;
+
+namespace EtcdNet.Server.Consensus.Apply;
+
+/// <summary>
+/// Applies committed entries in order, and is the only writer of the state machine. A batch becomes visible to readers
+/// before its clients get responses, so clients can read their own writes. Between batches the applier installs
+/// snapshots from the leader and runs housekeeping, such as compaction slices and starting checkpoints.
+/// </summary>
+internal sealed class Applier
+{
+    private readonly StateMachine.StateMachine _machine;
+    private readonly ConsensusState _state;
+    private readonly PendingProposals _pending;
+    private readonly RaftLoop _loop;
+    private readonly IHousekeeping _housekeeping;
+    private readonly TimeProvider _time;
+    private readonly ILogger _log;
+    // The Raft loop hands out at most 1 MiB of entries before it waits for an acknowledgement. Those entries are
+    // applied in at most two batches, so if the loop is waiting, one batch exceeds this size and wakes it.
+    private const int QuietBytesMax = 128 << 10;
+
+    // Housekeeping runs only on the applier's thread, so that thread is woken after this many inline runs.
+    private const int StandInTurnsMax = 32;
+
+    private const int CalmBatchesMin = 32;
+
+    private readonly Mailbox<ApplierWork> _inbox = new();
+    private readonly List<Message> _messages = [];
+    private readonly List<Settled> _settled = [];
+    private readonly AnswerBatches _answers = new();
+    private List<ApplierWork> _batch = [];
+    private ConfState _configuration;
+    private readonly ulong _catchUpTo;
+    private bool _caughtUp;
+    private bool _membersChanged;
+    private bool _isBatchPublished;
+    private volatile bool _isAbandoned;
+    private TimeSpan _requestTime;
+    private readonly Func<List<ApplierWork>, bool> _isStandIns;
+    private readonly Func<Urgency> _turn;
+    private StandIn? _standIn;
+    private int _turnsStoodIn;
+    private long _calmBatches; // consecutive single-entry batches
+    private Settled? _settledByStandIn;
+    private PendingProposal? _applying; // no longer pending, but not yet completed
+
+    public Applier(
+        StateMachine.StateMachine machine, ConsensusState state, PendingProposals pending, RaftLoop loop,
+        IHousekeeping housekeeping, ulong committedAtStart, TimeProvider time, ILogger log)
+    {
+        _machine = machine;
+        _state = state;
+        _pending = pending;
+        _loop = loop;
+        _housekeeping = housekeeping;
+        _catchUpTo = committedAtStart;
+        _configuration = state.Configuration;
+        _time = time;
+        _log = log.ForContext<Applier>();
+        _isStandIns = waiting => waiting is [{ Message.Entries: [var entry] }] && _standIn!.Carries(entry);
+        _turn = WorkForStandIn;
+    }
+
+    /// <summary>Sets the inline write path, which may apply its own entry. Set before anything is applied.</summary>
+    public StandIn StandIn
+    {
+        set
+        {
+            _standIn = value;
+            _inbox.StandIn = value.Thread;
+        }
+    }
+
+    /// <summary>The duration above which an apply is logged as slow (<c>--warning-apply-duration</c>).</summary>
+    public TimeSpan SlowApply { get; init; } = TimeSpan.FromMilliseconds(100);
+
+    /// <summary>The number of batches that were slow, excluding the time spent in their requests.</summary>
+    public long SlowApplies { get; private set; }
+
+    /// <summary>Notified of every applied request; may be null.</summary>
+    public IApplyObserver? Observer { get; set; }
+
+    /// <summary>Called after each batch, when its effects are visible.</summary>
+    public Action Applied { get; set; } = static () => { };
+
+    /// <summary>Called when the first entry of a term is applied, with that term.</summary>
+    public Action<ulong> NewTermApplied { get; set; } = static _ => { };
+
+    /// <summary>Called when the membership may have changed.</summary>
+    public Action MembersChanged { get; set; } = static () => { };
+
+    /// <summary>Called when this member has been removed from the cluster and must stop.</summary>
+    public Action Removed { get; set; } = static () => { };
+
+    /// <summary>Called when a snapshot from the leader has replaced the state and is visible to readers.</summary>
+    public Action StateReplaced { get; set; } = static () => { };
+
+    /// <summary>The last applied configuration. Read only on the applier's thread.</summary>
+    public ConfState Configuration => _configuration;
+
+    /// <summary>Whether the recent batches had one entry each. Read only on the applier's thread.</summary>
+    public bool IsCalm => _calmBatches >= CalmBatchesMin;
+
+    /// <summary>Queues committed entries.</summary>
+    public void Apply(Message work) => _inbox.Post(new ApplierWork(work, null, null));
+
+    /// <summary>
+    /// Queues the installation of a snapshot that the WAL already refers to. It runs after the entries queued earlier
+    /// and before those queued later.
+    /// </summary>
+    public void Install(IReceivedState state) => _inbox.Post(new ApplierWork(null, null, state));
+
+    /// <summary>
+    /// Queues work to run on the applier's thread between batches. Returns false if the applier has stopped.
+    /// </summary>
+    public bool Run(Action work) => _inbox.Post(new ApplierWork(null, work, null));
+
+    /// <summary>Runs the applier until <see cref="Stop"/> is called.</summary>
+    public void Run()
+    {
+        ReportCaughtUp();
+        while (_inbox.Wait(_housekeeping.HasWork ? TimeSpan.Zero : _housekeeping.Interval))
+            RunOnce();
+        if (!_isAbandoned)
+            _housekeeping.Finish();
+    }
+
+    /// <summary>Makes <see cref="Run"/> return after it has processed the queue.</summary>
+    public void Stop() => _inbox.Close();
+
+    /// <summary>Stops like <see cref="Stop"/>, but skips the final checkpoint.</summary>
+    public void Abandon()
+    {
+        _isAbandoned = true;
+        Stop();
+    }
+
+    /// <summary>
+    /// Completes the proposals of a failed batch, which no longer have a deadline. Call only after the applier's thread
+    /// has exited, or the member's own proposals would report "server stopped" before the cause is known.
+    /// </summary>
+    public void FailClients()
+    {
+        EtcdException stopped = EtcdError.Stopped.ToException();
+        _applying?.Fail(stopped);
+        _applying = null;
+        foreach (Settled untold in _settled)
+        {
+            // Once the batch is visible to readers, its writes have succeeded.
+            if (_isBatchPublished)
+                untold.Tell();
+            else
+                untold.Pending.Fail(stopped);
+        }
+        _settled.Clear();
+    }
+
+    /// <summary>
+    /// Applies the inline write path's entry on the calling thread, if the applier is asleep and has no other work.
+    /// </summary>
+    /// <param name="settled">
+    /// The proposal to complete once the caller owns no stage; null if its client has left.
+    /// </param>
+    public StandInTurn TryStandIn(out Settled? settled)
+    {
+        _settledByStandIn = null;
+        StandInTurn turn = _inbox.TryStandIn(ref _batch, _isStandIns, _turn);
+        settled = _settledByStandIn;
+        return turn;
+    }
+
+    /// <summary>Wakes the applier if the inline write path has left work for it.</summary>
+    public bool WakeWhenDue() => _inbox.WakeWhenDue();
+
+    /// <summary>
+    /// Applies all queued work, then runs one slice of housekeeping. Returns false if there was nothing to do.
+    /// </summary>
+    public bool RunOnce()
+    {
+        bool worked = _inbox.TryTakeAll(ref _batch);
+        foreach (ApplierWork work in _batch)
+        {
+            if (work.Message is { } message)
+            {
+                _messages.Add(message);
+                continue;
+            }
+            ApplyBatch();
+            work.Action?.Invoke();
+            if (work.State is { } state)
+                Replace(state);
+        }
+        ApplyBatch();
+        return _housekeeping.Step() || worked;
+    }
+
+    private Urgency WorkForStandIn()
+    {
+        _messages.Add(_batch[0].Message!);
+        ApplyBatch(settles: false);
+        if (_settled.Count != 0)
+            _settledByStandIn = _settled[0];
+        _settled.Clear();
+        return ++_turnsStoodIn % StandInTurnsMax == 0 ? Urgency.Lazy : Urgency.Soon;
+    }
+
+    private void ApplyBatch(bool settles = true)
+    {
+        if (_messages.Count == 0)
+            return;
+        long started = _time.GetTimestamp();
+        _requestTime = TimeSpan.Zero;
+        int count = 0;
+        long bytes = 0;
+        ulong index = 0, term = 0;
+        _isBatchPublished = false;
+        _machine.BeginBatch();
+        foreach (Message message in _messages)
+        {
+            IReadOnlyList<Entry> entries = message.Entries;
+            count += entries.Count;
+            for (int i = 0; i < entries.Count; i++)
+            {
+                Entry entry = entries[i];
+                bytes += entry.Data.Length;
+                ApplyEntry(entry);
+            }
+            (index, term) = (entries[^1].Index, entries[^1].Term);
+        }
+        _machine.EndBatch();
+        _calmBatches = count == 1 ? _calmBatches + 1 : 0;
+        Observer?.Committed(_time.GetElapsedTime(started));
+        _state.PublishApplied(index, term);
+        _isBatchPublished = true;
+        if (settles)
+            Settle();
+        Applied();
+        foreach (Message message in _messages)
+            Respond(message);
+        if (bytes > QuietBytesMax)
+            _loop.Wake();
+        _messages.Clear();
+        ReportMembers();
+        ReportCaughtUp();
+        WarnWhenSlow(started, count);
+    }
+
+    private void Replace(IReceivedState state)
+    {
+        Switch(state.Configuration);
+        state.Install();
+        _state.PublishApplied(_machine.ConsistentIndex, _machine.ConsistentTerm);
+        _loop.Incoming.Installed();
+        _log.Information("the state was replaced by the leader's snapshot at entry {Index}", _machine.ConsistentIndex);
+        StateReplaced();
+        Applied();
+        _membersChanged = true;
+        ReportMembers();
+        ReportCaughtUp();
+    }
+
+    private void ReportMembers()
+    {
+        if (!_membersChanged)
+            return;
+        _membersChanged = false;
+        MembersChanged();
+        ulong self = _state.MemberId;
+        if (_machine.Members.Removed.Contains(self) && !_configuration.Voters.Contains(self)
+            && !_configuration.VotersOutgoing.Contains(self) && !_configuration.Learners.Contains(self))
+            Removed();
+    }
+
+    private void ApplyEntry(in Entry entry)
+    {
+        // Raft delivers each entry once. A gap or a duplicate would make this member diverge permanently.
+        if (entry.Index != _machine.ConsistentIndex + 1)
+            throw new InvalidOperationException(
+                $"entry {entry.Index} cannot be applied after entry {_machine.ConsistentIndex}");
+        if (entry.Type != EntryType.Normal)
+        {
+            ApplyConfChange(entry);
+            return;
+        }
+        if (entry.Data.IsEmpty)
+        {
+            // Raft also replaces a rejected configuration change with an empty entry.
+            bool isFirst = entry.Term > _machine.ConsistentTerm;
+            _machine.ApplyEmpty(entry.Index, entry.Term);
+            if (isFirst)
+                NewTermApplied(entry.Term);
+            return;
+        }
+        // Reuse the parsed request if it was proposed here. The proposer verified that it matches the entry.
+        ulong id = EntryHeader.RequestId(entry.Data.Span);
+        PendingProposal? pending = _applying = id == 0 ? null : _pending.Remove(id, entry.Data.Span);
+        InternalRaftRequest request = pending?.Request ?? EntryReader.Read(entry.Data.Span);
+        long started = _time.GetTimestamp();
+        ApplyResult result = _machine.Apply(entry.Index, entry.Term, request, isAwaited: pending is not null);
+        TimeSpan took = _time.GetElapsedTime(started);
+        _requestTime += took;
+        Observer?.Applied(request, result, took);
+        if (pending is null)
+            return;
+        pending.Client?.Applied(started, took);
+        _settled.Add(new Settled(pending, result));
+        _applying = null;
+    }
+
+    private void ApplyConfChange(in Entry entry)
+    {
+        _membersChanged = true;
+        MembershipEntry change = MembershipEntry.Read(entry, _machine.Members, _configuration);
+        if (change.Refusal is { } refusal)
+            _log.Warning("rejected the configuration change at index {Index}: {Reason}", entry.Index, refusal.Message);
+        Switch(change.After);
+        change.Apply(_machine);
+        _loop.ConfChangeApplied(change.ForRaft);
+        if (change.Single is { Id: not 0 } single && (_applying = _pending.Remove(single.Id, entry.Data.Span)) is { } pending)
+            _settled.Add(new Settled(pending, new ApplyResult(single, change.Refusal?.ToException())));
+        _applying = null;
+    }
+
+    /// <summary>
+    /// Publishes the applied configuration. Call before the membership changes, so that a removed member is not
+    /// rejected while it still votes in a joint configuration.
+    /// </summary>
+    private void Switch(ConfState configuration)
+    {
+        _configuration = configuration;
+        _state.PublishAppliedConfiguration(configuration);
+    }
+
+    private void Settle()
+    {
+        // If this throws, the list stays for FailClients.
+        _answers.Tell(_settled);
+        _settled.Clear();
+    }
+
+    private void Respond(Message message)
+    {
+        IReadOnlyList<Message> responses = message.Responses;
+        for (int i = 0; i < responses.Count; i++)
+            _loop.StepLazily(responses[i]);
+    }
+
+    private void ReportCaughtUp()
+    {
+        if (_caughtUp || _state.AppliedIndex < _catchUpTo)
+            return;
+        _caughtUp = true;
+        _loop.CaughtUp();
+    }
+
+    /// <summary>
+    /// Warns about slow publishing and completion. The observer reports the time of the requests themselves.
+    /// </summary>
+    private void WarnWhenSlow(long started, int count)
+    {
+        TimeSpan took = _time.GetElapsedTime(started) - _requestTime;
+        if (count == 0 || took / count < SlowApply)
+            return;
+        SlowApplies++;
+        // No client waits for entries that were committed before startup.
+        if (_state.AppliedIndex > _catchUpTo)
+            _log.Warning("apply request took too long; took {Took} for {Count} entries, expected {Expected} each", took, count, SlowApply);
+    }
+
+    private readonly record struct ApplierWork(Message? Message, Action? Action, IReceivedState? State);
+}

@@ -1,0 +1,89 @@
+using EtcdNet.Storage.Disk;
+using EtcdNet.Storage.WriteAhead;
+using Serilog;
+
+namespace EtcdNet.Server.Consensus.Loop;
+
+/// <summary>
+/// Keeps <see cref="WalHold"/>s from filling the disk. It has segments removed when their holds have moved on, and it
+/// drops holds, oldest first, before free space is so low that writes would be rejected. Thread-safe.
+/// </summary>
+internal sealed class WalRetentionGuard : IDisposable
+{
+    /// <summary>How often the guard checks, in addition to the calls of <see cref="Reclaim"/>.</summary>
+    public static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
+
+    private readonly Wal _wal;
+    private readonly LogWriter _writer;
+    private readonly Func<DiskShortage?> _findLowSpace;
+    private readonly ILogger _log;
+    private readonly ITimer _timer;
+    private readonly Lock _gate = new();
+    private volatile bool _isReclaiming;
+    private long _droppedHolds;
+
+    /// <param name="wal">The WAL whose holds are limited.</param>
+    /// <param name="writer">Removes the segments.</param>
+    /// <param name="findLowSpace">Describes the WAL's volume if it is low on space, and returns null otherwise.</param>
+    /// <param name="time">The clock.</param>
+    /// <param name="log">The process log.</param>
+    public WalRetentionGuard(
+        Wal wal, LogWriter writer, Func<DiskShortage?> findLowSpace, TimeProvider time, ILogger log)
+    {
+        (_wal, _writer, _findLowSpace) = (wal, writer, findLowSpace);
+        _log = log.ForContext<WalRetentionGuard>();
+        _timer = time.CreateTimer(_ => ReclaimPeriodically(), null, Interval, Interval);
+    }
+
+    /// <summary>The size of the segments that are kept although no checkpoint needs them.</summary>
+    public long RetainedBytes => _wal.Holds.RetainedBytes;
+
+    /// <summary>The number of holds that were dropped for lack of disk space.</summary>
+    public long DroppedHolds => Interlocked.Read(ref _droppedHolds);
+
+    /// <summary>Frees retained segments if the volume is low on space.</summary>
+    /// <returns>
+    /// True while retained segments are being removed for that reason. A shortage is then no cause for NOSPACE yet.
+    /// </returns>
+    public bool Reclaim()
+    {
+        if (RetainedBytes == 0 && !_isReclaiming)
+            return false;
+        lock (_gate)
+        {
+            // Wait for the previous removal: the free space does not reflect it yet.
+            if (_isReclaiming && _writer.IsReleasing)
+                return true;
+            _isReclaiming = false;
+            if (RetainedBytes == 0 || _findLowSpace() is not { } shortage)
+                return false;
+            while (_wal.Holds.ReleasableBytes == 0 && _wal.Holds.DropOldest() is { } hold)
+            {
+                Interlocked.Increment(ref _droppedHolds);
+                _log.Warning(
+                    "stopped retaining WAL entries for {Hold:l} because disk space is low: {Shortage:l}",
+                    hold.Name, shortage.ToString());
+            }
+
+            _isReclaiming = true;
+            _wal.HurryRelease();
+            _writer.ReleaseUnheld();
+            return true;
+        }
+    }
+
+    public void Dispose() => _timer.Dispose();
+
+    private void ReclaimPeriodically()
+    {
+        try
+        {
+            if (!Reclaim() && RetainedBytes > 0 && _wal.Holds.ReleasableBytes > 0)
+                _writer.ReleaseUnheld();
+        }
+        catch (IOException error)
+        {
+            _log.Warning("failed to check the free space of the WAL's volume: {Reason:l}", error.Message);
+        }
+    }
+}

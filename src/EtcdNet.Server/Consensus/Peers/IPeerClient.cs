@@ -1,0 +1,48 @@
+using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Server.Consensus.Entries;
+using Member = EtcdNet.StateMachine.Cluster.Member;
+
+namespace EtcdNet.Server.Consensus.Peers;
+
+/// <summary>Sends non-Raft requests to peers and reports the state of the connections to them. Thread-safe.</summary>
+public interface IPeerClient
+{
+    /// <summary>
+    /// Returns the time since which a member has been continuously connected, or null if it is disconnected.
+    /// </summary>
+    DateTimeOffset? ActiveSince(ulong member);
+
+    /// <summary>
+    /// Returns the version that a member reports, such as "3.6.14", or null if it does not respond in time.
+    /// </summary>
+    ValueTask<string?> AskServerVersionAsync(ulong member, CancellationToken cancellation);
+
+    /// <summary>
+    /// Returns a member's key-value hash at a revision. Returns null if the member does not respond in time, has not
+    /// reached the revision, or has compacted it.
+    /// </summary>
+    ValueTask<MemberHash?> AskHashAsync(ulong member, long revision, CancellationToken cancellation);
+
+    /// <summary>Asks the leader to renew a lease.</summary>
+    /// <returns>The full TTL in seconds, or 0 if the leader does not know the lease.</returns>
+    /// <exception cref="StateMachine.Errors.EtcdException">
+    /// The member is unreachable or no longer the leader.
+    /// </exception>
+    ValueTask<long> RenewLeaseAsync(ulong leader, long id, CancellationToken cancellation);
+
+    /// <summary>
+    /// Asks the leader for a lease's remaining TTL. Returns null if the lease is unknown. The response header is
+    /// unused.
+    /// </summary>
+    /// <exception cref="StateMachine.Errors.EtcdException">
+    /// The member is unreachable or no longer the leader.
+    /// </exception>
+    ValueTask<LeaseTimeToLiveResponse?> LeaseTimeToLiveAsync(ulong leader, LeaseTimeToLiveRequest request, CancellationToken cancellation);
+
+    /// <summary>Asks the leader to promote a learner, and returns the resulting member list.</summary>
+    /// <exception cref="StateMachine.Errors.EtcdException">
+    /// MemberNotFound, MemberNotLearner, LearnerNotReady, an authorization error, a timeout, or NotLeader.
+    /// </exception>
+    ValueTask<IReadOnlyList<Member>> PromoteAsync(
+        ulong leader, ulong id, ForwardedUser user, CancellationToken cancellation);
+}

@@ -1,0 +1,75 @@
+using EtcdNet.Server.Consensus.Loop;
+using EtcdNet.StateMachine.Errors;
+
+namespace EtcdNet.Server.Consensus.Proposals;
+
+/// <summary>
+/// Collects proposals until the requests that arrived with them have been read
+/// (<see cref="IWaitingClient.PostBatch"/>), so that they share one Raft loop iteration, one WAL write and one message
+/// per peer. Thread-safe.
+/// </summary>
+/// <param name="loop">Receives batches.</param>
+/// <param name="standIn">Receives single proposals; may be null.</param>
+/// <param name="pending">The registered proposals.</param>
+internal sealed class ProposalBatch(RaftLoop loop, StandIn? standIn, PendingProposals pending) : IThreadPoolWorkItem
+{
+    /// <summary>
+    /// A batch of this size is submitted at once, so that the disk works while more requests are read.
+    /// </summary>
+    private const int CountMax = 64;
+
+    private const int BytesMax = 64 << 10;
+
+    private readonly Lock _gate = new();
+    private readonly List<Action<IThreadPoolWorkItem>> _asked = []; // schedulers this batch was posted to
+    private List<RaftInput> _waiting = [];
+    private List<RaftInput>? _spare;
+    private PendingProposal? _last;
+    private int _bytes;
+
+    /// <summary>Adds a proposal to the batch.</summary>
+    /// <param name="proposal">A proposal that is already registered.</param>
+    /// <param name="post">Schedules the batch to run after the current requests have been read.</param>
+    public void Add(PendingProposal proposal, Action<IThreadPoolWorkItem> post)
+    {
+        bool isFirst, isFull;
+        lock (_gate)
+        {
+            _waiting.Add(RaftInput.Proposal(proposal.Id, proposal.Data));
+            _last = proposal;
+            _bytes += proposal.Data.Length;
+            // Post to each scheduler, because another one may be delayed by slow work.
+            isFirst = !_asked.Contains(post);
+            if (isFirst)
+                _asked.Add(post);
+            isFull = _waiting.Count == CountMax || _bytes >= BytesMax;
+        }
+        if (isFull)
+            Execute();
+        else if (isFirst)
+            post(this);
+    }
+
+    /// <summary>Submits the collected proposals.</summary>
+    public void Execute()
+    {
+        List<RaftInput> batch;
+        PendingProposal last;
+        lock (_gate)
+        {
+            if (_waiting.Count == 0)
+                return;
+            (batch, _waiting, _spare) = (_waiting, _spare ?? [], null);
+            (last, _last, _bytes) = (_last!, null, 0);
+            _asked.Clear();
+        }
+        if (!(batch.Count == 1 && standIn is not null ? standIn.Propose(last) : loop.ProposeHere(batch)))
+        {
+            foreach (RaftInput proposal in batch)
+                pending.Remove(proposal.Number)?.Fail(EtcdError.Stopped.ToException());
+        }
+        batch.Clear();
+        lock (_gate)
+            _spare = batch;
+    }
+}

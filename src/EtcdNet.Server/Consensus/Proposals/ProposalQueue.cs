@@ -1,0 +1,135 @@
+using EtcdNet.Raft;
+using EtcdNet.StateMachine.Errors;
+
+namespace EtcdNet.Server.Consensus.Proposals;
+
+/// <summary>Holds proposals until the Raft loop passes them to the node as a single batch. Raft loop only.</summary>
+internal sealed class ProposalQueue(RaftNode node, PendingProposals pending)
+{
+    private readonly List<ulong> _ids = [];
+    private readonly List<ReadOnlyMemory<byte>> _data = [];
+    private readonly Dictionary<ulong, ulong> _requiredTerms = [];
+    private readonly List<(ulong Id, EntryType Type, ReadOnlyMemory<byte> Data)> _confChanges = [];
+    private ulong _highestProposed;
+    private bool _wasHeld;
+
+    /// <summary>
+    /// The ID up to which every submitted request has been passed to the node and none is still queued here.
+    /// </summary>
+    public ulong LastProposed
+    {
+        get
+        {
+            ulong last = _highestProposed;
+            foreach (ulong id in _ids)
+                last = Math.Min(last, id - 1);
+            foreach ((ulong id, _, _) in _confChanges)
+                last = id == 0 ? last : Math.Min(last, id - 1);
+            return last;
+        }
+    }
+
+    /// <summary>The current term if this member is the leader and may append; otherwise 0.</summary>
+    private ulong LedTerm => node.Role == RaftRole.Leader && node.LeadTransferee == 0 ? node.Term : 0;
+
+    /// <summary>Adds a request that any leader may append.</summary>
+    public void Add(ulong id, ReadOnlyMemory<byte> data)
+    {
+        _ids.Add(id);
+        _data.Add(data);
+    }
+
+    /// <summary>Adds a request that is proposed only if this member leads in <paramref name="term"/> at that moment.</summary>
+    public void Add(ulong id, ReadOnlyMemory<byte> data, ulong term)
+    {
+        _requiredTerms.Add(id, term);
+        Add(id, data);
+    }
+
+    /// <summary>Adds a configuration change. The ID is 0 if no client is waiting for it.</summary>
+    public void AddConfChange(ulong id, EntryType type, ReadOnlyMemory<byte> change) => _confChanges.Add((id, type, change));
+
+    /// <summary>Keeps the requests queued until a leader can accept them.</summary>
+    /// <param name="dropAbandoned">True to drop requests whose clients have stopped waiting.</param>
+    public void Hold(bool dropAbandoned)
+    {
+        if (_requiredTerms.Count != 0)
+            RefuseOutdated(LedTerm);
+        _wasHeld = true;
+        if (dropAbandoned)
+            DropAbandoned();
+    }
+
+    /// <summary>Passes all queued proposals to the node.</summary>
+    public void Propose()
+    {
+        if (_requiredTerms.Count != 0)
+            RefuseOutdated(LedTerm);
+        if (_wasHeld)
+            DropAbandoned();
+        _wasHeld = false;
+        foreach ((ulong id, EntryType type, ReadOnlyMemory<byte> data) in _confChanges)
+            Settle(id, node.ProposeConfChange(type, data));
+        _confChanges.Clear();
+        if (_ids.Count == 0)
+            return;
+        ProposeResult result = node.Propose(_data);
+        foreach (ulong id in _ids)
+            Settle(id, result);
+        _ids.Clear();
+        _data.Clear();
+    }
+
+    private void Settle(ulong id, ProposeResult result)
+    {
+        if (result == ProposeResult.Accepted)
+            _highestProposed = Math.Max(_highestProposed, id);
+        else
+            pending.Remove(id)?.Fail(ProposalErrors.Dropped(result));
+    }
+
+    /// <summary>
+    /// Fails requests that are bound to a term in which this member does not lead. They must never reach another
+    /// leader.
+    /// </summary>
+    private void RefuseOutdated(ulong led)
+    {
+        RemoveWhere(id =>
+        {
+            if (!_requiredTerms.TryGetValue(id, out ulong term) || term == led)
+                return false;
+            pending.Remove(id)?.Fail(EtcdError.NotLeader.ToException());
+            return true;
+        });
+        _requiredTerms.Clear();
+    }
+
+    /// <summary>Drops proposals whose clients stopped waiting while there was no leader.</summary>
+    private void DropAbandoned()
+    {
+        RemoveWhere(IsAbandoned);
+        _confChanges.RemoveAll(change => change.Id != 0 && IsAbandoned(change.Id));
+    }
+
+    private bool IsAbandoned(ulong id)
+    {
+        if (pending.Contains(id))
+            return false;
+        pending.Remove(id); // stop reserving space for it
+        return true;
+    }
+
+    private void RemoveWhere(Predicate<ulong> isOver)
+    {
+        int kept = 0;
+        for (int i = 0; i < _ids.Count; i++)
+        {
+            if (isOver(_ids[i]))
+                continue;
+            (_ids[kept], _data[kept]) = (_ids[i], _data[i]);
+            kept++;
+        }
+        _ids.RemoveRange(kept, _ids.Count - kept);
+        _data.RemoveRange(kept, _data.Count - kept);
+    }
+}

@@ -1,0 +1,41 @@
+using System.Threading.Tasks.Sources;
+using EtcdNet.Server.Consensus.Proposals;
+
+namespace EtcdNet.Server.Consensus.Reads;
+
+/// <summary>
+/// A read that is waiting for confirmation. The thread that removes it from its <see cref="ReadRound"/> must complete
+/// it.
+/// </summary>
+internal sealed class PendingRead(IWaitingClient client) : IValueTaskSource, IAnswer
+{
+    // Continuations run inline, so the completing thread must not hold a lock or own a stage.
+    private ManualResetValueTaskSourceCore<bool> _core;
+    private bool _isCompleted;
+
+    public IWaitingClient Client { get; } = client;
+
+    /// <summary>The error to fail the read with, or null if it may proceed.</summary>
+    public Exception? Error { get; set; }
+
+    public ValueTask Task => new(this, _core.Version);
+
+    /// <inheritdoc/>
+    public void TellHere()
+    {
+        // A round whose completion failed is completed again when the member stops.
+        if (Interlocked.Exchange(ref _isCompleted, true))
+            return;
+        if (Error is { } error)
+            _core.SetException(error);
+        else
+            _core.SetResult(true);
+    }
+
+    public void GetResult(short token) => _core.GetResult(token);
+
+    public ValueTaskSourceStatus GetStatus(short token) => _core.GetStatus(token);
+
+    public void OnCompleted(Action<object?> continuation, object? state, short token, ValueTaskSourceOnCompletedFlags flags) =>
+        _core.OnCompleted(continuation, state, token, flags);
+}

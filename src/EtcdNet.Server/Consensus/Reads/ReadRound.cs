@@ -1,0 +1,97 @@
+using EtcdNet.Server.Consensus.Proposals;
+
+namespace EtcdNet.Server.Consensus.Reads;
+
+/// <summary>
+/// The reads that share one leadership confirmation. The lock of the <see cref="ReadIndexGate"/> guards a round until
+/// the gate removes it.
+/// </summary>
+internal sealed class ReadRound(ulong number)
+{
+    private readonly List<(Action<IThreadPoolWorkItem> Post, List<PendingRead> Reads)> _places = [];
+    private TaskCompletionSource? _done;
+    private bool _wasSeen;
+    private volatile bool _hasEnded;
+
+    public ulong Number { get; } = number;
+
+    /// <summary>Whether all reads of the current request batch have joined.</summary>
+    public bool IsComplete { get; set; }
+
+    /// <summary>The index that must be applied before the reads may proceed.</summary>
+    public ulong Index { get; set; }
+
+    /// <summary>True when <see cref="End"/> has notified every read. Any thread.</summary>
+    public bool HasEnded => _hasEnded;
+
+    public long Started { get; set; }
+
+    public long Asked { get; set; }
+
+    /// <summary>Adds a read that continues on the thread pool.</summary>
+    public Task Join() => (_done ??= new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously)).Task;
+
+    /// <summary>Adds a read that is completed in a batch with others.</summary>
+    /// <param name="client">The waiting client.</param>
+    /// <param name="post">Schedules the batch's completion.</param>
+    /// <param name="isFirst">Whether this is the round's first read with that scheduler.</param>
+    public ValueTask Join(IWaitingClient client, Action<IThreadPoolWorkItem> post, out bool isFirst)
+    {
+        int place = 0;
+        while (place < _places.Count && !ReferenceEquals(_places[place].Post, post))
+            place++;
+        isFirst = place == _places.Count;
+        if (isFirst)
+            _places.Add((post, []));
+        var read = new PendingRead(client);
+        _places[place].Reads.Add(read);
+        return read.Task;
+    }
+
+    /// <summary>
+    /// Moves cancelled reads to the list. The first call skips the scan, because most rounds end within a tick.
+    /// </summary>
+    public void RemoveCancelled(List<PendingRead> cancelled)
+    {
+        if (_wasSeen)
+        {
+            foreach ((_, List<PendingRead> reads) in _places)
+                reads.RemoveAll(read => IsCancelled(read, cancelled));
+        }
+        _wasSeen = true;
+    }
+
+    /// <summary>Notifies all reads. Call outside of the lock. If it throws, it may be called again.</summary>
+    /// <param name="error">Why the reads fail, or null.</param>
+    /// <param name="usesThreadPool">Bypasses the clients' own dispatchers, one of which may have failed before.</param>
+    public void End(Exception? error = null, bool usesThreadPool = false)
+    {
+        foreach ((Action<IThreadPoolWorkItem> post, List<PendingRead> reads) in _places)
+        {
+            if (reads.Count == 0)
+                continue;
+            foreach (PendingRead read in reads)
+                read.Error = error;
+            var batch = new AnswerBatch<PendingRead>([.. reads]);
+            if (usesThreadPool)
+                ThreadPool.UnsafeQueueUserWorkItem(batch, preferLocal: false);
+            else
+                post(batch);
+        }
+        if (error is null)
+            _done?.TrySetResult();
+        else
+            _done?.TrySetException(error);
+        _hasEnded = true;
+    }
+
+    private static bool IsCancelled(PendingRead read, List<PendingRead> cancelled)
+    {
+        CancellationToken cancellation = read.Client.Cancellation;
+        if (!cancellation.IsCancellationRequested)
+            return false;
+        read.Error = new OperationCanceledException(cancellation);
+        cancelled.Add(read);
+        return true;
+    }
+}

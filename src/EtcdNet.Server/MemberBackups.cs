@@ -1,0 +1,127 @@
+using EtcdNet.Server.Backups;
+using EtcdNet.Server.Consensus.Proposals;
+using EtcdNet.Server.Options;
+using EtcdNet.Server.Persistence;
+using EtcdNet.Storage.Disk;
+using Serilog;
+
+namespace EtcdNet.Server;
+
+/// <summary>Runs a member's backup schedules and log archives, one of each for every destination.</summary>
+internal sealed class MemberBackups : IDisposable
+{
+    private const int FinalAttempts = 3;
+
+    private readonly BackupPlan? _plan;
+    private readonly DatabaseSnapshots _snapshots;
+    private readonly DatabaseSnapshots _snapshotsAtShutdown;
+    private readonly TimeProvider _time;
+    private readonly ILogger _log;
+    private bool _hasRun;
+
+    /// <summary>Must be created before the member's threads start, so that no WAL segment is released first.</summary>
+    /// <param name="options">The member's settings, including the backup plan.</param>
+    /// <param name="storage">The state and the WAL.</param>
+    /// <param name="snapshots">The source of the state while the member runs.</param>
+    /// <param name="status">The source of the applied index.</param>
+    /// <param name="time">Clock.</param>
+    /// <param name="log">Log of the process.</param>
+    public MemberBackups(
+        MemberOptions options,
+        MemberStorage storage,
+        DatabaseSnapshots snapshots,
+        IConsensusStatus status,
+        TimeProvider time,
+        ILogger log)
+    {
+        (_plan, _snapshots, _time, _log) = (options.Backups, snapshots, time, log.ForContext<MemberBackups>());
+        _snapshotsAtShutdown = new DatabaseSnapshots(storage.Machine, RunInline, time, log);
+        IReadOnlyList<DiskReserve> reserves = VolumeFit.Reserves(options);
+        Schedules = _plan is null ? [] : [.. _plan.Targets.Select(target => Schedule(_plan, target))];
+
+        BackupSchedule Schedule(BackupPlan plan, IBackupTarget destination)
+        {
+            var owner = new BackupOwner(plan.Member, storage.ClusterId);
+            var target = new DetachedTarget((destination as DirectoryTarget)?.Sparing(reserves) ?? destination, time);
+            LogArchive? archive = plan.WithLog ? new LogArchive(owner, target, storage.Log, status, time, log) : null;
+            return new BackupSchedule(plan, owner, target, archive, time, log);
+        }
+    }
+
+    /// <summary>One schedule for each destination.</summary>
+    public IReadOnlyList<BackupSchedule> Schedules { get; }
+
+    /// <summary>Runs all schedules and archives in the background until they are cancelled.</summary>
+    public async Task RunAsync(CancellationToken cancellation)
+    {
+        _hasRun = true;
+        var jobs = new List<Task>();
+        foreach (BackupSchedule schedule in Schedules)
+        {
+            jobs.Add(Task.Run(() => schedule.RunAsync(_snapshots, cancellation), cancellation));
+            if (schedule.Archive is { } archive)
+                jobs.Add(Task.Run(() => archive.RunAsync(_plan!.LogInterval, cancellation), cancellation));
+        }
+        try
+        {
+            await Task.WhenAll(jobs).ConfigureAwait(false);
+        }
+        catch (Exception) when (cancellation.IsCancellationRequested)
+        {
+            // A destination that fails during shutdown is not a failure of the member.
+        }
+    }
+
+    /// <summary>
+    /// Makes every applied revision restorable, within <see cref="BackupPlan.ShutdownLimit"/>. Call it after the
+    /// member's threads have stopped and before its storage is closed. Failures are logged and not thrown.
+    /// </summary>
+    public async Task FinishAsync()
+    {
+        if (_plan is not { WithLog: true })
+            return;
+        using var limit = new CancellationTokenSource(_plan.ShutdownLimit, _time);
+        await Task.WhenAll(Schedules.Select(schedule => FinishAsync(schedule, limit.Token))).ConfigureAwait(false);
+    }
+
+    /// <inheritdoc/>
+    public void Dispose()
+    {
+        foreach (BackupSchedule schedule in Schedules)
+        {
+            schedule.Archive?.Dispose();
+            schedule.Target.Dispose();
+        }
+    }
+
+    // The applier has stopped by then, so any thread may pin the state.
+    private static bool RunInline(Action work)
+    {
+        work();
+        return true;
+    }
+
+    private async Task FinishAsync(BackupSchedule schedule, CancellationToken limit)
+    {
+        string reason = "";
+        for (int attempt = 0; attempt < FinalAttempts && !limit.IsCancellationRequested; attempt++)
+        {
+            try
+            {
+                await schedule.Archive!.CopyAsync(limit).ConfigureAwait(false);
+                if (_hasRun)
+                    await schedule.EnsureLogHasBackupAsync(_snapshotsAtShutdown, limit).ConfigureAwait(false);
+                return;
+            }
+            catch (Exception error)
+            {
+                reason = BackupLogging.Reason(error);
+            }
+        }
+        if (limit.IsCancellationRequested)
+            reason = $"not finished within {_plan!.ShutdownLimit.TotalSeconds} seconds";
+        _log.ForContext("target", schedule.Target.Location).ForContext("error", reason).Warning(
+            "failed to archive the log at shutdown; the latest revisions may not be restorable from this "
+            + "destination until the member is started again");
+    }
+}

@@ -1,0 +1,77 @@
+using EtcdNet.Raft;
+using EtcdNet.StateMachine;
+using EtcdNet.Storage;
+using EtcdNet.Storage.Disk;
+using EtcdNet.Storage.Etcd;
+using EtcdNet.Storage.WriteAhead;
+
+namespace EtcdNet.Server.Migration;
+
+/// <summary>
+/// Converts the data of a stopped member to a data directory for etcd 3.5 or later. etcd continues as the same member
+/// of the same cluster, with the same IDs, term, vote and log entries.
+/// </summary>
+public static class EtcdExport
+{
+    /// <summary>Runs the export.</summary>
+    /// <param name="dataDirectory">The member's data directory.</param>
+    /// <param name="logDirectory">The value of <c>--wal-dir</c>, or null if the WAL is in the data directory.</param>
+    /// <param name="target">The new directory, which must be missing or empty.</param>
+    /// <returns>A summary of the exported member.</returns>
+    /// <exception cref="DataDirectoryException">The export failed, and no directory was created.</exception>
+    public static ExportedMember Run(string dataDirectory, string? logDirectory, string target)
+    {
+        string source = Path.TrimEndingDirectorySeparator(Path.GetFullPath(dataDirectory));
+        if (Paths.IsWithin(Path.GetFullPath(target), source))
+        {
+            throw new DataDirectoryException(
+                $"{target} is inside the data directory {dataDirectory}; choose another location");
+        }
+        using StoppedMember member = StoppedMember.Open(dataDirectory, logDirectory, FileDisk.Create());
+        using NewDataDirectory made = NewDataDirectory.Begin(FileDisk.Create, target, null, isForEtcd: true);
+        member.ApplyUpTo(member.Committed);
+        RefuseJointChanges(member);
+        using PinnedState state = member.Machine.Pin();
+        EtcdMemberMaker.Make(FileDisk.Create(), Path.Combine(made.Staging, "member"), state, LogOf(member, state));
+        made.Complete();
+        return new ExportedMember(member.Id, member.Files.Wal.Metadata.ClusterId, member.Machine.Store.CurrentRevision, state.ClusterVersion, state.Members.Count);
+    }
+
+    private static void RefuseJointChanges(StoppedMember member)
+    {
+        if (member.Configuration.VotersOutgoing.Count > 0 || member.Files.Contents.Entries.Any(static entry => entry.Type == EntryType.ConfChangeV2))
+        {
+            throw new DataDirectoryException(
+                $"the WAL in {member.Files.Directory.Root} contains a joint configuration change, which etcd does "
+                + "not support: start the member, and stop it after the change has completed");
+        }
+    }
+
+    /// <summary>
+    /// Builds etcd's WAL. It includes available entries that are already applied, so that lagging members do not need a
+    /// snapshot. It starts after the last applied membership entry, because etcd 3.5 would apply that entry again.
+    /// </summary>
+    private static EtcdLog LogOf(StoppedMember member, PinnedState state)
+    {
+        var begin = new WalSnapshotMark(state.AppliedIndex, state.AppliedTerm);
+        IReadOnlyList<Entry> entries = member.Files.Contents.Entries;
+        int first = entries.Count;
+        while (first > 0 && (entries[first - 1].Index > begin.Index || !MembershipEntries.Contains(entries[first - 1].Type, entries[first - 1].Data.Span)))
+            first--;
+        // The entry before the first exported one supplies the snapshot's term.
+        if (first == 0 && entries.Count > 0 && entries[0].Index <= begin.Index)
+            first++;
+        if (first > 0 && entries[first - 1].Index < begin.Index)
+            begin = new WalSnapshotMark(entries[first - 1].Index, entries[first - 1].Term);
+        HardState known = member.Files.Wal.HardState;
+        return new EtcdLog(member.Files.Wal.Metadata, begin, known with { Commit = Math.Max(known.Commit, state.AppliedIndex) }, [.. entries.Where(entry => entry.Index > begin.Index)]);
+    }
+}
+
+/// <summary>A summary of an exported member.</summary>
+/// <param name="MemberId">The member ID.</param>
+/// <param name="ClusterId">The cluster ID.</param>
+/// <param name="Revision">The latest revision that is known to be committed.</param>
+/// <param name="ClusterVersion">The cluster version, or empty if none was agreed on.</param>
+/// <param name="Members">The number of members in the cluster.</param>
+public sealed record ExportedMember(ulong MemberId, ulong ClusterId, long Revision, string ClusterVersion, int Members);

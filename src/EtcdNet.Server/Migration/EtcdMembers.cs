@@ -1,0 +1,87 @@
+using EtcdNet.Protocol.Etcdnetpb;
+using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Protocol.Raftpb;
+using EtcdNet.Raft.Membership;
+using EtcdNet.Server.Consensus.Entries;
+using EtcdNet.StateMachine;
+using EtcdNet.StateMachine.Cluster;
+using EtcdNet.Storage;
+using EtcdNet.Storage.Bolt;
+using EtcdNet.Storage.Etcd;
+using EtcdNet.Storage.Records;
+using Google.Protobuf;
+using ConfChangeCodec = EtcdNet.Raft.ConfChangeCodec;
+using ConfState = EtcdNet.Raft.ConfState;
+using Entry = EtcdNet.Raft.Entry;
+
+namespace EtcdNet.Server.Migration;
+
+/// <summary>
+/// Computes the cluster membership at the last entry of an etcd database, from the newest snapshot file and the entries
+/// after it. The database's own membership is unreliable: up to etcd 3.5 it may miss changes, and after a <c>snapshot
+/// restore</c> by those releases it lists the members or voters of the previous cluster.
+/// </summary>
+internal sealed class EtcdMembers
+{
+    private readonly StateMachine.StateMachine _machine;
+    private ConfState _configuration;
+
+    /// <summary>Starts with the members of a snapshot file.</summary>
+    /// <param name="snapshot">The snapshot file; null when the entries begin with the first one.</param>
+    /// <param name="learnersMax">Most learners in the cluster.</param>
+    public EtcdMembers(EtcdSnapFile? snapshot, int learnersMax)
+    {
+        _machine = Begin(snapshot, learnersMax);
+        _configuration = ConfStateCodec.Decode(_machine.ConfState);
+    }
+
+    /// <summary>Whether the cluster has a single voter, which commits every entry that it has stored.</summary>
+    public bool HasSingleVoter => _configuration.Voters.Count == 1;
+
+    /// <summary>Applies a normal entry that <see cref="MembershipEntries"/> selects.</summary>
+    public void Apply(in Entry entry, InternalRaftRequest request) =>
+        _machine.Apply(entry.Index, entry.Term, request, isAwaited: false);
+
+    /// <summary>Applies a configuration change as the applier does.</summary>
+    /// <returns>False if the change is rejected and has no effect.</returns>
+    public bool TryApply(in Entry entry, ConfChange change)
+    {
+        bool isAccepted = _machine.Members.Judge(change) is null;
+        var effective = ConfChangeCodec.Decode(entry.Data) with { NodeId = isAccepted ? change.NodeId : 0 };
+        _configuration = ConfStateChange.After(_configuration, effective.AsV2());
+        _machine.ApplyConfChange(entry.Index, entry.Term, change, ConfStateCodec.Encode(_configuration));
+        return isAccepted;
+    }
+
+    /// <summary>Replaces the members in the database's state with the computed ones.</summary>
+    /// <param name="database">The database's state. Its cluster version is trusted only from etcd 3.6 on.</param>
+    public void CopyTo(EtcdState database)
+    {
+        SmallState known = SmallState.Parser.ParseFrom(_machine.Capture().SmallState.Span);
+        SmallState state = database.Small;
+        if (database.StorageVersion.Length == 0)
+            state.ClusterVersion = known.ClusterVersion;
+        state.ConfState = known.ConfState;
+        state.Members.Clear();
+        state.Members.Add(known.Members);
+        state.RemovedMembers.Clear();
+        state.RemovedMembers.Add(known.RemovedMembers);
+    }
+
+    private static StateMachine.StateMachine Begin(EtcdSnapFile? snapshot, int learnersMax)
+    {
+        var backend = new MemoryBackend();
+        var machine = new StateMachine.StateMachine(backend, minLeaseTtl: 1, learnersMax);
+        if (snapshot is null)
+            return machine;
+        var known = new SmallState { CompactRevision = -1, ConfState = snapshot.ConfState.ToByteString() };
+        EtcdMembership membership = EtcdV2Store.Read(snapshot.Store)
+            ?? throw new DataDirectoryException(
+                $"etcd's snapshot file at index {snapshot.Mark.Index} lists no members. {DamageAdvice.Text}");
+        known.ClusterVersion = membership.ClusterVersion;
+        known.Members.Add(membership.Members.Select(MemberCodec.Write));
+        known.RemovedMembers.Add(membership.Removed);
+        machine.Restore(new StateImage(snapshot.Mark.Index, snapshot.Mark.Term, 1, 0, 0, 0, 0, known.ToByteArray()), backend);
+        return machine;
+    }
+}

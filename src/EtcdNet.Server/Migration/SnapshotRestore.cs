@@ -1,0 +1,164 @@
+using EtcdNet.Protocol.Etcdnetpb;
+using EtcdNet.Raft;
+using EtcdNet.Server.Backups;
+using EtcdNet.Server.Consensus.Entries;
+using EtcdNet.Server.Options;
+using EtcdNet.Server.Persistence;
+using EtcdNet.StateMachine;
+using EtcdNet.StateMachine.Cluster;
+using EtcdNet.StateMachine.Mvcc;
+using EtcdNet.Storage;
+using EtcdNet.Storage.Bolt;
+using EtcdNet.Storage.Disk;
+using EtcdNet.Storage.Faster;
+using EtcdNet.Storage.Snapshots;
+using EtcdNet.Storage.WriteAhead;
+using Google.Protobuf;
+
+namespace EtcdNet.Server.Migration;
+
+/// <summary>
+/// Creates a data directory for a member of a new cluster from a snapshot. It produces the same IDs, keys, history,
+/// leases, users and alarms as <c>etcdutl snapshot restore</c>. Every member must be restored from the same file.
+/// </summary>
+public static class SnapshotRestore
+{
+    // Every bootstrapped member starts in this term.
+    private const ulong FoundingTerm = 1;
+
+    /// <summary>Runs the restore.</summary>
+    /// <exception cref="DataDirectoryException">The target is not empty, or disk space is insufficient.</exception>
+    /// <exception cref="InvalidDataException">The file is corrupt or is not a snapshot.</exception>
+    /// <exception cref="IOException">The file cannot be read, or the disk fails.</exception>
+    public static RestoredMember Run(RestorePlan plan)
+    {
+        // The data directory's volume must fit the data anyway, while /tmp is often small or read-only.
+        using SnapshotFile file = SnapshotInput.Open(plan.File, NearestExisting(plan.DataDirectory));
+        // A truncated file has no checksum either, so look for that cause first.
+        _ = file.OpenDatabase();
+        if (!plan.SkipHashCheck && file.IsPlainDatabase)
+        {
+            throw new InvalidDataException("snapshot missing hash but --skip-hash-check=false; use that flag only for "
+                + "a database that was copied from a data directory (member/snap/db)");
+        }
+        using NewDataDirectory made =
+            NewDataDirectory.Begin(FileDisk.Create, plan.DataDirectory, plan.LogDirectory, isForEtcd: false);
+        if (!plan.SkipHashCheck)
+            file.VerifyChecksum();
+        Member[] members = [.. plan.Cluster.Select(founder => New(founder.Key, founder.Value, plan.ClusterToken)).OrderBy(static member => member.Id)];
+        var identity = new WalMetadata(members.First(member => member.Name == plan.Name).Id, MemberIds.OfCluster(members.Select(static member => member.Id)));
+        var last = new EntryId(FoundingTerm, (ulong)members.Length);
+        MemberOptions options =
+            VolumeFit.Fit(StoppedMember.OptionsOf(made.Staging, made.StagingLog), FileDisk.Create());
+        var files = new MemberFilesOptions { LogDirectory = made.StagingLog, Faster = options.Store, Wal = new WalOptions { SegmentBytes = options.LogSegmentBytes } };
+        StateImage image = Make(made, files, identity, backend => Fill(backend, file, plan, members, last, options.LeaseTtlMin), members[0].Id);
+        made.Complete();
+        return new RestoredMember(identity.MemberId, identity.ClusterId, image.Revision, image.RecordCount);
+    }
+
+    private static string NearestExisting(string path)
+    {
+        string directory = Path.GetFullPath(path);
+        while (!Directory.Exists(directory))
+            directory = Path.GetDirectoryName(directory)!;
+        return directory;
+    }
+
+    /// <summary>Writes the member's files. As with etcdutl, every member votes for the first member.</summary>
+    private static StateImage Make(NewDataDirectory made, MemberFilesOptions files, WalMetadata identity, MemberFilesMaker.StateSource source, ulong vote)
+    {
+        try
+        {
+            return MemberFilesMaker.Make(FileDisk.Create(), made.Staging, files, identity, source, last =>
+                (new HardState(last.Term, vote, last.Index), []));
+        }
+        catch (Exception error) when (error is StateDamagedException or BackendDamagedException)
+        {
+            throw new InvalidDataException($"the database is damaged: {error.Message}", error);
+        }
+    }
+
+    private static StateImage Fill(FasterBackend backend, SnapshotFile file, RestorePlan plan, Member[] members, EntryId last, long leaseTtlMin)
+    {
+        var reader = new EtcdDatabaseReader(file.OpenDatabase());
+        EtcdState state = reader.ReadState();
+        state.RefuseLaterRelease();
+        long newest = reader.CopyKeys(backend);
+        if (plan.ToRevision > 0)
+        {
+            // The backup's original name identifies its log files.
+            string backup = Path.GetExtension(plan.File) is ".gz" or ".zip"
+                ? Path.ChangeExtension(plan.File, null)
+                : plan.File;
+            (state, newest) = LogReplay.GoOn(backup, state, newest, backend, plan.ToRevision, leaseTtlMin);
+        }
+        Found(state.Small, members);
+        if (plan.BumpRevision > 0)
+        {
+            // A record with an empty key, which clients cannot read, advances the revision. Earlier revisions count as
+            // compacted.
+            const long BumpedRevisionMax = (1L << 50) - (1L << 40); // The store's limit, less headroom for new writes.
+            if (plan.BumpRevision > BumpedRevisionMax - newest)
+            {
+                throw new InvalidDataException(
+                    $"--bump-revision is too large for revision {newest}: the sum may be at most {BumpedRevisionMax}");
+            }
+            newest += plan.BumpRevision;
+            backend.Put(new Revision(newest, 0), tombstone: false, []);
+            state.Small.CompactRevision = Math.Max(state.Small.CompactRevision, newest);
+        }
+        return state.ToImage(newest, last.Index, last.Term);
+    }
+
+    /// <summary>Replaces the membership, and resets the cluster version and the downgrade state.</summary>
+    private static void Found(SmallState state, Member[] members)
+    {
+        state.Members.Clear();
+        state.Members.Add(members.Select(MemberCodec.Write));
+        state.RemovedMembers.Clear();
+        state.ClusterVersion = "";
+        state.Downgrade = null;
+        state.ConfState = ByteString.CopyFrom(ConfStateCodec.Encode(new ConfState { Voters = [.. members.Select(static member => member.Id)] }));
+    }
+
+    private static Member New(string name, IReadOnlyList<string> peerUrls, string token) =>
+        new() { Id = MemberIds.OfMember(peerUrls, token), Name = name, PeerUrls = peerUrls };
+}
+
+/// <summary>The settings of a snapshot restore.</summary>
+public sealed record RestorePlan
+{
+    /// <summary>The snapshot or a copied database, in any form that <see cref="SnapshotInput"/> accepts.</summary>
+    public required string File { get; init; }
+
+    /// <summary>The data directory to create. It must be missing or empty.</summary>
+    public required string DataDirectory { get; init; }
+
+    /// <summary>A separate WAL directory, which must not exist. Null puts the WAL in the data directory.</summary>
+    public string? LogDirectory { get; init; }
+
+    /// <summary>The member name, which must be in <see cref="Cluster"/>.</summary>
+    public required string Name { get; init; }
+
+    /// <summary>The peer URLs of each member, by name.</summary>
+    public required IReadOnlyDictionary<string, IReadOnlyList<string>> Cluster { get; init; }
+
+    /// <summary>The cluster token, from which member and cluster IDs are derived.</summary>
+    public required string ClusterToken { get; init; }
+
+    /// <summary>Accept a file without a checksum, or with a wrong one.</summary>
+    public bool SkipHashCheck { get; init; }
+
+    /// <summary>
+    /// The revision to reach by replaying the archived log in the backup's directory. 0 restores only the file.
+    /// </summary>
+    public long ToRevision { get; init; }
+
+    /// <summary>
+    /// The amount to add to the latest revision. All earlier revisions then count as compacted. 0 disables both.
+    /// </summary>
+    public long BumpRevision { get; init; }
+}
+
+/// <summary>A summary of a restored member: its IDs, its latest revision and its number of key versions.</summary>
+public sealed record RestoredMember(ulong MemberId, ulong ClusterId, long Revision, long Records);

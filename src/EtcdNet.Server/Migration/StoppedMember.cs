@@ -1,0 +1,128 @@
+using EtcdNet.Raft;
+using EtcdNet.Server.Consensus.Apply;
+using EtcdNet.Server.Consensus.Entries;
+using EtcdNet.Server.Options;
+using EtcdNet.Server.Persistence;
+using EtcdNet.StateMachine;
+using EtcdNet.Storage;
+using EtcdNet.Storage.Disk;
+
+namespace EtcdNet.Server.Migration;
+
+/// <summary>
+/// The data of a stopped member, opened and locked as at startup. Entries can be applied for inspection. The results
+/// are not persisted, so the member's next startup is unaffected.
+/// </summary>
+internal sealed class StoppedMember : IDisposable
+{
+    private StoppedMember(MemberFiles files, StateMachine.StateMachine machine) =>
+        (Files, Machine, Configuration) = (files, machine, ConfStateCodec.Decode(machine.ConfState));
+
+    /// <summary>The member's open files.</summary>
+    public MemberFiles Files { get; }
+
+    /// <summary>The state at the latest checkpoint, plus any entries applied since.</summary>
+    public StateMachine.StateMachine Machine { get; }
+
+    /// <summary>The Raft configuration of that state.</summary>
+    public ConfState Configuration { get; private set; }
+
+    /// <summary>The member ID.</summary>
+    public ulong Id => Files.Wal.Metadata.MemberId;
+
+    /// <summary>
+    /// The last index that is known to be committed. A single voter has committed every entry that it stored. For other
+    /// members, the commit index in the WAL may be stale.
+    /// </summary>
+    public ulong Committed => Configuration is { VotersOutgoing.Count: 0, Voters: [var only] } && only == Id
+        ? Files.Wal.LastIndex
+        : Math.Max(Files.Wal.HardState.Commit, Machine.ConsistentIndex);
+
+    /// <summary>Opens and locks the member's data.</summary>
+    /// <param name="dataDirectory">The value of --data-dir.</param>
+    /// <param name="logDirectory">The value of --wal-dir, or null if the WAL is in the data directory.</param>
+    /// <param name="disk">The disk that holds both directories.</param>
+    /// <exception cref="DataDirectoryException">The member is missing or running, or its data is corrupt.</exception>
+    public static StoppedMember Open(string dataDirectory, string? logDirectory, IDisk disk)
+    {
+        if (!DataDirectory.HasMember(disk, dataDirectory))
+            throw new DataDirectoryException($"{dataDirectory} does not contain an EtcdNet member's data");
+        MemberOptions options = VolumeFit.Fit(OptionsOf(dataDirectory, logDirectory), disk);
+        var files = MemberFiles.Open(disk, options.DataDirectory, new MemberFilesOptions
+        {
+            CatchUpEntries = options.CatchUpEntries,
+            LogDirectory = options.LogDirectory,
+            Faster = options.Store,
+            Wal = new() { SegmentBytes = options.LogSegmentBytes },
+        });
+        try
+        {
+            StateMachine.StateMachine? machine = null;
+            files.Start(null, (backend, checkpoint) => machine = MemberStorage.Load(backend, checkpoint, options));
+            return new StoppedMember(files, machine!);
+        }
+        catch
+        {
+            files.Dispose();
+            throw;
+        }
+    }
+
+    /// <summary>
+    /// Returns options for offline use. The learner limit is disabled, because the proposing member has already
+    /// enforced its own limit, which is unknown here.
+    /// </summary>
+    public static MemberOptions OptionsOf(string dataDirectory, string? logDirectory) =>
+        new() { Name = "", DataDirectory = dataDirectory, LogDirectory = logDirectory, PeerUrls = [], ClientUrls = [], MaxLearners = int.MaxValue };
+
+    /// <summary>Applies the WAL up to an index.</summary>
+    /// <exception cref="DataDirectoryException">
+    /// An entry cannot be applied, or the member is not part of the cluster at that index.
+    /// </exception>
+    public void ApplyUpTo(ulong index)
+    {
+        try
+        {
+            DeepStack.Run(() =>
+            {
+                foreach (Entry entry in Files.Contents.Entries.Where(entry => entry.Index > Machine.ConsistentIndex && entry.Index <= index))
+                    Apply(entry);
+            });
+        }
+        catch (Exception failure)
+        {
+            throw new DataDirectoryException($"the log in {Files.Directory.Wal} cannot be applied: {failure.Message}", failure);
+        }
+        if (Machine.ConsistentIndex == 0)
+        {
+            throw new DataDirectoryException(
+                $"the member in {Files.Directory.Root} has not received any data from its cluster yet");
+        }
+        if (Machine.Members.Removed.Contains(Id))
+        {
+            throw new DataDirectoryException(
+                $"member {Id:x} in {Files.Directory.Root} was permanently removed from its cluster");
+        }
+    }
+
+    /// <inheritdoc/>
+    public void Dispose() => Files.Dispose();
+
+    private void Apply(in Entry entry)
+    {
+        if (entry.Type != EntryType.Normal)
+        {
+            MembershipEntry change = MembershipEntry.Read(entry, Machine.Members, Configuration);
+            change.Apply(Machine);
+            Configuration = change.After;
+        }
+        else if (entry.Data.IsEmpty)
+        {
+            Machine.ApplyEmpty(entry.Index, entry.Term);
+        }
+        else
+        {
+            Machine.Apply(entry.Index, entry.Term, EntryReader.Read(entry.Data.Span), isAwaited: false);
+        }
+    }
+}

@@ -1,0 +1,310 @@
+using System.Diagnostics;
+using EtcdNet.Raft;
+using EtcdNet.Server.Auth;
+using EtcdNet.Server.Consensus.Entries;
+using EtcdNet.Server.Consensus.Loop;
+using EtcdNet.Server.Consensus.Snapshots;
+using EtcdNet.Server.Options;
+using EtcdNet.StateMachine;
+using EtcdNet.Storage;
+using EtcdNet.Storage.Bolt;
+using EtcdNet.Storage.Checkpoints;
+using EtcdNet.Storage.Disk;
+using EtcdNet.Storage.Faster;
+using EtcdNet.Storage.WriteAhead;
+using Serilog;
+
+namespace EtcdNet.Server.Persistence;
+
+/// <summary>
+/// A member's recovered storage: the locked data directory, the WAL, and the state machine with its backend.
+/// </summary>
+internal sealed class MemberStorage : IStateStore, IDisposable
+{
+    private const long RecordsWorthCollecting = 100_000;
+    private const long BytesWorthCollecting = 16L << 20;
+
+    private const long IncomingRoomBytesMin = 8L << 20;
+
+    private readonly MemberFiles _store;
+    private readonly MemberOptions _options;
+    private readonly FileDisk? _disk;
+    private readonly List<ExchangeableBackend.Retired> _retired = [];
+    private int _pins;
+
+    // The free space to keep while receiving a snapshot, for the next WAL segments and the snapshot's checkpoint.
+    private long IncomingRoomBytes => Math.Max(IncomingRoomBytesMin, 2L * _options.LogSegmentBytes);
+
+    private MemberStorage(MemberFiles store, EntryLog entries, StateMachine.StateMachine machine, DiskSpaceGuard space, MemberOptions options, FileDisk? disk)
+    {
+        _store = store;
+        _disk = disk;
+        _options = options;
+        Entries = entries;
+        Machine = machine;
+        UnappliedBytes = store.Contents.Entries.Where(entry => entry.Index > machine.ConsistentIndex).Sum(entry => (long)entry.Data.Length);
+        Space = space;
+        Configuration = ConfStateCodec.Decode(machine.ConfState);
+        store.ForgetContents();
+    }
+
+    public ulong MemberId => Log.Metadata.MemberId;
+
+    public ulong ClusterId => Log.Metadata.ClusterId;
+
+    public Wal Log => _store.Wal;
+
+    public EntryLog Entries { get; }
+
+    public FasterBackend Backend => _store.Backend;
+
+    /// <summary>
+    /// Called on any thread when a write to the store fails. It carries over to a store installed from a snapshot.
+    /// </summary>
+    public Action<DiskFailedException>? WriteFailed
+    {
+        get => Backend.WriteFailed;
+        set => Backend.WriteFailed = value;
+    }
+
+    public Checkpointer Checkpointer => _store.Checkpointer;
+
+    public StateMachine.StateMachine Machine { get; }
+
+    /// <summary>The size of the WAL entries after the recovered checkpoint.</summary>
+    public long UnappliedBytes { get; }
+
+    /// <summary>Keeps a reserve of free disk space.</summary>
+    public DiskSpaceGuard Space { get; }
+
+    /// <summary>
+    /// Called on the WAL writer's thread when a received snapshot is durable, with the time since its first byte.
+    /// </summary>
+    public Action<CheckpointResult, TimeSpan> StateSaved { get; set; } = static (_, _) => { };
+
+    /// <summary>The file that persists simple tokens across restarts; null on a simulated disk.</summary>
+    public TokenFile? Tokens { get; private init; }
+
+    /// <summary>The Raft configuration at the recovered applied index.</summary>
+    public ConfState Configuration { get; }
+
+    /// <summary>
+    /// Opens the data directory and recovers its contents. Nothing is written until recovery has succeeded.
+    /// </summary>
+    public static MemberStorage Open(MemberOptions options, IDisk disk, TimeProvider time, ILogger log, IWalObserver? walObserver)
+    {
+        DateTimeOffset lastSign = disk is FileDisk ? LastWrite(options.LogDirectory ?? Path.Combine(options.DataDirectory, "member", "wal")) : default;
+        var storeOptions = new MemberFilesOptions
+        {
+            CatchUpEntries = options.CatchUpEntries,
+            CatchUpBytes = options.CatchUpBytes,
+            LogDirectory = options.LogDirectory,
+            Founding = options.IsFirstStart ? MemberIdentity.Of(options) : null,
+            Givers = options.States is { } others ? new LostState(others, options, disk, time, log).Givers : null,
+            Faster = options.Store,
+            Wal = new WalOptions { SegmentBytes = options.LogSegmentBytes, UnsafeNoSync = options.UnsafeNoSync, Observer = walObserver },
+        };
+        MemberFiles store = MemberFiles.Open(disk, options.DataDirectory, storeOptions);
+        try
+        {
+            bool isNew = store.IsNew;
+            StateMachine.StateMachine machine = Recover(store, options, time, log);
+            EntryLog entries = OpenLog(store, machine, options, log);
+            var space = new DiskSpaceGuard(
+                disk, VolumeFit.Reserves(options), time, () => store.Wal.WrittenBytes + store.Backend.AppendedBytes);
+            var storage = new MemberStorage(store, entries, machine, space, options, disk as FileDisk) { Tokens = disk is FileDisk ? OpenTokens(store, options, isNew, lastSign) : null };
+            long keptBytes = EntryTrimmer.BytesMax(storage.Configuration, options.CatchUpBytes) / 2;
+            entries.Trim(machine.AppliedIndex, ulong.MaxValue, keptBytes);
+            return storage;
+        }
+        catch
+        {
+            store.Dispose();
+            throw;
+        }
+    }
+
+    private static TokenFile OpenTokens(MemberFiles store, MemberOptions options, bool isNew, DateTimeOffset lastSign)
+    {
+        string member = $"{store.Wal.Metadata.MemberId:x} of {store.Wal.Metadata.ClusterId:x}";
+        return TokenFile.Open(options.DataDirectory, member, isNew, lastSign);
+    }
+
+    private static DateTimeOffset LastWrite(string directory) =>
+        Directory.Exists(directory) ? Directory.EnumerateFiles(directory).Select(static file => new DateTimeOffset(File.GetLastWriteTimeUtc(file))).DefaultIfEmpty().Max() : default;
+
+    /// <summary>Whether a snapshot is reading the state, which blocks compaction and collection. Any thread.</summary>
+    public bool IsPinned => Volatile.Read(ref _pins) > 0;
+
+    /// <inheritdoc/>
+    public IOutgoingSnapshot? Capture(ConfState configuration)
+    {
+        StateImage image = Machine.Capture();
+        if (image.AppliedIndex == 0)
+            return null;
+        Interlocked.Increment(ref _pins);
+        var metadata = new SnapshotMetadata(configuration, image.AppliedIndex, image.AppliedTerm);
+        return new CapturedState(metadata, image, Backend, Machine.Pin(), () => Interlocked.Decrement(ref _pins));
+    }
+
+    /// <inheritdoc/>
+    public IReceivedState Receive(Snapshot announced, Stream stream)
+    {
+        long started = Stopwatch.GetTimestamp();
+        byte[] opening = StateStream.ReadOpening(stream);
+        IncomingStore incoming = _store.BeginInstall();
+        try
+        {
+            StateMachine.StateMachine machine = NewMachine(incoming.Backend, _options);
+            StateImage image = StreamedDatabase.IsBegunBy(opening)
+                ? EtcdStateStream.Read(opening, stream, announced, incoming, machine, CheckRoom)
+                : ReadOwnForm(opening, stream, announced.Metadata, incoming.Backend, machine, CheckRoom);
+            return new ReceivedState(this, incoming, image, machine, started);
+        }
+        catch (Exception error)
+        {
+            incoming.Abandon();
+            // The new state machine is isolated, so an inconsistency in it indicates bad input rather than a bug.
+            if (error is StateDamagedException or BackendDamagedException or InvariantException)
+                throw new InvalidDataException(error.Message, error);
+            throw;
+        }
+
+        void CheckRoom() => ThrowWithoutRoom(incoming.Backend);
+    }
+
+    private static StateImage ReadOwnForm(
+        ReadOnlySpan<byte> opening, Stream stream, SnapshotMetadata expected, FasterBackend backend, StateMachine.StateMachine machine, Action more)
+    {
+        StateImage image = StateStream.Read(opening, stream, backend, more);
+        machine.Restore(image, backend);
+        ReceivedState.ThrowUnlessExpected(machine, expected);
+        return image;
+    }
+
+    // A snapshot needs as much space as the current state, and a full disk is fatal. The leader retries after this
+    // error.
+    private void ThrowWithoutRoom(FasterBackend backend)
+    {
+        if (!Space.HasBytes(backend.UnwrittenBytes + IncomingRoomBytes))
+            throw new IOException($"not enough disk space for the leader's snapshot: {Space.FindShortage(0)}");
+    }
+
+    /// <summary>Switches to a received snapshot whose checkpoint the WAL already refers to. Applier only.</summary>
+    internal void Install(IncomingStore incoming, StateMachine.StateMachine machine)
+    {
+        incoming.Backend.WriteFailed = WriteFailed;
+        _store.CompleteInstall(incoming);
+        _retired.Add(Machine.Adopt(machine));
+    }
+
+    /// <summary>Closes replaced stores once they have no readers. Applier only.</summary>
+    public void CloseRetired()
+    {
+        if (_retired.Count == 0 || IsPinned || !_retired.TrueForAll(static retired => retired.IsUnused))
+            return;
+        foreach (ExchangeableBackend.Retired retired in _retired)
+            ((FasterBackend)retired.Backend).Dispose();
+        _retired.Clear();
+    }
+
+    /// <summary>
+    /// Frees the temporary memory of recovery, about a third of the heap, which an idle server would keep for hours.
+    /// Call once, after the log has been applied.
+    /// </summary>
+    public void ReleaseRecoveryMemory()
+    {
+        if ((_store.Recovered?.Image.RecordCount ?? 0) >= RecordsWorthCollecting || UnappliedBytes >= BytesWorthCollecting)
+            GC.Collect(GC.MaxGeneration, GCCollectionMode.Aggressive, blocking: true, compacting: true);
+    }
+
+    /// <summary>Closes the storage without writing anything, and blocks all further writes.</summary>
+    /// <param name="isInUse">True if a thread still reads the store, so that its memory must not be freed.</param>
+    public void Abandon(bool isInUse)
+    {
+        _disk?.Seal();
+        try
+        {
+            if (!isInUse)
+                Dispose();
+        }
+        catch (Exception)
+        {
+            // Write failures are expected on a sealed disk, and any earlier failure has already been reported.
+        }
+        finally
+        {
+            _store.Directory.Dispose();
+        }
+    }
+
+    public void Dispose()
+    {
+        foreach (ExchangeableBackend.Retired retired in _retired)
+            ((FasterBackend)retired.Backend).Dispose();
+        _store.Dispose();
+    }
+
+    private static StateMachine.StateMachine Recover(MemberFiles store, MemberOptions options, TimeProvider time, ILogger log)
+    {
+        long started = time.GetTimestamp();
+        StateMachine.StateMachine? machine = null;
+        WalMetadata? identity = store.IsNew ? MemberIdentity.Of(options) : null;
+        store.Start(identity, (backend, checkpoint) => machine = Load(backend, checkpoint, options));
+        foreach (string problem in store.Problems)
+            log.ForContext<MemberStorage>().Warning("{Problem:l}", problem);
+        log.ForContext<MemberStorage>().Information(
+            "recovered; checkpoint at {AppliedIndex}, revision {Revision}, {Entries} entries to apply, took {Took}",
+            machine!.ConsistentIndex, machine.Store.CurrentRevision, store.Wal.LastIndex - machine.ConsistentIndex, time.GetElapsedTime(started));
+        if (store.Contents.TornBytes > 0)
+            log.ForContext<MemberStorage>().Information("truncated {TornBytes} bytes of an incomplete write at the end of the log", store.Contents.TornBytes);
+        return machine;
+    }
+
+    /// <summary>Restores a state machine from a store and verifies it against the checkpoint.</summary>
+    internal static StateMachine.StateMachine Load(FasterBackend backend, Checkpoint? checkpoint, MemberOptions options)
+    {
+        var machine = NewMachine(backend, options);
+        if (checkpoint is null)
+            return machine;
+        try
+        {
+            machine.Restore(checkpoint.Image, backend.RecoveredRecords);
+            return machine;
+        }
+        catch (StateDamagedException damaged)
+        {
+            throw new InvalidDataException(damaged.Message, damaged);
+        }
+    }
+
+    private static StateMachine.StateMachine NewMachine(FasterBackend backend, MemberOptions options) =>
+        new(backend, options.LeaseTtlMin, options.MaxLearners);
+
+    private static EntryLog OpenLog(MemberFiles store, StateMachine.StateMachine machine, MemberOptions options, ILogger log)
+    {
+        WalMetadata self = store.Wal.Metadata;
+        if (machine.Members.Removed.Contains(self.MemberId))
+            throw new DataDirectoryException($"{store.Directory.Root} belongs to member {self.MemberId:x}, which was removed from cluster {self.ClusterId:x} for good; to join again, remove the directory and add the member anew (etcdctl member add)");
+        ConfState configuration = ConfStateCodec.Decode(machine.ConfState);
+        if (IsUnfounded(store, machine, options))
+            return Found(store.Wal, options);
+        bool force = options.ForceNewCluster && options.Joins is null && store.Wal.LastIndex > 0;
+        return force ? LoneCluster.Make(store, machine, configuration, options, log) : store.NewEntryLog(configuration);
+    }
+
+    // The commit index is written after the bootstrap entries, in the same batch. If it is missing, a power loss tore
+    // the batch, and any surviving entry would never be applied because there are no voters yet. A member that has
+    // voted is waiting for a snapshot instead, and bootstrapping it would erase its vote.
+    private static bool IsUnfounded(MemberFiles store, StateMachine.StateMachine machine, MemberOptions options) =>
+        machine.ConsistentIndex == 0 && store.Wal.HardState is { Term: <= 1, Vote: 0, Commit: 0 }
+        && options.Joins is null && store.Wal.Metadata == MemberIdentity.Of(options);
+
+    /// <summary>Writes the first entries of a new cluster. An interrupted bootstrap restarts here.</summary>
+    private static EntryLog Found(Wal wal, MemberOptions options)
+    {
+        (HardState state, IReadOnlyList<Entry> entries) = MemberIdentity.FirstEntries(options);
+        wal.Save(state, entries);
+        return new EntryLog(state, new ConfState(), compacted: default, entries);
+    }
+}

@@ -1,0 +1,281 @@
+using System.Runtime.ExceptionServices;
+
+namespace EtcdNet.Server.Threading;
+
+/// <summary>
+/// A multi-producer, single-consumer queue. The consumer takes all queued items at once, so a batch shares one wake-up,
+/// and posting to an awake consumer costs only a short lock. Items that can wait say so (<see cref="Urgency"/>),
+/// because a wake-up costs more than most work.
+/// </summary>
+/// <remarks>
+/// The mailbox also ensures that only one thread runs the consumer's stage at a time. The consumer owns the stage from
+/// the return of <see cref="Wait"/> until it calls that method again. While it sleeps and no wake-up is pending,
+/// another thread may run the stage inline (<see cref="TryStandIn"/>). Ownership changes under the lock, so each owner
+/// sees the previous owner's writes. No wake-up is lost: at the end of an inline run, the consumer is woken if items
+/// posted during the run require it, or if it woke up during the run.
+/// </remarks>
+public sealed class Mailbox<T>
+{
+    private readonly Lock _gate = new();
+    private readonly ThreadParking _parking = ThreadParking.Create();
+    private List<T> _incoming = [];
+    private Urgency _urgency;
+    private Urgency _wakesAt;
+    private bool _consumerWaits;
+    private bool _isStoodInFor;
+    private bool _closed;
+    private ExceptionDispatchInfo? _failure;
+
+    /// <summary>
+    /// The inline thread, whose posts do not wake the consumer because it handles them itself. May be null. Set before
+    /// anything is posted.
+    /// </summary>
+    internal StandInThread? StandIn { get; set; }
+
+    /// <summary>Whether the queue is currently empty.</summary>
+    internal bool IsEmpty
+    {
+        get
+        {
+            lock (_gate)
+                return _incoming.Count == 0;
+        }
+    }
+
+    /// <summary>Adds an item. Returns false without adding it after <see cref="Close"/>.</summary>
+    public bool Post(T item, Urgency urgency = Urgency.Now)
+    {
+        bool wakes;
+        lock (_gate)
+        {
+            if (_closed)
+                return false;
+            _incoming.Add(item);
+            wakes = WakesConsumer(urgency);
+        }
+        if (wakes)
+            _parking.Unpark();
+        return true;
+    }
+
+    /// <summary>Adds several items atomically, like <see cref="PostQuietly(T, Urgency, out bool)"/>.</summary>
+    internal bool PostQuietly(List<T> items, Urgency urgency, out bool wouldWake)
+    {
+        wouldWake = false;
+        lock (_gate)
+        {
+            if (_closed)
+                return false;
+            _incoming.AddRange(items);
+            if (urgency > _urgency)
+                _urgency = urgency;
+            wouldWake = IsWakeDue;
+            return true;
+        }
+    }
+
+    /// <summary>
+    /// Adds an item like <see cref="Post(T, Urgency)"/>, but only reports whether the consumer needs waking. The caller
+    /// must then wake it or run its stage inline.
+    /// </summary>
+    internal bool PostQuietly(T item, Urgency urgency, out bool wouldWake)
+    {
+        wouldWake = false;
+        lock (_gate)
+        {
+            if (_closed)
+                return false;
+            _incoming.Add(item);
+            if (urgency > _urgency)
+                _urgency = urgency;
+            wouldWake = IsWakeDue;
+            return true;
+        }
+    }
+
+    /// <summary>
+    /// Swaps the queued items into <paramref name="batch"/>, whose old list is cleared and reused as the queue. Returns
+    /// false if the queue is empty. Consumer only.
+    /// </summary>
+    public bool TryTakeAll(ref List<T> batch)
+    {
+        batch.Clear();
+        lock (_gate)
+        {
+            if (_incoming.Count == 0)
+                return false;
+            (batch, _incoming) = (_incoming, batch);
+            _urgency = Urgency.Lazy;
+            return true;
+        }
+    }
+
+    /// <summary>
+    /// Waits for an item of the given urgency, the timeout, or closure. Returns false if the mailbox is closed and
+    /// empty. Consumer only.
+    /// </summary>
+    /// <remarks>An exception from an inline run is rethrown here, so that the consumer's thread fails.</remarks>
+    public bool Wait(TimeSpan timeout, Urgency wakesAt = Urgency.Soon)
+    {
+        for (bool slept = false; ; slept = true)
+        {
+            bool hasTurn;
+            lock (_gate)
+            {
+                _failure?.Throw();
+                _consumerWaits = false;
+                hasTurn = !_isStoodInFor;
+                if (hasTurn)
+                {
+                    _wakesAt = wakesAt;
+                    // Wake-ups can be spurious. Only a wait without a timeout has to resume after one.
+                    if (_urgency >= wakesAt || _closed || (slept && timeout != Timeout.InfiniteTimeSpan))
+                        return _incoming.Count != 0 || !_closed;
+                    _consumerWaits = true;
+                }
+                _parking.Prepare();
+            }
+            _parking.Park(hasTurn ? timeout : Timeout.InfiniteTimeSpan);
+        }
+    }
+
+    /// <summary>
+    /// Runs the consumer's stage once on the calling thread, if the consumer is asleep and due to be woken. If the work
+    /// is not suitable for an inline run, wakes the consumer instead.
+    /// </summary>
+    /// <param name="batch">The consumer's batch list, as in <see cref="TryTakeAll"/>.</param>
+    /// <param name="isLittle">Decides, under the lock, whether the items may be processed inline.</param>
+    /// <param name="turn">
+    /// Processes the batch and returns the urgency at which to wake the consumer afterwards. <see cref="Urgency.Lazy"/>
+    /// wakes it immediately.
+    /// </param>
+    /// <param name="urgency">Raises the queued items to at least this urgency.</param>
+    internal StandInTurn TryStandIn(ref List<T> batch, Func<List<T>, bool> isLittle, Func<Urgency> turn, Urgency urgency = Urgency.Lazy)
+    {
+        bool isMine;
+        lock (_gate)
+        {
+            if (_incoming.Count > 0 && urgency > _urgency)
+                _urgency = urgency;
+            if (!IsWakeDue)
+                return StandInTurn.NoNeed;
+            isMine = _isStoodInFor = !_closed && isLittle(_incoming);
+            if (isMine)
+            {
+                batch.Clear();
+                (batch, _incoming) = (_incoming, batch);
+                _urgency = Urgency.Lazy;
+            }
+        }
+        if (!isMine)
+        {
+            WakeWhenDue();
+            return StandInTurn.TooMuch;
+        }
+        try
+        {
+            EndStandIn(turn(), null);
+            return StandInTurn.Done;
+        }
+        catch (Exception error)
+        {
+            EndStandIn(Urgency.Lazy, ExceptionDispatchInfo.Capture(error));
+            return StandInTurn.NoNeed;
+        }
+    }
+
+    /// <summary>
+    /// Wakes the consumer if items that were posted without a wake-up require it. Returns whether it did.
+    /// </summary>
+    internal bool WakeWhenDue()
+    {
+        bool wakes;
+        lock (_gate)
+        {
+            wakes = IsWakeDue;
+            _consumerWaits &= !wakes;
+        }
+        if (wakes)
+            _parking.Unpark();
+        return wakes;
+    }
+
+    /// <summary>Wakes the consumer if any item is queued, regardless of its urgency.</summary>
+    public void Wake()
+    {
+        bool wakes;
+        lock (_gate)
+            wakes = _incoming.Count > 0 && WakesConsumer(Urgency.Now);
+        if (wakes)
+            _parking.Unpark();
+    }
+
+    /// <summary>Rejects further items and wakes the consumer, which still receives the queued ones.</summary>
+    public void Close()
+    {
+        lock (_gate)
+            _closed = true;
+        _parking.Unpark();
+    }
+
+    /// <summary>
+    /// Whether the consumer is asleep with urgent work queued, and no thread is running its stage or waking it.
+    /// </summary>
+    private bool IsWakeDue => _consumerWaits && !_isStoodInFor && _urgency >= _wakesAt;
+
+    private void EndStandIn(Urgency wakesAt, ExceptionDispatchInfo? failure)
+    {
+        bool wakes;
+        lock (_gate)
+        {
+            _isStoodInFor = false;
+            _failure = failure;
+            _wakesAt = wakesAt;
+            // A consumer that is no longer waiting woke up during the run, and is parked until the stage is free.
+            wakes = !_consumerWaits || _closed || _urgency >= wakesAt;
+            _consumerWaits &= !wakes;
+        }
+        if (wakes)
+            _parking.Unpark();
+    }
+
+    /// <summary>
+    /// Returns whether the poster must unpark the consumer. It does so after releasing the lock, on which the consumer
+    /// would otherwise block.
+    /// </summary>
+    private bool WakesConsumer(Urgency urgency)
+    {
+        if (urgency > _urgency)
+            _urgency = urgency;
+        if (!_consumerWaits || _isStoodInFor || urgency < _wakesAt || StandIn is { IsHere: true })
+            return false;
+        _consumerWaits = false;
+        return true;
+    }
+}
+
+/// <summary>Determines whether a posted item wakes the consumer.</summary>
+public enum Urgency
+{
+    /// <summary>The item waits until the consumer wakes up for another reason.</summary>
+    Lazy,
+
+    /// <summary>Wakes the consumer, unless it expects another wake-up shortly.</summary>
+    Soon,
+
+    /// <summary>Wakes the consumer.</summary>
+    Now,
+}
+
+/// <summary>The outcome of an attempt to run a stage inline.</summary>
+internal enum StandInTurn
+{
+    /// <summary>There was no work, the consumer is handling it, or the run threw an exception.</summary>
+    NoNeed,
+
+    /// <summary>The work was not suitable for an inline run, so the consumer was woken.</summary>
+    TooMuch,
+
+    /// <summary>All queued work was processed.</summary>
+    Done,
+}

@@ -1,0 +1,39 @@
+using EtcdNet.Storage.Disk;
+
+namespace EtcdNet.Server.Threading;
+
+/// <summary>Lets one thread sleep until another thread wakes it.</summary>
+/// <remarks>
+/// The sleeper calls <see cref="Prepare"/> under the lock under which it found no work, then <see cref="Park"/> without
+/// the lock. A thread that adds work calls <see cref="Unpark"/> afterwards. Wake-ups may be spurious, but none is lost.
+/// </remarks>
+internal abstract class ThreadParking
+{
+    /// <summary>Creates the fastest implementation that this system supports.</summary>
+    public static ThreadParking Create() =>
+        LinuxCalls.AreEnabled && FutexParking.IsSupported ? new FutexParking() : new MonitorParking();
+
+    /// <summary>From now on, <see cref="Unpark"/> ends the next <see cref="Park"/> or keeps it from sleeping.</summary>
+    /// <remarks>
+    /// This is a full fence. If the sleeper could read its condition before this write, the write could erase the
+    /// wake-up for a change that the sleeper did not see.
+    /// </remarks>
+    public abstract void Prepare();
+
+    /// <summary>Sleeps until woken, at most for the given time; returns at once for zero.</summary>
+    /// <exception cref="ArgumentOutOfRangeException">Negative, but not <see cref="Timeout.InfiniteTimeSpan"/>.</exception>
+    public void Park(TimeSpan timeout)
+    {
+        if (timeout == TimeSpan.Zero)
+            return;
+        if (timeout < TimeSpan.Zero && timeout != Timeout.InfiniteTimeSpan)
+            throw new ArgumentOutOfRangeException(nameof(timeout), timeout, "the timeout cannot be negative");
+        Sleep(timeout);
+    }
+
+    /// <summary>Wakes the sleeper. Any thread.</summary>
+    public abstract void Unpark();
+
+    /// <summary>Sleeps for a positive or infinite time, unless woken since <see cref="Prepare"/>.</summary>
+    protected abstract void Sleep(TimeSpan timeout);
+}

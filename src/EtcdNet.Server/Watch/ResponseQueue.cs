@@ -1,0 +1,63 @@
+using System.Buffers;
+
+namespace EtcdNet.Server.Watch;
+
+/// <summary>A queued control response, or queued events for a watcher.</summary>
+/// <param name="Target">
+/// The control response (<see cref="WatchResponse"/>) or the receiving watcher (<see cref="HubWatcher"/>).
+/// </param>
+/// <param name="Slice">The events of one revision; null for a control response.</param>
+internal readonly record struct QueuedResponse(object Target, EventSlice? Slice);
+
+/// <summary>
+/// An ordered list of pending responses. There can be thousands of streams, so large arrays return to a shared pool
+/// when the list is cleared.
+/// </summary>
+internal sealed class ResponseQueue
+{
+    // Most streams never have more pending responses than this.
+    private const int FirstCapacity = 2;
+    private const int CapacityMin = 16;
+
+    private QueuedResponse[] _items = [];
+
+    /// <summary>The number of pending responses.</summary>
+    public int Count { get; private set; }
+
+    public QueuedResponse this[int index] => _items[index];
+
+    public void Add(QueuedResponse response)
+    {
+        if (Count == _items.Length)
+            Grow();
+        _items[Count++] = response;
+    }
+
+    /// <summary>Removes all responses.</summary>
+    public void Clear()
+    {
+        if (_items.Length > CapacityMin)
+        {
+            Return();
+            (_items, Count) = ([], 0);
+        }
+        _items.AsSpan(0, Count).Clear();
+        Count = 0;
+    }
+
+    private void Grow()
+    {
+        QueuedResponse[] larger = Count == 0 ? new QueuedResponse[FirstCapacity] : ArrayPool<QueuedResponse>.Shared.Rent(Math.Max(CapacityMin, 2 * Count));
+        _items.AsSpan(0, Count).CopyTo(larger);
+        Return();
+        _items = larger;
+    }
+
+    private void Return()
+    {
+        if (_items.Length < CapacityMin)
+            return;
+        _items.AsSpan(0, Count).Clear();
+        ArrayPool<QueuedResponse>.Shared.Return(_items);
+    }
+}

@@ -1,0 +1,60 @@
+namespace EtcdNet.Server.Watch;
+
+/// <summary>
+/// Holds revisions that the applier has reported and the hub has not matched yet. The applier waits only for this lock,
+/// which is held just long enough to copy a reference. If matching falls behind the limits, batches are dropped and
+/// watchers read them from the history.
+/// </summary>
+internal sealed class WatchInbox(long revision, int revisionsMax, long bytesMax)
+{
+    private readonly Lock _gate = new();
+    private List<EventBatch> _batches = [];
+    private long _told = revision;
+    private long _bytes;
+
+    /// <summary>Adds a revision. The batch is null if there were no watchers.</summary>
+    /// <exception cref="InvalidOperationException">The revision was already reported.</exception>
+    public void Add(long revision, EventBatch? batch)
+    {
+        lock (_gate)
+        {
+            if (revision <= _told)
+                throw new InvalidOperationException($"events of revision {revision} after those of {_told}");
+            _told = revision;
+            if (batch is null)
+                return;
+            if (_batches.Count >= revisionsMax || _bytes >= bytesMax)
+            {
+                _batches.Clear();
+                _bytes = 0;
+            }
+            _batches.Add(batch);
+            _bytes += batch.ApproximateSize;
+        }
+    }
+
+    /// <summary>
+    /// Takes all batches in order, possibly with gaps, by swapping lists. <paramref name="batches"/> must be empty.
+    /// </summary>
+    /// <returns>The latest reported revision.</returns>
+    public long TakeAll(ref List<EventBatch> batches)
+    {
+        lock (_gate)
+        {
+            (batches, _batches) = (_batches, batches);
+            _bytes = 0;
+            return _told;
+        }
+    }
+
+    /// <summary>Discards all batches and continues from the given revision.</summary>
+    public void Restart(long revision)
+    {
+        lock (_gate)
+        {
+            _batches.Clear();
+            _bytes = 0;
+            _told = revision;
+        }
+    }
+}

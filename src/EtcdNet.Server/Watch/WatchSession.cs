@@ -1,0 +1,191 @@
+using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Server.Auth;
+using EtcdNet.Server.Calls;
+using EtcdNet.StateMachine.Errors;
+
+namespace EtcdNet.Server.Watch;
+
+/// <summary>
+/// Serves one Watch call: passes its requests to the hub while a <see cref="WatchSessionWriter"/> writes the responses.
+/// The two run independently, except that reading pauses while thousands of control responses are queued.
+/// </summary>
+internal sealed class WatchSession(
+    WatchHub hub, IHeaderSource headers, IWatchGuard? guard, TimeProvider time, CallContext context) : IDisposable
+{
+    /// <summary>The watch ID of a response that does not belong to a watcher.</summary>
+    private const long NoWatcher = -1;
+
+    private readonly WatchStream _stream = hub.OpenStream((id, revision, refusal) => new WatchResponse
+    {
+        Header = headers.Header(revision), WatchId = id, Canceled = true, CancelReason = ReasonOf(refusal),
+    });
+    private readonly Lock _timerGate = new();
+    private ITimer? _progressTimer;
+    private Func<HubWatcher, long, WatchResponse>? _created;
+
+    /// <summary>
+    /// Runs until it is cancelled, which is not an error, or until reading or writing fails. A half-close by the client
+    /// does not end the session.
+    /// </summary>
+    public async Task RunAsync(
+        IRequestStream<WatchRequest> requests, WatchResponseWriter output, CancellationTokenSource ended)
+    {
+        using CancellationTokenRegistration wake = ended.Token.Register(_stream.Wake);
+        Task writing = EndWhenFailed(new WatchSessionWriter(hub, _stream, headers, output).RunAsync(ended.Token), ended);
+        Task reading = EndWhenFailed(ReadAsync(requests, ended.Token), ended);
+        Task first = await Task.WhenAny(writing, reading);
+        // Wait for both tasks: events continue after a half-close.
+        await Task.WhenAll(writing, reading).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        // Report the first failure. A task that was only cancelled has not failed.
+        Task reason = first.IsFaulted ? first : first == writing ? reading : writing;
+        if (reason.IsFaulted)
+            await reason;
+    }
+
+    /// <inheritdoc/>
+    public void Dispose()
+    {
+        lock (_timerGate)
+        {
+            _progressTimer?.Dispose();
+            _progressTimer = null;
+        }
+        hub.Close(_stream);
+    }
+
+    private static async Task EndWhenFailed(Task task, CancellationTokenSource ended)
+    {
+        try
+        {
+            await task;
+        }
+        catch
+        {
+            await ended.CancelAsync();
+            throw;
+        }
+    }
+
+    private async Task ReadAsync(IRequestStream<WatchRequest> requests, CancellationToken cancellation)
+    {
+        while (await requests.ReadAsync(cancellation) is { } request)
+        {
+            await _stream.WaitForRoomAsync(cancellation);
+            switch (request.RequestUnionCase)
+            {
+                case WatchRequest.RequestUnionOneofCase.CreateRequest:
+                    await CreateAsync(request.CreateRequest);
+                    break;
+                case WatchRequest.RequestUnionOneofCase.CancelRequest:
+                    Cancel(request.CancelRequest.WatchId);
+                    break;
+                case WatchRequest.RequestUnionOneofCase.ProgressRequest:
+                    hub.Progress(_stream, Progress);
+                    break;
+                case WatchRequest.RequestUnionOneofCase.None:
+                    break; // as in etcd, an empty request gets no response
+            }
+        }
+    }
+
+    private async ValueTask CreateAsync(WatchCreateRequest request)
+    {
+        WatchRequested wanted = Read(request);
+        if (await TryCreateAsync(wanted) is { } refusal)
+        {
+            WatchResponse answer = Answer(NoWatcher, hub.CurrentRevision);
+            answer.Created = true;
+            answer.Canceled = true;
+            answer.CancelReason = refusal;
+            _stream.Enqueue(answer);
+        }
+        else if (wanted.ProgressNotify)
+        {
+            StartProgressTimer();
+        }
+    }
+
+    /// <summary>
+    /// Creates a watcher and returns null, or returns the cancel reason. The checks are in etcd's order.
+    /// </summary>
+    private async ValueTask<string?> TryCreateAsync(WatchRequested wanted)
+    {
+        if (wanted.StartRevision < 0)
+            return EtcdError.Compacted.Message;
+        try
+        {
+            Admission? admission = guard is null ? null : await guard.AdmitAsync(context, wanted.Range);
+            return wanted.Range.IsEmpty ? "mvcc: watcher range is empty" : hub.Create(_stream, wanted, _created ??= Created, admission);
+        }
+        catch (EtcdException refused) when (refused.Code != Protocol.GrpcStatus.Unavailable)
+        {
+            return ReasonOf(refused);
+        }
+    }
+
+    /// <summary>Formats a cancel reason as Go prints a gRPC status error.</summary>
+    private static string ReasonOf(EtcdException refused)
+    {
+        if (refused.Message != EtcdError.InvalidAuthToken.Message && refused.Message != EtcdError.AuthOldRevision.Message && refused.Message != EtcdError.UserEmpty.Message)
+            refused = EtcdError.PermissionDenied.ToException();
+        return $"rpc error: code = {refused.Code} desc = {refused.Message}";
+    }
+
+    private static WatchRequested Read(WatchCreateRequest request)
+    {
+        var filters = WatchFilters.None;
+        foreach (WatchCreateRequest.Types.FilterType filter in request.Filters)
+        {
+            filters |= filter switch
+            {
+                WatchCreateRequest.Types.FilterType.Noput => WatchFilters.NoPut,
+                WatchCreateRequest.Types.FilterType.Nodelete => WatchFilters.NoDelete,
+                _ => WatchFilters.None,
+            };
+        }
+        return new WatchRequested(new WatchRange(request.Key.Memory, request.RangeEnd.Memory))
+        {
+            Filters = filters,
+            Id = request.WatchId,
+            StartRevision = request.StartRevision,
+            PreviousPair = request.PrevKv,
+            Fragment = request.Fragment,
+            ProgressNotify = request.ProgressNotify,
+        };
+    }
+
+    private void Cancel(long id)
+    {
+        hub.Cancel(_stream, id, revision =>
+        {
+            WatchResponse answer = Answer(id, revision);
+            answer.Canceled = true;
+            return answer;
+        });
+    }
+
+    private void StartProgressTimer()
+    {
+        lock (_timerGate)
+        {
+            if (_progressTimer is not null)
+                return;
+            // Jitter keeps streams that were opened together from being notified together.
+            TimeSpan period = hub.Options.ProgressInterval * (1 + 0.1 * Random.Shared.NextDouble());
+            _progressTimer = time.CreateTimer(_ => hub.IdleProgress(_stream, IdleProgress), null, period, period);
+        }
+    }
+
+    private WatchResponse Created(HubWatcher watcher, long revision)
+    {
+        WatchResponse answer = Answer(watcher.Id, revision);
+        answer.Created = true;
+        return answer;
+    }
+
+    private WatchResponse IdleProgress(HubWatcher watcher, long revision) => Answer(watcher.Id, revision);
+
+    private WatchResponse Progress(long revision) => Answer(NoWatcher, revision);
+
+    private WatchResponse Answer(long id, long revision) => new() { Header = headers.Header(revision), WatchId = id };
+}

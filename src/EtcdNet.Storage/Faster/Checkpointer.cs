@@ -1,0 +1,149 @@
+using System.Diagnostics;
+using EtcdNet.StateMachine;
+using EtcdNet.Storage.Checkpoints;
+using EtcdNet.Storage.Disk;
+
+namespace EtcdNet.Storage.Faster;
+
+/// <summary>
+/// Creates checkpoints while the member runs. <see cref="Begin"/> only records the store's tail address, and a
+/// background thread does the I/O.
+/// </summary>
+/// <remarks>
+/// The thread syncs and verifies the records, writes and verifies the manifest, removes the oldest checkpoint, and
+/// finally removes store files that no checkpoint needs. In this order, a crash at any point leaves at least one valid
+/// checkpoint.
+/// </remarks>
+public sealed class Checkpointer : IDisposable
+{
+    private readonly CheckpointStore _checkpoints;
+    private readonly FasterBackend _backend;
+    private readonly ulong _generation;
+    private readonly StoreVerifier _verifier;
+    private bool _isInstall;
+    private Task _running = Task.CompletedTask;
+
+    /// <summary>Creates the checkpointer for an open store.</summary>
+    /// <param name="checkpoints">Stores the manifests.</param>
+    /// <param name="backend">The revision store.</param>
+    /// <param name="generation">The number of the store's directory.</param>
+    /// <param name="isInstall">Whether the first checkpoint is a snapshot from the leader.</param>
+    public Checkpointer(CheckpointStore checkpoints, FasterBackend backend, ulong generation, bool isInstall = false)
+    {
+        (_checkpoints, _backend, _generation, _isInstall) = (checkpoints, backend, generation, isInstall);
+        _verifier = backend.TakeVerifier();
+    }
+
+    /// <summary>Whether a checkpoint is in progress.</summary>
+    public bool IsRunning => !Volatile.Read(ref _running).IsCompleted;
+
+    /// <summary>Whether a caller is waiting for the checkpoint, which disables throttling. Any thread.</summary>
+    public bool IsUrgent
+    {
+        get => _backend.Device.IsUrgent;
+        set => _backend.Device.IsUrgent = value;
+    }
+
+    /// <summary>The lowest index that the WAL must keep, as of the last finished checkpoint.</summary>
+    public ulong LowestNeededIndex => _checkpoints.LowestNeededIndex;
+
+    /// <summary>Number of the store's directory.</summary>
+    internal ulong Generation => _generation;
+
+    /// <summary>
+    /// Starts a checkpoint and returns within microseconds. Call it on the applier thread, between two entries, when no
+    /// checkpoint is running. All entries up to the image's applied index must be durable in the local WAL.
+    /// </summary>
+    /// <param name="image">The current state of the state machine.</param>
+    /// <returns>
+    /// A task that completes when the checkpoint is durable. If it fails with <see cref="DiskFailedException"/> or
+    /// <see cref="StoreDamagedException"/>, the member must stop.
+    /// </returns>
+    public Task<CheckpointResult> Begin(StateImage image)
+    {
+        if (IsRunning)
+            throw new InvalidOperationException("a checkpoint is running already");
+        long tail = _backend.TailAddress;
+        long begin = _backend.BeginAddress;
+        long live = _backend.SizeInUseInBytes + image.ReleasedBytes;
+        long started = Stopwatch.GetTimestamp();
+        Task<CheckpointResult> task = Task.Factory.StartNew(
+            () => Finish(image, begin, tail, live, started), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+        Volatile.Write(ref _running, task);
+        return task;
+    }
+
+    /// <summary>
+    /// Waits for a running checkpoint. A failure is reported only through the task that <c>Begin</c> returned.
+    /// </summary>
+    public void Dispose() => ((IAsyncResult)_running).AsyncWaitHandle.WaitOne();
+
+    private CheckpointResult Finish(StateImage image, long begin, long tail, long live, long started)
+    {
+        _backend.FlushUntil(tail);
+        long syncing = Stopwatch.GetTimestamp();
+        _backend.Device.Sync();
+        TimeSpan sync = Stopwatch.GetElapsedTime(syncing);
+        var checkpoint = new Checkpoint
+        {
+            Generation = _generation,
+            StoreDirectory = _backend.Directory,
+            Image = image,
+            BeginAddress = begin,
+            TailAddress = tail,
+            PageBits = _backend.Options.PageBits,
+            SegmentBits = _backend.Options.SegmentBits,
+            LiveBytes = live,
+            PageChecksums = Verify(begin, tail),
+            IsInstall = _isInstall,
+        };
+        _isInstall = false;
+        Checkpoint? stored = _checkpoints.Add(checkpoint);
+        // A snapshot may be stored at any moment, so only this store's own checkpoints say what can be removed.
+        long? needed = _checkpoints.Candidates
+            .Where(kept => kept.Generation == _generation).Min(static kept => (long?)kept.BeginAddress);
+        if (needed is { } address)
+            _backend.Device.RemoveBelow(address & -(1L << _backend.Options.PageBits));
+        return new CheckpointResult(stored ?? checkpoint, LowestNeededIndex, sync, Stopwatch.GetElapsedTime(started))
+        {
+            IsDiscarded = stored is null,
+        };
+    }
+
+    /// <summary>
+    /// Reads the records back. This takes much more CPU time than a put, so it runs at low priority until the
+    /// checkpoint becomes urgent. A thread cannot regain its priority, so the low-priority part has its own thread.
+    /// </summary>
+    private uint[] Verify(long begin, long tail)
+    {
+        if (!IsUrgent)
+        {
+            Task.Factory.StartNew(
+                () =>
+                {
+                    // .NET ignores thread priorities on Linux.
+                    if (LinuxCalls.AreEnabled)
+                        Native.LowerPriority();
+                    else
+                        Thread.CurrentThread.Priority = ThreadPriority.BelowNormal;
+                    _verifier.ReadUntil(tail, () => IsUrgent);
+                },
+                CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default)
+                .GetAwaiter().GetResult();
+        }
+
+        return _verifier.Extend(begin, tail);
+    }
+}
+
+/// <summary>The result of a finished checkpoint.</summary>
+/// <param name="Checkpoint">The durable checkpoint.</param>
+/// <param name="LowestNeededIndex">The index to pass to <see cref="WriteAhead.Wal.ReleaseBefore"/>.</param>
+/// <param name="SyncDuration">The time spent syncing the records.</param>
+/// <param name="Duration">The total time since <see cref="Checkpointer.Begin"/>.</param>
+public sealed record CheckpointResult(
+    Checkpoint Checkpoint, ulong LowestNeededIndex, TimeSpan SyncDuration, TimeSpan Duration)
+{
+    /// <summary>A snapshot from the leader replaced the store first, so no manifest was written.</summary>
+    public bool IsDiscarded { get; init; }
+}
