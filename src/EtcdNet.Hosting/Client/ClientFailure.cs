@@ -1,3 +1,4 @@
+using System.Net.Sockets;
 using EtcdNet.Hosting.Configuration.Options;
 using Grpc.Core;
 
@@ -22,6 +23,8 @@ internal static class ClientFailure
     /// Suggests a client certificate. With TLS 1.3, a server that requires one just closes the connection.
     /// </summary>
     private static string Hint(RpcException error, EtcdUrl endpoint, ClientOptions options) =>
-        endpoint.IsTls && options.CertFile.Length == 0 && Cause(error) is IOException or HttpRequestException
+        endpoint.IsTls && options.CertFile.Length == 0
+        && Cause(error) is IOException or HttpRequestException
+            or SocketException { SocketErrorCode: SocketError.ConnectionReset or SocketError.Shutdown }
             ? $" If the server asks for a client certificate, set --{options.FlagPrefix}cert and --{options.FlagPrefix}key." : "";
 }
