@@ -24,7 +24,8 @@ public sealed class ArchiveTests : IDisposable
                 "LICENSE", "copyright", "etcdnet", "etcdnet.service", "etcdnet.yml", "share/bash-completion/completions/etcdnet",
                 "share/fish/vendor_completions.d/etcdnet.fish", "share/man/man8/etcdnet.8.gz", "share/zsh/site-functions/_etcdnet",
             ],
-            files);
+            files.Where(static file => !file.StartsWith("docs/", StringComparison.Ordinal)));
+        Assert.Contains("docs/operations/backup-restore.md", files);
 
         int[] ports = FreePorts.Take(2);
         Dictionary<string, string> environment = InstalledServer.Environment(ports[0], ports[1], _directory.At("data"));
