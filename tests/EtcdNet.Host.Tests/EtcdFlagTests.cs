@@ -9,6 +9,7 @@ using Serilog.Events;
 namespace EtcdNet.Host.Tests;
 
 /// <summary>Flags of etcd 3.4 and 3.5 as their users have them: empty, in other letters, under old names. What etcd does was seen at etcd 3.5.30.</summary>
+[Trait("needs", "tools")]
 public sealed partial class EtcdFlagTests
 {
     /// <summary>What etcd's help shows as defaults and etcd itself refuses.</summary>

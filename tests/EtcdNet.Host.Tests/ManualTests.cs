@@ -5,6 +5,7 @@ using EtcdNet.Hosting.Configuration.Flags;
 namespace EtcdNet.Host.Tests;
 
 /// <summary>Completion scripts and the manual page: complete, and read without a complaint by those that they are for.</summary>
+[Trait("needs", "tools")]
 public sealed class ManualTests
 {
     [Theory]

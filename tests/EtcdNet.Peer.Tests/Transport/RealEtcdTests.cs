@@ -11,6 +11,7 @@ namespace EtcdNet.Peer.Tests.Transport;
 /// A cluster of two: a real etcd and our core with our transport. No write is committed without both, so each passing write proves
 /// that both understood every byte.
 /// </summary>
+[Trait("needs", "tools")]
 public sealed class RealEtcdTests
 {
     [Fact]

@@ -32,6 +32,7 @@ public sealed class RecordedStreamTests
     }
 
     [Fact]
+    [Trait("needs", "tools")]
     public async Task The_stream_of_a_live_member_is_written_again_to_the_byte()
     {
         await using var etcd = new RealEtcd();

@@ -9,6 +9,7 @@ namespace EtcdNet.Storage.Tests.Faults;
 
 /// <summary>Errors that Linux itself gives: /dev/full has no space, and nobody can read the first page of /proc/self/mem.</summary>
 [SupportedOSPlatform("linux")]
+[Trait("needs", "tools")]
 public sealed class RealDiskFaultTests
 {
     [Theory]
