@@ -5,15 +5,10 @@ namespace EtcdNet.RepoRules.Tests;
 /// <summary>Links from one page to another, to a heading or to a file lead somewhere.</summary>
 public sealed partial class LinkTests
 {
-    private static readonly string[] s_folders = ["src", "tests", "docker", "protos"];
-
     [Fact]
     public void No_link_is_broken()
     {
-        (string Page, string Target)[] links = [.. s_folders
-            .SelectMany(static folder => Directory.EnumerateFiles(Path.Combine(Repository.Root, folder), "*.md", SearchOption.AllDirectories))
-            .Append(Path.Combine(Repository.Root, "README.md"))
-            .Where(static page => !page.Contains("/node_modules/", StringComparison.Ordinal))
+        (string Page, string Target)[] links = [.. Repository.Pages()
             .SelectMany(static page => LocalLink().Matches(File.ReadAllText(page)).Select(link => (page, link.Groups[1].Value)))];
         Assert.NotEmpty(links);
         Assert.All(links, static link => Assert.True(Exists(link.Page, link.Target), $"{link.Page}: {link.Target}"));

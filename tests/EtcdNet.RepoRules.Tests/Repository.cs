@@ -3,6 +3,8 @@ namespace EtcdNet.RepoRules.Tests;
 /// <summary>The checkout that these tests were built from.</summary>
 internal static class Repository
 {
+    private static readonly string[] s_folders = ["src", "tests", "docs", "docker", "protos"];
+
     public static string Root { get; } = FindRoot();
 
     /// <summary>Hand-written C# files below a top-level folder, as paths relative to the root.</summary>
@@ -11,6 +13,16 @@ internal static class Repository
             .Where(static path => !path.Contains("/obj/", StringComparison.Ordinal) && !path.Contains("/bin/", StringComparison.Ordinal))
             .Select(path => Path.GetRelativePath(Root, path))
             .Order(StringComparer.Ordinal);
+
+    /// <summary>Returns the full paths of the files in the repository, without build output.</summary>
+    public static IEnumerable<string> Files() => s_folders
+        .SelectMany(static name => Directory.EnumerateFiles(Path.Combine(Root, name), "*", SearchOption.AllDirectories))
+        .Concat(Directory.EnumerateFiles(Root))
+        .Where(static path => !path.Contains("/node_modules/", StringComparison.Ordinal));
+
+    /// <summary>Returns the full paths of the Markdown pages.</summary>
+    public static IEnumerable<string> Pages() =>
+        Files().Where(static path => path.EndsWith(".md", StringComparison.Ordinal));
 
     public static string[] Lines(string relativePath) => File.ReadAllLines(Path.Combine(Root, relativePath));
 
