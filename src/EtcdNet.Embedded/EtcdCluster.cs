@@ -12,12 +12,12 @@ namespace EtcdNet;
 /// </example>
 public sealed class EtcdCluster : IAsyncDisposable
 {
-    private readonly IReadOnlyList<MemberPlan> _plans;
+    private readonly IReadOnlyList<ResolvedMemberOptions> _plans;
     private readonly EtcdMember[] _members;
     private readonly SemaphoreSlim _changes = new(1);
     private bool _isDisposed;
 
-    private EtcdCluster(IReadOnlyList<MemberPlan> plans, EtcdMember[] members) => (_plans, _members) = (plans, members);
+    private EtcdCluster(IReadOnlyList<ResolvedMemberOptions> plans, EtcdMember[] members) => (_plans, _members) = (plans, members);
 
     /// <summary>
     /// Gets the members in order of their numbers. A killed member stays in the list until it is restarted.
@@ -39,7 +39,7 @@ public sealed class EtcdCluster : IAsyncDisposable
     {
         ArgumentOutOfRangeException.ThrowIfLessThan(size, 1);
         cancellationToken.ThrowIfCancellationRequested();
-        var plans = new List<MemberPlan>();
+        var plans = new List<ResolvedMemberOptions>();
         try
         {
             for (int number = 1; number <= size; number++)
@@ -106,7 +106,7 @@ public sealed class EtcdCluster : IAsyncDisposable
         {
             _isDisposed = true;
             await Task.WhenAll(_members.Select(static member => member.DisposeAsync().AsTask())).ConfigureAwait(false);
-            foreach (MemberPlan plan in _plans)
+            foreach (ResolvedMemberOptions plan in _plans)
                 plan.Dispose();
         }
         finally
@@ -115,18 +115,18 @@ public sealed class EtcdCluster : IAsyncDisposable
         }
     }
 
-    private static MemberPlan PlanOf(int number, Action<EtcdMemberOptions>? configure)
+    private static ResolvedMemberOptions PlanOf(int number, Action<EtcdMemberOptions>? configure)
     {
         var options = new EtcdMemberOptions { Name = $"m{number}" };
         configure?.Invoke(options);
-        var plan = new MemberPlan(options);
+        var plan = new ResolvedMemberOptions(options);
         if (plan.PeerUrl is not null)
             return plan;
         plan.Dispose();
         throw new EtcdMemberException($"cluster members must be configured with {nameof(EtcdMemberOptions.PeerUrl)}; remove the peer URL flags");
     }
 
-    private static async Task<EtcdMember[]> StartAllAsync(IReadOnlyList<MemberPlan> plans, CancellationToken cancellation)
+    private static async Task<EtcdMember[]> StartAllAsync(IReadOnlyList<ResolvedMemberOptions> plans, CancellationToken cancellation)
     {
         using var giveUp = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
         Task<EtcdMember>[] starts = [.. plans.Select(StartAsync)];
@@ -144,7 +144,7 @@ public sealed class EtcdCluster : IAsyncDisposable
             throw;
         }
 
-        async Task<EtcdMember> StartAsync(MemberPlan plan)
+        async Task<EtcdMember> StartAsync(ResolvedMemberOptions plan)
         {
             try
             {

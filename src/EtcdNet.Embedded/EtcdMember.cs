@@ -11,13 +11,13 @@ namespace EtcdNet;
 /// </example>
 public sealed class EtcdMember : IAsyncDisposable
 {
-    private readonly MemberPlan _plan;
+    private readonly ResolvedMemberOptions _plan;
     private readonly MemberRun _run;
     private readonly bool _ownsPlan;
     private readonly Lock _gate = new();
     private Task? _disposal;
 
-    private EtcdMember(MemberPlan plan, MemberRun run, bool ownsPlan) => (_plan, _run, _ownsPlan) = (plan, run, ownsPlan);
+    private EtcdMember(ResolvedMemberOptions plan, MemberRun run, bool ownsPlan) => (_plan, _run, _ownsPlan) = (plan, run, ownsPlan);
 
     /// <summary>Gets the name of the member.</summary>
     public string Name => _plan.Name;
@@ -54,7 +54,7 @@ public sealed class EtcdMember : IAsyncDisposable
     public static async Task<EtcdMember> StartAsync(EtcdMemberOptions? options = null, CancellationToken cancellationToken = default)
     {
         cancellationToken.ThrowIfCancellationRequested();
-        var plan = new MemberPlan(options ?? new EtcdMemberOptions());
+        var plan = new ResolvedMemberOptions(options ?? new EtcdMemberOptions());
         try
         {
             return await StartAsync(plan, ownsPlan: true, cancellationToken).ConfigureAwait(false);
@@ -76,7 +76,7 @@ public sealed class EtcdMember : IAsyncDisposable
     /// <summary>
     /// Starts a member from resolved options. If it owns them, it disposes of them when it is disposed.
     /// </summary>
-    internal static async Task<EtcdMember> StartAsync(MemberPlan plan, bool ownsPlan, CancellationToken cancellation) =>
+    internal static async Task<EtcdMember> StartAsync(ResolvedMemberOptions plan, bool ownsPlan, CancellationToken cancellation) =>
         new(plan, await MemberRun.StartAsync(plan, cancellation).ConfigureAwait(false), ownsPlan);
 
     /// <summary>Stops the member abruptly, like <c>kill -9</c>.</summary>

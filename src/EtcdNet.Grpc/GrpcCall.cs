@@ -97,7 +97,7 @@ public sealed class GrpcCall : IServiceProvidersFeature, IServiceProvider
     public object? Answer { get; internal set; }
 
     /// <summary>The encoded size of the response of a unary call, or 0 if there was none.</summary>
-    public long AnswerBytes => (Answer as IMessage)?.CalculateSize() ?? _output?.Size ?? 0;
+    public long ResponseBytes => (Answer as IMessage)?.CalculateSize() ?? _output?.Size ?? 0;
 
     /// <summary>
     /// Sends the responses of a stream, or the response of a <see cref="GrpcMethod.LargeUnary"/> method.
@@ -141,8 +141,8 @@ public sealed class GrpcCall : IServiceProvidersFeature, IServiceProvider
     /// <summary>
     /// Determines why Grpc.AspNetCore rejected a message. Returns null if the client has disconnected.
     /// </summary>
-    internal Status? FindRequestFault() =>
-        IsAborted ? null : RequestFault.Find(Http, _host.Options.MaxReceiveMessageSize);
+    internal Status? FindRequestError() =>
+        IsAborted ? null : RequestError.Find(Http, _host.Options.MaxReceiveMessageSize);
 
     object? IServiceProvider.GetService(Type serviceType) => serviceType == typeof(GrpcCall) ? this : null;
 
@@ -175,7 +175,7 @@ public sealed class GrpcCall : IServiceProvidersFeature, IServiceProvider
                 if (!body.TryRead(out ReadResult read))
                     read = await body.ReadAsync(Cancellation).ConfigureAwait(false);
                 if (!read.IsCompleted)
-                    _rejection = RequestFault.OfIncomplete(read.Buffer, _host.Options.MaxReceiveMessageSize);
+                    _rejection = RequestError.OfIncomplete(read.Buffer, _host.Options.MaxReceiveMessageSize);
                 body.AdvanceTo(read.Buffer.Start, read.Buffer.End);
                 if (read.IsCompleted)
                     return true;
@@ -183,7 +183,7 @@ public sealed class GrpcCall : IServiceProvidersFeature, IServiceProvider
         }
         catch (Exception error) when (error is IOException or InvalidOperationException or OperationCanceledException)
         {
-            _rejection = EndedFromOutside(error) ?? new Status(StatusCode.Cancelled, GrpcTexts.Canceled);
+            _rejection = EndedFromOutside(error) ?? new Status(StatusCode.Cancelled, GrpcErrorMessages.Canceled);
         }
         StatusFields.Reject(Http.Response, _rejection.Value);
         return false;
@@ -197,7 +197,7 @@ public sealed class GrpcCall : IServiceProvidersFeature, IServiceProvider
             _output = new GrpcOutput(this, responses, _host.Observer);
         // The deadline may have passed before its timer has fired.
         if (IsOverdue)
-            throw new RpcException(new Status(StatusCode.DeadlineExceeded, GrpcTexts.DeadlineExceeded));
+            throw new RpcException(new Status(StatusCode.DeadlineExceeded, GrpcErrorMessages.DeadlineExceeded));
         // As in grpc-go, the response has the content subtype of the request (application/grpc+proto).
         if (Metadata(HeaderNames.ContentType) is { } type and not GrpcApplication.ContentType
             && ClientText.IsPlain(type))
@@ -208,7 +208,7 @@ public sealed class GrpcCall : IServiceProvidersFeature, IServiceProvider
     internal Status Finished()
     {
         if (_hasLeft)
-            return IsOverdue ? new Status(StatusCode.DeadlineExceeded, GrpcTexts.DeadlineExceeded) : new Status(StatusCode.Cancelled, GrpcTexts.Canceled);
+            return IsOverdue ? new Status(StatusCode.DeadlineExceeded, GrpcErrorMessages.DeadlineExceeded) : new Status(StatusCode.Cancelled, GrpcErrorMessages.Canceled);
         if (IsTorn)
             throw new InvalidOperationException($"the handler of {Method.Path} has not finished its last message");
         if (Method.Kind == MethodType.DuplexStreaming)
@@ -230,7 +230,7 @@ public sealed class GrpcCall : IServiceProvidersFeature, IServiceProvider
     /// <summary>Reports the final status to the observer and releases the request.</summary>
     internal void End()
     {
-        Status status = _rejection ?? _context?.Status ?? NeverBegun();
+        Status status = _rejection ?? _context?.Status ?? StatusOfRejectedRequest();
         _host.Observer?.CallHandled(this, (GrpcStatusCode)status.StatusCode, status.Detail ?? "", Stopwatch.GetElapsedTime(_startedAt));
         _ended?.Dispose();
         _http = null;
@@ -263,24 +263,24 @@ public sealed class GrpcCall : IServiceProvidersFeature, IServiceProvider
     private Status? EndedFromOutside(Exception error)
     {
         if (IsOverdue)
-            return new Status(StatusCode.DeadlineExceeded, GrpcTexts.DeadlineExceeded, error);
+            return new Status(StatusCode.DeadlineExceeded, GrpcErrorMessages.DeadlineExceeded, error);
         if (_hasLeft || IsAborted)
-            return new Status(StatusCode.Cancelled, GrpcTexts.Canceled, error);
+            return new Status(StatusCode.Cancelled, GrpcErrorMessages.Canceled, error);
         // Never Canceled: Go clients of etcd retry every call that ends with it, even a write that was applied.
         if (_host.IsStopping && (Method.IsLongLived || error is OperationCanceledException))
             return new Status(StatusCode.Unavailable, _host.Options.ShutdownMessage, error);
-        return error is OperationCanceledException ? new Status(StatusCode.Cancelled, GrpcTexts.Canceled, error) : null;
+        return error is OperationCanceledException ? new Status(StatusCode.Cancelled, GrpcErrorMessages.Canceled, error) : null;
     }
 
     /// <summary>Returns the status of a request that Grpc.AspNetCore rejected before the handler ran.</summary>
-    private Status NeverBegun()
+    private Status StatusOfRejectedRequest()
     {
         Status status = Http.Features.Get<IServerCallContextFeature>()?.ServerCallContext.Status ?? new Status(StatusCode.Internal, "");
         // A status with an exception comes from our marshaller, unless it is Unknown, which Grpc.AspNetCore uses for
         // unexpected errors.
         if (status.DebugException is not null && status.StatusCode != StatusCode.Unknown)
             return status;
-        Status fault = FindRequestFault() ?? new Status(StatusCode.Cancelled, GrpcTexts.Canceled);
+        Status fault = FindRequestError() ?? new Status(StatusCode.Cancelled, GrpcErrorMessages.Canceled);
         StatusFields.WriteHeaders(Http.Response, fault);
         return fault;
     }

@@ -27,7 +27,7 @@ namespace EtcdNet.Grpc;
 /// </summary>
 public sealed class GrpcHost : IAsyncDisposable
 {
-    private static readonly TimeSpan TimeForLastAnswers = TimeSpan.FromMilliseconds(50);
+    private static readonly TimeSpan FinalResponseDelay = TimeSpan.FromMilliseconds(50);
 
     private readonly GrpcServerOptions _options;
     private readonly HostState _state;
@@ -130,7 +130,7 @@ public sealed class GrpcHost : IAsyncDisposable
             ConfigureAwaitOptions.SuppressThrowing);
         await _state.StopCallsAsync().ConfigureAwait(false);
         // A .NET client that reads its last status together with the end of the connection loses the status.
-        await Task.WhenAny(stopped, Task.Delay(TimeForLastAnswers, CancellationToken.None)).ConfigureAwait(false);
+        await Task.WhenAny(stopped, Task.Delay(FinalResponseDelay, CancellationToken.None)).ConfigureAwait(false);
         await _state.CloseAsync().ConfigureAwait(false);
         await stopped.ConfigureAwait(false);
     }

@@ -98,7 +98,7 @@ public sealed class GrpcStreamReader<T>
         // Our marshallers attach the cause. The errors of Grpc.AspNetCore have none.
         if (error is RpcException { Status.DebugException: not null } ours)
             throw new RpcException(ours.Status);
-        if (error is not (null or ConnectionResetException) && _call.FindRequestFault() is { } fault)
+        if (error is not (null or ConnectionResetException) && _call.FindRequestError() is { } fault)
             throw new RpcException(fault);
         return Broken(error ?? new IOException("the request was aborted"));
     }

@@ -32,7 +32,7 @@ if (log is null)
     return 1;
 using var signals = new ShutdownSignals(environment.ContainsKey(ShutdownSignals.ParentVariable) ? Console.OpenStandardInput() : null);
 using PosixSignalRegistration? hangup = log.ReopenOnHangup();
-using Timer? collections = BackgroundCollections.Keep(GCSettings.LatencyMode);
+using Timer? collections = BackgroundGcKeepAlive.Keep(GCSettings.LatencyMode);
 return await new Daemon(options, log).RunAsync(new ServiceProcess(signals));
 
 static ServerLog? OpenLog(EtcdOptions options)

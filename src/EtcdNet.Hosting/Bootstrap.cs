@@ -41,7 +41,7 @@ internal sealed class Bootstrap(EtcdOptions options, ILogger log, Func<SslClient
     {
         WalMetadata? joins = null;
         bool isFirstStart = !DataDirectory.HasMember(FileDisk.Create(), options.DataDir)
-            || await new EarlierFounding(options, log).GivesWayAsync(() => AskAsync(FounderPatience, LogLevelOfSilence.Debug, cancellation)).ConfigureAwait(false);
+            || await new PreviousBootstrap(options, log).CanReplaceAsync(() => AskAsync(BootstrapQueryTimeout, NoResponseLogLevel.Debug, cancellation)).ConfigureAwait(false);
         if (isFirstStart)
         {
             // Bootstrapping needs this address to contact peers. A member with data can wait for it to appear.
@@ -56,7 +56,7 @@ internal sealed class Bootstrap(EtcdOptions options, ILogger log, Func<SslClient
             if (options.Discovery is { } service)
                 _cluster = await new ClusterDiscovery(options, service, TimeProvider.System, log).JoinAsync(cancellation).ConfigureAwait(false);
             if (options.IsNewCluster)
-                await FoundAsync(cancellation).ConfigureAwait(false);
+                await BootstrapAsync(cancellation).ConfigureAwait(false);
             else
                 joins = await JoinAsync(cancellation).ConfigureAwait(false);
         }
@@ -64,7 +64,7 @@ internal sealed class Bootstrap(EtcdOptions options, ILogger log, Func<SslClient
         {
             _log.ForContext("data-dir", options.DataDir).Warning("discovery token is ignored since cluster already initialized; valid logs are found");
         }
-        MemberOptions settings = MemberSettings.From(options, _cluster, joins, _log);
+        MemberOptions settings = MemberOptionsFactory.From(options, _cluster, joins, _log);
         // An initial member's ID is derived from its URLs in the initial cluster, which may use host names where the
         // advertised URLs use addresses.
         return isFirstStart ? settings with { IsFirstStart = true, PeerUrls = [.. OwnUrls.Select(static url => url.Text)] } : settings;
@@ -75,22 +75,22 @@ internal sealed class Bootstrap(EtcdOptions options, ILogger log, Func<SslClient
     private TimeSpan ConnectTimeout => _connect.Total(HasTlsPeers);
 
     /// <summary>A member cannot join without a response, so it waits at least etcd's 10 s.</summary>
-    private TimeSpan JoinPatience => new[] { TimeSpan.FromSeconds(10), ConnectTimeout + options.RaftReadTimeout }.Max();
+    private TimeSpan JoinQueryTimeout => new[] { TimeSpan.FromSeconds(10), ConnectTimeout + options.RaftReadTimeout }.Max();
 
     /// <summary>A slow connection must not hide an existing cluster from an initial member.</summary>
-    private TimeSpan FounderPatience => ConnectTimeout + TimeSpan.FromSeconds(1);
+    private TimeSpan BootstrapQueryTimeout => ConnectTimeout + TimeSpan.FromSeconds(1);
 
     private IReadOnlyList<EtcdUrl> OwnUrls => _cluster.Members[options.Name];
 
     private IEnumerable<string> OthersUrls => _cluster.Members
         .Where(member => member.Key != options.Name).SelectMany(static member => member.Value).Select(static url => url.Text);
 
-    private async Task FoundAsync(CancellationToken cancellation)
+    private async Task BootstrapAsync(CancellationToken cancellation)
     {
         await _cluster.VerifyBootstrapAsync(options.Name, options.InitialAdvertisePeerUrls, _comparison, cancellation).ConfigureAwait(false);
         ulong clusterId = MemberIds.OfCluster(_cluster.Members.Values.Select(IdOf));
         _log.ForContext("cluster-id", $"{clusterId:x}").ForContext("local-member-id", $"{IdOf(OwnUrls):x}").Information("bootstrapping a new cluster");
-        await RefuseSecondFoundingAsync(cancellation).ConfigureAwait(false);
+        await ThrowIfBootstrappedAsync(cancellation).ConfigureAwait(false);
     }
 
     private ulong IdOf(IReadOnlyList<EtcdUrl> urls) => MemberIds.OfMember(urls.Select(static url => url.Text), options.InitialClusterToken);
@@ -99,15 +99,15 @@ internal sealed class Bootstrap(EtcdOptions options, ILogger log, Func<SslClient
     /// Fails if the peers report that this member has run before. A member that lost its data must not return under its
     /// old ID, because it has forgotten its votes and the entries that it acknowledged.
     /// </summary>
-    private async Task RefuseSecondFoundingAsync(CancellationToken cancellation)
+    private async Task ThrowIfBootstrappedAsync(CancellationToken cancellation)
     {
         ulong self = IdOf(OwnUrls);
         string[] others = [.. OthersUrls];
-        IReadOnlyList<RunningCluster> answers = await AskAsync(FounderPatience, LogLevelOfSilence.Debug, cancellation).ConfigureAwait(false);
-        RefuseOldReleases(answers);
-        foreach (ulong id in FormerIds(answers).Prepend(self))
-            RefuseIfStarted(id, answers);
-        if (others.Length > 0 && answers.Count == 0)
+        IReadOnlyList<RunningCluster> clusters = await AskAsync(BootstrapQueryTimeout, NoResponseLogLevel.Debug, cancellation).ConfigureAwait(false);
+        ThrowIfPeersTooOld(clusters);
+        foreach (ulong id in FormerIds(clusters).Prepend(self))
+            ThrowIfStarted(id, clusters);
+        if (others.Length > 0 && clusters.Count == 0)
             _log.With(("peer-urls", others)).Information("no other member is reachable; bootstrapping a new cluster. If this member lost its data, stop it now");
     }
 
@@ -115,14 +115,14 @@ internal sealed class Bootstrap(EtcdOptions options, ILogger log, Func<SslClient
     /// Returns the IDs that this member has in a cluster that derived them from another spelling of its URLs, such as
     /// an upper-case scheme.
     /// </summary>
-    private IEnumerable<ulong> FormerIds(IEnumerable<RunningCluster> answers) => answers.SelectMany(static cluster => cluster.Members)
+    private IEnumerable<ulong> FormerIds(IEnumerable<RunningCluster> clusters) => clusters.SelectMany(static cluster => cluster.Members)
         .Where(member => member.Id == MemberIds.OfMember(member.PeerUrls, options.InitialClusterToken)
             && EtcdUrl.TryParseList(member.PeerUrls, out IReadOnlyList<EtcdUrl> urls) is null && urls.SequenceEqual(OwnUrls))
         .Select(static member => member.Id);
 
-    private void RefuseIfStarted(ulong self, IReadOnlyList<RunningCluster> answers)
+    private void ThrowIfStarted(ulong self, IReadOnlyList<RunningCluster> clusters)
     {
-        if (answers.SelectMany(static cluster => cluster.Members).Any(member => member.Id == self && HasStarted(member)))
+        if (clusters.SelectMany(static cluster => cluster.Members).Any(member => member.Id == self && HasStarted(member)))
             throw Fatal($"member {self:x} has already been bootstrapped; its data is not in {options.DataDir}: remove the member from the cluster and add it again (etcdctl member remove, member add)");
     }
 
@@ -130,9 +130,9 @@ internal sealed class Bootstrap(EtcdOptions options, ILogger log, Func<SslClient
     /// Fails if the cluster has an etcd that is too old. This member's Raft entries would crash it permanently, so the
     /// check runs before anything is written.
     /// </summary>
-    private static void RefuseOldReleases(IReadOnlyList<RunningCluster> answers)
+    private static void ThrowIfPeersTooOld(IReadOnlyList<RunningCluster> clusters)
     {
-        foreach (RunningCluster answer in answers)
+        foreach (RunningCluster answer in clusters)
         {
             if (EtcdVersion.IsTooOld(answer.ServerVersion))
                 throw Fatal(new IncompatibleMemberException(answer.Answering, answer.ServerVersion!).Message);
@@ -145,33 +145,33 @@ internal sealed class Bootstrap(EtcdOptions options, ILogger log, Func<SslClient
     private async Task<WalMetadata> JoinAsync(CancellationToken cancellation)
     {
         _cluster.VerifyMembers(options.Name);
-        IReadOnlyList<RunningCluster> answers = await AskAsync(JoinPatience, LogLevelOfSilence.Warning, cancellation).ConfigureAwait(false);
-        if (answers.Count == 0)
+        IReadOnlyList<RunningCluster> clusters = await AskAsync(JoinQueryTimeout, NoResponseLogLevel.Warning, cancellation).ConfigureAwait(false);
+        if (clusters.Count == 0)
             throw Fatal("cannot fetch cluster info from peer urls: could not retrieve cluster information from the given URLs");
-        RefuseOldReleases(answers);
-        (RunningCluster running, Member self) = await FindSelfAsync(answers, cancellation).ConfigureAwait(false);
+        ThrowIfPeersTooOld(clusters);
+        (RunningCluster running, Member self) = await FindSelfAsync(clusters, cancellation).ConfigureAwait(false);
         CheckVersions(running);
-        RefuseIfStarted(self.Id, answers);
+        ThrowIfStarted(self.Id, clusters);
         _log.ForContext("cluster-id", $"{running.ClusterId:x}").ForContext("local-member-id", $"{self.Id:x}").Information("joining an existing cluster");
         return new WalMetadata(self.Id, running.ClusterId);
     }
 
     /// <summary>Finds this member in the running cluster, whose membership must match the flags.</summary>
-    private async Task<(RunningCluster Running, Member Self)> FindSelfAsync(IReadOnlyList<RunningCluster> answers, CancellationToken cancellation)
+    private async Task<(RunningCluster Running, Member Self)> FindSelfAsync(IReadOnlyList<RunningCluster> clusters, CancellationToken cancellation)
     {
-        string? misfit = null;
+        string? mismatch = null;
         // A lagging peer may not know this member yet.
-        foreach (RunningCluster running in answers.OrderBy(static cluster => cluster.ServerVersion is null))
+        foreach (RunningCluster running in clusters.OrderBy(static cluster => cluster.ServerVersion is null))
         {
-            string? why = await MisfitAsync(running, cancellation).ConfigureAwait(false);
+            string? why = await FindMismatchAsync(running, cancellation).ConfigureAwait(false);
             if (why is null)
                 return (running, (await FindAsync(running, OwnUrls, cancellation).ConfigureAwait(false))!);
-            misfit ??= why;
+            mismatch ??= why;
         }
-        throw Fatal(misfit!);
+        throw Fatal(mismatch!);
     }
 
-    private async Task<string?> MisfitAsync(RunningCluster running, CancellationToken cancellation)
+    private async Task<string?> FindMismatchAsync(RunningCluster running, CancellationToken cancellation)
     {
         string found = string.Join(", ", running.Members.Select(static member => $"{member.Id:x}={string.Join(',', member.PeerUrls)}"));
         if (running.Members.Count != _cluster.Members.Count)
@@ -194,16 +194,16 @@ internal sealed class Bootstrap(EtcdOptions options, ILogger log, Func<SslClient
                 + $"supports up to {EtcdVersion.Cluster}");
     }
 
-    private async Task<IReadOnlyList<RunningCluster>> AskAsync(TimeSpan patience, LogLevelOfSilence level, CancellationToken cancellation)
+    private async Task<IReadOnlyList<RunningCluster>> AskAsync(TimeSpan timeout, NoResponseLogLevel level, CancellationToken cancellation)
     {
-        using var inquiry = new ClusterInquiry(
-            patience, BoundDialer.NewHandler(options.PeerLocalAddress, tls, timeouts: _connect));
+        using var inquiry = new ClusterInfoClient(
+            timeout, BoundDialer.NewHandler(options.PeerLocalAddress, tls, timeouts: _connect));
         return await inquiry.AskAsync(OthersUrls, Note, cancellation).ConfigureAwait(false);
 
         void Note(string url, string reason)
         {
             ILogger line = _log.ForContext("address", url).ForContext("error", reason);
-            if (level == LogLevelOfSilence.Warning)
+            if (level == NoResponseLogLevel.Warning)
                 line.Warning("failed to get cluster response");
             else
                 line.Debug("no cluster is reachable there yet");
@@ -231,7 +231,7 @@ internal sealed class Bootstrap(EtcdOptions options, ILogger log, Func<SslClient
 
     private static ConfigurationException Fatal(string message) => new(message) { LogMessage = "discovery failed", IsFatal = true };
 
-    private enum LogLevelOfSilence
+    private enum NoResponseLogLevel
     {
         Debug,
         Warning,

@@ -51,7 +51,7 @@ public static class CommandLine
 
     /// <summary>Logs a configuration error as etcd does, with passwords redacted.</summary>
     public static void Report(ConfigurationException error, ILogger log) =>
-        log.With((error.FieldName, ShownValue.Of(error.Message)))
+        log.With((error.FieldName, Redactor.Of(error.Message)))
             .Write(error.IsFatal ? LogEventLevel.Fatal : LogEventLevel.Warning, error.LogMessage);
 
     private static CommandLineResult Print(TextWriter stdout, string text)

@@ -40,7 +40,7 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
     public void Kill() => _fatal.TrySetResult(new MemberKilledException());
 
     /// <summary>Runs until the owner stops the member or the member fails. Returns the exit code.</summary>
-    public async Task<int> RunAsync(IMemberOwner owner)
+    public async Task<int> RunAsync(IMemberHost owner)
     {
         try
         {
@@ -82,11 +82,11 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
     }
 
     private static bool IsExpected(Exception error) =>
-        error is DataDirectoryException or WalDamagedException or GrpcBindException or IOException or UnauthorizedAccessException
-            or SocketException or StateMachine.StateDamagedException or StateMachine.BackendDamagedException
+        error is DataDirectoryException or WalCorruptedException or GrpcBindException or IOException or UnauthorizedAccessException
+            or SocketException or StateMachine.StateCorruptedException or StateMachine.BackendCorruptedException
             or IncompatibleMemberException or Storage.Faster.IncompatibleFasterException;
 
-    private async Task<int> ServeAsync(IMemberOwner owner)
+    private async Task<int> ServeAsync(IMemberHost owner)
     {
         LogStart();
         if (options.MemoryMlock)
@@ -105,7 +105,7 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
         (CollectorRegistry registry, ServerMetrics metrics) = NewMetrics();
         using var expiry = new ExpiryMonitor(tls.Files, registry, TimeProvider.System, serverLog.Logger);
         await using OtlpExport? export = options.Telemetry.Any ? new OtlpExport(options.Telemetry, serverLog.Forwarded, registry, serverLog.Logger) : null;
-        RunningMember member = OpenPatiently(settings, addresses, metrics, owner);
+        RunningMember member = OpenWithStartupKeepAlive(settings, addresses, metrics, owner);
         bool hasFailed = false;
         try
         {
@@ -167,7 +167,7 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
         return bootstrap.PrepareAsync(cancellation);
     }
 
-    private async Task<int> FailAsync(Listeners listeners, IMemberOwner owner)
+    private async Task<int> FailAsync(Listeners listeners, IMemberHost owner)
     {
         Exception reason = await _fatal.Task.ConfigureAwait(false);
         if (reason is MemberKilledException)
@@ -182,7 +182,7 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
     /// <summary>
     /// Closes the member. After a failure, the state that a dead thread owned must not be used or written.
     /// </summary>
-    private async Task EndAsync(RunningMember member, bool hasFailed, IMemberOwner owner)
+    private async Task EndAsync(RunningMember member, bool hasFailed, IMemberHost owner)
     {
         if (!hasFailed)
             await member.DisposeAsync().ConfigureAwait(false);
@@ -193,7 +193,7 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
     /// <summary>
     /// Prepares for shutdown after a removal or a signal. Returns false if the member fails meanwhile.
     /// </summary>
-    private async Task<bool> LeaveAsync(RunningMember member, bool isRemoved, IMemberOwner owner)
+    private async Task<bool> LeaveAsync(RunningMember member, bool isRemoved, IMemberHost owner)
     {
         owner.Notify(SystemdNotifier.Stopping);
         if (isRemoved)
@@ -211,10 +211,10 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
     /// Opens the member while extending systemd's startup timeout. Importing etcd's data or fetching a peer's state can
     /// take minutes, and a restart would begin it again.
     /// </summary>
-    private RunningMember OpenPatiently(MemberOptions settings, ListenAddresses addresses, ServerMetrics metrics, IMemberOwner owner)
+    private RunningMember OpenWithStartupKeepAlive(MemberOptions settings, ListenAddresses addresses, ServerMetrics metrics, IMemberHost owner)
     {
         using var patience = new Timer(_ => owner.Notify(SystemdNotifier.StillStarting), null, TimeSpan.FromSeconds(10), TimeSpan.FromSeconds(10));
-        EtcdTakeover.RunIfDue(settings, FileDisk.Create, TimeProvider.System, serverLog.Logger, owner.Token);
+        EtcdImporter.RunIfDue(settings, FileDisk.Create, TimeProvider.System, serverLog.Logger, owner.Token);
         return Open(settings, addresses, metrics);
     }
 
@@ -223,7 +223,7 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
         if (settings.IsFirstStart)
             addresses.Listen();
         foreach (string directory in new[] { options.DataDir, Path.Combine(options.DataDir, "member"), options.WalDir ?? options.DataDir }.Distinct())
-            DirectoryMode.WarnIfWide(directory, _log);
+            DirectoryMode.WarnIfPermissive(directory, _log);
         RunningMember member = RunningMember.Open(
             settings, error => _fatal.TrySetResult(error), TimeProvider.System, serverLog.Logger, MemberMetrics.WalObserver(metrics.Disk));
         UpdateDirectoryLayout();
@@ -233,7 +233,7 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
     private void WarnIfClusterIsIgnored(MemberOptions settings, RunningMember member)
     {
         if (!settings.IsFirstStart)
-            new EarlierFounding(options, serverLog.Logger).WarnIfIgnored(member.Status.Current.ClusterId, member.Machine.Members.Members, member.Machine.Members.Removed);
+            new PreviousBootstrap(options, serverLog.Logger).WarnIfIgnored(member.Status.Current.ClusterId, member.Machine.Members.Members, member.Machine.Members.Removed);
     }
 
     /// <summary>
@@ -258,7 +258,7 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
         var registry = new CollectorRegistry();
         var metrics = new ServerMetrics(registry.Factory());
         ProcessMetrics.Define(registry);
-        AbsentMetrics.Define(registry.Factory());
+        PlaceholderMetrics.Define(registry.Factory());
         return (registry, metrics);
     }
 
@@ -281,7 +281,7 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
     }
 
     /// <summary>Logs the shutdown once, at whatever stage of startup it occurs.</summary>
-    private void LogStop(IMemberOwner owner)
+    private void LogStop(IMemberHost owner)
     {
         if (_isStopping)
             return;
@@ -319,7 +319,7 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
             _log.With(("address", url.Text)).Information("serving peer traffic");
     }
 
-    private void AnnounceReady(IMemberOwner owner)
+    private void AnnounceReady(IMemberHost owner)
     {
         if (!owner.OutlivesMember)
             StartupGarbage.Release();

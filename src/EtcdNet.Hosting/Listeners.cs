@@ -57,7 +57,7 @@ internal sealed class Listeners : IAsyncDisposable
         if (options.EnableGrpcGateway)
             http.Add(new JsonGateway(methods, log));
         if (options.EnableGrpcReflection)
-            methods = [.. methods, .. ReflectionRows.Of(gate, methods)];
+            methods = [.. methods, .. ReflectionMethods.Of(gate, methods)];
         http.Add(new DebugVars(() => member.Status.Current));
         http.Add(new LogLevelEndpoint(serverLog.Level, member.Administration, log));
         _peers = new PeerNetwork(options, peerTls, member, http.VersionJson, registry, log);

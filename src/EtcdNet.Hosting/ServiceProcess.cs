@@ -6,7 +6,7 @@ namespace EtcdNet.Hosting;
 /// <summary>
 /// Hosts a member in the server process, which stops on signals, exits with the member and may run under systemd.
 /// </summary>
-internal sealed class ServiceProcess(ShutdownSignals signals) : IMemberOwner
+internal sealed class ServiceProcess(ShutdownSignals signals) : IMemberHost
 {
     /// <inheritdoc/>
     public CancellationToken Token => signals.Token;

@@ -16,7 +16,7 @@ internal static class Invariant
 {
     /// <summary>Throws <see cref="RaftInvariantException"/> unless <paramref name="holds"/>.</summary>
     public static void Holds(
-        [DoesNotReturnIf(false)] bool holds, [InterpolatedStringHandlerArgument(nameof(holds))] ref BrokenRule rule)
+        [DoesNotReturnIf(false)] bool holds, [InterpolatedStringHandlerArgument(nameof(holds))] ref InvariantMessage rule)
     {
         if (!holds)
             throw new RaftInvariantException(rule.Take());
@@ -25,11 +25,11 @@ internal static class Invariant
 
 /// <summary>An invariant's error message, which is formatted only if the invariant is violated.</summary>
 [InterpolatedStringHandler]
-internal ref struct BrokenRule
+internal ref struct InvariantMessage
 {
     private DefaultInterpolatedStringHandler _text;
 
-    public BrokenRule(int literalLength, int formattedCount, bool holds, out bool wanted)
+    public InvariantMessage(int literalLength, int formattedCount, bool holds, out bool wanted)
     {
         wanted = !holds;
         _text = wanted ? new DefaultInterpolatedStringHandler(literalLength, formattedCount) : default;

@@ -26,7 +26,7 @@ public sealed partial class RaftNode
         if (!IsPromotable || _electionElapsed < _randomizedElectionTimeout)
             return;
         _electionElapsed = 0;
-        EndHaste();
+        ResetElectionTimeout();
         Campaign();
     }
 
@@ -41,10 +41,10 @@ public sealed partial class RaftNode
         if (_role == RaftRole.Leader)
             ReportUnreachable(id);
         else if (id != 0 && id == _lead)
-            SucceedSoon(id);
+            ScheduleEarlyElection(id);
     }
 
-    private void SucceedSoon(ulong gone)
+    private void ScheduleEarlyElection(ulong gone)
     {
         HandleForgetLeader();
         if (_lead != 0)
@@ -58,7 +58,7 @@ public sealed partial class RaftNode
     /// <summary>
     /// Restores the normal election timeout after one early campaign, or after contact with a leader.
     /// </summary>
-    private void EndHaste()
+    private void ResetElectionTimeout()
     {
         if (_randomizedElectionTimeout < _options.ElectionTick)
             _randomizedElectionTimeout = NextElectionTimeout();

@@ -13,15 +13,15 @@ public sealed partial class RaftNode
         switch (message.Type)
         {
             case MessageType.App:
-                HeardLeader(message.From);
+                RecordLeaderContact(message.From);
                 HandleAppend(message);
                 break;
             case MessageType.Heartbeat:
-                HeardLeader(message.From);
+                RecordLeaderContact(message.From);
                 HandleHeartbeat(message);
                 break;
             case MessageType.Snap:
-                HeardLeader(message.From);
+                RecordLeaderContact(message.From);
                 HandleSnapshot(message);
                 break;
             case MessageType.TransferLeader:
@@ -44,10 +44,10 @@ public sealed partial class RaftNode
         }
     }
 
-    private void HeardLeader(ulong leader)
+    private void RecordLeaderContact(ulong leader)
     {
         _electionElapsed = 0;
-        EndHaste();
+        ResetElectionTimeout();
         _lead = leader;
     }
 

@@ -89,7 +89,7 @@ public sealed partial class RaftNode
             {
                 _trace.Write(RaftLogLevel.Error, $"{_id:x} ignoring an entry of type {(int)entry.Type} that is no conf change");
             }
-            else if (WhyRefused(change) is { } refusal && !_options.DisableConfChangeValidation)
+            else if (FindRejectionReason(change) is { } refusal && !_options.DisableConfChangeValidation)
             {
                 _trace.Write(RaftLogLevel.Info, $"{_id:x} ignoring conf change {Describe.ConfChange(entry)} at config {_tracker.Configuration}: {refusal}");
             }
@@ -123,7 +123,7 @@ public sealed partial class RaftNode
         return change is not null;
     }
 
-    private string? WhyRefused(ConfChangeV2 change)
+    private string? FindRejectionReason(ConfChangeV2 change)
     {
         if (_pendingConfIndex > _log.Applied)
             return $"possible unapplied conf change at index {_pendingConfIndex} (applied to {_log.Applied})";
@@ -131,14 +131,14 @@ public sealed partial class RaftNode
         var wantsLeave = change.Changes.Count == 0;
         if (isJoint && !wantsLeave)
             return "must transition out of joint config first";
-        return !isJoint && wantsLeave ? "not in joint state; refusing empty conf change" : WhyNotApplicable(change);
+        return !isJoint && wantsLeave ? "not in joint state; refusing empty conf change" : FindApplyError(change);
     }
 
     /// <summary>
     /// Performs a dry run of a change and returns its error, or null. The configuration cannot change before it is
     /// applied, so a failure here would recur on every member after the commit, when it is too late to reject it.
     /// </summary>
-    private string? WhyNotApplicable(ConfChangeV2 change)
+    private string? FindApplyError(ConfChangeV2 change)
     {
         try
         {

@@ -38,7 +38,7 @@ public sealed partial class RaftNode
 
         var voters = _tracker.Configuration.Voters;
         if (voters.Incoming.Count == 1 && !voters.IsJoint && voters.Contains(_id) && HasCommittedInTerm)
-            AnswerRead(request, _log.Committed);
+            RespondToRead(request, _log.Committed);
         else if (!HasCommittedInTerm)
             _readsBeforeFirstCommit.Add(request);
         else
@@ -49,7 +49,7 @@ public sealed partial class RaftNode
     {
         if (_options.ReadOnlyOption == ReadOnlyOption.LeaseBased)
         {
-            AnswerRead(request, _log.Committed);
+            RespondToRead(request, _log.Committed);
             return;
         }
 
@@ -74,10 +74,10 @@ public sealed partial class RaftNode
         if (_tracker.Configuration.Voters.Vote(votes) != VoteResult.Won)
             return;
         foreach (var (request, index) in _reads.Release(context))
-            AnswerRead(request, index);
+            RespondToRead(request, index);
     }
 
-    private void AnswerRead(Message request, ulong index)
+    private void RespondToRead(Message request, ulong index)
     {
         if (request.From == 0 || request.From == _id)
             _readStates.Add(new ReadState(index, request.Entries[0].Data));

@@ -120,7 +120,7 @@ public sealed partial class RaftNode
         ArgumentNullException.ThrowIfNull(message);
         var fromWorker = LocalThreads.Contains(message.From);
         if (MessageTypes.IsLocal(message.Type) && !fromWorker)
-            return StepResult.LocalMessageRefused;
+            return StepResult.LocalMessageRejected;
         if (MessageTypes.IsResponse(message.Type) && !fromWorker && _tracker.Find(message.From) is null)
             return StepResult.PeerNotFound;
         if (!fromWorker && MessageTypes.NeedsTerm(message.Type) && (message.Term == 0 || message.From == 0))
@@ -186,7 +186,7 @@ public sealed partial class RaftNode
         }
         else if (message.Term != 0 && message.Term < _term)
         {
-            AnswerLowerTerm(message);
+            HandleLowerTerm(message);
             return StepResult.Handled;
         }
 
@@ -236,7 +236,7 @@ public sealed partial class RaftNode
         BecomeFollower(message.Term, fromLeader ? message.From : 0);
     }
 
-    private void AnswerLowerTerm(Message message)
+    private void HandleLowerTerm(Message message)
     {
         switch (message.Type)
         {

@@ -38,7 +38,7 @@ public enum StepResult
     PeerNotFound,
 
     /// <summary>The message has a local type but did not come from a local worker.</summary>
-    LocalMessageRefused,
+    LocalMessageRejected,
 
     /// <summary>The message is a forwarded proposal that was dropped.</summary>
     ProposalDropped,

@@ -18,7 +18,7 @@ public static class MemberMetrics
     /// </summary>
     public static void Bind(CollectorRegistry registry, ServerMetrics metrics, RunningMember member)
     {
-        TellWhatStays(metrics.Consensus, member);
+        SetStaticMetrics(metrics.Consensus, member);
         member.Housekeeping.Defragmented = metrics.Disk.BackendDefrag.Observe;
         member.Housekeeping.Compacted = new CompactionMetrics(metrics.Mvcc).OnSlice;
         var applied = new ApplyMetrics(metrics, member.SlowApply, member.Log);
@@ -55,7 +55,7 @@ public static class MemberMetrics
     /// <summary>Creates an observer that updates the WAL metrics.</summary>
     public static IWalObserver WalObserver(DiskMetrics metrics) => new WalMetrics(metrics);
 
-    private static void TellWhatStays(ConsensusMetrics metrics, RunningMember member)
+    private static void SetStaticMetrics(ConsensusMetrics metrics, RunningMember member)
     {
         metrics.ServerId.Tell(member.Status.Current.MemberId.ToString("x", CultureInfo.InvariantCulture));
         metrics.ServerVersion.Tell(EtcdVersion.Server);

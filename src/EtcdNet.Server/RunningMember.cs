@@ -29,7 +29,7 @@ namespace EtcdNet.Server;
 /// </summary>
 public sealed class RunningMember : IAsyncDisposable
 {
-    private static readonly TimeSpan s_endPatience = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan s_stopTimeout = TimeSpan.FromSeconds(10);
 
     private readonly MemberOptions _options;
     private readonly MemberStorage _storage;
@@ -37,7 +37,7 @@ public sealed class RunningMember : IAsyncDisposable
     private readonly ILogger _log;
     private readonly MemberCore _core;
     private readonly ConsensusThreads _threads;
-    private readonly MemberParts _parts;
+    private readonly MemberComponents _parts;
     private readonly Action<Exception> _fatal;
     private readonly CancellationTokenSource _stopping = new();
     private readonly TaskCompletionSource _removed = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -53,13 +53,13 @@ public sealed class RunningMember : IAsyncDisposable
         _fatal = fatal;
         _time = time;
         _log = log.ForContext<RunningMember>();
-        var recovered = new CoreParts(storage.Log, storage.Entries, storage.Machine, storage.Configuration, storage);
+        var recovered = new RecoveredState(storage.Log, storage.Entries, storage.Machine, storage.Configuration, storage);
         _core = new MemberCore(
             recovered, options.ForCore(storage.MemberId, time, log), core => new Housekeeping(storage, options, core, result => Checkpointed?.Invoke(result), log), time, log);
-        VolumeFit.Report(storage, options, _log);
-        _threads = new ConsensusThreads(_core.Loop, _core.Writer, _core.Applier, _core.StandIn, fatal, log);
+        StorageSizing.Report(storage, options, _log);
+        _threads = new ConsensusThreads(_core.Loop, _core.Writer, _core.Applier, _core.InlineWritePath, fatal, log);
         storage.WriteFailed = _threads.Fail;
-        _parts = new MemberParts(options, storage, _core, OnRemoved, time, log, _stopping.Token);
+        _parts = new MemberComponents(options, storage, _core, OnRemoved, time, log, _stopping.Token);
         _core.LeaderChanged = OnLeaderChanged;
         _core.NewTermApplied = OnNewTermApplied;
         _core.Applier.StateReplaced = WatchHub.OnRestored;
@@ -85,10 +85,10 @@ public sealed class RunningMember : IAsyncDisposable
     /// Whether a new cluster still needs its root user. If so, do not serve clients until <see cref="StartAsync"/> has
     /// completed.
     /// </summary>
-    public bool AwaitsRoot => _parts.RootFounding is { IsDue: true };
+    public bool AwaitsRoot => _parts.RootUserBootstrap is { IsDue: true };
 
     /// <summary>Authorizes administrative requests that are not RPCs.</summary>
-    public IAdministration Administration => Guard;
+    public IAdminAuthorizer Administration => Guard;
 
     /// <summary>Receives messages and requests from the peer transport.</summary>
     public IPeerReceiver Receiver => _parts.Receiver;
@@ -170,7 +170,7 @@ public sealed class RunningMember : IAsyncDisposable
     /// <summary>Opens a member on the given disk, which may be simulated.</summary>
     internal static RunningMember Open(
         MemberOptions options, IDisk disk, Action<Exception> fatal, TimeProvider time, ILogger log, Storage.WriteAhead.IWalObserver? walObserver = null) =>
-        OpenFitted(MemoryFit.Fit(VolumeFit.Fit(options, disk)), disk, fatal, time, log, walObserver);
+        OpenFitted(MemorySizing.Fit(StorageSizing.Fit(options, disk)), disk, fatal, time, log, walObserver);
 
     private static RunningMember OpenFitted(
         MemberOptions options, IDisk disk, Action<Exception> fatal, TimeProvider time, ILogger log, Storage.WriteAhead.IWalObserver? walObserver)
@@ -234,7 +234,7 @@ public sealed class RunningMember : IAsyncDisposable
         if (_options.InitialCorruptCheck)
             await _parts.Corruption.BeforeServingAsync(cancellation).ConfigureAwait(false);
         _threads.Start();
-        HastenFirstElection();
+        AdvanceFirstElection();
         ClusterVersionMonitor versions = _parts.Versions;
         await versions.Releases.WaitForClusterAsync(_leaderKnown.Task, cancellation).ConfigureAwait(false);
         _storage.ReleaseRecoveryMemory();
@@ -243,9 +243,9 @@ public sealed class RunningMember : IAsyncDisposable
         if (_options.InitialCorruptCheck)
             await _parts.Corruption.BeforeServingAsync(cancellation).ConfigureAwait(false);
         // A sole voter can set the cluster version at once, so that the first clients see it.
-        if (_core.State.LeadsAlone)
+        if (_core.State.IsSoleLeader)
             await versions.DecideAsync(cancellation).ConfigureAwait(false);
-        if (_parts.RootFounding is { } founding)
+        if (_parts.RootUserBootstrap is { } founding)
             await founding.RunAsync(cancellation).ConfigureAwait(false);
         var corruption = new CorruptionMonitor(_parts.Corruption, _options.CorruptCheckInterval, _options.CompactHashCheckInterval, _core.State, _time, _log);
         var defragmentation = new DefragmentationAtStart(_options.DefragmentAtStartMegabytes, Backend, RunOnApplier, Housekeeping.DefragmentAsync, _log);
@@ -254,7 +254,7 @@ public sealed class RunningMember : IAsyncDisposable
         _monitored = Task.WhenAll(jobs.Select(MonitorAsync));
     }
 
-    private void HastenFirstElection()
+    private void AdvanceFirstElection()
     {
         if (_options.ElectionTickAdvance)
             _firstElection = MonitorAsync(new FirstElection(_core.State, () => _core.Client, _core.Loop.AdvanceElection, _options.ElectionTicks, _time, _log).RunAsync);
@@ -299,9 +299,9 @@ public sealed class RunningMember : IAsyncDisposable
         // Clients and jobs may be waiting for a thread that has failed.
         _core.EndWaits();
         _threads.FailClientsOfApplier();
-        await WaitForJobsAsync().WaitAsync(s_endPatience).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await WaitForJobsAsync().WaitAsync(s_stopTimeout).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         _parts.Stop();
-        bool hasEnded = _threads.Abandon(s_endPatience);
+        bool hasEnded = _threads.Abandon(s_stopTimeout);
         if (hasEnded)
             _parts.Housekeeping.Abandon();
         _parts.StopTokens();

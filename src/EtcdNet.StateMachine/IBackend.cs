@@ -18,7 +18,7 @@ public interface IBackend
 
     /// <summary>Appends a record's serialized KeyValue to <paramref name="destination"/>. Thread-safe.</summary>
     /// <returns>False if the record does not exist.</returns>
-    /// <exception cref="BackendDamagedException">The record's checksum does not match.</exception>
+    /// <exception cref="BackendCorruptedException">The record's checksum does not match.</exception>
     /// <exception cref="RecordMissingException">
     /// Only the first part of the record exists; that part has been appended.
     /// </exception>
@@ -30,7 +30,7 @@ public interface IBackend
     /// Thread-safe.
     /// </summary>
     /// <returns>The number of records that the visitor accepted.</returns>
-    int ReadMany(ReadOnlySpan<Revision> revisions, IRecordTaker taker);
+    int ReadMany(ReadOnlySpan<Revision> revisions, IRecordVisitor taker);
 
     /// <summary>
     /// Marks a record as dead after compaction has removed it from the index. The record may stay readable until its
@@ -47,7 +47,7 @@ public interface IBackend
 }
 
 /// <summary>Receives the records of a batched read.</summary>
-public interface IRecordTaker
+public interface IRecordVisitor
 {
     /// <summary>
     /// Receives the next record. The bytes belong to the store and are valid only during the call, which must not
@@ -73,7 +73,7 @@ public sealed class RecordMissingException(Revision revision) : Exception($"reco
 /// Thrown when a stored record is corrupted, for example when its checksum does not match. Other records are not
 /// affected.
 /// </summary>
-public sealed class BackendDamagedException(Revision revision, string detail)
+public sealed class BackendCorruptedException(Revision revision, string detail)
     : Exception($"record of revision {revision} is damaged: {detail}")
 {
     /// <summary>The revision of the corrupted record.</summary>

@@ -32,7 +32,7 @@ public sealed class PinnedHash : IDisposable
     /// null if a snapshot from the leader has replaced the state in the meantime. Thread-safe.
     /// </summary>
     /// <exception cref="OperationCanceledException">Cancelled.</exception>
-    /// <exception cref="BackendDamagedException">A record is damaged or missing.</exception>
+    /// <exception cref="BackendCorruptedException">A record is damaged or missing.</exception>
     public uint? Compute(CancellationToken cancellation)
     {
         uint? keys = _store.Hash(_view, _adoptions, _view.CurrentRevision, cancellation);

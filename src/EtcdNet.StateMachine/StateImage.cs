@@ -38,6 +38,6 @@ public delegate void RecordVisitor(Revision revision, RecordInfo info, ReadOnlyS
 public interface IRecordSource
 {
     /// <summary>Visits every record at least once.</summary>
-    /// <exception cref="BackendDamagedException">A record's checksum does not match.</exception>
+    /// <exception cref="BackendCorruptedException">A record's checksum does not match.</exception>
     void Scan(RecordVisitor visitor);
 }

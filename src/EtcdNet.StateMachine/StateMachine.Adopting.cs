@@ -12,7 +12,7 @@ public sealed partial class StateMachine
     /// </summary>
     /// <returns>The replaced backend.</returns>
     /// <exception cref="InvariantException">The other state is not newer than this one.</exception>
-    public ExchangeableBackend.Retired Adopt(StateMachine prepared)
+    public SwappableBackend.Retired Adopt(StateMachine prepared)
     {
         Invariant.Check(!_inBatch && Store.IsPublished);
         Invariant.Check(prepared._index > _index && prepared._term >= _term);

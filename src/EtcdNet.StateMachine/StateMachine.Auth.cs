@@ -11,11 +11,11 @@ public sealed partial class StateMachine
 {
     private ApplyResult? DispatchAuth(ulong index, Caller caller, InternalRaftRequest request)
     {
-        IMessage? answer = AnswerSwitch(index, request) ?? AnswerUser(caller, request) ?? AnswerRole(caller, request);
-        return answer is null ? null : ApplyResult.Of(answer);
+        IMessage? response = ApplyAuthRequest(index, request) ?? ApplyUserRequest(caller, request) ?? ApplyRoleRequest(caller, request);
+        return response is null ? null : ApplyResult.Of(response);
     }
 
-    private IMessage? AnswerSwitch(ulong index, InternalRaftRequest request)
+    private IMessage? ApplyAuthRequest(ulong index, InternalRaftRequest request)
     {
         if (request.Authenticate is { } authenticate)
             return new AuthenticateResponse { Header = Header(), Token = Auth.Authenticate(index, authenticate) };
@@ -34,7 +34,7 @@ public sealed partial class StateMachine
             : new AuthStatusResponse { Header = Header(), Enabled = Auth.View.Enabled, AuthRevision = Auth.View.Revision };
     }
 
-    private IMessage? AnswerUser(Caller caller, InternalRaftRequest request)
+    private IMessage? ApplyUserRequest(Caller caller, InternalRaftRequest request)
     {
         if (request.AuthUserAdd is { } add)
         {
@@ -66,7 +66,7 @@ public sealed partial class StateMachine
         return request.AuthUserGet is { } get ? GetUser(caller, get.Name) : null;
     }
 
-    private IMessage? AnswerRole(Caller caller, InternalRaftRequest request)
+    private IMessage? ApplyRoleRequest(Caller caller, InternalRaftRequest request)
     {
         if (request.AuthRoleAdd is { } add)
         {
@@ -111,11 +111,11 @@ public sealed partial class StateMachine
         if (Auth.View.UserOf(caller.Name)?.Roles.Contains(name) != true)
             Auth.View.CheckAdmin(caller);
         Role role = Auth.RequireRole(name);
-        var answer = new AuthRoleGetResponse { Header = Header() };
+        var response = new AuthRoleGetResponse { Header = Header() };
         if (name == AuthStore.RootName)
-            answer.Perm.Add(AuthCodec.Write(new Permission(PermissionType.ReadWrite, default, new byte[] { 0 })));
+            response.Perm.Add(AuthCodec.Write(new Permission(PermissionType.ReadWrite, default, new byte[] { 0 })));
         else
-            answer.Perm.AddRange(role.Permissions.Select(AuthCodec.Write));
-        return answer;
+            response.Perm.AddRange(role.Permissions.Select(AuthCodec.Write));
+        return response;
     }
 }

@@ -27,10 +27,10 @@ public sealed partial class StateMachine
     /// Loads a new state machine from a checkpoint. The records may arrive in any order and may include duplicates and
     /// dead records. The count and checksum sum of the live records must match the checkpoint.
     /// </summary>
-    /// <exception cref="StateDamagedException">
+    /// <exception cref="StateCorruptedException">
     /// The records do not match. The state machine must not be used afterwards.
     /// </exception>
-    /// <exception cref="BackendDamagedException">A record is corrupted.</exception>
+    /// <exception cref="BackendCorruptedException">A record is corrupted.</exception>
     public void Restore(StateImage image, IRecordSource records)
     {
         SmallState small = RestoreSmallState(image);
@@ -42,10 +42,10 @@ public sealed partial class StateMachine
     /// Loads a new state machine from an etcd database, in which each record appears once. The image's record count and
     /// checksum sum are ignored; <see cref="Capture"/> returns the correct values afterwards.
     /// </summary>
-    /// <exception cref="StateDamagedException">
+    /// <exception cref="StateCorruptedException">
     /// The state is inconsistent. The state machine must not be used afterwards.
     /// </exception>
-    /// <exception cref="BackendDamagedException">A record is corrupted.</exception>
+    /// <exception cref="BackendCorruptedException">A record is corrupted.</exception>
     public void Import(StateImage image, IRecordSource records)
     {
         SmallState small = RestoreSmallState(image);
@@ -58,7 +58,7 @@ public sealed partial class StateMachine
         Invariant.Check(_index == 0 && Store.WorkingRevision == 1 && Store.LiveKeys == 0);
         SmallState small = ParseSmallState(image.SmallState);
         if (Math.Max(0, small.CompactRevision) != image.CompactRevision)
-            throw new StateDamagedException(
+            throw new StateCorruptedException(
                 $"compact revision is {image.CompactRevision} in the image but {small.CompactRevision} in SmallState");
         foreach (Protocol.Leasepb.Lease lease in small.Leases)
             Leases.Restore(lease.ID, lease.TTL, lease.RemainingTTL);
@@ -110,7 +110,7 @@ public sealed partial class StateMachine
         }
         catch (InvalidProtocolBufferException error)
         {
-            throw new StateDamagedException($"small state: {error.Message}");
+            throw new StateCorruptedException($"small state: {error.Message}");
         }
     }
 }

@@ -31,11 +31,11 @@ public sealed partial class StateMachine
     /// The minimum lease TTL in seconds (1.5 election timeouts, rounded up). It must be the same on every member.
     /// </param>
     /// <param name="maxLearners">The maximum number of learners. It must be the same on every member.</param>
-    public StateMachine(IBackend backend, long minLeaseTtl, int maxLearners = MemberStore.DefaultMaxLearners)
+    public StateMachine(IBackend backend, long minLeaseTtl, int maxLearners = MembershipStore.DefaultMaxLearners)
     {
-        Backend = new ExchangeableBackend(backend);
+        Backend = new SwappableBackend(backend);
         Leases = new LeaseStore(minLeaseTtl);
-        Members = new MemberStore(maxLearners);
+        Members = new MembershipStore(maxLearners);
         Store = new MvccStore(Backend, Leases);
         Txns = new TxnApplier(Store);
         Compactor = new Compactor(Store, Backend);
@@ -45,7 +45,7 @@ public sealed partial class StateMachine
     /// <summary>
     /// The record storage. This wrapper stays the same when a snapshot replaces the underlying backend.
     /// </summary>
-    public ExchangeableBackend Backend { get; }
+    public SwappableBackend Backend { get; }
 
     /// <summary>The keys and their history.</summary>
     public MvccStore Store { get; }
@@ -66,7 +66,7 @@ public sealed partial class StateMachine
     public AuthStore Auth { get; } = new();
 
     /// <summary>The cluster membership and version.</summary>
-    public MemberStore Members { get; }
+    public MembershipStore Members { get; }
 
     /// <summary>
     /// The index of the last entry that is visible to readers. A view taken after reading this index includes that
@@ -150,30 +150,30 @@ public sealed partial class StateMachine
     }
 
     /// <summary>
-    /// Applies a configuration change. The caller first validates it with <see cref="MemberStore.Judge"/> and passes a
+    /// Applies a configuration change. The caller first validates it with <see cref="MembershipStore.Validate"/> and passes a
     /// rejected change to Raft with node ID 0. In both cases, <c>confState</c> is the configuration that Raft returned.
     /// </summary>
     public ApplyResult ApplyConfChange(ulong index, ulong term, ConfChange change, ReadOnlyMemory<byte> confState)
     {
         if (!Advance(index, term))
             return default;
-        EtcdError? error = Members.Judge(change);
+        EtcdError? error = Members.Validate(change);
         if (error is null)
             Members.Apply(change);
         _confState = confState;
         PublishIndex();
-        return error is null ? default : ApplyResult.Refused(error);
+        return error is null ? default : ApplyResult.Rejected(error);
     }
 
     /// <summary>
     /// Applies a multi-member change (raftpb.ConfChangeV2) atomically if it passes
-    /// <see cref="MemberStore.Judge(IReadOnlyList{ConfChange})"/>. An empty list leaves the joint configuration.
+    /// <see cref="MembershipStore.Validate(IReadOnlyList{ConfChange})"/>. An empty list leaves the joint configuration.
     /// </summary>
     public ApplyResult ApplyConfChange(ulong index, ulong term, IReadOnlyList<ConfChange> changes, ReadOnlyMemory<byte> confState)
     {
         if (!Advance(index, term))
             return default;
-        EtcdError? error = Members.Judge(changes);
+        EtcdError? error = Members.Validate(changes);
         if (error is null)
         {
             foreach (ConfChange change in changes)
@@ -181,7 +181,7 @@ public sealed partial class StateMachine
         }
         _confState = confState;
         PublishIndex();
-        return error is null ? default : ApplyResult.Refused(error);
+        return error is null ? default : ApplyResult.Rejected(error);
     }
 
     /// <summary>Returns etcd's HashKV value at a revision, or at the current revision for 0. Thread-safe.</summary>

@@ -69,7 +69,7 @@ public sealed class DataDirectory : IDisposable
     public static bool HasMember(IDisk disk, string path)
     {
         string marker = Path.Combine(Path.GetFullPath(path), "member", MarkerName);
-        return (disk.FileExists(marker) && DataDirectoryMarker.Read(disk, marker) == DataDirectoryMarker.State.Ready) || EtcdHandover.IsDue(disk, path);
+        return (disk.FileExists(marker) && DataDirectoryMarker.Read(disk, marker) == DataDirectoryMarker.State.Ready) || DataDirectorySwap.IsDue(disk, path);
     }
 
     /// <summary>Whether the directory holds a member's files but has lost the marker that identifies them.</summary>
@@ -86,7 +86,7 @@ public sealed class DataDirectory : IDisposable
     {
         string root = Path.GetFullPath(path);
         string member = Path.Combine(root, "member");
-        return DirectoryLayout.HasHeldMember(disk, root) && !EtcdHandover.IsDue(disk, root)
+        return DirectoryLayout.HasHeldMember(disk, root) && !DataDirectorySwap.IsDue(disk, root)
             && (!disk.DirectoryExists(member) || disk.List(member).Count == 0);
     }
 
@@ -114,14 +114,14 @@ public sealed class DataDirectory : IDisposable
     /// Throws if <see cref="Open"/> would reject the directory for a new member. Does not create anything.
     /// </summary>
     /// <exception cref="DataDirectoryException">The directory holds foreign files or is inaccessible.</exception>
-    public static void RefuseUnfit(IDisk disk, string path)
+    public static void RejectUnsuitable(IDisk disk, string path)
     {
         string root = Path.GetFullPath(path);
         try
         {
-            RefuseFile(disk, root);
+            RejectFile(disk, root);
             if (disk.DirectoryExists(root))
-                RefuseForeign(disk, root, Path.Combine(root, "member"));
+                RejectForeign(disk, root, Path.Combine(root, "member"));
         }
         catch (Exception e) when (e is UnauthorizedAccessException or IOException)
         {
@@ -148,10 +148,10 @@ public sealed class DataDirectory : IDisposable
 
     private static DataDirectory OpenChecked(IDisk disk, string root, string? logDirectory)
     {
-        RefuseFile(disk, root);
+        RejectFile(disk, root);
         disk.CreateDirectoryWithParents(root);
         string member = Path.Combine(root, "member");
-        RefuseForeign(disk, root, member);
+        RejectForeign(disk, root, member);
         if (!disk.DirectoryExists(member))
             disk.CreateDirectoryDurably(member);
         IDisposable @lock = disk.TryLock(Path.Combine(member, LockName))
@@ -161,7 +161,7 @@ public sealed class DataDirectory : IDisposable
         {
             directory = new DataDirectory(disk, root, logDirectory, @lock);
             // Check again: --wal-dir may have been created inside this directory through another path.
-            RefuseForeign(disk, root, member);
+            RejectForeign(disk, root, member);
             directory.Prepare();
             return directory;
         }
@@ -172,13 +172,13 @@ public sealed class DataDirectory : IDisposable
         }
     }
 
-    internal static void RefuseNeighbours(IDisk disk, string root)
+    internal static void RejectForeignEntries(IDisk disk, string root)
     {
         // A command that was killed after it created the member leaves an empty staging directory.
         bool hasMember = disk.DirectoryExists(Path.Combine(root, "member"));
         foreach (string name in disk.List(root))
         {
-            bool isTemporary = name == EtcdHandover.StagingName || EtcdGuard.IsBlocker(disk, root, name)
+            bool isTemporary = name == DataDirectorySwap.StagingName || EtcdGuard.IsBlocker(disk, root, name)
                 || (hasMember && NewDataDirectory.IsUnfinished(name));
             if (!s_neighbours.Contains(name) && name[0] != '.' && !isTemporary)
                 throw new DataDirectoryException(
@@ -187,16 +187,16 @@ public sealed class DataDirectory : IDisposable
         }
     }
 
-    private static void RefuseFile(IDisk disk, string root)
+    private static void RejectFile(IDisk disk, string root)
     {
         if (disk.FileExists(root))
             throw new DataDirectoryException($"data directory {root} is a file, not a directory");
     }
 
-    private static void RefuseForeign(IDisk disk, string root, string member)
+    private static void RejectForeign(IDisk disk, string root, string member)
     {
-        RefuseNeighbours(disk, root);
-        if (EtcdHandover.IsDue(disk, root))
+        RejectForeignEntries(disk, root);
+        if (DataDirectorySwap.IsDue(disk, root))
         {
             throw new DataDirectoryException($"{root} is a data directory of etcd, which has to be taken over first "
                 + "(start etcdnet on it); nothing was changed");
@@ -224,7 +224,7 @@ public sealed class DataDirectory : IDisposable
         _disk.SyncDirectory(Member);
         DataDirectoryMarker.State state = DataDirectoryMarker.Read(_disk, marker);
         if (state == DataDirectoryMarker.State.Missing)
-            RefuseDataWithoutMarker(marker);
+            RejectDataWithoutMarker(marker);
         if (state == DataDirectoryMarker.State.Ready)
             _log.Find();
         else
@@ -232,7 +232,7 @@ public sealed class DataDirectory : IDisposable
         foreach (string path in Parts)
         {
             if (state == DataDirectoryMarker.State.Ready && !_disk.DirectoryExists(path))
-                throw new DataDirectoryException($"{path} is missing from a data directory that was in use. {DamageAdvice.Text}");
+                throw new DataDirectoryException($"{path} is missing from a data directory that was in use. {RecoveryHints.Text}");
             if (!_disk.DirectoryExists(path))
                 _disk.CreateDirectoryDurably(path);
         }
@@ -240,14 +240,14 @@ public sealed class DataDirectory : IDisposable
         if (state == DataDirectoryMarker.State.Ready)
             return;
         if (state == DataDirectoryMarker.State.BeingMade)
-            RefuseDataUnderYoungMarker(marker);
-        BeginAnew();
+            RejectDataUnderStaleMarker(marker);
+        Reinitialize();
     }
 
     /// <summary>
-    /// Erases the member. Use it only for an <see cref="UnusedFounding"/> or after an interrupted first startup.
+    /// Erases the member. Use it only for an <see cref="IncompleteBootstrap"/> or after an interrupted first startup.
     /// </summary>
-    internal void BeginAnew()
+    internal void Reinitialize()
     {
         IsNew = true;
         DataDirectoryMarker.Write(_disk, Path.Combine(Member, MarkerName), DataDirectoryMarker.State.BeingMade);
@@ -258,23 +258,23 @@ public sealed class DataDirectory : IDisposable
 
     private IReadOnlyList<string> Parts => [Wal, Store, Checkpoint];
 
-    private void RefuseDataWithoutMarker(string marker)
+    private void RejectDataWithoutMarker(string marker)
     {
         foreach (string path in Parts)
         {
             if (_disk.DirectoryExists(path) && _disk.List(path).Count > 0)
                 throw new DataDirectoryException(
                     $"{path} holds files, but the marker {marker} is missing; the directory is damaged or does not "
-                    + $"belong to EtcdNet. {DamageAdvice.Text}");
+                    + $"belong to EtcdNet. {RecoveryHints.Text}");
         }
     }
 
     // The marker becomes Ready before the first entry is written. Entries under a BeingMade marker therefore mean that
     // the marker is a stale copy, and starting again would destroy data. The exception is an incomplete bootstrap that
     // was being replaced.
-    private void RefuseDataUnderYoungMarker(string marker)
+    private void RejectDataUnderStaleMarker(string marker)
     {
-        if (UnusedFounding.Read(_disk, Checkpoint, Wal) is not null)
+        if (IncompleteBootstrap.Read(_disk, Checkpoint, Wal) is not null)
             return;
         string? found = _disk.List(Checkpoint).FirstOrDefault(name => CheckpointManifest.TryParseName(name, out _));
         if (found is not null)
@@ -283,6 +283,6 @@ public sealed class DataDirectory : IDisposable
             && WriteAhead.Wal.Read(_disk, Wal) is { LastIndex: > 0 } log)
             found = $"entry {log.LastIndex} in {log.EndFile}";
         if (found is not null)
-            throw new DataDirectoryException($"{marker} says that the directory was never ready, but there is {found}: it is damaged or an old copy. {DamageAdvice.Text}");
+            throw new DataDirectoryException($"{marker} says that the directory was never ready, but there is {found}: it is damaged or an old copy. {RecoveryHints.Text}");
     }
 }

@@ -44,18 +44,18 @@ internal static class DataDirectoryMarker
         catch (InvalidDataException e)
         {
             throw new DataDirectoryException(
-                $"{path} is not an EtcdNet marker file: {e.Message}. {DamageAdvice.Text}", e);
+                $"{path} is not an EtcdNet marker file: {e.Message}. {RecoveryHints.Text}", e);
         }
 
         ReadOnlySpan<byte> fields = bytes.Length == Text.Length + 12 ? bytes.AsSpan(Text.Length) : default;
         if (fields.IsEmpty || BinaryPrimitives.ReadUInt32LittleEndian(fields[8..]) != Crc32C.Compute(bytes.AsSpan(0, bytes.Length - 4)))
             throw new DataDirectoryException(
                 $"{path} ({bytes.Length} bytes) is damaged or does not belong to EtcdNet: its checksum does not match. "
-                + $"{DamageAdvice.Text}");
+                + $"{RecoveryHints.Text}");
         uint version = BinaryPrimitives.ReadUInt32LittleEndian(fields);
         if (version != Version)
-            throw new DataDirectoryException($"{path} says format version {version}; this program knows version {Version} only. {DamageAdvice.OtherVersion}");
+            throw new DataDirectoryException($"{path} says format version {version}; this program knows version {Version} only. {RecoveryHints.OtherVersion}");
         var state = (State)BinaryPrimitives.ReadUInt32LittleEndian(fields[4..]);
-        return state is State.BeingMade or State.Ready ? state : throw new DataDirectoryException($"{path} says {state}, which no release writes. {DamageAdvice.Text}");
+        return state is State.BeingMade or State.Ready ? state : throw new DataDirectoryException($"{path} says {state}, which no release writes. {RecoveryHints.Text}");
     }
 }

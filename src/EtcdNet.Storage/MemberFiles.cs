@@ -76,8 +76,8 @@ public sealed class MemberFiles : IDisposable
         try
         {
             if (options?.Founding is { } wanted && !directory.IsNew
-                && UnusedFounding.Read(disk, directory.Checkpoint, directory.Wal) is { } unused && unused != wanted)
-                directory.BeginAnew();
+                && IncompleteBootstrap.Read(disk, directory.Checkpoint, directory.Wal) is { } unused && unused != wanted)
+                directory.Reinitialize();
             return new MemberFiles(disk, directory, options ?? new MemberFilesOptions());
         }
         catch
@@ -90,7 +90,7 @@ public sealed class MemberFiles : IDisposable
     /// <summary>Recovers an existing member, or creates the WAL of a new one.</summary>
     /// <param name="identity">The IDs for a new member. If given for an existing member, they must match.</param>
     /// <param name="load">Builds the state machine.</param>
-    /// <exception cref="WalDamagedException">The WAL is corrupt.</exception>
+    /// <exception cref="WalCorruptedException">The WAL is corrupt.</exception>
     /// <exception cref="DataDirectoryException">
     /// No checkpoint is usable and the WAL does not start at the first entry.
     /// </exception>
@@ -109,7 +109,7 @@ public sealed class MemberFiles : IDisposable
         ReadLog(_checkpoints.Candidates.Count > 0 ? _checkpoints.Candidates[0].Image.AppliedIndex : 0);
         if (_read?.Reader.Problem is { } problem)
             _problems.Add(problem);
-        RefuseShortLog();
+        RejectShortWal();
         if (!_checkpoints.Candidates.Any(candidate => TryStart(candidate, load)))
             StartFromLogAlone(load);
         if (identity is { } expected && expected != Contents.Metadata)
@@ -120,7 +120,7 @@ public sealed class MemberFiles : IDisposable
     /// <param name="confState">The configuration at the recovered checkpoint.</param>
     /// <param name="state">A hard state that was saved since recovery, or null to use the recovered one.</param>
     /// <param name="more">Entries that were appended since recovery.</param>
-    public EntryLog NewEntryLog(ConfState confState, HardState? state = null, IReadOnlyList<Entry>? more = null)
+    public RaftEntryLog NewEntryLog(ConfState confState, HardState? state = null, IReadOnlyList<Entry>? more = null)
     {
         IReadOnlyList<Entry> entries = [.. Contents.Entries, .. more ?? []];
         EntryId before = default;
@@ -131,11 +131,11 @@ public sealed class MemberFiles : IDisposable
         // The stored commit index may lag, but every entry in a checkpoint was committed.
         ulong applied = Recovered?.Image.AppliedIndex ?? 0;
         HardState last = state ?? Contents.HardState;
-        return new EntryLog(last with { Commit = Math.Max(last.Commit, applied) }, confState, before, entries);
+        return new RaftEntryLog(last with { Commit = Math.Max(last.Commit, applied) }, confState, before, entries);
     }
 
     /// <summary>
-    /// Releases <see cref="Contents"/>, so that the entries can be freed when the <see cref="EntryLog"/> trims them.
+    /// Releases <see cref="Contents"/>, so that the entries can be freed when the <see cref="RaftEntryLog"/> trims them.
     /// </summary>
     public void ForgetContents() => (_contents, _read) = (null, null);
 
@@ -207,7 +207,7 @@ public sealed class MemberFiles : IDisposable
             load(backend, checkpoint);
             backend.WaitUntilRecovered();
         }
-        catch (Exception e) when (e is InvalidDataException or StoreDamagedException or BackendDamagedException)
+        catch (Exception e) when (e is InvalidDataException or StoreCorruptedException or BackendCorruptedException)
         {
             backend?.Dispose();
             _problems.Add($"checkpoint {CheckpointManifest.FileName(checkpoint.Sequence)} (store {checkpoint.StoreDirectory}) is corrupt, using an older one or the log instead: {e.Message}");
@@ -215,9 +215,9 @@ public sealed class MemberFiles : IDisposable
         }
 
         ReadLog(checkpoint.Image.AppliedIndex);
-        if (mayResetLog && MisfitOf(checkpoint.Image) is not null && ContradictionOf(checkpoint.Image) is null)
-            ResetLogBehind(checkpoint);
-        if (MisfitOf(checkpoint.Image) is { } misfit)
+        if (mayResetLog && MismatchOf(checkpoint.Image) is not null && ContradictionOf(checkpoint.Image) is null)
+            ResetWalAfter(checkpoint);
+        if (MismatchOf(checkpoint.Image) is { } misfit)
         {
             backend.Dispose();
             _problems.Add($"checkpoint {CheckpointManifest.FileName(checkpoint.Sequence)} does not fit the log: {misfit}");
@@ -231,7 +231,7 @@ public sealed class MemberFiles : IDisposable
         return true;
     }
 
-    private string? MisfitOf(StateImage image)
+    private string? MismatchOf(StateImage image)
     {
         (ulong index, ulong term) = (image.AppliedIndex, image.AppliedTerm);
         if (index > Contents.LastIndex)
@@ -252,7 +252,7 @@ public sealed class MemberFiles : IDisposable
     private string? ContradictionOf(StateImage image)
     {
         ulong committed = _checkpoints.Candidates.Where(static own => !own.IsInstall).Select(static own => own.Image.AppliedIndex).Append(Contents.HardState.Commit).Max();
-        return image.AppliedIndex <= committed || image.AppliedIndex + 1 < Contents.FirstIndex ? MisfitOf(image) : null;
+        return image.AppliedIndex <= committed || image.AppliedIndex + 1 < Contents.FirstIndex ? MismatchOf(image) : null;
     }
 
     private void StartFromLogAlone(StateLoader load)
@@ -260,11 +260,11 @@ public sealed class MemberFiles : IDisposable
         ReadLog(0);
         if (Contents.FirstIndex != 1)
         {
-            if (_options.Givers is { } givers && (TryFinishInstall(load) || givers(Contents.Metadata, _checkpoints.Candidates).Any(fetch => TryFetch(fetch, load))))
+            if (_options.SnapshotSources is { } givers && (TryFinishInstall(load) || givers(Contents.Metadata, _checkpoints.Candidates).Any(fetch => TryFetch(fetch, load))))
                 return;
             throw new DataDirectoryException(
                 $"{_directory.Root} cannot be started: no checkpoint is usable and the log begins at entry {Contents.FirstIndex}. "
-                + string.Join("; ", _problems.DefaultIfEmpty($"there is no checkpoint in {_directory.Checkpoint}")) + ". " + DamageAdvice.Text);
+                + string.Join("; ", _problems.DefaultIfEmpty($"there is no checkpoint in {_directory.Checkpoint}")) + ". " + RecoveryHints.Text);
         }
 
         OpenLog();
@@ -316,7 +316,7 @@ public sealed class MemberFiles : IDisposable
 
     // Resets the WAL as for a leader's snapshot. The checkpoint has committed entries that the WAL lacks, so any
     // conflicting WAL entries were never committed.
-    private void ResetLogBehind(Checkpoint checkpoint)
+    private void ResetWalAfter(Checkpoint checkpoint)
     {
         (ulong index, ulong term) = (checkpoint.Image.AppliedIndex, checkpoint.Image.AppliedTerm);
         ReadLog(0); // the last entry may be the only record of the current term
@@ -341,7 +341,7 @@ public sealed class MemberFiles : IDisposable
         (_backend, _checkpointer) = (backend, new Checkpointer(_checkpoints, backend, generation));
 
     // Every entry in a local checkpoint was durable in the WAL first, so a WAL that ends earlier has lost data.
-    private void RefuseShortLog()
+    private void RejectShortWal()
     {
         foreach (Checkpoint checkpoint in _checkpoints.Candidates)
         {
@@ -349,7 +349,7 @@ public sealed class MemberFiles : IDisposable
             if (index > Contents.LastIndex && !checkpoint.IsInstall)
             {
                 string manifest = Path.Combine(_directory.Checkpoint, CheckpointManifest.FileName(checkpoint.Sequence));
-                throw new WalDamagedException(Contents.EndFile, Contents.EndOffset, $"the log ends at entry {Contents.LastIndex}, but checkpoint {manifest} contains entry {index}");
+                throw new WalCorruptedException(Contents.EndFile, Contents.EndOffset, $"the log ends at entry {Contents.LastIndex}, but checkpoint {manifest} contains entry {index}");
             }
         }
     }

@@ -21,7 +21,7 @@ public sealed record MemberFilesOptions
     public string? LogDirectory { get; init; }
 
     /// <summary>
-    /// The identity that replaces an <see cref="UnusedFounding"/> with different IDs. If it is null, the existing
+    /// The identity that replaces an <see cref="IncompleteBootstrap"/> with different IDs. If it is null, the existing
     /// member is kept.
     /// </summary>
     public WalMetadata? Founding { get; init; }
@@ -29,7 +29,7 @@ public sealed record MemberFilesOptions
     /// <summary>
     /// Supplies peers to fetch the state from if no checkpoint is usable. If it is null, startup fails in that case.
     /// </summary>
-    public StateGivers? Givers { get; init; }
+    public SnapshotSourceList? SnapshotSources { get; init; }
 
     /// <summary>The WAL settings.</summary>
     public WalOptions Wal { get; init; } = new();
@@ -44,7 +44,7 @@ public sealed record MemberFilesOptions
 /// </summary>
 /// <param name="self">The local member and cluster IDs.</param>
 /// <param name="damaged">The local checkpoints. Their manifests still list the peers.</param>
-public delegate IEnumerable<StateFetcher> StateGivers(WalMetadata self, IReadOnlyList<Checkpoint> damaged);
+public delegate IEnumerable<StateFetcher> SnapshotSourceList(WalMetadata self, IReadOnlyList<Checkpoint> damaged);
 
 /// <summary>Fetches a peer's state.</summary>
 /// <param name="backend">An empty store that receives the records.</param>

@@ -65,7 +65,7 @@ public sealed class NewDataDirectory : IDisposable
             throw new DataDirectoryException($"{occupied}: it is a file");
         if (!isOwn && disk.List(root).FirstOrDefault(name => !IsHarmless(disk, root, name, isForEtcd)) is { } found)
             throw new DataDirectoryException($"{occupied}: it holds {found}");
-        if (!isOwn && EtcdHandover.HasCompleteLegacyImport(disk, root))
+        if (!isOwn && DataDirectorySwap.HasCompleteLegacyImport(disk, root))
         {
             throw new DataDirectoryException(
                 $"{occupied}: it holds an imported member in {LegacyLayout.ImportName}, which the server would start");
@@ -133,7 +133,7 @@ public sealed class NewDataDirectory : IDisposable
     {
         EtcdGuard.Block(_disk, _root);
         // A restored member can have the IDs of the previous one, but must not inherit its import or its tokens.
-        EtcdHandover.DiscardLegacy(_disk, _root);
+        DataDirectorySwap.DiscardLegacy(_disk, _root);
         LegacyLayout.RemoveTokens(_disk, _root);
         RemoveLog(_disk);
         _disk.RemoveTree(Path.Combine(Staging, "member"));

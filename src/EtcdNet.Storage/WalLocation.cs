@@ -21,7 +21,7 @@ internal sealed class WalLocation : IDisposable
     internal const string RecordName = "log-directory";
     private const string OwnerName = "owner";
     private const string LockName = "lock";
-    private const string LogName = "wal";
+    private const string ArchiveFileName = "wal";
     private const string Option = "--wal-dir";
 
     private readonly IDisk _disk;
@@ -34,8 +34,8 @@ internal sealed class WalLocation : IDisposable
     {
         (_disk, _root, _lock) = (disk, root, @lock);
         _record = Path.Combine(member, RecordName);
-        _inside = Path.Combine(member, LogName);
-        Directory = root is null ? _inside : Path.Combine(root, LogName);
+        _inside = Path.Combine(member, ArchiveFileName);
+        Directory = root is null ? _inside : Path.Combine(root, ArchiveFileName);
     }
 
     /// <summary>The directory of the segment files.</summary>
@@ -51,12 +51,12 @@ internal sealed class WalLocation : IDisposable
     internal static WalLocation Open(IDisk disk, string member, string? path)
     {
         string? root = path is null ? null : Path.TrimEndingDirectorySeparator(Path.GetFullPath(path));
-        if (root is null || Paths.AreEqual(root, Path.Combine(member, LogName)))
+        if (root is null || Paths.AreEqual(root, Path.Combine(member, ArchiveFileName)))
             return new WalLocation(disk, member, null, null);
         string data = Path.GetDirectoryName(member)!;
         if (Paths.IsWithin(root, data))
             throw new DataDirectoryException($"{Option} {root} is inside of the data directory {data}; give it a directory of its own");
-        RefuseForeign(disk, root);
+        RejectForeign(disk, root);
         disk.CreateDirectoryWithParents(root);
         IDisposable @lock = disk.TryLock(Path.Combine(root, LockName))
             ?? throw new DataDirectoryException($"{Option} {root} is in use: another process holds the lock {Path.Combine(root, LockName)}");
@@ -90,7 +90,7 @@ internal sealed class WalLocation : IDisposable
         {
             throw new DataDirectoryException(
                 $"{Directory} is empty or missing, but this member has run before and its log was there. "
-                + $"Check that its volume is mounted. {DamageAdvice.Text}");
+                + $"Check that its volume is mounted. {RecoveryHints.Text}");
         }
         WalLocationRecord? owner = WalLocationRecord.Read(_disk, Owner);
         if (owner is null || !IsOwn(owner, record))
@@ -117,13 +117,13 @@ internal sealed class WalLocation : IDisposable
             throw new DataDirectoryException(
                 $"a first start without {Option} was interrupted and has left {_inside}, or {_root} is that directory by another name: start the member without {Option}, or remove its data directory, in which nothing was acknowledged");
         WalLocationRecord? owner = WalLocationRecord.Read(_disk, Owner);
-        bool goesOn = record is not null && Paths.AreEqual(record.Path, _root)
+        bool isResuming = record is not null && Paths.AreEqual(record.Path, _root)
             && (owner is null || IsOwn(owner, record));
-        if (!goesOn && (record is not null || HasFiles(Directory) || owner is not null))
+        if (!isResuming && (record is not null || HasFiles(Directory) || owner is not null))
             throw new DataDirectoryException(
                 $"{Option} {_root} holds a log, or another directory was given before, but the data directory is new. "
                 + "Nothing was changed: give the new member an empty directory, or the old one its data directory. "
-                + $"{DamageAdvice.Text}");
+                + $"{RecoveryHints.Text}");
         Bind(WalLocationRecord.New(_root, owner?.Token ?? default));
     }
 
@@ -158,7 +158,7 @@ internal sealed class WalLocation : IDisposable
 
     private bool HasFiles(string directory) => _disk.DirectoryExists(directory) && _disk.List(directory).Count > 0;
 
-    private static void RefuseForeign(IDisk disk, string root)
+    private static void RejectForeign(IDisk disk, string root)
     {
         if (disk.FileExists(root))
             throw new DataDirectoryException($"{Option} {root} is a file, not a directory");
@@ -166,8 +166,8 @@ internal sealed class WalLocation : IDisposable
             return;
         foreach (string name in disk.List(root))
         {
-            bool isKnown = name is OwnerName or OwnerName + DiskExtensions.TemporarySuffix or LockName or LogName
-                || name is "lost+found" or EtcdHandover.StagingName || EtcdGuard.IsFile(name, EtcdGuard.WalFileName)
+            bool isKnown = name is OwnerName or OwnerName + DiskExtensions.TemporarySuffix or LockName or ArchiveFileName
+                || name is "lost+found" or DataDirectorySwap.StagingName || EtcdGuard.IsFile(name, EtcdGuard.WalFileName)
                 || name.StartsWith(DirectoryLayout.KeptWalName, StringComparison.Ordinal);
             if (!isKnown && name[0] != '.')
                 throw new DataDirectoryException($"{Option} {root} holds {name}, which EtcdNet did not make; give it a directory of its own");

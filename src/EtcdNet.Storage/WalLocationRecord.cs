@@ -42,7 +42,7 @@ internal sealed record WalLocationRecord(Guid Token, Guid Before, string Path)
         catch (InvalidDataException error)
         {
             throw new DataDirectoryException(
-                $"{file} is not an EtcdNet file: {error.Message}. {DamageAdvice.Text}", error);
+                $"{file} is not an EtcdNet file: {error.Message}. {RecoveryHints.Text}", error);
         }
 
         int fields = Text.Length;
@@ -50,7 +50,7 @@ internal sealed record WalLocationRecord(Guid Token, Guid Before, string Path)
             || BinaryPrimitives.ReadUInt32LittleEndian(bytes.AsSpan(^4..)) != Crc32C.Compute(bytes.AsSpan(..^4)))
             throw new DataDirectoryException(
                 $"{file} ({bytes.Length} bytes) is damaged or does not belong to EtcdNet: its checksum does not match. "
-                + $"{DamageAdvice.Text}");
+                + $"{RecoveryHints.Text}");
         return new WalLocationRecord(
             new Guid(bytes.AsSpan(fields, TokenBytes)), new Guid(bytes.AsSpan(fields + TokenBytes, TokenBytes)),
             Encoding.UTF8.GetString(bytes.AsSpan((fields + (2 * TokenBytes))..^4)));

@@ -30,8 +30,8 @@ public sealed class FileModeTests : IDisposable
         using var output = new StringWriter();
         using (ServerLog log = ServerLog.ToWriter(output, LogEventLevel.Information))
         {
-            DirectoryMode.WarnIfWide(path, log.Logger);
-            DirectoryMode.WarnIfWide(At("absent"), log.Logger);
+            DirectoryMode.WarnIfPermissive(path, log.Logger);
+            DirectoryMode.WarnIfPermissive(At("absent"), log.Logger);
         }
         if (shown is null)
         {

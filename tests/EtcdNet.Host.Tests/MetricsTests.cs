@@ -99,7 +99,7 @@ public sealed class MetricsTests
         const string Hard = "a=\"b\",c=\\\"d\\n {}\n 7";
         var registry = new CollectorRegistry();
         registry.Factory().CreateCounter("a_total", "A.", ["x", "y"]).WithLabels(Hard, "").Inc(1.5);
-        var sample = ExposedSample.Parse(Exposition.TextOf(registry).Split('\n')[2]);
+        var sample = MetricSample.Parse(Exposition.TextOf(registry).Split('\n')[2]);
         Assert.Equal(("a_total", 1.5), (sample.Name, sample.Value));
         Assert.Equal([("x", Hard), ("y", "")], sample.Labels);
     }

@@ -166,7 +166,7 @@ public sealed class UrlTests
         Assert.Equal(["http://db1:1"], settings.PeerUrls);
         Assert.Equal(settings.PeerUrls, Assert.Single(settings.InitialCluster));
         // With data it is known already; what it advertises is for the others.
-        var converted = MemberSettings.From(options, options.InitialCluster, null, Serilog.Core.Logger.None);
+        var converted = MemberOptionsFactory.From(options, options.InitialCluster, null, Serilog.Core.Logger.None);
         Assert.Equal(["http://10.0.0.1:1"], converted.PeerUrls);
     }
 
@@ -181,7 +181,7 @@ public sealed class UrlTests
         ulong id = MemberIds.OfMember(urls, options.InitialClusterToken);
         using var text = new StringWriter();
         using (var log = ServerLog.ToWriter(text, LogEventLevel.Warning))
-            new EarlierFounding(options, log.Logger).WarnIfIgnored(MemberIds.OfCluster([id]), [new Member { Id = id, PeerUrls = urls }], []);
+            new PreviousBootstrap(options, log.Logger).WarnIfIgnored(MemberIds.OfCluster([id]), [new Member { Id = id, PeerUrls = urls }], []);
         Assert.Equal(isAnother, text.ToString().Contains("ignoring --initial-cluster", StringComparison.Ordinal));
     }
 

@@ -59,7 +59,7 @@ public sealed class RequestBodyTests : IDisposable
     {
         long taken = 0;
         RequestBody body = New(bytes => taken += bytes);
-        body.ReceiveWhole(Bytes(100));
+        body.ReceiveComplete(Bytes(100));
         foreach (int left in (int[])[100, 40, 0, 0])
         {
             ReadResult read = await body.ReadAsync();

@@ -6,7 +6,7 @@ namespace EtcdNet.RepoRules.Tests;
 public sealed partial class HygieneTests
 {
     [Fact]
-    public void No_promises_instead_of_code() => AssertNowhere(Promise(), "src");
+    public void No_todo_markers() => AssertNowhere(Promise(), "src");
 
     [Fact]
     public void Tests_wait_for_conditions_and_not_for_time() => AssertNowhere(Sleep(), "tests");

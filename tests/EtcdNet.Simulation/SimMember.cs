@@ -199,7 +199,7 @@ internal sealed class SimMember
             CatchUpStallLimit = TimeSpan.FromMicroseconds(50 * SimSettings.TickTime),
             RunInBackground = PlanWalRead,
         };
-        var parts = new CoreParts(Store.Wal, Store.Entries, Store.Machine, ConfStateCodec.Decode(Store.Machine.ConfState), Store);
+        var parts = new RecoveredState(Store.Wal, Store.Entries, Store.Machine, ConfStateCodec.Decode(Store.Machine.ConfState), Store);
         Core = new MemberCore(parts, core, made => new SimHousekeeping(this, made, _world), Clock, Logger.None);
         Core.Loop.AppendWork = OnAppend;
         Core.Loop.ApplyWork = OnApply;

@@ -39,7 +39,7 @@ internal sealed class SimStore : IStateStore
 
     public Wal Wal { get; private set; } = null!;
 
-    public EntryLog Entries { get; private set; } = null!;
+    public RaftEntryLog Entries { get; private set; } = null!;
 
     public StateMachine.StateMachine Machine { get; private set; } = null!;
 
@@ -189,7 +189,7 @@ internal sealed class SimStore : IStateStore
         return true;
     }
 
-    private EntryLog NewEntryLog(WalContents contents)
+    private RaftEntryLog NewEntryLog(WalContents contents)
     {
         IReadOnlyList<Entry> entries = contents.Entries;
         EntryId before = default;
@@ -198,7 +198,7 @@ internal sealed class SimStore : IStateStore
         else if (contents.FirstIndex > 1)
             (before, entries) = (entries[0].Id, [.. entries.Skip(1)]);
         HardState state = contents.HardState with { Commit = Math.Max(contents.HardState.Commit, Machine.ConsistentIndex) };
-        return new EntryLog(state, ConfStateCodec.Decode(Machine.ConfState), before, entries);
+        return new RaftEntryLog(state, ConfStateCodec.Decode(Machine.ConfState), before, entries);
     }
 
     private sealed class Received(SimStore store, StateImage image, StateMachine.StateMachine machine) : IReceivedState

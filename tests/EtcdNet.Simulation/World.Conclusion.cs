@@ -204,8 +204,8 @@ internal sealed partial class World
 
         ConfChangeV2 change = ConfChangeCodec.DecodeEntry(entry)!;
         IReadOnlyList<Protocol.Raftpb.ConfChange> changes = entry.Type == EntryType.ConfChangeV2
-            ? MemberChanges.Of(change) : [Protocol.Raftpb.ConfChange.Parser.ParseFrom(entry.Data.Span)];
-        if (machine.Members.Judge(changes) is not null)
+            ? ConfChangeSplitter.Of(change) : [Protocol.Raftpb.ConfChange.Parser.ParseFrom(entry.Data.Span)];
+        if (machine.Members.Validate(changes) is not null)
             change = new ConfChangeV2 { Changes = [new ConfChangeSingle(ConfChangeType.UpdateNode, 0)] };
         configuration = ConfStateChange.After(configuration, change);
         machine.ApplyConfChange(entry.Index, entry.Term, changes, ConfStateCodec.Encode(configuration));

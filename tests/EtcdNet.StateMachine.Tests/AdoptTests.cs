@@ -88,7 +88,7 @@ public sealed class AdoptTests
                 Assert.Equal("old", behind.Range("a").Kvs[0].Value.ToStringUtf8());
             return reads;
         });
-        ExchangeableBackend.Retired retired = behind.State.Adopt(prepared);
+        SwappableBackend.Retired retired = behind.State.Adopt(prepared);
         Assert.NotSame(behind.State.Backend.Current, retired.Backend);
         await stop.CancelAsync();
         Assert.True(await reader > 0);

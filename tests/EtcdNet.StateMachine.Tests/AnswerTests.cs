@@ -16,7 +16,7 @@ public sealed class AnswerTests
     {
         for (int i = 0; i < 8; i++)
             _machine.Put($"k{i}", new string('v', ValueBytes));
-        _machine.Store.AnswerBytesMax = 10 * ValueBytes;
+        _machine.Store.ResponseBytesMax = 10 * ValueBytes;
     }
 
     [Fact]
@@ -50,7 +50,7 @@ public sealed class AnswerTests
     {
         var random = new Random(seed);
         (Machine one, Machine other) = (new Machine(), new Machine());
-        one.Store.AnswerBytesMax = 2000;
+        one.Store.ResponseBytesMax = 2000;
         one.Grant(7);
         other.Grant(7);
         for (int i = 0; i < 2000; i++)
@@ -71,10 +71,10 @@ public sealed class AnswerTests
     [Fact]
     public void What_is_too_large_is_refused_before_the_write()
     {
-        Refused("it would take more than", () => _machine.State.Txns.CheckAnswer(Op.Txn(then: [Op.Put("p"), Op.Get("k", "l"), Op.Get("k", "l")])));
-        Refused("it would take more than", () => _machine.State.Txns.CheckAnswer(Op.Txn(then: [.. Enumerable.Repeat(Op.Delete("k", "l", prev: true), 1), Op.Put("k0", new string('v', ValueBytes)), Op.Get("k0"), Op.Get("k0"), Op.Get("k0")])));
+        Refused("it would take more than", () => _machine.State.Txns.CheckResponseSize(Op.Txn(then: [Op.Put("p"), Op.Get("k", "l"), Op.Get("k", "l")])));
+        Refused("it would take more than", () => _machine.State.Txns.CheckResponseSize(Op.Txn(then: [.. Enumerable.Repeat(Op.Delete("k", "l", prev: true), 1), Op.Put("k0", new string('v', ValueBytes)), Op.Get("k0"), Op.Get("k0"), Op.Get("k0")])));
         Refused("it would take more than", () => _machine.State.Txns.Read(Op.Txn(then: [Op.Get("k", "l"), Op.Get("k", "l")])));
-        _machine.Store.AnswerBytesMax = 7 * ValueBytes;
+        _machine.Store.ResponseBytesMax = 7 * ValueBytes;
         Refused("sort by another field", () => _machine.Range("k", "l", with: range => range.SortTarget = RangeRequest.Types.SortTarget.Value));
         Assert.Equal(8, _machine.Range("k", "l").Kvs.Count);
     }
@@ -83,7 +83,7 @@ public sealed class AnswerTests
     public void What_was_deleted_or_is_only_counted_takes_no_room()
     {
         TxnRequest request = Op.Txn(then: [Op.Delete("k", "l"), .. Enumerable.Repeat(Op.Get("k", "l"), 100)]);
-        _machine.State.Txns.CheckAnswer(request);
+        _machine.State.Txns.CheckResponseSize(request);
         Assert.Equal(8, _machine.Txn(request).Responses[0].ResponseDeleteRange.Deleted);
     }
 
@@ -91,7 +91,7 @@ public sealed class AnswerTests
     public void A_write_whose_answer_grew_meanwhile_is_made_and_says_so()
     {
         TxnRequest request = Op.Txn(then: [Op.Put("p", "1"), Op.Get("k", "l")]);
-        _machine.State.Txns.CheckAnswer(request);
+        _machine.State.Txns.CheckResponseSize(request);
         for (int i = 0; i < 8; i++)
             _machine.Put($"kk{i}", new string('v', ValueBytes));
         EtcdException error = _machine.Refused(new InternalRaftRequest { Txn = request });
@@ -117,8 +117,8 @@ public sealed class AnswerTests
         {
             TxnRequest request = RandomTxn(random, depth: 0, machine.Store.CurrentRevision);
             int limit = random.Next(300, 10_000);
-            machine.Store.AnswerBytesMax = limit;
-            bool fits = Record.Exception(() => machine.State.Txns.CheckAnswer(request)) is null;
+            machine.Store.ResponseBytesMax = limit;
+            bool fits = Record.Exception(() => machine.State.Txns.CheckResponseSize(request)) is null;
             EtcdException? error = machine.Apply(new InternalRaftRequest { Txn = request }).Error;
             if (error is not null && error.Code != GrpcStatus.ResourceExhausted)
                 continue;

@@ -156,9 +156,9 @@ public sealed class CompactionTests
     {
         _machine.Put("a", "2");
         _machine.Backend.Remove(new Revision(2, 0));
-        Assert.Throws<BackendDamagedException>(() => _machine.Range("a"));
-        Assert.Throws<BackendDamagedException>(() => _machine.State.HashKv(0));
-        Assert.Throws<BackendDamagedException>(() => _machine.State.Txns.Read(Op.Txn(then: [Op.Get("a")])));
+        Assert.Throws<BackendCorruptedException>(() => _machine.Range("a"));
+        Assert.Throws<BackendCorruptedException>(() => _machine.State.HashKv(0));
+        Assert.Throws<BackendCorruptedException>(() => _machine.State.Txns.Read(Op.Txn(then: [Op.Get("a")])));
     }
 
     private static void Overwrite(Machine machine, string value)

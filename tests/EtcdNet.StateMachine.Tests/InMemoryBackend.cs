@@ -50,7 +50,7 @@ internal sealed class InMemoryBackend(bool dropReleased = false) : IBackend, IRe
         return found;
     }
 
-    public int ReadMany(ReadOnlySpan<Revision> revisions, IRecordTaker taker)
+    public int ReadMany(ReadOnlySpan<Revision> revisions, IRecordVisitor taker)
     {
         int taken = 0;
         while (taken < revisions.Length && _records.TryGetValue(revisions[taken], out (byte[] Bytes, RecordInfo Info) record)

@@ -45,16 +45,16 @@ public sealed class MemberTests
     public void Changes_are_judged_as_etcd_does()
     {
         Assert.Null(Add(1, "http://a"));
-        Assert.Same(EtcdError.MemberExist, Judge(Change(ConfChangeType.ConfChangeAddNode, 1, "http://b")));
-        Assert.Same(EtcdError.PeerURLExist, Judge(Change(ConfChangeType.ConfChangeAddNode, 2, "http://a")));
+        Assert.Same(EtcdError.MemberExist, Validate(Change(ConfChangeType.ConfChangeAddNode, 1, "http://b")));
+        Assert.Same(EtcdError.PeerURLExist, Validate(Change(ConfChangeType.ConfChangeAddNode, 2, "http://a")));
         Assert.Null(Add(2, "http://b", learner: true));
-        Assert.Same(EtcdError.TooManyLearners, Judge(Change(ConfChangeType.ConfChangeAddLearnerNode, 3, "http://c", learner: true)));
-        Assert.Same(EtcdError.MemberNotFound, Judge(Change(ConfChangeType.ConfChangeRemoveNode, 9)));
-        Assert.Same(EtcdError.MemberNotFound, Judge(Change(ConfChangeType.ConfChangeUpdateNode, 9, "http://c")));
-        Assert.Same(EtcdError.PeerURLExist, Judge(Change(ConfChangeType.ConfChangeUpdateNode, 1, "http://b")));
-        Assert.Same(EtcdError.MemberNotLearner, Judge(Change(ConfChangeType.ConfChangeAddNode, 1, promote: true)));
-        Assert.Same(EtcdError.MemberNotFound, Judge(Change(ConfChangeType.ConfChangeAddNode, 9, promote: true)));
-        Assert.Same(EtcdError.MemberBadURLs, Judge(new ConfChange { NodeId = 9, Context = ByteString.CopyFromUtf8("{") }));
+        Assert.Same(EtcdError.TooManyLearners, Validate(Change(ConfChangeType.ConfChangeAddLearnerNode, 3, "http://c", learner: true)));
+        Assert.Same(EtcdError.MemberNotFound, Validate(Change(ConfChangeType.ConfChangeRemoveNode, 9)));
+        Assert.Same(EtcdError.MemberNotFound, Validate(Change(ConfChangeType.ConfChangeUpdateNode, 9, "http://c")));
+        Assert.Same(EtcdError.PeerURLExist, Validate(Change(ConfChangeType.ConfChangeUpdateNode, 1, "http://b")));
+        Assert.Same(EtcdError.MemberNotLearner, Validate(Change(ConfChangeType.ConfChangeAddNode, 1, promote: true)));
+        Assert.Same(EtcdError.MemberNotFound, Validate(Change(ConfChangeType.ConfChangeAddNode, 9, promote: true)));
+        Assert.Same(EtcdError.MemberBadURLs, Validate(new ConfChange { NodeId = 9, Context = ByteString.CopyFromUtf8("{") }));
     }
 
     [Fact]
@@ -166,7 +166,7 @@ public sealed class MemberTests
         Assert.Equal((6UL, 2L), (_machine.State.AppliedIndex, _machine.Store.CurrentRevision));
     }
 
-    private EtcdError? Judge(ConfChange change) => _machine.State.Members.Judge(change);
+    private EtcdError? Validate(ConfChange change) => _machine.State.Members.Validate(change);
 
     private ApplyResult ApplyV2(string method, string path, string value) =>
         _machine.Apply(new InternalRaftRequest { V2 = new Request { Method = method, Path = path, Val = value } });

@@ -104,7 +104,7 @@ public sealed class RestoreTests
                 image = image with { SmallState = new Machine().State.Capture().SmallState };
                 break;
         }
-        Assert.Throws<StateDamagedException>(() => new Machine(machine.Backend, image));
+        Assert.Throws<StateCorruptedException>(() => new Machine(machine.Backend, image));
     }
 
     private static Machine Filled()

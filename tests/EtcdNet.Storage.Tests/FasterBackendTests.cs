@@ -204,7 +204,7 @@ public sealed class FasterBackendTests(ITestOutputHelper output)
         _ => random.Next(600),
     };
 
-    private sealed class TakenRecords(long most) : IRecordTaker
+    private sealed class TakenRecords(long most) : IRecordVisitor
     {
         public List<(bool IsTombstone, string Bytes)> Records { get; } = [];
 

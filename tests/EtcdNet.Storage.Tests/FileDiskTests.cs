@@ -21,7 +21,7 @@ public abstract class FileDiskTests(DiskKind kind) : IDisposable
     {
         string plain = Directory.CreateDirectory(Path.Combine(_directory.Path, "plain")).FullName;
         string link = Directory.CreateSymbolicLink(Path.Combine(_directory.Path, "link"), plain).FullName;
-        Assert.Equal((false, true, true), (_disk.IsElsewhere(plain), _disk.IsElsewhere(link), _disk.IsElsewhere("/proc")));
+        Assert.Equal((false, true, true), (_disk.IsLinkOrMountPoint(plain), _disk.IsLinkOrMountPoint(link), _disk.IsLinkOrMountPoint("/proc")));
     }
 
     [Theory]
@@ -98,7 +98,7 @@ public abstract class FileDiskTests(DiskKind kind) : IDisposable
         Assert.Null(DiskKind.Native.Create().TryLock(path));
         Assert.Null(DiskKind.Portable.Create().TryLock(path));
         Assert.Equal("data"u8.ToArray(), _disk.ReadAll(path, 4));
-        Assert.True(DiskKind.Portable.Create().IsPartLocked(path));
+        Assert.True(DiskKind.Portable.Create().HasRecordLock(path));
         kind.Create().RemoveTree(At("staging"));
         Assert.Empty(_disk.List(_directory.Path));
     }
@@ -173,11 +173,11 @@ public sealed class NativeFileDiskTests() : FileDiskTests(DiskKind.Native)
         var disk = FileDisk.Create();
         string path = Path.Combine(directory.Path, "file");
         using FileStream file = File.Create(path);
-        Assert.False(disk.IsPartLocked(path));
+        Assert.False(disk.HasRecordLock(path));
         file.Lock(3, 4);
-        Assert.True(disk.IsPartLocked(path));
+        Assert.True(disk.HasRecordLock(path));
         file.Unlock(3, 4);
-        Assert.False(disk.IsPartLocked(path));
+        Assert.False(disk.HasRecordLock(path));
     }
 }
 

@@ -84,7 +84,7 @@ public sealed class InstallRaceTests : IDisposable
         disk.DeleteDirectory(lost);
         MemberFilesOptions options = ToyMember.SimOptions with
         {
-            Givers = static (_, _) => [static backend => ToyMember.Fill(backend, 150, 1, BytesMax)],
+            SnapshotSources = static (_, _) => [static backend => ToyMember.Fill(backend, 150, 1, BytesMax)],
         };
 
         new ToyMember(disk, Data, options).Dispose();

@@ -35,7 +35,7 @@ public sealed class MalformedWalTests
         var disk = new SimDisk();
         disk.Put($"/wal/{header.FileName}", file);
 
-        var error = Assert.Throws<WalDamagedException>(() => Wal.Read(disk, "/wal"));
+        var error = Assert.Throws<WalCorruptedException>(() => Wal.Read(disk, "/wal"));
 
         Assert.Contains(expected, error.Message, StringComparison.Ordinal);
         Assert.Equal($"/wal/{header.FileName}", error.File);

@@ -91,10 +91,10 @@ public sealed class MemberFilesTests(ITestOutputHelper output)
     {
         SimDisk disk = await DiskWithTwoCheckpoints();
         disk.Corrupt(Path.Combine(StoreDirectory(disk), "log.00000000"), static bytes => bytes.AsSpan(4096, 512).Clear());
-        Assert.Throws<DataDirectoryException>(() => new ToyMember(disk, Data, ToyMember.SimOptions with { Givers = static (_, _) => [] }));
+        Assert.Throws<DataDirectoryException>(() => new ToyMember(disk, Data, ToyMember.SimOptions with { SnapshotSources = static (_, _) => [] }));
         MemberFilesOptions options = ToyMember.SimOptions with
         {
-            Givers = (self, damaged) =>
+            SnapshotSources = (self, damaged) =>
             {
                 Assert.Equal((ToyMember.Identity, 2), (self, damaged.Count));
                 // One gives nothing, one lags behind the log, and one breaks off.
@@ -132,11 +132,11 @@ public sealed class MemberFilesTests(ITestOutputHelper output)
             if (operation == "write" && path.Contains("/wal/", StringComparison.Ordinal))
                 throw new DiskFailedException(operation, path, "the power is cut (planted)");
         };
-        MemberFilesOptions options = ToyMember.SimOptions with { Givers = static (_, _) => [static backend => ToyMember.Fill(backend, 700, 3, BytesMax)] };
+        MemberFilesOptions options = ToyMember.SimOptions with { SnapshotSources = static (_, _) => [static backend => ToyMember.Fill(backend, 700, 3, BytesMax)] };
         Assert.Throws<DiskFailedException>(() => new ToyMember(disk, Data, options));
         disk.BeforeChange = null;
         disk.Crash(new Random(1));
-        using var again = new ToyMember(disk, Data, ToyMember.SimOptions with { Givers = static (_, _) => [] });
+        using var again = new ToyMember(disk, Data, ToyMember.SimOptions with { SnapshotSources = static (_, _) => [] });
         again.AssertComplete(700, BytesMax);
         Assert.Equal((700UL, new HardState(3, 0, 700)), (again.LastIndex, again.Store.Wal.HardState));
     }
@@ -149,7 +149,7 @@ public sealed class MemberFilesTests(ITestOutputHelper output)
         SimDisk disk = await DiskWithTwoCheckpoints();
         disk.Corrupt(Path.Combine(StoreDirectory(disk), "log.00000000"), static bytes => bytes.AsSpan(4096, 512).Clear());
         string[] manifests = [.. disk.List(Data + "/member/checkpoint")];
-        MemberFilesOptions options = ToyMember.SimOptions with { Givers = (_, _) => [backend => ToyMember.Fill(backend, index, 2, BytesMax)] };
+        MemberFilesOptions options = ToyMember.SimOptions with { SnapshotSources = (_, _) => [backend => ToyMember.Fill(backend, index, 2, BytesMax)] };
         DataDirectoryException refused = Assert.Throws<DataDirectoryException>(() => new ToyMember(disk, Data, options));
         Assert.Contains($"entry {index} does not have term 2", refused.Message, StringComparison.Ordinal);
         Assert.Equal(manifests, disk.List(Data + "/member/checkpoint"));
@@ -228,7 +228,7 @@ public sealed class MemberFilesTests(ITestOutputHelper output)
 
         using var again = new ToyMember(disk, Data, ToyMember.SimOptions);
         Assert.Equal((5000UL, 5000UL, 1), (again.Store.Recovered!.Image.AppliedIndex, again.LastIndex, again.RecordCount));
-        EntryLog log = again.Store.NewEntryLog(new ConfState());
+        RaftEntryLog log = again.Store.NewEntryLog(new ConfState());
         Assert.Equal((5001UL, 5000UL, 1UL), (log.FirstIndex, log.LastIndex, log.Term(5000)));
     }
 
@@ -246,7 +246,7 @@ public sealed class MemberFilesTests(ITestOutputHelper output)
         long cached = member.Store.Contents.Entries
             .Where(entry => entry.Index < applied).Sum(entry => entry.Data.Length);
         Assert.InRange(cached, bytesMax / 4, bytesMax);
-        EntryLog log = member.Store.NewEntryLog(new ConfState());
+        RaftEntryLog log = member.Store.NewEntryLog(new ConfState());
         Assert.Equal((1UL, member.LastIndex), (log.Term(applied), log.LastIndex));
     }
 
@@ -258,7 +258,7 @@ public sealed class MemberFilesTests(ITestOutputHelper output)
             member.AssertComplete(600, BytesMax);
             return true;
         }
-        catch (Exception e) when (e is DataDirectoryException or WalDamagedException)
+        catch (Exception e) when (e is DataDirectoryException or WalCorruptedException)
         {
             return false;
         }

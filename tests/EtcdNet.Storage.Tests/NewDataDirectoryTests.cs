@@ -116,7 +116,7 @@ public sealed class NewDataDirectoryTests(ITestOutputHelper output)
     private static void Make(SimDisk disk, string? logDirectory)
     {
         using NewDataDirectory made = NewDataDirectory.Begin(() => disk, Root, logDirectory, isForEtcd: false);
-        MemberFilesMaker.Make(
+        DataDirectoryBuilder.Make(
             disk, made.Staging, ToyMember.SimOptions with { LogDirectory = made.StagingLog }, ToyMember.Identity,
             static _ => new StateImage(900, 6, 1, 0, 0, 0, 0, new SmallState { CompactRevision = -1 }.ToByteArray()), static _ => (new HardState(6, 0, 900), []));
         made.Complete();

@@ -53,7 +53,7 @@ public sealed class ReadAheadTests
     {
         _readableUntil = 3 * RecordBytes;
         AssertRead([0, 1, 2]);
-        Assert.Throws<StoreDamagedException>(() => AssertRead([3]));
+        Assert.Throws<StoreCorruptedException>(() => AssertRead([3]));
     }
 
     [Fact]
@@ -73,7 +73,7 @@ public sealed class ReadAheadTests
     {
         _reads.Add(target.Length);
         if (address + target.Length > _readableUntil)
-            throw new StoreDamagedException("file", address, "planted");
+            throw new StoreCorruptedException("file", address, "planted");
         int count = (int)Math.Min(target.Length, _file.Length - address);
         _file.AsSpan((int)address, count).CopyTo(target);
         return count;

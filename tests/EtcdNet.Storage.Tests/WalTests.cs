@@ -361,7 +361,7 @@ public sealed class WalTests(ITestOutputHelper output)
     }
 
     // What was being saved at the power cut may be there, in part, or not.
-    private static (List<Entry> Lost, HardState LostState) RunUntilCrash(Wal wal, Random random, List<Entry> saved, ref HardState hardState)
+    private static (List<Entry> Lost, HardState PeerStateRecovery) RunUntilCrash(Wal wal, Random random, List<Entry> saved, ref HardState hardState)
     {
         while (true)
         {
@@ -435,7 +435,7 @@ public sealed class WalTests(ITestOutputHelper output)
             contents = Wal.Read(disk, Directory);
             return true;
         }
-        catch (WalDamagedException)
+        catch (WalCorruptedException)
         {
             contents = null;
             return false;

@@ -339,10 +339,10 @@ public sealed partial class SimDisk : IDisk
     }
 
     /// <inheritdoc/>
-    public bool IsPartLocked(string path) => false;
+    public bool HasRecordLock(string path) => false;
 
     /// <inheritdoc/>
-    public bool IsElsewhere(string directory) => false;
+    public bool IsLinkOrMountPoint(string directory) => false;
 
     private void Change(string operation, string path, Action? failed = null)
     {

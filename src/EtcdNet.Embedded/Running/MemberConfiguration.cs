@@ -33,7 +33,7 @@ internal static class MemberConfiguration
     private static readonly Dictionary<string, string> s_noVariables = [];
 
     /// <exception cref="ConfigurationException">The configuration is invalid.</exception>
-    public static EtcdOptions Load(MemberPlan plan, ILogger log)
+    public static EtcdOptions Load(ResolvedMemberOptions plan, ILogger log)
     {
         var values = new FlagValues();
         // The default for embedded members. The application can override it with a flag.

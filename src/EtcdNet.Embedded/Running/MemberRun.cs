@@ -9,17 +9,17 @@ using EtcdNet.Server;
 namespace EtcdNet.Embedded.Running;
 
 /// <summary>Runs the daemon inside the application's process, from one startup to the following shutdown.</summary>
-internal sealed class MemberRun : IMemberOwner, IAsyncDisposable
+internal sealed class MemberRun : IMemberHost, IAsyncDisposable
 {
     private readonly CancellationTokenSource _stop = new();
     private readonly TaskCompletionSource<RunningMember> _serving = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly string _name;
-    private readonly IReadOnlyList<HeldPort> _ports;
+    private readonly IReadOnlyList<ReservedPort> _ports;
     private readonly EtcdOptions _options;
     private readonly ServerLog _log;
     private readonly Daemon _daemon;
 
-    private MemberRun(MemberPlan plan, EtcdOptions options, ServerLog log)
+    private MemberRun(ResolvedMemberOptions plan, EtcdOptions options, ServerLog log)
     {
         (_name, _ports, _options, _log) = (plan.Name, plan.Ports, options, log);
         _daemon = new Daemon(options, log);
@@ -38,18 +38,18 @@ internal sealed class MemberRun : IMemberOwner, IAsyncDisposable
     public bool IsLeader => !Completion.IsCompleted && _serving.Task.Result.Status.Current.IsLeader;
 
     /// <inheritdoc/>
-    CancellationToken IMemberOwner.Token => _stop.Token;
+    CancellationToken IMemberHost.Token => _stop.Token;
 
     /// <inheritdoc/>
-    string? IMemberOwner.Received => "stop";
+    string? IMemberHost.Received => "stop";
 
     /// <inheritdoc/>
-    bool IMemberOwner.OutlivesMember => true;
+    bool IMemberHost.OutlivesMember => true;
 
     /// <summary>Starts a member and completes when it serves clients.</summary>
     /// <exception cref="EtcdMemberException">The member could not start.</exception>
     /// <exception cref="OperationCanceledException">The startup was cancelled, and the member has stopped.</exception>
-    public static async Task<MemberRun> StartAsync(MemberPlan plan, CancellationToken cancellation)
+    public static async Task<MemberRun> StartAsync(ResolvedMemberOptions plan, CancellationToken cancellation)
     {
         cancellation.ThrowIfCancellationRequested();
         var sink = new LoggerSink(plan.Loggers, plan.Name);
@@ -91,15 +91,15 @@ internal sealed class MemberRun : IMemberOwner, IAsyncDisposable
     }
 
     /// <inheritdoc/>
-    void IMemberOwner.Notify(string state)
+    void IMemberHost.Notify(string state)
     {
         // Notifying the service manager is the application's job.
     }
 
     /// <inheritdoc/>
-    void IMemberOwner.Serving(RunningMember member) => _serving.TrySetResult(member);
+    void IMemberHost.Serving(RunningMember member) => _serving.TrySetResult(member);
 
-    private static EtcdOptions Load(MemberPlan plan, LoggerSink sink)
+    private static EtcdOptions Load(ResolvedMemberOptions plan, LoggerSink sink)
     {
         using ServerLog log = ServerLog.ToSink(sink, options: null);
         try
@@ -112,7 +112,7 @@ internal sealed class MemberRun : IMemberOwner, IAsyncDisposable
         }
     }
 
-    private static EtcdMemberException Failed(string name, string what, Exception reason) => new($"member {name} {what}: {ShownValue.Of(reason.Message)}", reason);
+    private static EtcdMemberException Failed(string name, string what, Exception reason) => new($"member {name} {what}: {Redactor.Of(reason.Message)}", reason);
 
     /// <summary>
     /// Starts the daemon without the caller's execution context, so that it does not inherit ambient state such as the
@@ -128,11 +128,11 @@ internal sealed class MemberRun : IMemberOwner, IAsyncDisposable
 
     private async Task RunAsync()
     {
-        foreach (HeldPort port in _ports)
+        foreach (ReservedPort port in _ports)
             port.Lend();
         using (_log)
             await _daemon.RunAsync(this).ConfigureAwait(false);
-        foreach (HeldPort port in _ports)
+        foreach (ReservedPort port in _ports)
             port.Reclaim();
         if (_daemon.Failure is { } reason and not MemberKilledException)
             throw Failed(_name, _serving.Task.IsCompleted ? "could not continue" : "cannot start", reason);

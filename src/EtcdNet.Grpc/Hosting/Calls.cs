@@ -14,7 +14,7 @@ internal sealed class Calls(HostState host, MethodTable methods)
         if (Refusal(http, out TimeSpan? timeout) is { } refusal)
             return Refuse(http, refusal);
         if (!methods.TryFind(path, out GrpcMethod? method, out RequestDelegate? endpoint))
-            return Refuse(http, methods.WhyNot(path));
+            return Refuse(http, methods.UnimplementedStatus(path));
         // Other calls that crossed the GOAWAY are served: clients do not retry a write or a login that was rejected.
         if (method.IsLongLived && host.IsStopping)
             return Refuse(http, new Status(StatusCode.Unavailable, host.Options.ShutdownMessage));
@@ -82,7 +82,7 @@ internal sealed class Calls(HostState host, MethodTable methods)
             return new Status(StatusCode.Internal, $"malformed grpc-timeout: {ClientText.Shorten(text)}");
         }
         if (given == TimeSpan.Zero)
-            return new Status(StatusCode.DeadlineExceeded, GrpcTexts.DeadlineExceeded);
+            return new Status(StatusCode.DeadlineExceeded, GrpcErrorMessages.DeadlineExceeded);
         timeout = given;
         http.Request.Headers.Remove("grpc-timeout");
         return null;

@@ -59,7 +59,7 @@ internal sealed class GrpcApplication(Calls calls, GrpcLoopback loopback, Reques
                 return calls.RunAsync(http, request.RawTarget);
             if (connection is { IsCleartext: true } or { ServesHttp: false })
             {
-                RefuseContentType(http.Response, contentType);
+                RejectContentType(http.Response, contentType);
                 return Task.CompletedTask;
             }
         }
@@ -82,7 +82,7 @@ internal sealed class GrpcApplication(Calls calls, GrpcLoopback loopback, Reques
         && (contentType.Length == ContentType.Length || contentType[ContentType.Length] is '+' or ';');
 
     /// <summary>Rejects a non-gRPC request on a gRPC-only connection, as grpc-go does.</summary>
-    private static void RefuseContentType(HttpResponse response, string contentType)
+    private static void RejectContentType(HttpResponse response, string contentType)
     {
         response.StatusCode = StatusCodes.Status415UnsupportedMediaType;
         string text = $"invalid gRPC request content-type \"{ClientText.Shorten(contentType)}\"";

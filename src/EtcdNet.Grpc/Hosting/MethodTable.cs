@@ -42,7 +42,7 @@ internal sealed class MethodTable
     }
 
     /// <summary>Returns grpc-go's status for a path that is not in the table.</summary>
-    public Status WhyNot(string path)
+    public Status UnimplementedStatus(string path)
     {
         int slash = path.LastIndexOf('/');
         string service = slash > 0 ? path[1..slash] : "";

@@ -14,7 +14,7 @@ internal sealed class SharedListener(GrpcEndpoint endpoint, int maxConnections, 
     /// </summary>
     private static readonly TimeSpan SilenceMax = TimeSpan.FromSeconds(120);
 
-    private readonly ConnectionRoom _room = new(maxConnections);
+    private readonly ConnectionLimiter _limiter = new(maxConnections);
     private readonly Lock _sync = new();
     private readonly ConcurrentDictionary<ConnectionContext, byte> _sniffing = new();
     private readonly Dictionary<ListenerShare, Channel<ConnectionContext>> _shares = [];
@@ -85,7 +85,7 @@ internal sealed class SharedListener(GrpcEndpoint endpoint, int maxConnections, 
             while (await AcceptAsync(socket).ConfigureAwait(false) is { } connection)
             {
                 if (_shares.TryGetValue(ListenerShare.All, out var all))
-                    Deal(all, connection);
+                    Dispatch(all, connection);
                 else
                     _ = SniffAsync(connection);
             }
@@ -102,10 +102,10 @@ internal sealed class SharedListener(GrpcEndpoint endpoint, int maxConnections, 
     // Takes a slot before accepting, so that excess connections stay in the kernel's backlog.
     private async ValueTask<ConnectionContext?> AcceptAsync(IConnectionListener socket)
     {
-        if (!await _room.TakeAsync().ConfigureAwait(false))
+        if (!await _limiter.TakeAsync().ConfigureAwait(false))
             return null;
         var connection = await socket.AcceptAsync().ConfigureAwait(false);
-        connection?.ConnectionClosed.UnsafeRegister(static room => ((ConnectionRoom)room!).GiveBack(), _room);
+        connection?.ConnectionClosed.UnsafeRegister(static room => ((ConnectionLimiter)room!).GiveBack(), _limiter);
         return connection;
     }
 
@@ -121,10 +121,10 @@ internal sealed class SharedListener(GrpcEndpoint endpoint, int maxConnections, 
         try
         {
             using var silence = new CancellationTokenSource(SilenceMax, time);
-            var verdict = _unbound ? null : await JudgeAsync(connection, silence.Token).ConfigureAwait(false);
+            var verdict = _unbound ? null : await DetectProtocolAsync(connection, silence.Token).ConfigureAwait(false);
             _sniffing.TryRemove(connection, out _);
             if (verdict is { } share)
-                Deal(_shares[share], connection);
+                Dispatch(_shares[share], connection);
             else
                 await DropAsync(connection).ConfigureAwait(false);
         }
@@ -136,7 +136,7 @@ internal sealed class SharedListener(GrpcEndpoint endpoint, int maxConnections, 
         }
     }
 
-    private static async ValueTask<ListenerShare?> JudgeAsync(
+    private static async ValueTask<ListenerShare?> DetectProtocolAsync(
         ConnectionContext connection, CancellationToken cancellationToken)
     {
         var input = connection.Transport.Input;
@@ -155,7 +155,7 @@ internal sealed class SharedListener(GrpcEndpoint endpoint, int maxConnections, 
         }
     }
 
-    private static void Deal(Channel<ConnectionContext> share, ConnectionContext connection)
+    private static void Dispatch(Channel<ConnectionContext> share, ConnectionContext connection)
     {
         if (!share.Writer.TryWrite(connection))
             _ = DropAsync(connection).AsTask();
@@ -176,7 +176,7 @@ internal sealed class SharedListener(GrpcEndpoint endpoint, int maxConnections, 
     private async Task CloseAsync()
     {
         _unbound = true;
-        _room.Close();
+        _limiter.Close();
         await _socket!.UnbindAsync().ConfigureAwait(false);
         await _accepting.ConfigureAwait(false);
         foreach (var connection in _sniffing.Keys)

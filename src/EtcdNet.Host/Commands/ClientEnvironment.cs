@@ -12,7 +12,7 @@ internal static class ClientEnvironment
     private const string DaemonPrefix = "ETCD_";
 
     // These select etcdctl's API version and output format. They do not affect the connection, so they are ignored.
-    private static readonly string[] s_ofEtcdctlAlone = [Prefix + "API", Prefix + "WRITE_OUT"];
+    private static readonly string[] s_ignoredVariables = [Prefix + "API", Prefix + "WRITE_OUT"];
 
     /// <summary>Sets a command's flags from the environment.</summary>
     /// <exception cref="ConfigurationException">
@@ -21,7 +21,7 @@ internal static class ClientEnvironment
     public static void Read(IReadOnlyDictionary<string, string> environment, FlagValues values, IEnumerable<Flag> flags, ILogger log)
     {
         Dictionary<string, Flag> byVariable = flags.ToDictionary(static flag => Prefix + flag.EnvironmentName[DaemonPrefix.Length..]);
-        foreach ((string variable, string text) in environment.Where(static pair => pair.Key.StartsWith(Prefix, StringComparison.Ordinal) && !s_ofEtcdctlAlone.Contains(pair.Key) && pair.Value.Length > 0))
+        foreach ((string variable, string text) in environment.Where(static pair => pair.Key.StartsWith(Prefix, StringComparison.Ordinal) && !s_ignoredVariables.Contains(pair.Key) && pair.Value.Length > 0))
         {
             if (!byVariable.TryGetValue(variable, out Flag? flag))
                 log.With(("environment-variable", variable)).Warning("unrecognized environment variable");

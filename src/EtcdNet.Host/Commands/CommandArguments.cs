@@ -58,7 +58,7 @@ internal static class CommandArguments
 
     private static Flag Find(Command command, string name) =>
         command.FlagsByName.GetValueOrDefault(name)
-        ?? throw Wrong($"unknown flag: --{name}{NearestName.Hint(name, command.Flags.Select(static flag => flag.Name), "--")}");
+        ?? throw Wrong($"unknown flag: --{name}{DidYouMean.Hint(name, command.Flags.Select(static flag => flag.Name), "--")}");
 
     private static ConfigurationException Wrong(string message) => new(message, exitCode: 2);
 }

@@ -21,7 +21,7 @@ internal static class CommandRunner
     /// Whether the arguments start with a command, possibly mistyped. Otherwise they are the server's flags.
     /// </summary>
     public static bool IsCommand(IReadOnlyList<string> arguments) =>
-        arguments is [var first, ..] && !first.StartsWith('-') && NearestName.Find(first, FirstWords) is not null;
+        arguments is [var first, ..] && !first.StartsWith('-') && DidYouMean.Find(first, FirstWords) is not null;
 
     /// <summary>Runs the command and returns the exit code.</summary>
     public static async Task<int> RunAsync(IReadOnlyList<string> arguments, CommandTerminal terminal)
@@ -31,7 +31,7 @@ internal static class CommandRunner
         Command[] named = [.. CommandTable.All.Where(command => Matches(command, arguments) > 0)];
         Command? command = named.FirstOrDefault(command => Matches(command, arguments) == command.Name.Split(' ').Length);
         if (command is null)
-            return HelpOrRefuse(named, arguments, terminal);
+            return PrintHelpOrError(named, arguments, terminal);
         IReadOnlyList<string>? words = null;
         try
         {
@@ -44,7 +44,7 @@ internal static class CommandRunner
         }
         catch (Exception error) when (IsExpected(error))
         {
-            await terminal.Error.WriteLineAsync($"Error: {ShownValue.Of(Text(error, words))}").ConfigureAwait(false);
+            await terminal.Error.WriteLineAsync($"Error: {Redactor.Of(Text(error, words))}").ConfigureAwait(false);
             if (error is not ConfigurationException { ExitCode: 2 })
                 return 1;
             await terminal.Error.WriteLineAsync($"Run 'etcdnet {command.Name} --help' for usage.").ConfigureAwait(false);
@@ -54,7 +54,7 @@ internal static class CommandRunner
 
     private static bool IsExpected(Exception error) =>
         error is ConfigurationException or DataDirectoryException or InvalidDataException or IOException or UnauthorizedAccessException
-            or WalDamagedException or StateDamagedException or BackendDamagedException;
+            or WalCorruptedException or StateCorruptedException or BackendCorruptedException;
 
     private static string Text(Exception error, IReadOnlyList<string>? words) => error switch
     {
@@ -68,7 +68,7 @@ internal static class CommandRunner
         command.Name.Split(' ').Zip(arguments).TakeWhile(static pair => pair.First == pair.Second).Count();
 
     /// <summary>Prints help or an error when the arguments do not contain a complete command name.</summary>
-    private static int HelpOrRefuse(Command[] named, IReadOnlyList<string> arguments, CommandTerminal terminal)
+    private static int PrintHelpOrError(Command[] named, IReadOnlyList<string> arguments, CommandTerminal terminal)
     {
         string[] words = [.. arguments.TakeWhile(static argument => !argument.StartsWith('-'))];
         if (words.Length == (named.Length > 0 ? 1 : 0))
@@ -79,7 +79,7 @@ internal static class CommandRunner
         string before = named.Length > 0 ? words[0] + " " : "";
         string unknown = words[named.Length > 0 ? 1 : 0];
         IEnumerable<string> known = named.Length > 0 ? named.Select(static command => command.Name.Split(' ')[1]) : FirstWords;
-        terminal.Error.WriteLine($"Error: unknown command \"{before}{unknown}\"{NearestName.Hint(unknown, known, $"etcdnet {before}")}");
+        terminal.Error.WriteLine($"Error: unknown command \"{before}{unknown}\"{DidYouMean.Hint(unknown, known, $"etcdnet {before}")}");
         terminal.Error.WriteLine("Run 'etcdnet help' for all commands.");
         return 1;
     }

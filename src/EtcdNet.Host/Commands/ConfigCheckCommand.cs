@@ -31,7 +31,7 @@ internal static class ConfigCheckCommand
         bool isJson = call.Flags.Take("write-out") == "json";
         bool withDefaults = GoValue.Bool(call.Flags.Take("show-defaults"));
         ConfigurationReport report = ConfigurationReport.Of(call.Flags, call.Terminal.Environment, withDefaults);
-        call.Terminal.Output.Write(isJson ? ReportText.Json(report) : ReportText.Plain(report));
+        call.Terminal.Output.Write(isJson ? ReportFormatter.Json(report) : ReportFormatter.Plain(report));
         return Task.FromResult(report.ExitCode);
     }
 }

@@ -22,7 +22,7 @@ internal static class RecoverCommand
     private static Task<int> Run(CommandCall call)
     {
         (string data, string? log) = StoppedMemberFlags.Read(call.Flags);
-        using LostMajority member = LostMajority.Open(data, log);
+        using QuorumLossRecovery member = QuorumLossRecovery.Open(data, log);
         CommandTerminal terminal = call.Terminal;
         Describe(member, terminal.Output);
         if (member.IsAlone)
@@ -38,12 +38,12 @@ internal static class RecoverCommand
             return Task.FromResult(1);
         }
         using var serverLog = ServerLog.ToWriter(terminal.Error, LogEventLevel.Information);
-        member.MakeAlone(serverLog.Logger.ForContext<LostMajority>());
+        member.ResetToSingleMember(serverLog.Logger.ForContext<QuorumLossRecovery>());
         terminal.Output.WriteLine("It is a cluster of its own now. Start it with its usual flags, then add new members with empty data directories (etcdctl member add).");
         return Task.FromResult(0);
     }
 
-    private static void Describe(LostMajority member, TextWriter output)
+    private static void Describe(QuorumLossRecovery member, TextWriter output)
     {
         output.WriteLine($"Member {member.MemberId:x} of cluster {member.ClusterId:x}");
         output.WriteLine($"  last entry  {member.LastEntry.Index} of term {member.LastEntry.Term}");
@@ -52,7 +52,7 @@ internal static class RecoverCommand
             output.WriteLine($"  member      {known.Id:x} {known.Name} {string.Join(',', known.PeerUrls)}{(known.IsLearner ? " (learner)" : "")}{(known.Id == member.MemberId ? " (this one)" : "")}");
     }
 
-    private static void Warn(LostMajority member, TextWriter output)
+    private static void Warn(QuorumLossRecovery member, TextWriter output)
     {
         output.WriteLine();
         output.WriteLine(

@@ -30,7 +30,7 @@ internal static class StatusCommand
 
     private static string Format(SnapshotStatus status, string form)
     {
-        string[] values = [status.Hash.ToString("x", CultureInfo.InvariantCulture), $"{status.Revision}", $"{status.TotalKeys}", SizeText.Of(status.TotalSize)];
+        string[] values = [status.Hash.ToString("x", CultureInfo.InvariantCulture), $"{status.Revision}", $"{status.TotalKeys}", ByteSizeFormatter.Of(status.TotalSize)];
         return form switch
         {
             "json" => $$"""{"hash":{{status.Hash}},"revision":{{status.Revision}},"totalKey":{{status.TotalKeys}},"totalSize":{{status.TotalSize}}}""" + "\n",

@@ -42,19 +42,19 @@ internal sealed record ConfigurationReport(string File, IReadOnlyList<Setting> S
         try
         {
             options = loader.Load();
-            sink.Findings.AddRange(StartRefusals.Find(options, log));
+            sink.Findings.AddRange(StartupChecks.Find(options, log));
             sink.Findings.AddRange(PathChecks.Find(options));
             sink.Findings.AddRange([.. ClusterRisks.Find(options), .. NetworkRisks.Find(options), .. TlsRisks.Find(options, TimeProvider.System), .. DiskRisks.Find(options, loader.Path, log)]);
-            sink.Findings.AddRange(SharedTrustRisks.Find(options, static () => [.. TrustedAuthorities.OfSystem.All]));
+            sink.Findings.AddRange(SharedTrustRisks.Find(options, static () => [.. TrustStore.OfSystem.All]));
         }
         catch (ConfigurationException error)
         {
             sink.Findings.Add(Finding.Of(error));
         }
         if (loader.Path.Length > 0)
-            sink.Findings.AddRange(Outranked(commandLine, environment, loader.Path));
+            sink.Findings.AddRange(IgnoredSettings(commandLine, environment, loader.Path));
         return new ConfigurationReport(
-            ShownValue.Of(loader.Path),
+            Redactor.Of(loader.Path),
             [.. SettingsOf(loader.Values, options, withDefaults)],
             [.. sink.Findings.Distinct().OrderByDescending(static finding => finding.IsError)]);
     }
@@ -72,10 +72,10 @@ internal sealed record ConfigurationReport(string File, IReadOnlyList<Setting> S
                     string.Join(',', options.InitialAdvertisePeerUrls),
                 _ => values.Text(flag.Name),
             };
-            yield return new Setting(flag.Name, ShownValue.Of(flag, text), values.Origin(flag.Name));
+            yield return new Setting(flag.Name, Redactor.Of(flag, text), values.Origin(flag.Name));
         }
         if (options?.Root is { } root)
-            yield return new Setting("first user", $"{root.Name}:{ShownValue.Hidden}", new ValueOrigin(ValueSource.Variable, RootReader.PasswordVariable));
+            yield return new Setting("first user", $"{root.Name}:{Redactor.Hidden}", new ValueOrigin(ValueSource.Variable, RootReader.PasswordVariable));
     }
 
     /// <summary>
@@ -88,7 +88,7 @@ internal sealed record ConfigurationReport(string File, IReadOnlyList<Setting> S
     /// Warns about flags and variables that are ignored because a configuration file is used. The server does not list
     /// them.
     /// </summary>
-    private static IEnumerable<Finding> Outranked(FlagValues commandLine, IReadOnlyDictionary<string, string> environment, string file)
+    private static IEnumerable<Finding> IgnoredSettings(FlagValues commandLine, IReadOnlyDictionary<string, string> environment, string file)
     {
         const string PathFlag = "config-file";
         IEnumerable<string> flags = commandLine.Given.Where(static name => name != PathFlag).Select(static name => "--" + name);

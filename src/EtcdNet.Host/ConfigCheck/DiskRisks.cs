@@ -14,7 +14,7 @@ internal static class DiskRisks
     {
         string[] directories = [.. new[] { options.DataDir, options.WalDir ?? options.DataDir }.Distinct()];
         foreach (string directory in directories.Append(Path.Combine(options.DataDir, "member")))
-            DirectoryMode.WarnIfWide(directory, log);
+            DirectoryMode.WarnIfPermissive(directory, log);
         return [.. directories.SelectMany(Volatile), .. Quota(options), .. Writable(configurationFile)];
     }
 
@@ -42,8 +42,8 @@ internal static class DiskRisks
         if (options.EffectiveQuotaBytes is not { } quota)
             return [Finding.Warning("--quota-backend-bytes is negative, which means no limit; a client can fill the disk")];
         return quota <= room ? [] : [Finding.Warning(
-            $"--quota-backend-bytes is {SizeText.Of(quota)}, but {Path.GetFullPath(options.DataDir)} has space for "
-            + $"{SizeText.Of(room)}; writes fail when the disk is full")];
+            $"--quota-backend-bytes is {ByteSizeFormatter.Of(quota)}, but {Path.GetFullPath(options.DataDir)} has space for "
+            + $"{ByteSizeFormatter.Of(room)}; writes fail when the disk is full")];
     }
 
     private static IEnumerable<Finding> Writable(string file) =>

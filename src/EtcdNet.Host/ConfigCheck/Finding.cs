@@ -11,10 +11,10 @@ namespace EtcdNet.Host.ConfigCheck;
 internal sealed record Finding(bool IsError, string Text)
 {
     /// <summary>Creates a finding that does not prevent startup.</summary>
-    public static Finding Warning(string text) => new(false, ShownValue.Of(text));
+    public static Finding Warning(string text) => new(false, Redactor.Of(text));
 
     /// <summary>Creates a finding that prevents startup.</summary>
-    public static Finding Error(string text) => new(true, ShownValue.Of(text));
+    public static Finding Error(string text) => new(true, Redactor.Of(text));
 
     /// <summary>Creates an error with the message that the server would log before it exits.</summary>
     public static Finding Of(ConfigurationException error) => Error(error.FieldName == "error" ? error.Message : $"{error.LogMessage}: {error.Message}");

@@ -15,7 +15,7 @@ internal static class NetworkRisks
         [
             .. Plain(clients, "clients", "--cert-file and --key-file"),
             .. Plain(options.ListenPeerUrls, "other members", "--peer-cert-file and --peer-key-file"),
-            .. OpenToAll(options),
+            .. UnauthenticatedPeers(options),
             .. Unreachable(options.AdvertiseClientUrls, clients, "--advertise-client-urls"),
             .. Unreachable(options.InitialAdvertisePeerUrls, options.ListenPeerUrls, "--initial-advertise-peer-urls"),
             .. LocalListeners(options.AdvertiseClientUrls, clients, "--listen-client-urls", "clients connect to"),
@@ -27,8 +27,8 @@ internal static class NetworkRisks
     private static IEnumerable<Finding> Plain(IEnumerable<EtcdUrl> urls, string who, string flags) =>
         urls.Where(static url => !url.IsTls && !IsLocal(url)).Select(url => Finding.Warning($"{url} serves {who} without TLS; use https, with {flags}"));
 
-    private static IEnumerable<Finding> OpenToAll(EtcdOptions options) =>
-        options.PeerTls.DemandsCertificate ? [] : options.ListenPeerUrls.Where(static url => url.IsTls && !IsLocal(url))
+    private static IEnumerable<Finding> UnauthenticatedPeers(EtcdOptions options) =>
+        options.PeerTls.RequiresCertificate ? [] : options.ListenPeerUrls.Where(static url => url.IsTls && !IsLocal(url))
             .Select(static url => Finding.Warning($"{url} accepts any host as a member; set --peer-client-cert-auth and --peer-trusted-ca-file"));
 
     private static IEnumerable<Finding> Unreachable(IReadOnlyList<EtcdUrl> advertised, IEnumerable<EtcdUrl> listening, string flag)

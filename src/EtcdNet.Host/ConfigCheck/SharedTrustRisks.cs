@@ -16,8 +16,8 @@ internal static class SharedTrustRisks
         (TlsOptions clients, TlsOptions peers) = (options.ClientTls, options.PeerTls);
         EtcdUrl[] clientUrls =
             [.. options.ListenClientUrls, .. options.ListenClientHttpUrls, .. options.ListenMetricsUrls];
-        if (!clients.DemandsCertificate || !clientUrls.Any(static url => url.IsTls)
-            || !peers.DemandsCertificate || !options.ListenPeerUrls.Any(static url => url.IsTls)
+        if (!clients.RequiresCertificate || !clientUrls.Any(static url => url.IsTls)
+            || !peers.RequiresCertificate || !options.ListenPeerUrls.Any(static url => url.IsTls)
             || peers.AllowedCommonNames.Count > 0 || peers.AllowedHostNames.Count > 0
             || SharedTrust(clients, peers, systemRoots) is not { } shared)
             return [];
@@ -71,7 +71,7 @@ internal static class SharedTrustRisks
         && new ParsedCertificate(issuer).Key is { } key
         && new ParsedCertificate(certificate).Signature?.IsFrom(key) == true;
 
-    /// <summary>Returns nothing for a file that cannot be used, which <see cref="StartRefusals"/> reports.</summary>
+    /// <summary>Returns nothing for a file that cannot be used, which <see cref="StartupChecks"/> reports.</summary>
     private static X509Certificate2[] Read(string path)
     {
         try

@@ -4,7 +4,7 @@ using EtcdNet.Hosting.Tls;
 namespace EtcdNet.Host.ConfigCheck;
 
 /// <summary>
-/// Finds certificates that expire soon and world-readable keys. <see cref="StartRefusals"/> reports unusable files.
+/// Finds certificates that expire soon and world-readable keys. <see cref="StartupChecks"/> reports unusable files.
 /// </summary>
 internal static class TlsRisks
 {
@@ -22,7 +22,7 @@ internal static class TlsRisks
     [
         .. Pair(tls.CertFile, tls.KeyFile, time),
         .. Pair(tls.ClientCertFile, tls.ClientKeyFile, time),
-        .. Expiring(tls.TrustedCaFile, Read(tls.TrustedCaFile, TrustedAuthorities.Read)?.All.Select(Expiry.OfCa), time),
+        .. Expiring(tls.TrustedCaFile, Read(tls.TrustedCaFile, TrustStore.Read)?.All.Select(Expiry.OfCa), time),
         .. Expiring(tls.CrlFile, Read(tls.CrlFile, RevocationList.Read)?.Expiries, time),
     ];
 

@@ -32,7 +32,7 @@ internal sealed class LocalClusterFolder(string path)
         int needed = (count ?? 3) * PortsPerMember;
         int[] ports = firstPort is { } first ? [.. Enumerable.Range(first, needed)] : LocalPorts.Free(needed);
         LocalMember[] members = [.. ports.Chunk(PortsPerMember).Select(static (pair, index) => new LocalMember($"m{index + 1}", pair[0], pair[1]))];
-        DemandFree(members, "choose another --port, or leave it out for free ones");
+        EnsurePortsFree(members, "choose another --port, or leave it out for free ones");
         FileDisk.Create().CreateDirectoryWithParents(Path);
         File.WriteAllLines(MembersFile, members.Select(static member => $"{member.Name} {member.ClientPort} {member.PeerPort}"));
         return members;
@@ -49,7 +49,7 @@ internal sealed class LocalClusterFolder(string path)
             throw new ConfigurationException(
                 $"the cluster in {Path} uses ports starting at {members[0].ClientPort}: leave out --port, or choose "
                 + "another --data-dir");
-        DemandFree(members, $"is the cluster in {Path} already running?");
+        EnsurePortsFree(members, $"is the cluster in {Path} already running?");
         return members;
     }
 
@@ -62,7 +62,7 @@ internal sealed class LocalClusterFolder(string path)
     private static int? Port(string text) =>
         int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out int port) && port is > 0 and <= IPEndPoint.MaxPort ? port : null;
 
-    private static void DemandFree(IEnumerable<LocalMember> members, string advice)
+    private static void EnsurePortsFree(IEnumerable<LocalMember> members, string advice)
     {
         int[] taken = [.. members.SelectMany(static member => new[] { member.ClientPort, member.PeerPort }).Where(static port => !LocalPorts.IsFree(port))];
         if (taken.Length > 0)

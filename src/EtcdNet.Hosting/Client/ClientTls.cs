@@ -22,8 +22,8 @@ internal static class ClientTls
             AllowTlsResume = false,
             CertificateChainPolicy = OfflineChainPolicy.Create(),
         };
-        TrustedAuthorities? trusted = options.TrustedCaFile.Length > 0
-            ? new TrustedAuthorities(ReadCertificates(options.FlagPrefix + "cacert", options.TrustedCaFile))
+        TrustStore? trusted = options.TrustedCaFile.Length > 0
+            ? new TrustStore(ReadCertificates(options.FlagPrefix + "cacert", options.TrustedCaFile))
             : null;
         if (options.CertFile.Length > 0)
             tls.ClientCertificateContext = ReadIdentity(options);
@@ -33,7 +33,7 @@ internal static class ClientTls
     }
 
     /// <summary>Applies the rules of etcdctl. Throws instead of returning false, so that the user sees why.</summary>
-    private static bool VerifyServer(string host, X509Certificate? shown, X509Chain? chain, TrustedAuthorities? trusted)
+    private static bool VerifyServer(string host, X509Certificate? shown, X509Chain? chain, TrustStore? trusted)
     {
         if (shown is not X509Certificate2 certificate)
             throw new AuthenticationException("tls: server didn't provide a certificate");

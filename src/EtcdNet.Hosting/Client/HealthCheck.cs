@@ -43,9 +43,9 @@ internal sealed class HealthCheck(ClientOptions options, SslClientAuthentication
         {
             using var connection = new ClientConnection(endpoint, options, tls);
             await connection.AuthenticateAsync(limit.Token).ConfigureAwait(false);
-            await UnlessRefusedAsync(ReadAsync(connection, limit.Token)).ConfigureAwait(false);
+            await IgnoreRejectionAsync(ReadAsync(connection, limit.Token)).ConfigureAwait(false);
             serves = true;
-            StatusResponse? status = await UnlessRefusedAsync(connection.CallAsync(s_status, new StatusRequest(), limit.Token)).ConfigureAwait(false);
+            StatusResponse? status = await IgnoreRejectionAsync(connection.CallAsync(s_status, new StatusRequest(), limit.Token)).ConfigureAwait(false);
             problem = status is { Errors.Count: > 0 } ? string.Join(", ", status.Errors.Select(static error => error.Trim())) : null;
         }
         catch (RpcException error)
@@ -77,7 +77,7 @@ internal sealed class HealthCheck(ClientOptions options, SslClientAuthentication
     /// Returns null if the call is rejected for lack of permission or because the member is a learner. Neither is
     /// unhealthy: permissions are checked after the quorum confirms a read, and learners serve no linearizable reads.
     /// </summary>
-    private static async Task<T?> UnlessRefusedAsync<T>(Task<T> call)
+    private static async Task<T?> IgnoreRejectionAsync<T>(Task<T> call)
         where T : class
     {
         try

@@ -79,6 +79,6 @@ internal sealed class SnapshotDownload(EtcdUrl endpoint, ClientOptions options, 
         {
             throw new IOException(ClientFailure.Describe(error, endpoint, options), error);
         }
-        log.With(("endpoint", endpoint.Text), ("size", SizeText.Of(bytes)), ("took", Stopwatch.GetElapsedTime(started)), ("etcd-version", version)).Information("fetched snapshot");
+        log.With(("endpoint", endpoint.Text), ("size", ByteSizeFormatter.Of(bytes)), ("took", Stopwatch.GetElapsedTime(started)), ("etcd-version", version)).Information("fetched snapshot");
     }
 }

@@ -36,8 +36,8 @@ internal sealed class ConfigurationLoader(FlagValues commandLine, IReadOnlyDicti
             throw new ConfigurationException($"--{notBuilt.Name}={Values.Text(notBuilt.Name)} is not supported; {notBuilt.Instead}");
         var options = OptionsAdjuster.Adjust(OptionsReader.Read(Values) with { Root = RootReader.Read(environment, log) }, log);
         OptionsValidator.Validate(options, log);
-        MemberData.RefuseToLeave(Values, options);
-        WarnOfValues(options);
+        DataDirectoryProbe.ThrowIfDataMoved(Values, options);
+        WarnAboutValues(options);
         return options;
     }
 
@@ -58,14 +58,14 @@ internal sealed class ConfigurationLoader(FlagValues commandLine, IReadOnlyDicti
             throw new ConfigurationException("--advertise-client-urls is required when --listen-client-urls is set explicitly");
     }
 
-    private void WarnOfValues(EtcdOptions options)
+    private void WarnAboutValues(EtcdOptions options)
     {
-        DiscoveryReader.WarnOfUnused(Values, options.Discovery, log);
+        DiscoveryReader.WarnAboutUnused(Values, options.Discovery, log);
         if (Values.Text("data-dir").Length == 0) log.With(("data-dir", options.DataDir)).Warning("'data-dir' was empty; using default");
         if (Values.Text("data-dir").Length == 0)
             DefaultDataDirectory.Warn(options.Name, log);
         else
-            MemberData.WarnIfLost(options.DataDir, log);
+            DataDirectoryProbe.WarnIfLost(options.DataDir, log);
         if (Values.Text("metrics") is not ("basic" or "extensive") and var metrics)
             log.With(("metrics", metrics)).Warning("unknown value of --metrics; using 'basic'");
         if (Values.Text("auto-compaction-mode").Length == 0 && Values.Text("auto-compaction-retention") != "0")

@@ -20,13 +20,13 @@ internal static class DefaultDataDirectory
     {
         if (!MayHoldMember(Own(name)))
         {
-            if (MemberData.WarnIfLost(Own(name), log) && MayHoldMember(Etcd(name)))
+            if (DataDirectoryProbe.WarnIfLost(Own(name), log) && MayHoldMember(Etcd(name)))
             {
                 log.With(("data-dir", Etcd(name)), ("ignored-data-dir", Own(name))).Warning(
                     "using etcd's default data directory instead; if it is an old copy of a member of a running "
                     + "cluster, stop this member and replace it, because an old copy can lose acknowledged writes");
             }
-            MemberData.WarnIfLost(Etcd(name), log);
+            DataDirectoryProbe.WarnIfLost(Etcd(name), log);
         }
         else if (MayHoldMember(Etcd(name)))
         {
@@ -51,7 +51,7 @@ internal static class DefaultDataDirectory
             _ = disk.List(directory);
             if (Path.Combine(directory, "member") is var member && disk.DirectoryExists(member))
                 _ = disk.List(member);
-            return MemberData.IsIn(directory) || DataDirectory.HasUnmarkedData(disk, directory);
+            return DataDirectoryProbe.IsIn(directory) || DataDirectory.HasUnmarkedData(disk, directory);
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {

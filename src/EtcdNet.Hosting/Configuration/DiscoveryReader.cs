@@ -31,12 +31,12 @@ public static class DiscoveryReader
     /// <exception cref="ConfigurationException">A new member uses v2 discovery.</exception>
     public static void Validate(EtcdOptions options)
     {
-        if (options.OldDiscoveryUrl.Length > 0 && !MemberData.IsIn(options.DataDir))
+        if (options.OldDiscoveryUrl.Length > 0 && !DataDirectoryProbe.IsIn(options.DataDir))
             throw new ConfigurationException("--discovery (v2 discovery) is not supported; use --discovery-token and --discovery-endpoints, or --initial-cluster");
     }
 
     /// <summary>Warns about discovery settings that have no effect.</summary>
-    public static void WarnOfUnused(FlagValues values, DiscoveryOptions? options, ILogger log)
+    public static void WarnAboutUnused(FlagValues values, DiscoveryOptions? options, ILogger log)
     {
         string[] given = [.. values.Given.Where(name => FlagTable.ByName[name].YamlPath?.StartsWith(Section, StringComparison.Ordinal) == true
             && !FlagCheck.IsDefault(FlagTable.ByName[name], values.Text(name))).Order(StringComparer.Ordinal)];

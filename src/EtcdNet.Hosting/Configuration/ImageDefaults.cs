@@ -32,7 +32,7 @@ internal static class ImageDefaults
             if (text.Length == 0 || values.IsGiven(name) || environment.ContainsKey(flag.EnvironmentName))
                 continue;
             if (FlagCheck.Error(flag, text) is { } error)
-                throw new ConfigurationException(ShownValue.Of($"invalid value \"{text}\" for {variable}: {error}"));
+                throw new ConfigurationException(Redactor.Of($"invalid value \"{text}\" for {variable}: {error}"));
             if (name == DataDirFlag && FindEtcdDirectory(text, values.Text("name")) is { } existing)
                 text = existing;
             values.Set(flag, text, new ValueOrigin(ValueSource.Variable, variable));

@@ -13,7 +13,7 @@ namespace EtcdNet.Hosting.Configuration;
 /// <param name="log">The logger.</param>
 internal sealed class PeerUrlComparison(Func<string, CancellationToken, Task<IPAddress[]>> resolve, TimeProvider time, ILogger log)
 {
-    private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan s_resolveTimeout = TimeSpan.FromSeconds(30);
     private static readonly TimeSpan s_pause = TimeSpan.FromSeconds(1);
 
     private readonly ILogger _log = log.ForContext<PeerUrlComparison>();
@@ -99,7 +99,7 @@ internal sealed class PeerUrlComparison(Func<string, CancellationToken, Task<IPA
                 _log.ForContext("url", url.Text).ForContext("host", url.Host).ForContext("retry-interval", s_pause).ForContext("error", error.Message)
                     .Warning("failed to resolve URL Host");
             }
-            if (time.GetElapsedTime(started) >= s_patience)
+            if (time.GetElapsedTime(started) >= s_resolveTimeout)
                 return [];
             await Task.Delay(s_pause, time, cancellation).ConfigureAwait(false);
         }

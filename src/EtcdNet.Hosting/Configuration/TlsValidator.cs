@@ -18,8 +18,8 @@ internal static class TlsValidator
         if (options.TlsVersions == SslProtocols.Tls13 && options.CipherSuites.Count > 0)
             throw new ConfigurationException("cipher suites cannot be configured when only TLS1.3 is enabled");
         CipherSuites.Check(options.CipherSuites, options.ListenClientUrls.Concat(options.ListenClientHttpUrls).Any(static url => url.IsTls));
-        WarnOfUnusedIdentity(options.ClientTls, "", log);
-        WarnOfUnusedIdentity(options.PeerTls, "peer-", log);
+        WarnAboutUnusedIdentity(options.ClientTls, "", log);
+        WarnAboutUnusedIdentity(options.PeerTls, "peer-", log);
         CheckPeers(options, log);
         CheckClients(options, log);
     }
@@ -32,7 +32,7 @@ internal static class TlsValidator
         foreach (EtcdUrl url in options.ListenPeerUrls)
         {
             if (!url.IsTls)
-                WarnOfPlain(options.PeerTls, "HTTP", "peer-", "peer-url", url, log);
+                WarnAboutPlaintext(options.PeerTls, "HTTP", "peer-", "peer-url", url, log);
             else if (options.PeerTls is { IsEmpty: true, Auto: false })
                 throw new ConfigurationException($"cannot listen on TLS for {(url.IsUnix ? url.UnixPath : $"{url.Host}:{url.Port}")}: KeyFile and CertFile are not presented");
         }
@@ -45,7 +45,7 @@ internal static class TlsValidator
         foreach (EtcdUrl url in clients)
         {
             if (!url.IsTls)
-                WarnOfPlain(options.ClientTls, "http or unix", "", "client-url", url, log);
+                WarnAboutPlaintext(options.ClientTls, "http or unix", "", "client-url", url, log);
             else if (options.ClientTls is { IsEmpty: true, Auto: false })
                 throw new ConfigurationException($"TLS key/cert (--cert-file, --key-file) must be provided for client url {url} with HTTPS scheme");
         }
@@ -78,13 +78,13 @@ internal static class TlsValidator
             log.Warning($"ignoring {kind} auto TLS since certs given");
         else if (years == 0)
             throw new ConfigurationException("selfSignedCertValidity is invalid,it should be greater than 0");
-        else if (urls.Any(static url => url.IsTls) && (tls.DemandsCertificate || tls.CrlFile.Length + tls.AllowedCommonNames.Count + tls.AllowedHostNames.Count > 0))
+        else if (urls.Any(static url => url.IsTls) && (tls.RequiresCertificate || tls.CrlFile.Length + tls.AllowedCommonNames.Count + tls.AllowedHostNames.Count > 0))
             throw new ConfigurationException(
                 $"remote certificates cannot be verified with {kind} auto TLS: give a certificate, or remove the "
                 + "settings for trusted CAs, client certificates, allowed names and revocation");
     }
 
-    private static void WarnOfPlain(TlsOptions tls, string scheme, string prefix, string field, EtcdUrl url, ILogger log)
+    private static void WarnAboutPlaintext(TlsOptions tls, string scheme, string prefix, string field, EtcdUrl url, ILogger log)
     {
         if (!tls.IsEmpty)
             log.With((field, url.Text)).Warning($"scheme is {scheme} while key and cert files are present; ignoring key and cert files");
@@ -96,7 +96,7 @@ internal static class TlsValidator
                 + "URL");
     }
 
-    private static void WarnOfUnusedIdentity(TlsOptions tls, string prefix, ILogger log)
+    private static void WarnAboutUnusedIdentity(TlsOptions tls, string prefix, ILogger log)
     {
         if (tls.IsEmpty && tls.ClientCertFile.Length + tls.ClientKeyFile.Length > 0)
             log.Warning($"--{prefix}client-cert-file and --{prefix}client-key-file have no effect without --{prefix}cert-file and --{prefix}key-file");

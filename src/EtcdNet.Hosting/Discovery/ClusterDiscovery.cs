@@ -34,8 +34,8 @@ internal sealed class ClusterDiscovery(EtcdOptions options, DiscoveryOptions ser
         var registry = new ClusterRegistry(new RegistryKeys(service.Token, id), self, _log);
         try
         {
-            IReadOnlyList<Registration> founders = await TryAsync(registry, tls, cancellation).ConfigureAwait(false);
-            InitialCluster found = Parse(founders);
+            IReadOnlyList<Registration> initialMembers = await TryAsync(registry, tls, cancellation).ConfigureAwait(false);
+            InitialCluster found = Parse(initialMembers);
             _log.With(("cluster", found.ToString())).Information("discovery joined cluster successfully");
             return found;
         }
@@ -61,7 +61,7 @@ internal sealed class ClusterDiscovery(EtcdOptions options, DiscoveryOptions ser
                 catch (RpcException error)
                 {
                     cancellation.ThrowIfCancellationRequested();
-                    if (IsRefusal(error))
+                    if (IsPermanent(error))
                         throw new DiscoveryException(ClientFailure.Describe(error, endpoint, service));
                     errors.Add(ClientFailure.Describe(error, endpoint, service));
                 }
@@ -74,9 +74,9 @@ internal sealed class ClusterDiscovery(EtcdOptions options, DiscoveryOptions ser
         }
     }
 
-    private static InitialCluster Parse(IReadOnlyList<Registration> founders)
+    private static InitialCluster Parse(IReadOnlyList<Registration> initialMembers)
     {
-        string text = string.Join(',', founders.Select(static member => member.Value));
+        string text = string.Join(',', initialMembers.Select(static member => member.Value));
         try
         {
             return InitialCluster.Parse(text);
@@ -90,7 +90,7 @@ internal sealed class ClusterDiscovery(EtcdOptions options, DiscoveryOptions ser
     /// <summary>
     /// Whether the error means wrong credentials or missing permissions, so that a retry would fail too.
     /// </summary>
-    private static bool IsRefusal(RpcException error) =>
+    private static bool IsPermanent(RpcException error) =>
         error.StatusCode is StatusCode.InvalidArgument or StatusCode.PermissionDenied
         // Users or roles have just changed. A retry with a new token will succeed.
         && error.Status.Detail != "etcdserver: revision of auth store is old";

@@ -44,7 +44,7 @@ internal sealed class ClusterRegistry(RegistryKeys keys, string self, ILogger lo
             log.With(("cluster-size", state.Size), ("found-peers", state.Registrations.Count))
                 .Information(state.IsComplete ? "found all needed peers from discovery service" : "waiting for peers from discovery service");
             if (state.IsComplete)
-                return [.. state.Founders];
+                return [.. state.InitialMembers];
             var change = new WatchCreateRequest { Key = ByteString.CopyFromUtf8(keys.Members), RangeEnd = keys.MembersEnd, StartRevision = state.Revision + 1 };
             await client.WaitForChangeAsync(change, cancellation).ConfigureAwait(false);
         }
@@ -84,16 +84,16 @@ internal sealed class ClusterRegistry(RegistryKeys keys, string self, ILogger lo
     private void Check(RegistryState state)
     {
         Registration? own = state.Registrations.FirstOrDefault(member => member.Key == keys.Self);
-        Registration[] founders = [.. state.Founders];
-        if (own is null ? state.IsComplete : !founders.Contains(own))
-            throw new DiscoveryException($"discovery: cluster is full: size {state.Size}, members {string.Join(", ", founders.Select(static member => member.ToString()))}; use a new token for another cluster");
+        Registration[] initialMembers = [.. state.InitialMembers];
+        if (own is null ? state.IsComplete : !initialMembers.Contains(own))
+            throw new DiscoveryException($"discovery: cluster is full: size {state.Size}, members {string.Join(", ", initialMembers.Select(static member => member.ToString()))}; use a new token for another cluster");
         if (own is null)
             _registeredAt = null;
         else if (_registeredAt is not null && own.ModRevision != _registeredAt)
             throw new DiscoveryException($"discovery: found duplicate id: another process has registered as this member, {own}; give each member an --initial-advertise-peer-urls of its own");
         // Two members with the same name would be merged into one member with the URLs of both.
         var me = new Registration(keys.Self, self, 0, 0);
-        IGrouping<string, Registration>? same = founders.Where(member => member.Key != keys.Self).Append(me)
+        IGrouping<string, Registration>? same = initialMembers.Where(member => member.Key != keys.Self).Append(me)
             .SelectMany(static member => member.Names.Select(name => (Name: name, Member: member))).GroupBy(static pair => pair.Name, static pair => pair.Member)
             .FirstOrDefault(static group => group.Count() > 1);
         if (same is not null)

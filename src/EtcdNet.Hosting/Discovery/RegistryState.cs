@@ -7,7 +7,7 @@ namespace EtcdNet.Hosting.Discovery;
 internal sealed record RegistryState(int Size, IReadOnlyList<Registration> Registrations, long Revision)
 {
     /// <summary>The initial members, which are the first to have registered.</summary>
-    public IEnumerable<Registration> Founders => Registrations.Take(Size);
+    public IEnumerable<Registration> InitialMembers => Registrations.Take(Size);
 
     /// <summary>Whether all initial members have registered.</summary>
     public bool IsComplete => Registrations.Count >= Size;

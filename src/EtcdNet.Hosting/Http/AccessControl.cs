@@ -10,11 +10,11 @@ public sealed class AccessControl(IReadOnlySet<string> origins, IReadOnlySet<str
     /// <summary>
     /// Sets the CORS headers. Returns true if the request is fully handled: an OPTIONS request or a rejected host.
     /// </summary>
-    public bool TryAnswer(HttpContext context)
+    public bool TryRespond(HttpContext context)
     {
         if (!context.Request.IsHttps && !hosts.Contains(Any) && !hosts.Contains(context.Request.Host.Host))
         {
-            HttpAnswer.Text(context, StatusCodes.Status421MisdirectedRequest,
+            HttpResponseWriter.Text(context, StatusCodes.Status421MisdirectedRequest,
                 $"The host name \"{context.Request.Host.Host}\" is not accepted here. Use TLS, or add the name to --host-whitelist.\n");
             return true;
         }

@@ -18,8 +18,8 @@ internal sealed class DebugVars(Func<ConsensusStatus> status)
 
     public void Handle(HttpContext context)
     {
-        if (!HttpAnswer.AllowGet(context)) return;
-        HttpAnswer.Write(context, StatusCodes.Status200OK, "application/json; charset=utf-8", Text());
+        if (!HttpResponseWriter.AllowGet(context)) return;
+        HttpResponseWriter.Write(context, StatusCodes.Status200OK, "application/json; charset=utf-8", Text());
     }
 
     private string Text()

@@ -48,17 +48,17 @@ internal sealed class HealthChecks
             wanted = wanted.Where(check => check.Name == parts[1]).ToArray();
             if (wanted.Length == 0) return false;
         }
-        if (!HttpAnswer.AllowGet(context)) return true;
+        if (!HttpResponseWriter.AllowGet(context)) return true;
 
         var (healthy, report) = await RunAsync(context, parts[0], wanted);
         if (!healthy)
         {
             log.With(("path", path), ("reason", report.TrimEnd('\n').Replace("\n", "; ", StringComparison.Ordinal)), ("status-code", StatusCodes.Status503ServiceUnavailable)).Error("Health check error");
-            HttpAnswer.Text(context, StatusCodes.Status503ServiceUnavailable, report + "\n");
+            HttpResponseWriter.Text(context, StatusCodes.Status503ServiceUnavailable, report + "\n");
         }
         else
         {
-            HttpAnswer.Text(context, StatusCodes.Status200OK, context.Request.Query.ContainsKey("verbose") ? report + "ok\n" : "ok\n");
+            HttpResponseWriter.Text(context, StatusCodes.Status200OK, context.Request.Query.ContainsKey("verbose") ? report + "ok\n" : "ok\n");
         }
         return true;
     }

@@ -49,10 +49,10 @@ public sealed class HttpEndpoints
     /// <summary>Handles a request on the client port, applying access control first.</summary>
     public async Task HandleClientAsync(HttpContext context)
     {
-        if (access.TryAnswer(context)) return;
-        if (ShortestPath.Of(context.Features.Get<IHttpRequestFeature>()!.RawTarget) is { } place)
+        if (access.TryRespond(context)) return;
+        if (PathCleaner.Of(context.Features.Get<IHttpRequestFeature>()!.RawTarget) is { } place)
         {
-            HttpAnswer.MovedTo(context, place);
+            HttpResponseWriter.MovedTo(context, place);
             return;
         }
         if (gateway is not null && await gateway.TryHandleAsync(context)) return;
@@ -67,7 +67,7 @@ public sealed class HttpEndpoints
             return;
         }
         if (await TryHandleAsync(context)) return;
-        HttpAnswer.NotFound(context);
+        HttpResponseWriter.NotFound(context);
     }
 
     /// <summary>
@@ -76,7 +76,7 @@ public sealed class HttpEndpoints
     /// </summary>
     public async Task HandleMetricsAsync(HttpContext context)
     {
-        if (context.Request.Path.Value == "/version" || !await TryHandleAsync(context)) HttpAnswer.NotFound(context);
+        if (context.Request.Path.Value == "/version" || !await TryHandleAsync(context)) HttpResponseWriter.NotFound(context);
     }
 
     /// <summary>Handles the metrics, health and version endpoints. Returns false for other paths.</summary>
@@ -92,7 +92,7 @@ public sealed class HttpEndpoints
                 await health.HandleAsync(context);
                 return true;
             case "/version":
-                if (HttpAnswer.AllowGet(context)) WriteVersion(context);
+                if (HttpResponseWriter.AllowGet(context)) WriteVersion(context);
                 return true;
             default:
                 return await checks.TryHandleAsync(context, path);
@@ -108,5 +108,5 @@ public sealed class HttpEndpoints
     }
 
     private void WriteVersion(HttpContext context) =>
-        HttpAnswer.Write(context, StatusCodes.Status200OK, "application/json", VersionJson());
+        HttpResponseWriter.Write(context, StatusCodes.Status200OK, "application/json", VersionJson());
 }

@@ -13,17 +13,17 @@ internal sealed class LegacyHealth(IHealthProbe probe, ServerMetrics metrics, IL
 
     public async ValueTask HandleAsync(HttpContext context)
     {
-        if (!HttpAnswer.AllowGet(context)) return;
+        if (!HttpResponseWriter.AllowGet(context)) return;
         var reason = await ReasonAsync(context);
         if (reason.Length == 0)
         {
             metrics.Health.HealthSuccess.Inc();
-            HttpAnswer.Plain(context, StatusCodes.Status200OK, """{"health":"true","reason":""}""");
+            HttpResponseWriter.Plain(context, StatusCodes.Status200OK, """{"health":"true","reason":""}""");
             return;
         }
         metrics.Health.HealthFailures.Inc();
         log.With(("reason", reason)).Warning("serving /health false");
-        HttpAnswer.Text(context, StatusCodes.Status503ServiceUnavailable, $$"""{"health":"false","reason":{{JsonText.Quote(reason)}}}""" + "\n");
+        HttpResponseWriter.Text(context, StatusCodes.Status503ServiceUnavailable, $$"""{"health":"false","reason":{{JsonText.Quote(reason)}}}""" + "\n");
     }
 
     /// <summary>Returns why the member is unhealthy, or an empty string if it is healthy.</summary>

@@ -20,7 +20,7 @@ namespace EtcdNet.Hosting.Http;
 /// With authentication enabled, <c>Authorization</c> must hold a root user's token. Otherwise any client may call it,
 /// except web pages, which are recognized by <c>Origin</c> and could reach it through a user's browser.
 /// </remarks>
-internal sealed class LogLevelEndpoint(LoggingLevelSwitch level, IAdministration access, ILogger log)
+internal sealed class LogLevelEndpoint(LoggingLevelSwitch level, IAdminAuthorizer access, ILogger log)
 {
     public const string Path = "/config/local/log";
 
@@ -33,22 +33,22 @@ internal sealed class LogLevelEndpoint(LoggingLevelSwitch level, IAdministration
         if (context.Request.Method != HttpMethods.Put)
         {
             context.Response.Headers.Allow = HttpMethods.Put;
-            HttpAnswer.Text(context, StatusCodes.Status405MethodNotAllowed, "Method Not Allowed\n");
+            HttpResponseWriter.Text(context, StatusCodes.Status405MethodNotAllowed, "Method Not Allowed\n");
             return;
         }
-        if (await RefusalAsync(context).ConfigureAwait(false) is var (status, reason))
+        if (await AuthorizeAsync(context).ConfigureAwait(false) is var (status, reason))
         {
-            Refuse(context, reason, status);
+            Reject(context, reason, status);
             return;
         }
         if (await ReadLevelAsync(context).ConfigureAwait(false) is not { } name)
         {
-            Refuse(context, "Invalid json body");
+            Reject(context, "Invalid json body");
             return;
         }
         if (!ZapLevel.TryParse(Present(name.ToLowerInvariant()), out var wanted))
         {
-            Refuse(context, $"Invalid log level {name}");
+            Reject(context, $"Invalid log level {name}");
             return;
         }
         level.MinimumLevel = wanted;
@@ -58,9 +58,9 @@ internal sealed class LogLevelEndpoint(LoggingLevelSwitch level, IAdministration
     }
 
     /// <summary>Returns the status and reason if the request is not authorized; otherwise null.</summary>
-    private async ValueTask<(int Status, string Reason)?> RefusalAsync(HttpContext context)
+    private async ValueTask<(int Status, string Reason)?> AuthorizeAsync(HttpContext context)
     {
-        bool isOpen = !access.NeedsUsers;
+        bool isOpen = !access.IsAuthEnabled;
         try
         {
             var caller = new CallContext { Token = BearerToken.Of(context.Request.Headers.Authorization), Cancellation = context.RequestAborted };
@@ -70,13 +70,13 @@ internal sealed class LogLevelEndpoint(LoggingLevelSwitch level, IAdministration
         {
             return (GatewayStatus.Of((GrpcStatusCode)refused.Code), refused.Message);
         }
-        return (isOpen || !access.NeedsUsers) && context.Request.Headers.Origin.Count > 0
+        return (isOpen || !access.IsAuthEnabled) && context.Request.Headers.Origin.Count > 0
             ? (StatusCodes.Status403Forbidden, "Web pages cannot change the log level without authentication")
             : null;
     }
 
-    private static void Refuse(HttpContext context, string reason, int status = StatusCodes.Status400BadRequest) =>
-        HttpAnswer.Write(context, status, "application/json", $"{{\"message\":{JsonText.Quote(reason)}}}");
+    private static void Reject(HttpContext context, string reason, int status = StatusCodes.Status400BadRequest) =>
+        HttpResponseWriter.Write(context, status, "application/json", $"{{\"message\":{JsonText.Quote(reason)}}}");
 
     /// <summary>Maps the level names of etcd 3.4 to the current ones.</summary>
     private static string Present(string level) => level switch

@@ -32,7 +32,7 @@ internal sealed class MetricsEncoder(CollectorRegistry registry, Resource resour
     {
         // "# HELP name text", "# TYPE name type"
         string[] help = lines[0].Split(' ', 4);
-        IEnumerable<ExposedSample> samples = lines.Skip(2).Select(ExposedSample.Parse);
+        IEnumerable<MetricSample> samples = lines.Skip(2).Select(MetricSample.Parse);
         var metric = new Metric { Name = help[2], Description = help[3] };
         switch (lines[1].Split(' ')[3])
         {
@@ -52,7 +52,7 @@ internal sealed class MetricsEncoder(CollectorRegistry registry, Resource resour
         return metric;
     }
 
-    private static NumberDataPoint NumberPoint(ExposedSample sample, ulong now, ulong started)
+    private static NumberDataPoint NumberPoint(MetricSample sample, ulong now, ulong started)
     {
         var point = new NumberDataPoint { StartTimeUnixNano = started, TimeUnixNano = now, AsDouble = sample.Value };
         point.Attributes.AddRange(Attributes(sample));
@@ -60,10 +60,10 @@ internal sealed class MetricsEncoder(CollectorRegistry registry, Resource resour
     }
 
     /// <summary>Parses histogram series. Each has its sum, its count, then its cumulative buckets.</summary>
-    private void AddHistogramPoints(Metric metric, IEnumerable<ExposedSample> samples, ulong now)
+    private void AddHistogramPoints(Metric metric, IEnumerable<MetricSample> samples, ulong now)
     {
         var point = new HistogramDataPoint();
-        foreach (ExposedSample sample in samples)
+        foreach (MetricSample sample in samples)
         {
             if (sample.Name.EndsWith("_sum", StringComparison.Ordinal))
             {
@@ -83,6 +83,6 @@ internal sealed class MetricsEncoder(CollectorRegistry registry, Resource resour
         }
     }
 
-    private static IEnumerable<KeyValue> Attributes(ExposedSample sample) =>
+    private static IEnumerable<KeyValue> Attributes(MetricSample sample) =>
         sample.Labels.Select(static label => OtlpText.Attribute(label.Name, label.Value));
 }

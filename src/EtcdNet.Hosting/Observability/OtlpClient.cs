@@ -69,7 +69,7 @@ internal sealed class OtlpClient(string address, ILogger log) : IDisposable
         {
             using HttpResponseMessage response = await _http.SendAsync(call, limit.Token).ConfigureAwait(false);
             byte[] body = await response.Content.ReadAsByteArrayAsync(limit.Token).ConfigureAwait(false);
-            return Judge(response, body);
+            return Classify(response, body);
         }
         catch (HttpRequestException error)
         {
@@ -100,7 +100,7 @@ internal sealed class OtlpClient(string address, ILogger log) : IDisposable
                 "the OpenTelemetry collector rejected the exported data");
     }
 
-    private static (OtlpOutcome Outcome, string Reason) Judge(HttpResponseMessage response, byte[] body)
+    private static (OtlpOutcome Outcome, string Reason) Classify(HttpResponseMessage response, byte[] body)
     {
         if (response.StatusCode != HttpStatusCode.OK)
             return (OtlpOutcome.Refused, $"the collector responded with HTTP status {(int)response.StatusCode}");
@@ -108,7 +108,7 @@ internal sealed class OtlpClient(string address, ILogger log) : IDisposable
         if (!int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out int code))
             return (OtlpOutcome.TryAgain, "the collector responded without a status");
         if (code != (int)GrpcStatusCode.OK)
-            return (MayPass((GrpcStatusCode)code) ? OtlpOutcome.TryAgain : OtlpOutcome.Refused,
+            return (IsRetryable((GrpcStatusCode)code) ? OtlpOutcome.TryAgain : OtlpOutcome.Refused,
                 $"the collector responded {(GrpcStatusCode)code}: {Field(response, "grpc-message")}");
         PartialSuccess? partial = body.Length > PrefixBytes ? Parse(body)?.PartialSuccess : null;
         return partial is { Rejected: > 0 }
@@ -117,7 +117,7 @@ internal sealed class OtlpClient(string address, ILogger log) : IDisposable
     }
 
     /// <summary>Whether the OTLP specification lists the status as retryable.</summary>
-    private static bool MayPass(GrpcStatusCode code) => code is GrpcStatusCode.Canceled or GrpcStatusCode.DeadlineExceeded
+    private static bool IsRetryable(GrpcStatusCode code) => code is GrpcStatusCode.Canceled or GrpcStatusCode.DeadlineExceeded
         or GrpcStatusCode.Aborted or GrpcStatusCode.OutOfRange or GrpcStatusCode.Unavailable or GrpcStatusCode.DataLoss;
 
     private static ExportServiceResponse? Parse(byte[] body)

@@ -19,11 +19,11 @@ namespace EtcdNet.Hosting.Observability;
 internal sealed class OtlpExport : IAsyncDisposable
 {
     // An unreachable collector must not delay the shutdown.
-    private static readonly TimeSpan s_farewell = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan s_flushTimeout = TimeSpan.FromSeconds(2);
 
     private readonly OtlpClient _client;
     private readonly CancellationTokenSource _stopping = new();
-    private readonly CancellationTokenSource _givenUp = new();
+    private readonly CancellationTokenSource _abort = new();
     private readonly List<Task> _running = [];
     private readonly OtlpQueue<Activity>? _spans;
     private readonly OtlpQueue<LogEvent>? _lines;
@@ -63,7 +63,7 @@ internal sealed class OtlpExport : IAsyncDisposable
         {
             Counter.Child droppedHere = dropped.WithLabels(signal);
             registry.AddBeforeCollectCallback(() => droppedHere.IncTo(queue.Dropped));
-            _running.Add(queue.RunAsync(_client, sent.WithLabels(signal), _stopping.Token, _givenUp.Token));
+            _running.Add(queue.RunAsync(_client, sent.WithLabels(signal), _stopping.Token, _abort.Token));
         }
     }
 
@@ -77,11 +77,11 @@ internal sealed class OtlpExport : IAsyncDisposable
         _spans?.Complete();
         _lines?.Complete();
         await _stopping.CancelAsync().ConfigureAwait(false);
-        _givenUp.CancelAfter(s_farewell);
+        _abort.CancelAfter(s_flushTimeout);
         await Task.WhenAll(_running).ConfigureAwait(false);
         _client.Dispose();
         _stopping.Dispose();
-        _givenUp.Dispose();
+        _abort.Dispose();
     }
 
     private async Task SendMetricsAsync(MetricsEncoder encoder, TimeSpan interval, Counter.Child sent, Counter.Child dropped)
@@ -99,7 +99,7 @@ internal sealed class OtlpExport : IAsyncDisposable
                 // Export once more before shutdown.
                 more = false;
             }
-            OtlpOutcome outcome = await _client.SendAsync(MetricsEncoder.Service, await encoder.EncodeAsync(DateTime.UtcNow).ConfigureAwait(false), _givenUp.Token).ConfigureAwait(false);
+            OtlpOutcome outcome = await _client.SendAsync(MetricsEncoder.Service, await encoder.EncodeAsync(DateTime.UtcNow).ConfigureAwait(false), _abort.Token).ConfigureAwait(false);
             (outcome == OtlpOutcome.Taken ? sent : dropped).Inc();
         }
     }

@@ -12,17 +12,17 @@ internal sealed class RegistryReader(CollectorRegistry registry)
     private MemoryStream? _spare;
 
     /// <summary>Passes each family to the callback. A family is valid only during that call. Any thread.</summary>
-    public Task ReadAsync(Action<ExposedFamily> show) => ReadAsync(stream => registry.CollectAndExportAsTextAsync(stream), show);
+    public Task ReadAsync(Action<MetricFamily> show) => ReadAsync(stream => registry.CollectAndExportAsTextAsync(stream), show);
 
     /// <summary>
-    /// Like <see cref="ReadAsync(Action{ExposedFamily})"/>, but reads the text that <paramref name="collect"/> writes.
+    /// Like <see cref="ReadAsync(Action{MetricFamily})"/>, but reads the text that <paramref name="collect"/> writes.
     /// </summary>
-    public async Task ReadAsync(Func<Stream, Task> collect, Action<ExposedFamily> show)
+    public async Task ReadAsync(Func<Stream, Task> collect, Action<MetricFamily> show)
     {
         MemoryStream text = Interlocked.Exchange(ref _spare, null) ?? new MemoryStream();
         await collect(text).ConfigureAwait(false);
         foreach (ReadOnlyMemory<byte> family in Split(text.GetBuffer().AsMemory(0, (int)text.Length)))
-            show(new ExposedFamily(family));
+            show(new MetricFamily(family));
         text.SetLength(0);
         _spare = text;
     }

@@ -97,7 +97,7 @@ public sealed class ServerLog : IDisposable
     public void Dispose() => logger.Dispose();
 
     private static OtlpQueue<LogEvent>? Forwarding(EtcdOptions options) =>
-        options.Telemetry.Logs ? new OtlpQueue<LogEvent>(LogEncoder.Service, new LogEncoder(OtlpText.ResourceOf(options.Telemetry)).Encode) : null;
+        options.Telemetry.Logs ? new OtlpQueue<LogEvent>(OtlpLogEncoder.Service, new OtlpLogEncoder(OtlpText.ResourceOf(options.Telemetry)).Encode) : null;
 
     private static ServerLog Create(ILogEventSink sink, LogEventLevel level, OtlpQueue<LogEvent>? forwarded = null)
     {

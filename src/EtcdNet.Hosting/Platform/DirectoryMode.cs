@@ -13,7 +13,7 @@ internal static class DirectoryMode
     private const string Letters = "rwxrwxrwx";
 
     /// <summary>Logs etcd's warning if users other than the owner can access a directory.</summary>
-    public static void WarnIfWide(string path, ILogger log)
+    public static void WarnIfPermissive(string path, ILogger log)
     {
         if (OperatingSystem.IsWindows() || !Directory.Exists(path) || (File.GetUnixFileMode(path) & Others) == 0)
             return;

@@ -14,7 +14,7 @@ internal static class ErrorTranslation
         EtcdException etcd => new Status((StatusCode)etcd.Code, etcd.Message),
         // Only transactions can be nested this deeply.
         MessageTooDeepException => Translate(EtcdError.TooManyOps.ToException()),
-        BackendDamagedException damaged => new Status(StatusCode.DataLoss, damaged.Message),
+        BackendCorruptedException damaged => new Status(StatusCode.DataLoss, damaged.Message),
         _ => null,
     };
 }

@@ -23,7 +23,7 @@ internal sealed class GrpcCallContext(GrpcCall call, bool certificatesAreUsers) 
 
     public override TimeSpan? TimeLeft => call.TimeLeft;
 
-    public override Action<IThreadPoolWorkItem>? PostAnswer => call.Post;
+    public override Action<IThreadPoolWorkItem>? PostCompletion => call.Post;
 
     public override Action<IThreadPoolWorkItem>? PostBatch => call.PostLast;
 

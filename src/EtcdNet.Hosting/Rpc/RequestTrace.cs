@@ -40,12 +40,12 @@ internal static class RequestTrace
     private static (string Name, string Detail) Describe(IMessage request, object? answer) => (request, answer) switch
     {
         (RangeRequest range, var response) => ("range", Fields(
-            $"range_begin:{RequestText.Key(range.Key)}", $"range_end:{RequestText.Key(range.RangeEnd)}",
+            $"range_begin:{RequestFormatter.Key(range.Key)}", $"range_end:{RequestFormatter.Key(range.RangeEnd)}",
             response is RangeResponse found ? $"response_count:{found.Kvs.Count}" : null, Revision((response as RangeResponse)?.Header))),
         (PutRequest put, var response) => ("put", Fields(
-            $"key:{RequestText.Key(put.Key)}", $"req_size:{put.CalculateSize()}", Revision((response as PutResponse)?.Header))),
+            $"key:{RequestFormatter.Key(put.Key)}", $"req_size:{put.CalculateSize()}", Revision((response as PutResponse)?.Header))),
         (DeleteRangeRequest delete, var response) => ("delete_range", Fields(
-            $"key:{RequestText.Key(delete.Key)}", $"range_end:{RequestText.Key(delete.RangeEnd)}", Revision((response as DeleteRangeResponse)?.Header))),
+            $"key:{RequestFormatter.Key(delete.Key)}", $"range_end:{RequestFormatter.Key(delete.RangeEnd)}", Revision((response as DeleteRangeResponse)?.Header))),
         (TxnRequest txn, var response) => ("transaction", Fields(
             $"read_only:{(RequestChecks.IsReadOnly(txn) ? "true" : "false")}",
             response is TxnResponse done ? $"number_of_response:{done.Responses.Count}" : null, Revision((response as TxnResponse)?.Header))),

@@ -29,7 +29,7 @@ internal sealed class RpcTable(CallGate gate)
         GrpcMethod.LargeUnary<RangeRequest, RangeResponse>("/etcdserverpb.KV/Range", RangeRequest.Parser, (request, call) => RangeAsync(services.Kv, request, call), ReaderOf<RangeRequest>()),
         ServerStreaming("/etcdserverpb.KV/RangeStream", RangeRequest.Parser, (RangeRequest request, IResponseStream<RangeStreamResponse> responses, CallContext call) =>
             services.Kv.RangeStreamAsync(request, responses, call)),
-        Unary("/etcdserverpb.KV/Put", PutRequest.Parser, services.Kv.PutAsync, LargePut.TryRead),
+        Unary("/etcdserverpb.KV/Put", PutRequest.Parser, services.Kv.PutAsync, LargePutParser.TryRead),
         Unary("/etcdserverpb.KV/DeleteRange", DeleteRangeRequest.Parser, services.Kv.DeleteRangeAsync),
         Unary("/etcdserverpb.KV/Txn", TxnRequest.Parser, services.Kv.TxnAsync),
         Unary("/etcdserverpb.KV/Compact", CompactionRequest.Parser, services.Kv.CompactAsync),
@@ -88,22 +88,22 @@ internal sealed class RpcTable(CallGate gate)
 
     private ValueTask<RangeResponse?> RangeAsync(KvService kv, RangeRequest request, GrpcCall call)
     {
-        ValueTask<(RangeResponse?, IEncodedAnswer?)> answering = kv.AnswerRangeAsync(request, gate.Enter(call, request));
+        ValueTask<(RangeResponse?, IEncodedResponse?)> answering = kv.RespondToRangeAsync(request, gate.Enter(call, request));
         if (!answering.IsCompletedSuccessfully)
             return AnswerAsync(answering, call);
-        (RangeResponse? Message, IEncodedAnswer? Encoded) answer = answering.Result;
+        (RangeResponse? Message, IEncodedResponse? Encoded) answer = answering.Result;
         return answer.Encoded is null ? new(answer.Message) : AnswerAsync(new(answer), call);
     }
 
-    private static async ValueTask<RangeResponse?> AnswerAsync(ValueTask<(RangeResponse?, IEncodedAnswer?)> answering, GrpcCall call)
+    private static async ValueTask<RangeResponse?> AnswerAsync(ValueTask<(RangeResponse?, IEncodedResponse?)> answering, GrpcCall call)
     {
-        (RangeResponse? message, IEncodedAnswer? encoded) = await answering.ConfigureAwait(false);
+        (RangeResponse? message, IEncodedResponse? encoded) = await answering.ConfigureAwait(false);
         if (encoded is not null)
             await SendAsync(encoded, call).ConfigureAwait(false);
         return message;
     }
 
-    private static async ValueTask SendAsync(IEncodedAnswer answer, GrpcCall call)
+    private static async ValueTask SendAsync(IEncodedResponse answer, GrpcCall call)
     {
         using (answer)
         {

@@ -45,10 +45,10 @@ internal sealed class SlowCalls(TimeSpan read, TimeSpan unary, Counter slowReads
 
     private static string? ContentOf(IMessage? request) => request switch
     {
-        RangeRequest range => RequestText.Of(range),
-        PutRequest put => RequestText.Of(put),
-        DeleteRangeRequest delete => RequestText.Of(delete),
-        TxnRequest txn => RequestText.Of(txn),
+        RangeRequest range => RequestFormatter.Of(range),
+        PutRequest put => RequestFormatter.Of(put),
+        DeleteRangeRequest delete => RequestFormatter.Of(delete),
+        TxnRequest txn => RequestFormatter.Of(txn),
         // Names and passwords of users are not logged.
         _ => null,
     };
@@ -73,20 +73,20 @@ internal sealed class SlowCalls(TimeSpan read, TimeSpan unary, Counter slowReads
 
     private static string ResponseOf(GrpcCall call) => call.Answer switch
     {
-        RangeResponse range => $"range_response_count:{range.Kvs.Count} size:{call.AnswerBytes}",
-        TxnResponse txn => $"responses:<{string.Join(' ', txn.Responses.Select(static part => $"range_response_count:{part.ResponseRange?.Kvs.Count ?? 0}"))}> size:{call.AnswerBytes}",
+        RangeResponse range => $"range_response_count:{range.Kvs.Count} size:{call.ResponseBytes}",
+        TxnResponse txn => $"responses:<{string.Join(' ', txn.Responses.Select(static part => $"range_response_count:{part.ResponseRange?.Kvs.Count ?? 0}"))}> size:{call.ResponseBytes}",
         // The response was sent in chunks, or there was none.
-        _ => call.AnswerBytes > 0 ? $"size:{call.AnswerBytes}" : "",
+        _ => call.ResponseBytes > 0 ? $"size:{call.ResponseBytes}" : "",
     };
 
     private void NoteAny(GrpcCall call, TimeSpan took, GrpcCallContext? context)
     {
         (long requestCount, long requestSize, long responseCount, long responseSize) = (context?.Request, call.Answer) switch
         {
-            (RangeRequest range, var answer) => (0, range.CalculateSize(), (answer as RangeResponse)?.Count ?? 0, call.AnswerBytes),
-            (PutRequest put, _) => (1, put.CalculateSize(), 0, call.AnswerBytes),
-            (DeleteRangeRequest delete, var answer) => (0, delete.CalculateSize(), (answer as DeleteRangeResponse)?.Deleted ?? 0, call.AnswerBytes),
-            (TxnRequest txn, TxnResponse answer) => Sizes(answer.Succeeded ? txn.Success : txn.Failure, call.AnswerBytes),
+            (RangeRequest range, var answer) => (0, range.CalculateSize(), (answer as RangeResponse)?.Count ?? 0, call.ResponseBytes),
+            (PutRequest put, _) => (1, put.CalculateSize(), 0, call.ResponseBytes),
+            (DeleteRangeRequest delete, var answer) => (0, delete.CalculateSize(), (answer as DeleteRangeResponse)?.Deleted ?? 0, call.ResponseBytes),
+            (TxnRequest txn, TxnResponse answer) => Sizes(answer.Succeeded ? txn.Success : txn.Failure, call.ResponseBytes),
             _ => (-1L, -1L, -1L, -1L),
         };
         _log.With(

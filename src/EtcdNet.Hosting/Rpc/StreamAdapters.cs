@@ -54,7 +54,7 @@ internal sealed class ResponseStream<T>(GrpcOutput output) : IResponseStream<T>,
     public ValueTask WritePartAsync(ReadOnlyMemory<byte> part, CancellationToken cancellation)
     {
         if (_unflushed + part.Length >= _unflushedMax)
-            return WriteInPiecesAsync(part, cancellation);
+            return WriteInChunksAsync(part, cancellation);
         Write(part.Span);
         return ValueTask.CompletedTask;
     }
@@ -67,7 +67,7 @@ internal sealed class ResponseStream<T>(GrpcOutput output) : IResponseStream<T>,
         return flushing;
     }
 
-    private async ValueTask WriteInPiecesAsync(ReadOnlyMemory<byte> part, CancellationToken cancellation)
+    private async ValueTask WriteInChunksAsync(ReadOnlyMemory<byte> part, CancellationToken cancellation)
     {
         try
         {

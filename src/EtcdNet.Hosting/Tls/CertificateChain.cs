@@ -21,9 +21,9 @@ internal static class CertificateChain
     /// <param name="trusted">The trusted CAs, or null for the system's.</param>
     /// <param name="purpose">The OID of the required extended key usage.</param>
     public static Refusal? Judge(
-        X509Certificate2 certificate, X509Certificate2Collection sent, TrustedAuthorities? trusted, string purpose)
+        X509Certificate2 certificate, X509Certificate2Collection sent, TrustStore? trusted, string purpose)
     {
-        CertificatePool anchors = (trusted ?? TrustedAuthorities.OfSystem).Pool;
+        CertificatePool anchors = (trusted ?? TrustStore.OfSystem).Pool;
         return ChainValidator.Validate(certificate, sent, anchors, purpose, DateTime.UtcNow) is { } error
             ? new Refusal(error.Reason, error.Certificate)
             : null;

@@ -22,8 +22,8 @@ internal sealed class MemberTls
         // Members discovered through DNS may have certificates for the domain instead of their host names.
         _domain = peers.Options.TrustedCaFile.Length == 0 ? options.DiscoverySrv.TrimEnd('.') : "";
         var resolver = new SystemResolver();
-        var refusedClients = new RefusalLog("rejected connection on client endpoint", time, log.ForContext<TlsListener>());
-        var refusedPeers = new RefusalLog("rejected connection on peer endpoint", time, log.ForContext<TlsListener>());
+        var refusedClients = new RejectionLogger("rejected connection on client endpoint", time, log.ForContext<TlsListener>());
+        var refusedPeers = new RejectionLogger("rejected connection on peer endpoint", time, log.ForContext<TlsListener>());
         Clients = new TlsListener(clients, comparesAddress: false, refusedClients, resolver, time).Secure;
         Metrics = new TlsListener(clients, !clients.Options.SkipClientSanVerification, refusedClients, resolver, time).Secure;
         var listener = new TlsListener(peers, !peers.Options.SkipClientSanVerification, refusedPeers, resolver, time);

@@ -38,7 +38,7 @@ internal sealed class ReloadedFiles<T>
         (_paths, _read, _log) = ([.. paths.Distinct(StringComparer.Ordinal)], read, log);
         (_interval, _time) = (interval, time ?? TimeProvider.System);
         _looked = _time.GetTimestamp();
-        _version = new Version(Look(), read());
+        _version = new Version(StatFiles(), read());
     }
 
     /// <summary>The value from the current files, or the last valid value if they are unusable.</summary>
@@ -47,7 +47,7 @@ internal sealed class ReloadedFiles<T>
         get
         {
             Version version = _version;
-            return !IsDue() || version.Marks.SequenceEqual(Look()) ? version.Value : Reload();
+            return !IsDue() || version.Marks.SequenceEqual(StatFiles()) ? version.Value : Reload();
         }
     }
 
@@ -66,7 +66,7 @@ internal sealed class ReloadedFiles<T>
         lock (_gate)
         {
             // Record the file state before reading, so that a concurrent change is detected next time.
-            FileMark[] marks = Look();
+            FileMark[] marks = StatFiles();
             if (_version.Marks.SequenceEqual(marks))
                 return _version.Value;
             // Reading may include test handshakes, which are too expensive to repeat for every connection.
@@ -88,7 +88,7 @@ internal sealed class ReloadedFiles<T>
         }
     }
 
-    private FileMark[] Look() => Array.ConvertAll(_paths, static path => FileMark.Of(path));
+    private FileMark[] StatFiles() => Array.ConvertAll(_paths, static path => FileMark.Of(path));
 
     private sealed record Version(FileMark[] Marks, T Value);
 

@@ -24,7 +24,7 @@ namespace EtcdNet.Hosting.Tls;
 /// <param name="refusals">Logs rejected connections.</param>
 /// <param name="resolver">Resolves the host names in certificates.</param>
 /// <param name="time">The clock.</param>
-internal sealed class TlsListener(TransportSecurity security, bool comparesAddress, RefusalLog refusals, IResolver resolver, TimeProvider time)
+internal sealed class TlsListener(TransportSecurity security, bool comparesAddress, RejectionLogger refusals, IResolver resolver, TimeProvider time)
 {
     /// <summary>The handshake timeout, as in etcd. The DNS lookups afterwards get the same time again.</summary>
     public static readonly TimeSpan HandshakeTimeout = TimeSpan.FromSeconds(10);
@@ -71,20 +71,20 @@ internal sealed class TlsListener(TransportSecurity security, bool comparesAddre
     private async Task<bool> IsAdmittedAsync(ConnectionContext connection, SslStream tls, List<SslApplicationProtocol> protocols)
     {
         Refusal? refusal = null;
-        bool isJudged = !security.Options.DemandsCertificate;
+        bool isValidated = !security.Options.RequiresCertificate;
         CancellationToken closing = connection.Features.Get<IConnectionLifetimeNotificationFeature>()?.ConnectionClosedRequested ?? default;
         using var limit = new CancellationTokenSource(HandshakeTimeout, time);
         using var either = CancellationTokenSource.CreateLinkedTokenSource(limit.Token, closing);
         try
         {
             SslServerAuthenticationOptions options =
-                security.ForCaller(protocols, verdict => (isJudged, refusal) = (true, verdict));
+                security.ForCaller(protocols, verdict => (isValidated, refusal) = (true, verdict));
             await tls.AuthenticateAsServerAsync(options, either.Token).ConfigureAwait(false);
             // The callback did not run, as in a resumed session, which may have been validated against older files.
-            if (!isJudged)
+            if (!isValidated)
                 refusal = new Refusal("tls: the certificate of the client was not seen in this handshake", null);
             else if (comparesAddress && tls.RemoteCertificate is X509Certificate2 certificate && connection.RemoteEndPoint is not UnixDomainSocketEndPoint)
-                refusal = await JudgeAddressAsync(certificate, connection.RemoteEndPoint).ConfigureAwait(false);
+                refusal = await CheckAddressAsync(certificate, connection.RemoteEndPoint).ConfigureAwait(false);
             if (refusal is null)
                 return true;
         }
@@ -122,7 +122,7 @@ internal sealed class TlsListener(TransportSecurity security, bool comparesAddre
         _ => error,
     };
 
-    private async Task<Refusal?> JudgeAddressAsync(X509Certificate2 certificate, EndPoint? remote)
+    private async Task<Refusal?> CheckAddressAsync(X509Certificate2 certificate, EndPoint? remote)
     {
         if (remote is not IPEndPoint { Address: { } address })
             return new Refusal("tls: the client address is unknown", certificate);

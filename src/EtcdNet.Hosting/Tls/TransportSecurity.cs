@@ -14,11 +14,11 @@ internal sealed class TransportSecurity
 {
     private readonly ReloadedFiles<Identity>? _identity;
     private readonly ReloadedFiles<Identity>? _callerIdentity;
-    private readonly ReloadedFiles<TrustedAuthorities>? _trusted;
+    private readonly ReloadedFiles<TrustStore>? _trusted;
     private readonly ReloadedFiles<RevocationList>? _revoked;
     private readonly CipherSuitesPolicy? _cipherSuites;
     private readonly SslProtocols _versions;
-    private readonly bool _isSelfMade;
+    private readonly bool _isSelfSigned;
 
     /// <summary>Reads all files.</summary>
     /// <param name="options">The settings, including the paths of a <see cref="SelfSignedCertificate"/>.</param>
@@ -31,9 +31,9 @@ internal sealed class TransportSecurity
         TlsOptions options, SslProtocols versions, CipherSuitesPolicy? cipherSuites, ILogger log,
         TlsRoles roles = TlsRoles.None)
     {
-        (Options, _versions, _cipherSuites, _isSelfMade) = (options, versions, cipherSuites, options.Auto);
+        (Options, _versions, _cipherSuites, _isSelfSigned) = (options, versions, cipherSuites, options.Auto);
         // Peers are configured alike: they ask for a client certificate only if this member does.
-        TlsRoles required = roles.HasFlag(TlsRoles.Server) && options.DemandsCertificate ? roles : TlsRoles.Server;
+        TlsRoles required = roles.HasFlag(TlsRoles.Server) && options.RequiresCertificate ? roles : TlsRoles.Server;
         var check = new HandshakeCheck(versions, cipherSuites, required, log.ForContext<HandshakeCheck>());
         // A certificate without its key is rejected elsewhere if TLS is in use, and is ignored otherwise.
         string callerCertFile = options.ClientKeyFile.Length > 0 ? options.ClientCertFile : "";
@@ -44,7 +44,7 @@ internal sealed class TransportSecurity
         _callerIdentity = Watch(
             callerCertFile, [callerCertFile, options.ClientKeyFile],
             () => check.Read(callerCertFile, options.ClientKeyFile, roles & TlsRoles.Client)) ?? _identity;
-        _trusted = Watch(options.TrustedCaFile, [options.TrustedCaFile], () => TrustedAuthorities.Read(options.TrustedCaFile));
+        _trusted = Watch(options.TrustedCaFile, [options.TrustedCaFile], () => TrustStore.Read(options.TrustedCaFile));
         _revoked = Watch(options.CrlFile, [options.CrlFile], () => RevocationList.Read(options.CrlFile));
 
         ReloadedFiles<T>? Watch<T>(string isGiven, string[] files, Func<T> read)
@@ -62,7 +62,7 @@ internal sealed class TransportSecurity
     public IEnumerable<ExpiringFile> ExpiringFiles(string prefix) =>
     [
         .. ExpiringFile.Of(
-            prefix + (_isSelfMade ? "auto-tls" : "cert-file"), Options.CertFile, _identity, static own => own.Expiries),
+            prefix + (_isSelfSigned ? "auto-tls" : "cert-file"), Options.CertFile, _identity, static own => own.Expiries),
         .. ExpiringFile.Of(
             prefix + "client-cert-file", Options.ClientCertFile, _callerIdentity == _identity ? null : _callerIdentity,
             static own => own.Expiries),
@@ -88,10 +88,10 @@ internal sealed class TransportSecurity
         CipherSuitesPolicy = _cipherSuites,
         AllowRenegotiation = false,
         // A resumed session could outlive its CA or a revocation, and it lacks the client's intermediate certificates.
-        AllowTlsResume = !Options.DemandsCertificate,
-        ClientCertificateRequired = Options.DemandsCertificate,
+        AllowTlsResume = !Options.RequiresCertificate,
+        ClientCertificateRequired = Options.RequiresCertificate,
         CertificateChainPolicy = OfflineChainPolicy.Create(),
-        RemoteCertificateValidationCallback = !Options.DemandsCertificate ? null : (_, certificate, chain, _) =>
+        RemoteCertificateValidationCallback = !Options.RequiresCertificate ? null : (_, certificate, chain, _) =>
         {
             Refusal? refusal = certificate is X509Certificate2 shown
                 ? Judge(shown, chain, CertificateChain.ClientPurpose)
@@ -111,18 +111,18 @@ internal sealed class TransportSecurity
         AllowTlsResume = false,
         CertificateChainPolicy = OfflineChainPolicy.Create(),
         RemoteCertificateValidationCallback = (connection, certificate, chain, _) =>
-            JudgeServer(((SslStream)connection).TargetHostName, otherName, certificate as X509Certificate2, chain) is { } refusal
+            ValidateServer(((SslStream)connection).TargetHostName, otherName, certificate as X509Certificate2, chain) is { } refusal
                 // An exception is the only way to pass the reason to the dialler.
                 ? throw new AuthenticationException(refusal.ToString())
                 : true,
     };
 
-    private Refusal? JudgeServer(string host, string otherName, X509Certificate2? certificate, X509Chain? chain)
+    private Refusal? ValidateServer(string host, string otherName, X509Certificate2? certificate, X509Chain? chain)
     {
         if (certificate is null)
             return new Refusal("tls: server didn't provide a certificate", null);
         // With auto-TLS, a member has no way to verify the certificates of its peers.
-        if (_isSelfMade)
+        if (_isSelfSigned)
             return null;
         if (Judge(certificate, chain, CertificateChain.ServerPurpose) is { } refusal)
             return refusal;

@@ -105,7 +105,7 @@ internal sealed class FrameReader(Http2Connection connection, RequestReader requ
     /// <summary>Reading never pauses inside a header block, so that its timeout measures only the client.</summary>
     private bool PausesAt(in FrameHeader header)
     {
-        bool mustWait = !connection.Output.HasRoomForReplies
+        bool mustWait = !connection.Output.HasReplyCapacity
             || (header.Type == FrameType.Headers && header.Stream > requests.LastStream && !requests.CanOpenStream);
         if (!mustWait || requests.Block.IsOpen)
             return false;
@@ -279,7 +279,7 @@ internal sealed class FrameReader(Http2Connection connection, RequestReader requ
     private void AcknowledgeProbe()
     {
         if (_isProbed)
-            connection.Output.AcknowledgeProbe(areAnswersDue: requests.HasNewRequests);
+            connection.Output.AcknowledgeProbe(areResponsesDue: requests.HasNewRequests);
         _isProbed = false;
     }
 

@@ -12,7 +12,7 @@ internal sealed class FrameWriter
     /// Data stays in its stream while the send buffer holds this many bytes. Including frame headers, the buffer then
     /// fits a 64 KiB array.
     /// </summary>
-    private const int GatheredBytesMax = 62 << 10;
+    private const int BufferedBytesMax = 62 << 10;
 
     /// <summary>The number of unsent bytes above which a handler's flush waits.</summary>
     private const int UnsentBytesMax = 64 << 10;
@@ -20,7 +20,7 @@ internal sealed class FrameWriter
     /// <summary>
     /// Replaces <see cref="UnsentBytesMax"/> while the queued streams exceed <see cref="QueuedBytesMax"/>.
     /// </summary>
-    private const int UnsentBytesMaxWhenCrowded = 4 << 10;
+    private const int UnsentBytesMaxWhenCongested = 4 << 10;
 
     /// <summary>The total unsent bytes of all queued streams above which the lower per-stream limit applies.</summary>
     private const int QueuedBytesMax = 128 << 10;
@@ -76,8 +76,8 @@ internal sealed class FrameWriter
     /// </summary>
     public int ClosedStreams => _closedStreams;
 
-    /// <summary>Whether <see cref="RoomForRepliesAsync"/> would complete immediately. Read without the lock.</summary>
-    public bool HasRoomForReplies => _buffer.Count <= RepliesBytesMax;
+    /// <summary>Whether <see cref="WaitForReplyCapacityAsync"/> would complete immediately. Read without the lock.</summary>
+    public bool HasReplyCapacity => _buffer.Count <= RepliesBytesMax;
 
     /// <summary>Writes a frame of a few bytes.</summary>
     public void Write(FrameType type, byte flags, int stream, ReadOnlySpan<byte> payload)
@@ -97,7 +97,7 @@ internal sealed class FrameWriter
         {
             Write(FrameType.Settings, FrameFlags.Ack, 0, []);
             if (shrinksTable)
-                _headers.GiveUpTable();
+                _headers.DisableTable();
         }
     }
 
@@ -106,11 +106,11 @@ internal sealed class FrameWriter
     /// acknowledgement is deferred until the next response or <see cref="WriteOwed"/>. Sending it separately would
     /// double the system calls on both sides.
     /// </summary>
-    public void AcknowledgeProbe(bool areAnswersDue)
+    public void AcknowledgeProbe(bool areResponsesDue)
     {
         lock (_gate)
         {
-            bool waits = areAnswersDue && !_owesProbeAck && _dataSinceProbe < ProbedBytesMin;
+            bool waits = areResponsesDue && !_owesProbeAck && _dataSinceProbe < ProbedBytesMin;
             WriteOwedAck();
             (_owesProbeAck, _dataSinceProbe) = (true, 0);
             if (!waits)
@@ -277,7 +277,7 @@ internal sealed class FrameWriter
     public void Flush() => _buffer.Flush();
 
     /// <summary>Waits until a slow client has read enough output to get below the reply limit.</summary>
-    public Task RoomForRepliesAsync()
+    public Task WaitForReplyCapacityAsync()
     {
         Task sent = _buffer.WhenLeftAsync(RepliesBytesMax);
         if (!sent.IsCompleted)
@@ -338,7 +338,7 @@ internal sealed class FrameWriter
     /// <summary>Serves the queued responses round-robin, one frame each.</summary>
     private void AdvanceQueue()
     {
-        while (_queue.Count > 0 && Room > 0)
+        while (_queue.Count > 0 && SendCapacity > 0)
         {
             Http2Response response = _queue.First!.Value;
             Dequeue(response.Send);
@@ -347,9 +347,9 @@ internal sealed class FrameWriter
         }
     }
 
-    private int UnsentMax => _queuedBytes > QueuedBytesMax ? UnsentBytesMaxWhenCrowded : UnsentBytesMax;
+    private int UnsentMax => _queuedBytes > QueuedBytesMax ? UnsentBytesMaxWhenCongested : UnsentBytesMax;
 
-    private long Room => Math.Min(_window, GatheredBytesMax - _buffer.Count);
+    private long SendCapacity => Math.Min(_window, BufferedBytesMax - _buffer.Count);
 
     /// <summary>Writes as many frames of a response as flow control and the buffer allow.</summary>
     private void Advance(Http2Response response)
@@ -366,7 +366,7 @@ internal sealed class FrameWriter
         }
         while (send.Unsent > 0)
         {
-            int count = (int)Math.Min(Math.Min(send.Unsent, FrameHeader.PayloadBytesMax), Math.Min(send.Window, Room));
+            int count = (int)Math.Min(Math.Min(send.Unsent, FrameHeader.PayloadBytesMax), Math.Min(send.Window, SendCapacity));
             if (count > 0)
                 WriteData(response, count, endsStream: send.IsEnded && count == send.Unsent && !hasTrailers);
             if (send.Unsent == 0 || (count > 0 && _queue.Count == 0))

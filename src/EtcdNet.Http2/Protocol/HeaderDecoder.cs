@@ -16,7 +16,7 @@ internal interface IHeaderReceiver
 internal sealed class HeaderDecoder
 {
     private readonly HeaderTable _table = new();
-    private readonly RepeatedStrings _repeated = new();
+    private readonly HeaderStringCache _repeated = new();
 
     /// <summary>
     /// The version of the dynamic table. While it is unchanged, the same block decodes to the same headers. A block

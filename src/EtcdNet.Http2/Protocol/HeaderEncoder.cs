@@ -33,7 +33,7 @@ internal sealed class HeaderEncoder(FrequentField? header, FrequentField? traile
     /// Stops using the dynamic table after the client has lowered its size. The next block announces a size of zero
     /// (RFC 9113, section 4.3.1).
     /// </summary>
-    public void GiveUpTable() => (_hasNoTable, _owesTableSize) = (true, true);
+    public void DisableTable() => (_hasNoTable, _owesTableSize) = (true, true);
 
     /// <summary>Encodes the status and headers of a response.</summary>
     public ReadOnlySpan<byte> Headers(Http2Response response)

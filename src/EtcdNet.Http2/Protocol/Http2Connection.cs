@@ -26,7 +26,7 @@ internal sealed class Http2Connection : IThreadPoolWorkItem
     public const int WindowBytes = 64 << 20;
 
     /// <summary>The time that a client has to read the final frames before the connection is aborted.</summary>
-    private static readonly TimeSpan s_farewell = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan s_finalFlushTimeout = TimeSpan.FromSeconds(5);
 
     private readonly ConnectionContext _connection;
     private readonly Http2ServerOptions _options;
@@ -39,7 +39,7 @@ internal sealed class Http2Connection : IThreadPoolWorkItem
     private readonly TaskCompletionSource _drained = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private IHttpConnectionFeature? _ends;
     private volatile Http2ConnectionException? _error;
-    private int _isFlushAsked;
+    private int _isFlushScheduled;
     private volatile bool _isClosing;
     private volatile bool _isClosed;
 
@@ -94,7 +94,7 @@ internal sealed class Http2Connection : IThreadPoolWorkItem
         _reader.WritePreface();
         Output.Flush();
         // Registered only now, so that the preface is always sent before a GOAWAY.
-        await using (_options.Draining.UnsafeRegister(static self => ((Http2Connection)self!).AskToLeave(), this))
+        await using (_options.Draining.UnsafeRegister(static self => ((Http2Connection)self!).BeginDraining(), this))
         await using (_options.Closing.UnsafeRegister(static self => ((Http2Connection)self!).CloseWhenIdle(), this))
         {
             Exception? error = await ReadAsync().ConfigureAwait(false);
@@ -112,13 +112,13 @@ internal sealed class Http2Connection : IThreadPoolWorkItem
             return;
         if (_streams.Count <= 1)
             Output.Flush();
-        else if (Interlocked.Exchange(ref _isFlushAsked, 1) == 0)
+        else if (Interlocked.Exchange(ref _isFlushScheduled, 1) == 0)
             LoopThread.RunSoon(this);
     }
 
     void IThreadPoolWorkItem.Execute()
     {
-        Volatile.Write(ref _isFlushAsked, 0);
+        Volatile.Write(ref _isFlushScheduled, 0);
         try
         {
             Output.Flush();
@@ -207,7 +207,7 @@ internal sealed class Http2Connection : IThreadPoolWorkItem
         _connection.Transport.Input.CancelPendingRead();
     }
 
-    private void AskToLeave()
+    private void BeginDraining()
     {
         Resets.Stop();
         // The maximum stream ID means that streams in flight are still served.
@@ -271,7 +271,7 @@ internal sealed class Http2Connection : IThreadPoolWorkItem
     /// <summary>Waits until the client has read its responses, and handlers of closed streams have ended.</summary>
     private async Task WaitForCapacityAsync()
     {
-        await Output.RoomForRepliesAsync().ConfigureAwait(false);
+        await Output.WaitForReplyCapacityAsync().ConfigureAwait(false);
         await _streams.WhenNotFullAsync().WaitAsync(_connection.ConnectionClosed).ConfigureAwait(false);
     }
 
@@ -314,7 +314,7 @@ internal sealed class Http2Connection : IThreadPoolWorkItem
         _isClosed = true;
         bool isHeard = error is null or Http2ConnectionException;
         if (isHeard)
-            SayWhy(error as Http2ConnectionException);
+            SendFinalGoAway(error as Http2ConnectionException);
         var reason = error as ConnectionResetException ?? new ConnectionResetException("the connection has ended", error!);
         foreach (Http2Stream stream in _streams.All)
             stream.Cut(reason);
@@ -325,7 +325,7 @@ internal sealed class Http2Connection : IThreadPoolWorkItem
             return;
         try
         {
-            await Output.FlushAllAsync().WaitAsync(s_farewell).ConfigureAwait(false);
+            await Output.FlushAllAsync().WaitAsync(s_finalFlushTimeout).ConfigureAwait(false);
         }
         catch (TimeoutException)
         {
@@ -334,7 +334,7 @@ internal sealed class Http2Connection : IThreadPoolWorkItem
     }
 
     /// <summary>Sends GOAWAY without waiting for the calls to end, because a handler may be slow.</summary>
-    private void SayWhy(Http2ConnectionException? broken)
+    private void SendFinalGoAway(Http2ConnectionException? broken)
     {
         byte[] text = Encoding.Latin1.GetBytes(broken?.Message ?? "");
         Output.WriteGoAway(_requestReader.LastStream, broken?.Error ?? Http2Error.None, text);

@@ -125,7 +125,7 @@ internal sealed class Http2Response(Http2Stream stream, FrameWriter output)
     }
 
     /// <summary>Whether any OnStarting or OnCompleted callbacks are registered.</summary>
-    public bool NeedsTime => _onStarting is not null || _onCompleted is not null;
+    public bool HasCallbacks => _onStarting is not null || _onCompleted is not null;
 
     /// <summary>Marks the response as started and makes the headers read-only.</summary>
     public void Freeze()

@@ -90,7 +90,7 @@ internal sealed class Http2Stream : IHttpRequestLifetimeFeature, IHttpResetFeatu
     /// <summary>Finishes the request after the application has returned or thrown an exception.</summary>
     private void Processed(Exception? error)
     {
-        if (Response.NeedsTime)
+        if (Response.HasCallbacks)
             _ = FinishSlowlyAsync(error);
         else if (TryFinish(error))
             Leave(error);

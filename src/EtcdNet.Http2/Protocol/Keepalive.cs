@@ -10,7 +10,7 @@ internal sealed class Keepalive(
     Http2ServerOptions options, ConnectionContext connection, FrameWriter output, StreamTable streams)
 {
     /// <summary>The time within which a new client must send its first bytes.</summary>
-    private static readonly TimeSpan s_greetingMax = TimeSpan.FromSeconds(120);
+    private static readonly TimeSpan s_prefaceTimeout = TimeSpan.FromSeconds(120);
 
     private static readonly TimeSpan s_idle = TimeSpan.FromSeconds(5);
 
@@ -40,7 +40,7 @@ internal sealed class Keepalive(
             if (options.TimeProvider.GetElapsedTime(_pingedAt) >= _timeout)
                 connection.Abort(new ConnectionAbortedException("the client did not acknowledge a ping"));
         }
-        else if (!_wasHeard && silence >= s_greetingMax)
+        else if (!_wasHeard && silence >= s_prefaceTimeout)
         {
             connection.Abort(new ConnectionAbortedException("the client sent no preface in time"));
         }

@@ -46,7 +46,7 @@ internal sealed class RequestBody(MemoryPool<byte> memory, PipeScheduler handler
     }
 
     /// <summary>Stores a complete body. The handler must not have started yet.</summary>
-    public void ReceiveWhole(ReadOnlySpan<byte> payload)
+    public void ReceiveComplete(ReadOnlySpan<byte> payload)
     {
         _wholeLength = payload.Length;
         _whole = ArrayPool<byte>.Shared.Rent(_wholeLength);

@@ -25,7 +25,7 @@ internal sealed class RequestQueue(Action flush, Action<Exception> failed) : Pip
     // Not a ConcurrentQueue, which takes a kilobyte of each idle connection.
     private readonly Queue<(Action<object?> Action, object? State)> _waiting = new();
     private readonly Lock _gate = new();
-    private int _isAsked;
+    private int _isScheduled;
     private int _readingThread;
 
     /// <summary>Whether the calling thread is running this queue, and will therefore flush afterwards.</summary>
@@ -65,7 +65,7 @@ internal sealed class RequestQueue(Action flush, Action<Exception> failed) : Pip
     void IThreadPoolWorkItem.Execute()
     {
         // A full fence: work added while the flag is still 1 schedules no run, so this run must see it.
-        Interlocked.Exchange(ref _isAsked, 0);
+        Interlocked.Exchange(ref _isScheduled, 0);
         Run();
     }
 
@@ -87,7 +87,7 @@ internal sealed class RequestQueue(Action flush, Action<Exception> failed) : Pip
 
     private void Start()
     {
-        if (Interlocked.Exchange(ref _isAsked, 1) == 0)
+        if (Interlocked.Exchange(ref _isScheduled, 1) == 0)
             LoopThread.Run(this);
     }
 

@@ -161,7 +161,7 @@ internal sealed class RequestReader(
         _openedStreams++;
         request.CombineRepeatedFields();
         if (!hasBody)
-            request.Content.ReceiveWhole(default);
+            request.Content.ReceiveComplete(default);
         stream.IsWaiting = true;
         _arrived.Add(stream);
     }
@@ -222,7 +222,7 @@ internal sealed class RequestReader(
     {
         RequestBody body = stream.Request.Content;
         if (isLast && stream.IsWaiting && body.IsUntouched)
-            body.ReceiveWhole(data);
+            body.ReceiveComplete(data);
         else if (!body.Receive(data, isLast))
             connection.Taken(data.Length);
     }

@@ -18,8 +18,8 @@ internal sealed partial class Epoll : IDisposable
     private const int Interrupted = 4;
     private const uint Readable = 0x001;
     private const uint Urgent = 0x002; // a read stops before urgent data, even if more bytes follow
-    private const uint PeerHasEnded = 0x2000;
-    private const uint EachChangeOnce = 1u << 31;
+    private const uint ReadHangup = 0x2000;
+    private const uint EdgeTriggered = 1u << 31;
 
     // The kernel's epoll_event structure is packed only on x64.
     private static readonly int s_nameAt = RuntimeInformation.ProcessArchitecture == Architecture.X64 ? 4 : 8;
@@ -57,20 +57,20 @@ internal sealed partial class Epoll : IDisposable
     {
         Span<byte> change = stackalloc byte[s_size];
         change.Clear();
-        MemoryMarshal.Write(change, Readable | Urgent | PeerHasEnded | EachChangeOnce);
+        MemoryMarshal.Write(change, Readable | Urgent | ReadHangup | EdgeTriggered);
         MemoryMarshal.Write(change[s_nameAt..], name);
         if (Control(_handle, Add, socket, ref MemoryMarshal.GetReference(change)) != 0)
             throw new Win32Exception();
     }
 
     /// <summary>Waits for events and returns their number. One thread at a time.</summary>
-    /// <param name="onlyLooks">Whether to poll without blocking, which may return 0.</param>
+    /// <param name="isPoll">Whether to poll without blocking, which may return 0.</param>
     /// <exception cref="Win32Exception">The system call failed.</exception>
-    public int Wait(bool onlyLooks)
+    public int Wait(bool isPoll)
     {
         while (true)
         {
-            int count = Wait(_handle, _results, ResultsMax, onlyLooks ? 0 : -1);
+            int count = Wait(_handle, _results, ResultsMax, isPoll ? 0 : -1);
             if (count >= 0)
                 return count;
             if (Marshal.GetLastPInvokeError() != Interrupted)

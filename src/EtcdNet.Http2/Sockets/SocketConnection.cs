@@ -27,13 +27,13 @@ internal sealed partial class SocketConnection : ConnectionContext, IConnectionS
 
     private const int DoNotWait = 0x40;
     private const int Interrupted = 4;
-    private const int NothingThere = 11;
+    private const int WouldBlock = 11;
 
     /// <summary>
     /// The time left for responses after a client has half-closed the connection. Kestrel aborts them when it is
     /// notified of the close, and a half-close cannot be distinguished from a disconnect.
     /// </summary>
-    private static readonly TimeSpan s_answers = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan s_halfCloseDelay = TimeSpan.FromSeconds(1);
 
     private static long s_lastNumber;
 
@@ -47,7 +47,7 @@ internal sealed partial class SocketConnection : ConnectionContext, IConnectionS
     private volatile bool _mayHaveEnded;
     private volatile bool _isCut;
     private bool _hasEnded;
-    private int _isTold;
+    private int _isNotified;
 
     /// <summary>Takes ownership of a connected socket, which the given loop will read.</summary>
     public SocketConnection(Socket socket, MemoryPool<byte> memory, SocketLoop loop)
@@ -96,7 +96,7 @@ internal sealed partial class SocketConnection : ConnectionContext, IConnectionS
         if (mayHaveEnded)
             _mayHaveEnded = true;
         if (Interlocked.Increment(ref _changes) == 1)
-            Look(buffer);
+            HandleEvents(buffer);
     }
 
     /// <inheritdoc/>
@@ -135,19 +135,19 @@ internal sealed partial class SocketConnection : ConnectionContext, IConnectionS
             // The client has already disconnected.
         }
         _input.Writer.CancelPendingFlush();
-        ThreadPool.UnsafeQueueUserWorkItem(static self => self.LookAtCut(), this, preferLocal: false);
+        ThreadPool.UnsafeQueueUserWorkItem(static self => self.HandleShutdown(), this, preferLocal: false);
     }
 
-    private void LookAtCut()
+    private void HandleShutdown()
     {
         Changed(mayHaveEnded: true, []);
         // No response can be sent any more, so skip the half-close delay.
         if (_hasEnded)
-            TellEnd();
+            NotifyClosed();
     }
 
     /// <summary>Reads until all events are handled. One thread at a time.</summary>
-    private void Look(byte[] buffer)
+    private void HandleEvents(byte[] buffer)
     {
         int seen;
         do
@@ -190,7 +190,7 @@ internal sealed partial class SocketConnection : ConnectionContext, IConnectionS
             int error = count < 0 ? Marshal.GetLastPInvokeError() : 0;
             if (error == Interrupted)
                 continue;
-            if (error == NothingThere)
+            if (error == WouldBlock)
                 return true;
             if (count <= 0)
             {
@@ -201,7 +201,7 @@ internal sealed partial class SocketConnection : ConnectionContext, IConnectionS
             ValueTask<FlushResult> flushing = left.IsEmpty ? default : WriteAsync(left.Span);
             if (!flushing.IsCompleted)
             {
-                _ = GoOnAsync(flushing);
+                _ = ResumeAfterFlushAsync(flushing);
                 return false;
             }
             // The consumer has completed. Further data stays in the kernel, which holds the client back.
@@ -221,7 +221,7 @@ internal sealed partial class SocketConnection : ConnectionContext, IConnectionS
         return _input.Writer.FlushAsync();
     }
 
-    private async Task GoOnAsync(ValueTask<FlushResult> flushing)
+    private async Task ResumeAfterFlushAsync(ValueTask<FlushResult> flushing)
     {
         await flushing.ConfigureAwait(false);
         ResumeReading();
@@ -230,7 +230,7 @@ internal sealed partial class SocketConnection : ConnectionContext, IConnectionS
     private void ResumeReading()
     {
         byte[] buffer = ArrayPool<byte>.Shared.Rent(LoopThread.BufferBytes);
-        Look(buffer);
+        HandleEvents(buffer);
         ArrayPool<byte>.Shared.Return(buffer);
     }
 
@@ -248,20 +248,20 @@ internal sealed partial class SocketConnection : ConnectionContext, IConnectionS
             _loop.Report(thrown);
         }
         if (error is null && !_isCut)
-            _ = TellEndLaterAsync();
+            _ = NotifyClosedLaterAsync();
         else
-            ThreadPool.UnsafeQueueUserWorkItem(static self => self.TellEnd(), this, preferLocal: false);
+            ThreadPool.UnsafeQueueUserWorkItem(static self => self.NotifyClosed(), this, preferLocal: false);
     }
 
-    private async Task TellEndLaterAsync()
+    private async Task NotifyClosedLaterAsync()
     {
-        await Task.Delay(s_answers).ConfigureAwait(false);
-        TellEnd();
+        await Task.Delay(s_halfCloseDelay).ConfigureAwait(false);
+        NotifyClosed();
     }
 
-    private void TellEnd()
+    private void NotifyClosed()
     {
-        if (Interlocked.Exchange(ref _isTold, 1) != 0)
+        if (Interlocked.Exchange(ref _isNotified, 1) != 0)
             return;
         try
         {

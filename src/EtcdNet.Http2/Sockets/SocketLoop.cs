@@ -16,15 +16,15 @@ internal sealed class SocketLoop : IDisposable
     /// <summary>The most threads that a loop starts, however many of them are stalled.</summary>
     public const int ThreadsMax = 32;
 
-    private const int StandingByMax = 2;
+    private const int StandbyThreadsMax = 2;
 
     /// <summary>With this many busy threads the CPU is saturated, and more threads would not help.</summary>
-    private static readonly int s_movingMax = 4 * Environment.ProcessorCount;
+    private static readonly int s_activeThreadsMax = 4 * Environment.ProcessorCount;
 
     /// <summary>
     /// How often the standby thread checks for stalls. Also the queueing delay after which it joins in.
     /// </summary>
-    private static readonly TimeSpan s_patience = TimeSpan.FromMilliseconds(10);
+    private static readonly TimeSpan s_watchdogInterval = TimeSpan.FromMilliseconds(10);
 
     /// <summary>How often the standby thread checks for stalls while the loop is idle.</summary>
     private static readonly TimeSpan s_idle = TimeSpan.FromMilliseconds(100);
@@ -55,9 +55,9 @@ internal sealed class SocketLoop : IDisposable
     private int _resultCount;
     private int _resultsTaken;
     private long _resultsAt;
-    private long _lookedAt;
-    private int _standingBy;
-    private int _moving; // threads that were busy and making progress at the last check
+    private long _lastCheckAt;
+    private int _standbyThreads;
+    private int _activeThreads; // threads that were busy and making progress at the last check
     private bool _isAwaited; // a thread is in epoll_wait
     private bool _isWatched; // a standby thread is acting as the watchdog
     private bool _isIdle;
@@ -162,7 +162,7 @@ internal sealed class SocketLoop : IDisposable
     private void Run(LoopThread thread, bool standsBy)
     {
         thread.Enter();
-        while (TakeTurn(thread, standsBy, out IThreadPoolWorkItem? posted, out long name, out bool mayHaveEnded))
+        while (TakeWork(thread, standsBy, out IThreadPoolWorkItem? posted, out long name, out bool mayHaveEnded))
         {
             standsBy = false;
             if (posted is not null)
@@ -187,7 +187,7 @@ internal sealed class SocketLoop : IDisposable
     /// <param name="posted">The work item to run, or null for a socket event.</param>
     /// <param name="name">The number of the connection that has the event.</param>
     /// <param name="mayHaveEnded">See <see cref="Epoll.Result"/>.</param>
-    private bool TakeTurn(LoopThread thread, bool standsBy, out IThreadPoolWorkItem? posted, out long name, out bool mayHaveEnded)
+    private bool TakeWork(LoopThread thread, bool standsBy, out IThreadPoolWorkItem? posted, out long name, out bool mayHaveEnded)
     {
         (posted, name, mayHaveEnded) = (null, 0, false);
         Monitor.Enter(_gate);
@@ -218,7 +218,7 @@ internal sealed class SocketLoop : IDisposable
         }
         finally
         {
-            thread.IsIrreplaceable = _standingBy == 0 && _threads.Count >= ThreadsMax;
+            thread.IsIrreplaceable = _standbyThreads == 0 && _threads.Count >= ThreadsMax;
             Monitor.Exit(_gate);
         }
     }
@@ -235,9 +235,9 @@ internal sealed class SocketLoop : IDisposable
     private void WaitForResults()
     {
         _isAwaited = true;
-        bool onlyLooks = _postedLast.Count > 0;
+        bool isPoll = _postedLast.Count > 0;
         Monitor.Exit(_gate);
-        int count = _epoll.Wait(onlyLooks);
+        int count = _epoll.Wait(isPoll);
         Monitor.Enter(_gate);
         _isAllRead = count == 0;
         _hasBacklog = count == Epoll.ResultsMax && _resultCount == Epoll.ResultsMax;
@@ -249,22 +249,22 @@ internal sealed class SocketLoop : IDisposable
     /// </summary>
     private bool StandBy()
     {
-        if (_standingBy == StandingByMax)
+        if (_standbyThreads == StandbyThreadsMax)
             return false;
-        _standingBy++;
+        _standbyThreads++;
         for (bool isNeeded = false; !isNeeded && !_isClosed;)
         {
             bool watches = !_isWatched;
             _isWatched = true;
-            bool isWoken = Monitor.Wait(_gate, !watches ? Timeout.InfiniteTimeSpan : _isIdle ? s_idle : s_patience);
+            bool isWoken = Monitor.Wait(_gate, !watches ? Timeout.InfiniteTimeSpan : _isIdle ? s_idle : s_watchdogInterval);
             _isWatched &= !watches;
             // A thread that is woken constantly must still run the watchdog check.
-            bool isTimeToLook = !isWoken || Stopwatch.GetElapsedTime(_lookedAt) > s_patience;
-            isNeeded = isTimeToLook && (AreHeldUp() || (_moving < s_movingMax && AreBehind()));
+            bool isTimeToLook = !isWoken || Stopwatch.GetElapsedTime(_lastCheckAt) > s_watchdogInterval;
+            isNeeded = isTimeToLook && (AreThreadsStalled() || (_activeThreads < s_activeThreadsMax && AreBehind()));
         }
         _isIdle = false;
         // This thread becomes active, so another one must act as the watchdog.
-        if (--_standingBy > 0)
+        if (--_standbyThreads > 0)
             Monitor.Pulse(_gate);
         else if (!_isClosed && _threads.Count < ThreadsMax)
             StartThread(standsBy: true);
@@ -273,26 +273,26 @@ internal sealed class SocketLoop : IDisposable
 
     /// <summary>Whether an event or work item has waited too long.</summary>
     private bool AreBehind() =>
-        (_resultsTaken < _resultCount && Stopwatch.GetElapsedTime(_resultsAt) > s_patience)
+        (_resultsTaken < _resultCount && Stopwatch.GetElapsedTime(_resultsAt) > s_watchdogInterval)
         || IsLate(_posted) || IsLate(_postedLast);
 
     private static bool IsLate(Queue<(IThreadPoolWorkItem Work, long At)> queue) =>
-        queue.TryPeek(out (IThreadPoolWorkItem Work, long At) next) && Stopwatch.GetElapsedTime(next.At) > s_patience;
+        queue.TryPeek(out (IThreadPoolWorkItem Work, long At) next) && Stopwatch.GetElapsedTime(next.At) > s_watchdogInterval;
 
     /// <summary>
     /// Relieves stalled threads. Returns true if one is stalled and no thread is waiting for sockets.
     /// </summary>
-    private bool AreHeldUp()
+    private bool AreThreadsStalled()
     {
         bool areHeldUp = false;
-        _lookedAt = Stopwatch.GetTimestamp();
-        (_isIdle, _moving) = (true, 0);
+        _lastCheckAt = Stopwatch.GetTimestamp();
+        (_isIdle, _activeThreads) = (true, 0);
         foreach (LoopThread thread in _threads)
         {
             _isIdle &= !thread.IsBusy;
             if (!thread.IsHeldUp())
             {
-                _moving += thread.IsBusy ? 1 : 0;
+                _activeThreads += thread.IsBusy ? 1 : 0;
                 continue;
             }
             areHeldUp = true;

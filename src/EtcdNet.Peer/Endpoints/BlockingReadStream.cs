@@ -10,7 +10,7 @@ internal sealed class BlockingReadStream(Stream body, PeerTransportOptions optio
     /// <summary>The same limit as the sender's, longer than any disk sync.</summary>
     private static readonly TimeSpan StallLimit = TimeSpan.FromSeconds(60);
 
-    private readonly StreamWatch _watch = new(options, aborted);
+    private readonly IdleWatchdog _watch = new(options, aborted);
 
     public override bool CanRead => true;
 

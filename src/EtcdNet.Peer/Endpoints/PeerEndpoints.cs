@@ -17,7 +17,7 @@ namespace EtcdNet.Peer.Endpoints;
 /// <param name="time">The clock for probe responses.</param>
 /// <param name="transport">The peer transport; null for a standalone member.</param>
 public sealed class PeerEndpoints(
-    MemberStore members, ulong clusterId, Func<string> versionJson, TimeProvider time, PeerTransport? transport = null)
+    MembershipStore members, ulong clusterId, Func<string> versionJson, TimeProvider time, PeerTransport? transport = null)
 {
     private readonly MemberRoutes? _routes = transport is null ? null : new MemberRoutes(transport);
 
@@ -37,14 +37,14 @@ public sealed class PeerEndpoints(
         };
     }
 
-    private static Task IfGet(HttpContext context, Action<Utf8JsonWriter> write, string contentType = JsonAnswer.ContentType)
+    private static Task IfGet(HttpContext context, Action<Utf8JsonWriter> write, string contentType = JsonResponseWriter.ContentType)
     {
         if (!HttpMethods.IsGet(context.Request.Method))
         {
             context.Response.Headers.Allow = "GET";
             return PlainText.WriteAsync(context, StatusCodes.Status405MethodNotAllowed, "Method Not Allowed");
         }
-        return JsonAnswer.WriteAsync(context, write, contentType);
+        return JsonResponseWriter.WriteAsync(context, write, contentType);
     }
 
     private void WriteMembers(Utf8JsonWriter json)
@@ -68,7 +68,7 @@ public sealed class PeerEndpoints(
     {
         private readonly PeerTransport _transport;
         private readonly RaftEndpoints _raft;
-        private readonly QuestionEndpoints _questions;
+        private readonly PeerApiEndpoints _questions;
         private readonly StateEndpoint _state;
 
         public MemberRoutes(PeerTransport transport)
@@ -76,7 +76,7 @@ public sealed class PeerEndpoints(
             var senders = new SenderVerifier(transport);
             _transport = transport;
             _raft = new RaftEndpoints(transport);
-            _questions = new QuestionEndpoints(transport.Receiver, new PromotionAuthorizer(transport, senders));
+            _questions = new PeerApiEndpoints(transport.Receiver, new PromotionAuthorizer(transport, senders));
             _state = new StateEndpoint(transport, senders);
         }
 

@@ -15,7 +15,7 @@ namespace EtcdNet.Peer.Endpoints;
 /// </summary>
 internal sealed class PromotionAuthorizer(PeerTransport transport, SenderVerifier senders)
 {
-    private readonly RefusedRequests _rejected = new(transport.Options, transport.Log);
+    private readonly PeerRejectionLogger _rejected = new(transport.Options, transport.Log);
 
     /// <summary>Promotes a learner and returns the members.</summary>
     /// <exception cref="EtcdException">The user is not an administrator, or the promotion failed.</exception>

@@ -20,8 +20,8 @@ internal sealed class RaftEndpoints(PeerTransport transport)
 
     private readonly PeerTransportOptions _options = transport.Options;
     private readonly PeerMetrics _metrics = transport.Metrics;
-    private readonly RefusedRequests _refused = new(transport.Options, transport.Log);
-    private readonly RefusedRequests _refusedSnapshots = new(transport.Options, transport.Log);
+    private readonly PeerRejectionLogger _refused = new(transport.Options, transport.Log);
+    private readonly PeerRejectionLogger _refusedSnapshots = new(transport.Options, transport.Log);
 
     /// <summary>
     /// Handles a request, or returns null if its path is not one of these endpoints. The caller has already set the
@@ -60,7 +60,7 @@ internal sealed class RaftEndpoints(PeerTransport transport)
             ["message", _] => StreamKind.Message,
             _ => null,
         };
-        var (status, refusal, peer) = Judge(context, kind, parts[^1]);
+        var (status, refusal, peer) = CheckStreamRequest(context, kind, parts[^1]);
         if (peer is null)
         {
             _refused.Note(context, "a stream", refusal);
@@ -79,7 +79,7 @@ internal sealed class RaftEndpoints(PeerTransport transport)
         context.Abort();
     }
 
-    private (int Status, string Refusal, RemotePeer? Peer) Judge(HttpContext context, StreamKind? kind, string sender)
+    private (int Status, string Refusal, RemotePeer? Peer) CheckStreamRequest(HttpContext context, StreamKind? kind, string sender)
     {
         if (kind is null)
             return (StatusCodes.Status404NotFound, "invalid path", null);
@@ -89,7 +89,7 @@ internal sealed class RaftEndpoints(PeerTransport transport)
             return (StatusCodes.Status410Gone, "removed member", null);
         if (transport.FindMember(from) is not { } peer)
         {
-            transport.AddStranger(from, context.Request.Headers[PeerHeaders.PeerUrls]);
+            transport.AddRemote(from, context.Request.Headers[PeerHeaders.PeerUrls]);
             return (StatusCodes.Status404NotFound, PeerHeaders.UnknownSender, null);
         }
 
@@ -135,9 +135,9 @@ internal sealed class RaftEndpoints(PeerTransport transport)
 
         _metrics.ReceivedBytes.WithLabels(_metrics.LabelOf(message.From)).Inc(body.Length);
         var result = transport.Receiver.Receive(sender == 0 ? message.From : sender, message);
-        if (WhyNotTaken(result) is { } reason)
+        if (RejectionReason(result) is { } reason)
             _refused.Note(context, "a message", reason);
-        await AnswerAsync(context, result, "error processing raft message").ConfigureAwait(false);
+        await RespondAsync(context, result, "error processing raft message").ConfigureAwait(false);
     }
 
     private async Task ReceiveSnapshotAsync(HttpContext context)
@@ -151,7 +151,7 @@ internal sealed class RaftEndpoints(PeerTransport transport)
         Message message;
         try
         {
-            using var watch = new StreamWatch(_options, context.RequestAborted);
+            using var watch = new IdleWatchdog(_options, context.RequestAborted);
             watch.Expect(_options.ReadTimeout);
             message = await SnapshotFrame
                 .ReadAsync(context.Request.Body, watch.Token, () => watch.Expect(_options.ReadTimeout))
@@ -195,11 +195,11 @@ internal sealed class RaftEndpoints(PeerTransport transport)
             await BlockingThread.RunAsync("snapshot-receive", () => result = transport.Receiver.ReceiveSnapshot(sender, message, body)).ConfigureAwait(false);
             (result == ReceiveResult.Taken ? _metrics.SnapshotReceives : _metrics.SnapshotReceiveFailures).WithLabels(label).Inc();
             _metrics.SnapshotReceiveDuration.WithLabels(label).Observe(_options.Time.GetElapsedTime(started));
-            if (WhyNotTaken(result) is { } reason)
+            if (RejectionReason(result) is { } reason)
                 _refusedSnapshots.Note(context, "a snapshot", reason);
             if (result == ReceiveResult.Busy)
                 await PauseAsync(context).ConfigureAwait(false);
-            await AnswerAsync(context, result, "failed to process raft message").ConfigureAwait(false);
+            await RespondAsync(context, result, "failed to process raft message").ConfigureAwait(false);
         }
         catch (Exception e) when (e is IOException or InvalidDataException or OperationCanceledException)
         {
@@ -220,7 +220,7 @@ internal sealed class RaftEndpoints(PeerTransport transport)
     private async Task PauseAsync(HttpContext context) =>
         await Task.Delay(_options.FailedSnapshotPause, _options.Time, context.RequestAborted).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 
-    private static string? WhyNotTaken(ReceiveResult result) => result switch
+    private static string? RejectionReason(ReceiveResult result) => result switch
     {
         ReceiveResult.Removed => "the sender was removed from the cluster",
         ReceiveResult.Refused => "it is empty, or not addressed to this member by its sender",
@@ -228,7 +228,7 @@ internal sealed class RaftEndpoints(PeerTransport transport)
         _ => null,
     };
 
-    private static Task AnswerAsync(HttpContext context, ReceiveResult result, string failure)
+    private static Task RespondAsync(HttpContext context, ReceiveResult result, string failure)
     {
         switch (result)
         {
@@ -259,7 +259,7 @@ internal sealed class RaftEndpoints(PeerTransport transport)
     {
         if (!PeerHeaders.TryParseId(context.Request.Headers[PeerHeaders.From], out var from))
             return 0;
-        transport.AddStranger(from, context.Request.Headers[PeerHeaders.PeerUrls]);
+        transport.AddRemote(from, context.Request.Headers[PeerHeaders.PeerUrls]);
         return from;
     }
 
@@ -272,7 +272,7 @@ internal sealed class RaftEndpoints(PeerTransport transport)
         if (context.Request.ContentLength > (long)FrameReader.MaxFrame)
             return null;
         using var body = new MemoryStream();
-        using var watch = new StreamWatch(_options, context.RequestAborted);
+        using var watch = new IdleWatchdog(_options, context.RequestAborted);
         while (true)
         {
             watch.Expect(_options.ReadTimeout);

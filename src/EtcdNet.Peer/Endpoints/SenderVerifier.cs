@@ -38,8 +38,8 @@ internal sealed class SenderVerifier(PeerTransport transport)
 
         string digest = PendingRequests.Digest(nonce, context.Request.Path.Value!, user);
         SemaphoreSlim slots = _slots.GetValue(link, static _ => new SemaphoreSlim(ConcurrencyMax));
-        using var watch = new StreamWatch(link.Options, context.RequestAborted);
-        watch.Expect(link.Urls.All.Select(link.Options.ResponseTimeout).Append(link.Options.QuestionTimeout).Max());
+        using var watch = new IdleWatchdog(link.Options, context.RequestAborted);
+        watch.Expect(link.Urls.All.Select(link.Options.ResponseTimeout).Append(link.Options.ForwardTimeout).Max());
         try
         {
             await slots.WaitAsync(watch.Token).ConfigureAwait(false);

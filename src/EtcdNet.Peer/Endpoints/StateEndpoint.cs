@@ -10,7 +10,7 @@ internal sealed class StateEndpoint(PeerTransport transport, SenderVerifier send
 {
     public const string Path = "/etcdnet/state";
 
-    private readonly RefusedRequests _rejected = new(transport.Options, transport.Log);
+    private readonly PeerRejectionLogger _rejected = new(transport.Options, transport.Log);
 
     /// <summary>Handles a request, or returns null if its path is not <see cref="Path"/>.</summary>
     public Task? TryHandleAsync(HttpContext context) => context.Request.Path.Value == Path ? HandleAsync(context) : null;
@@ -62,7 +62,7 @@ internal sealed class StateEndpoint(PeerTransport transport, SenderVerifier send
         context.Response.ContentType = "application/octet-stream";
         context.Response.Headers[PeerHeaders.ServerVersion] = transport.Options.ServerVersion;
         context.Response.Headers[PeerHeaders.MinClusterVersion] = PeerHeaders.OldestCluster;
-        using var watch = new StreamWatch(transport.Options, context.RequestAborted);
+        using var watch = new IdleWatchdog(transport.Options, context.RequestAborted);
         await BlockingThread.RunAsync("state-send", () =>
         {
             using var paced = new PacedStream(context.Response.Body, transport.Options, watch, transport.Metrics.SentBytes.WithLabels(label));

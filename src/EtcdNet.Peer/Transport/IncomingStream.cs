@@ -21,7 +21,7 @@ internal sealed class IncomingStream(PeerLink link, StreamKind kind)
         Connected,
 
         /// <summary>Connecting failed promptly, so no process is listening.</summary>
-        NobodyListens,
+        ConnectionRefused,
 
         /// <summary>The attempt timed out, or the response was not a stream.</summary>
         Failed,
@@ -42,7 +42,7 @@ internal sealed class IncomingStream(PeerLink link, StreamKind kind)
             var attempt = await ConnectAndReadAsync(cancellation).ConfigureAwait(false);
             if (cancellation.IsCancellationRequested)
                 return;
-            if (attempt == Attempt.NobodyListens && wasConnected)
+            if (attempt == Attempt.ConnectionRefused && wasConnected)
             {
                 wasConnected = false;
                 link.Receiver.ReportGone(link.Id);
@@ -66,7 +66,7 @@ internal sealed class IncomingStream(PeerLink link, StreamKind kind)
         var attempt = Attempt.Failed;
         try
         {
-            using var watch = new StreamWatch(_options, cancellation);
+            using var watch = new IdleWatchdog(_options, cancellation);
             using var answer = await DialAsync(url, watch).ConfigureAwait(false);
             attempt = Attempt.Connected;
             link.Connected();
@@ -78,7 +78,7 @@ internal sealed class IncomingStream(PeerLink link, StreamKind kind)
             if (attempt == Attempt.Connected)
                 link.Disconnected($"{Name} stream closed: {PeerLink.Root(e)}", cancellation.IsCancellationRequested);
             else if (IsRejected(e, began))
-                attempt = Attempt.NobodyListens;
+                attempt = Attempt.ConnectionRefused;
             if (!cancellation.IsCancellationRequested)
                 Failed(url, began, e, attempt);
         }
@@ -92,7 +92,7 @@ internal sealed class IncomingStream(PeerLink link, StreamKind kind)
         && error.InnerException is not TimeoutException
         && _options.Time.GetElapsedTime(began) < _options.ReadTimeout;
 
-    private async Task<HttpResponseMessage> DialAsync(Uri url, StreamWatch watch)
+    private async Task<HttpResponseMessage> DialAsync(Uri url, IdleWatchdog watch)
     {
         using var request = link.Request(HttpMethod.Get, url, _path);
         request.Headers.TryAddWithoutValidation(PeerHeaders.To, link.Name);
@@ -111,7 +111,7 @@ internal sealed class IncomingStream(PeerLink link, StreamKind kind)
         }
     }
 
-    private async Task ReadAsync(HttpResponseMessage answer, StreamWatch watch)
+    private async Task ReadAsync(HttpResponseMessage answer, IdleWatchdog watch)
     {
         var body = await answer.Content.ReadAsStreamAsync(watch.Token).ConfigureAwait(false);
         watch.Expect(Timeout.InfiniteTimeSpan);

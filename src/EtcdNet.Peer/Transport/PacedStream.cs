@@ -5,9 +5,9 @@ namespace EtcdNet.Peer.Transport;
 /// <summary>
 /// Lets a blocking writer write to the network in large chunks, with a rate limit and a timeout for a stalled receiver.
 /// </summary>
-internal sealed class PacedStream(Stream network, PeerTransportOptions options, StreamWatch watch, Counter.Child sent) : Stream
+internal sealed class PacedStream(Stream network, PeerTransportOptions options, IdleWatchdog watch, Counter.Child sent) : Stream
 {
-    private const int PieceBytes = 128 << 10;
+    private const int ChunkBytes = 128 << 10;
 
     /// <summary>
     /// The stall timeout. It is long because the store and the receiver may both pause for a sync or a busy disk.
@@ -15,7 +15,7 @@ internal sealed class PacedStream(Stream network, PeerTransportOptions options, 
     private static readonly TimeSpan StallLimit = TimeSpan.FromSeconds(60);
 
     private readonly long _started = options.Time.GetTimestamp();
-    private readonly byte[] _piece = new byte[PieceBytes];
+    private readonly byte[] _chunk = new byte[ChunkBytes];
     private int _filled;
     private long _written;
 
@@ -37,11 +37,11 @@ internal sealed class PacedStream(Stream network, PeerTransportOptions options, 
     {
         while (buffer.Length > 0)
         {
-            var count = Math.Min(buffer.Length, PieceBytes - _filled);
-            buffer[..count].CopyTo(_piece.AsSpan(_filled));
+            var count = Math.Min(buffer.Length, ChunkBytes - _filled);
+            buffer[..count].CopyTo(_chunk.AsSpan(_filled));
             _filled += count;
             buffer = buffer[count..];
-            if (_filled == PieceBytes)
+            if (_filled == ChunkBytes)
                 Flush();
         }
     }
@@ -66,7 +66,7 @@ internal sealed class PacedStream(Stream network, PeerTransportOptions options, 
     {
         await PaceAsync().ConfigureAwait(false);
         watch.Expect(StallLimit);
-        await network.WriteAsync(_piece.AsMemory(0, _filled), watch.Token).ConfigureAwait(false);
+        await network.WriteAsync(_chunk.AsMemory(0, _filled), watch.Token).ConfigureAwait(false);
         await network.FlushAsync(watch.Token).ConfigureAwait(false);
         watch.Expect(StallLimit);
         _written += _filled;

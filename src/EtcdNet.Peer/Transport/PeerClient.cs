@@ -29,13 +29,13 @@ public sealed class PeerClient(PeerTransport transport) : IPeerClient
 
     /// <inheritdoc/>
     public ValueTask<string?> AskServerVersionAsync(ulong member, CancellationToken cancellation) => transport.FindMember(member) is { } peer
-        ? PeerInquiry.AskVersionAsync(peer.Link,
+        ? PeerJsonRequest.AskVersionAsync(peer.Link,
             static json => json.TryGetProperty("etcdserver", out var version) ? version.GetString() : null, cancellation)
         : new((string?)null);
 
     /// <inheritdoc/>
     public ValueTask<MemberHash?> AskHashAsync(ulong member, long revision, CancellationToken cancellation) => transport.FindMember(member) is { } peer
-        ? PeerInquiry.AskAsync(peer.Link, "/members/hashkv", HashKvJson.Question(revision), peer.Link.Options.HashTimeout, json => HashKvJson.ReadAnswer(json, revision), cancellation)
+        ? PeerJsonRequest.AskAsync(peer.Link, "/members/hashkv", HashKvJson.Question(revision), peer.Link.Options.HashTimeout, json => HashKvJson.ReadAnswer(json, revision), cancellation)
         : new((MemberHash?)null);
 
     /// <inheritdoc/>
@@ -118,8 +118,8 @@ public sealed class PeerClient(PeerTransport transport) : IPeerClient
         if (transport.FindMember(leader) is not { } peer)
             throw EtcdError.NotLeader.ToException();
         var link = peer.Link;
-        using var watch = new StreamWatch(link.Options, cancellation);
-        watch.Expect(link.Options.QuestionTimeout);
+        using var watch = new IdleWatchdog(link.Options, cancellation);
+        watch.Expect(link.Options.ForwardTimeout);
         using var request = link.Request(HttpMethod.Post, link.Urls.Current, path);
         request.Content = new ByteArrayContent(question?.ToByteArray() ?? []) { Headers = { ContentType = Protobuf } };
         // etcd expects the token without a scheme.

@@ -50,8 +50,8 @@ internal static class PeerHeaders
     }
 
     /// <summary>Returns the wire encoding for a member of the given release.</summary>
-    public static WireForm FormFor(string? serverVersion) =>
-        serverVersion is not null && Minor(serverVersion) is { } version && version < new Version(3, 6) ? WireForm.Etcd35 : WireForm.Etcd36;
+    public static WireEncoding FormFor(string? serverVersion) =>
+        serverVersion is not null && Minor(serverVersion) is { } version && version < new Version(3, 6) ? WireEncoding.Etcd35 : WireEncoding.Etcd36;
 
     /// <summary>
     /// Parses the major and minor version and ignores the rest. Returns null if the string is invalid.

@@ -16,7 +16,7 @@ namespace EtcdNet.Peer.Transport;
 public sealed class PeerTransport : IPeerTransport, IAsyncDisposable
 {
     /// <summary>The size limit for buffered responses. It does not apply to streams.</summary>
-    private const int AnswerBytesMax = 4 << 20;
+    private const int ResponseBytesMax = 4 << 20;
 
     private readonly IPeerReceiver _receiver;
     private readonly ILogger _log;
@@ -92,11 +92,11 @@ public sealed class PeerTransport : IPeerTransport, IAsyncDisposable
         Metrics.KnownPeers.WithLabels(self, self).Set(members.Any(m => m.Id == Options.MemberId) ? 1 : 0);
         Change(peers =>
         {
-            foreach (var gone in peers.Values.Where(p => !wanted.ContainsKey(p.Id) && (!p.IsStranger || removed.Contains(p.Id))).ToList())
+            foreach (var gone in peers.Values.Where(p => !wanted.ContainsKey(p.Id) && (!p.IsRemote || removed.Contains(p.Id))).ToList())
                 End(peers, gone);
             foreach (var (id, urls) in wanted)
             {
-                if (peers.TryGetValue(id, out var known) && !known.IsStranger)
+                if (peers.TryGetValue(id, out var known) && !known.IsRemote)
                 {
                     known.ReplaceUrls(urls);
                     continue;
@@ -104,7 +104,7 @@ public sealed class PeerTransport : IPeerTransport, IAsyncDisposable
 
                 if (known is not null)
                     End(peers, known);
-                Begin(peers, id, urls, isStranger: false);
+                Begin(peers, id, urls, isRemote: false);
             }
         });
     }
@@ -135,13 +135,13 @@ public sealed class PeerTransport : IPeerTransport, IAsyncDisposable
     }
 
     /// <summary>Returns the peer for a cluster member, or null for a remote or an unknown ID.</summary>
-    internal RemotePeer? FindMember(ulong id) => _peers.TryGetValue(id, out var peer) && !peer.IsStranger ? peer : null;
+    internal RemotePeer? FindMember(ulong id) => _peers.TryGetValue(id, out var peer) && !peer.IsRemote ? peer : null;
 
     /// <summary>
     /// Adds an unknown sender as a remote, with the URLs from its X-PeerURLs header. This member's configuration is
     /// probably out of date, and it must be able to respond to the sender in order to catch up.
     /// </summary>
-    internal void AddStranger(ulong id, string? urls)
+    internal void AddRemote(ulong id, string? urls)
     {
         if (id == 0 || id == Options.MemberId || string.IsNullOrEmpty(urls) || _peers.ContainsKey(id))
             return;
@@ -152,15 +152,15 @@ public sealed class PeerTransport : IPeerTransport, IAsyncDisposable
         Change(peers =>
         {
             // Checked under the lock, so that a removal that is applied later finds the remote and stops it.
-            if (!peers.ContainsKey(id) && !_receiver.IsRemoved(id) && peers.Values.Count(p => p.IsStranger) < StrangersMax)
-                Begin(peers, id, parsed, isStranger: true);
+            if (!peers.ContainsKey(id) && !_receiver.IsRemoved(id) && peers.Values.Count(p => p.IsRemote) < RemotesMax)
+                Begin(peers, id, parsed, isRemote: true);
         });
     }
 
     /// <summary>
     /// The maximum number of remotes. Any host can claim to be one, and a real cluster has no more members.
     /// </summary>
-    private const int StrangersMax = 16;
+    private const int RemotesMax = 16;
 
     private HttpClient NewClient(Func<Socket, Stream>? open)
     {
@@ -171,7 +171,7 @@ public sealed class PeerTransport : IPeerTransport, IAsyncDisposable
         // Longer than the probe interval, so that probes reuse a connection; shorter than the 5 s after which the peer
         // closes it, so that a message is not posted on a connection that is being closed.
         handler.PooledConnectionIdleTimeout = TimeSpan.FromSeconds(4.5);
-        return new HttpClient(handler) { Timeout = Timeout.InfiniteTimeSpan, MaxResponseContentBufferSize = AnswerBytesMax };
+        return new HttpClient(handler) { Timeout = Timeout.InfiniteTimeSpan, MaxResponseContentBufferSize = ResponseBytesMax };
     }
 
     private void Change(Action<Dictionary<ulong, RemotePeer>> change)
@@ -191,14 +191,14 @@ public sealed class PeerTransport : IPeerTransport, IAsyncDisposable
         }
     }
 
-    private void Begin(Dictionary<ulong, RemotePeer> peers, ulong id, IReadOnlyList<Uri> urls, bool isStranger)
+    private void Begin(Dictionary<ulong, RemotePeer> peers, ulong id, IReadOnlyList<Uri> urls, bool isRemote)
     {
         var link = new PeerLink(id, urls, Options, _receiver, Metrics, _http, _streams, _log);
-        var peer = new RemotePeer(link, Metrics, isStranger);
+        var peer = new RemotePeer(link, Metrics, isRemote);
         peers[id] = peer;
         Metrics.KnownPeers.WithLabels(PeerHeaders.Hex(Options.MemberId), link.Name).Set(1);
         string[] shown = [.. urls.Select(PeerUri.Text)];
-        if (isStranger)
+        if (isRemote)
             _log.Information("added remote peer {RemotePeerId:x}, which is not a member yet, at {RemotePeerUrls}", id, shown);
         else
             _log.Information("added peer {RemotePeerId:x} at {RemotePeerUrls}", id, shown);
@@ -209,7 +209,7 @@ public sealed class PeerTransport : IPeerTransport, IAsyncDisposable
         peers.Remove(peer.Id);
         Metrics.KnownPeers.WithLabels(PeerHeaders.Hex(Options.MemberId), PeerHeaders.Hex(peer.Id)).Set(0);
         _ending.Add(peer.DisposeAsync().AsTask());
-        if (!peer.IsStranger)
+        if (!peer.IsRemote)
             _log.Information("closed connections to peer {RemotePeerId:x}", peer.Id);
     }
 

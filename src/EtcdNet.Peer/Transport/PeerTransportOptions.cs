@@ -49,10 +49,10 @@ public sealed class PeerTransportOptions
     public TimeSpan DialRetryMax { get; init; } = TimeSpan.FromMilliseconds(800);
 
     /// <summary>The timeout for requests that are forwarded to the leader (see <see cref="PeerClient"/>).</summary>
-    public TimeSpan QuestionTimeout => TimeSpan.FromSeconds(5) + (2 * ElectionTimeout);
+    public TimeSpan ForwardTimeout => TimeSpan.FromSeconds(5) + (2 * ElectionTimeout);
 
     /// <summary>The timeout for a peer to hash all its keys, which takes seconds for millions of keys.</summary>
-    public TimeSpan HashTimeout => new[] { TimeSpan.FromSeconds(30), QuestionTimeout }.Max();
+    public TimeSpan HashTimeout => new[] { TimeSpan.FromSeconds(30), ForwardTimeout }.Max();
 
     /// <summary>Interval of round-trip measurements.</summary>
     public TimeSpan ProbeInterval { get; init; } = TimeSpan.FromSeconds(4);

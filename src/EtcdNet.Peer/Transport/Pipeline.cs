@@ -48,7 +48,7 @@ internal sealed class Pipeline(PeerLink link)
         var (url, began) = (urls.Current, link.Options.Time.GetTimestamp());
         try
         {
-            using var watch = new StreamWatch(link.Options, cancellation);
+            using var watch = new IdleWatchdog(link.Options, cancellation);
             watch.Expect(link.Options.SendTimeout(url));
             using var request = link.Request(HttpMethod.Post, url, "/raft");
             var body = MessageCodec.Encode(message, PeerHeaders.FormFor(link.Version));

@@ -34,7 +34,7 @@ internal sealed class Prober(PeerLink link, PeerMetrics metrics)
         var (time, url) = (link.Options.Time, link.Urls.Current);
         try
         {
-            using var watch = new StreamWatch(link.Options, cancellation);
+            using var watch = new IdleWatchdog(link.Options, cancellation);
             watch.Expect(link.Options.ResponseTimeout(url));
             using var request = link.Request(HttpMethod.Get, url, "/raft/probing");
             var started = time.GetTimestamp();

@@ -15,7 +15,7 @@ internal sealed class RemotePeer : IAsyncDisposable
     /// How long shutdown waits for a cancelled snapshot transfer. Only a stalled disk takes this long, and it must not
     /// keep a failed member alive.
     /// </summary>
-    private static readonly TimeSpan s_snapshotPatience = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan s_snapshotStopTimeout = TimeSpan.FromSeconds(30);
 
     private readonly Pipeline _pipeline;
     private readonly SnapshotSender _snapshots;
@@ -28,9 +28,9 @@ internal sealed class RemotePeer : IAsyncDisposable
     private readonly CancellationToken _stopped;
     private Task _running = Task.CompletedTask;
 
-    public RemotePeer(PeerLink link, PeerMetrics metrics, bool isStranger)
+    public RemotePeer(PeerLink link, PeerMetrics metrics, bool isRemote)
     {
-        (Link, IsStranger, _stopped) = (link, isStranger, _stop.Token);
+        (Link, IsRemote, _stopped) = (link, isRemote, _stop.Token);
         _pipeline = new Pipeline(link);
         _snapshots = new SnapshotSender(link, metrics);
         _incomingMessages = new IncomingStream(link, StreamKind.Message);
@@ -45,7 +45,7 @@ internal sealed class RemotePeer : IAsyncDisposable
     public ulong Id => Link.Id;
 
     /// <summary>Whether the peer is a remote, which is missing from the local member list.</summary>
-    public bool IsStranger { get; }
+    public bool IsRemote { get; }
 
     public DateTimeOffset? ActiveSince => Link.ActiveSince;
 
@@ -54,7 +54,7 @@ internal sealed class RemotePeer : IAsyncDisposable
     public void Start()
     {
         var pipeline = Run(_pipeline.RunAsync);
-        _running = IsStranger ? pipeline
+        _running = IsRemote ? pipeline
             : Task.WhenAll(pipeline, Run(_incomingMessages.RunAsync), Run(_incomingAppends.RunAsync), Run(_prober.RunAsync));
     }
 
@@ -87,9 +87,9 @@ internal sealed class RemotePeer : IAsyncDisposable
         _appends.Stop();
         // The store is closed after the transport, and a snapshot reads from it.
         Task sending = _snapshots.Sending;
-        await sending.WaitAsync(s_snapshotPatience, Link.Options.Time).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await sending.WaitAsync(s_snapshotStopTimeout, Link.Options.Time).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (!sending.IsCompleted)
-            Link.Log.Warning("a snapshot is still being read {Patience} after it was cancelled; the disk may be stalled", s_snapshotPatience);
+            Link.Log.Warning("a snapshot is still being read {Patience} after it was cancelled; the disk may be stalled", s_snapshotStopTimeout);
         await _running.ConfigureAwait(false);
         _stop.Dispose();
     }

@@ -85,7 +85,7 @@ internal sealed class SnapshotSender(PeerLink link, PeerMetrics metrics)
     /// </summary>
     private async Task SendInItsFormAsync(Message message, IOutgoingSnapshot state, CancellationToken cancellation)
     {
-        var isEtcdNet = await PeerInquiry.AskVersionAsync<bool?>(
+        var isEtcdNet = await PeerJsonRequest.AskVersionAsync<bool?>(
             link, static json => json.TryGetProperty("etcdnet", out _), cancellation).ConfigureAwait(false)
             ?? throw new IOException("cannot determine whether the peer runs etcd or EtcdNet");
         if (isEtcdNet)
@@ -108,7 +108,7 @@ internal sealed class SnapshotSender(PeerLink link, PeerMetrics metrics)
     private async Task PostAsync(Message message, Action<Stream> writeState, CancellationToken cancellation)
     {
         var url = link.Urls.Current;
-        using var watch = new StreamWatch(link.Options, cancellation);
+        using var watch = new IdleWatchdog(link.Options, cancellation);
         watch.Expect(link.Options.SendTimeout(url));
         using var request = link.Request(HttpMethod.Post, url, "/raft/snapshot");
         request.Headers.TransferEncodingChunked = true;
@@ -134,9 +134,9 @@ internal sealed class SnapshotSender(PeerLink link, PeerMetrics metrics)
         private readonly PeerLink _link;
         private readonly Message _message;
         private readonly Action<Stream> _writeState;
-        private readonly StreamWatch _watch;
+        private readonly IdleWatchdog _watch;
 
-        public SnapshotContent(PeerLink link, Message message, Action<Stream> writeState, StreamWatch watch)
+        public SnapshotContent(PeerLink link, Message message, Action<Stream> writeState, IdleWatchdog watch)
         {
             (_link, _message, _writeState, _watch) = (link, message, writeState, watch);
             Headers.ContentType = new MediaTypeHeaderValue("application/octet-stream");

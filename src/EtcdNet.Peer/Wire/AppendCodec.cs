@@ -12,7 +12,7 @@ namespace EtcdNet.Peer.Wire;
 /// The first byte is the type. 0 is a link heartbeat. 1 is followed by the number of entries, each entry with its
 /// length, and the commit index. 2 is followed by a length and a full raftpb.Message. Numbers are 8 bytes, big-endian.
 /// </remarks>
-internal sealed class AppendEncoder(WireForm form) : StreamEncoder
+internal sealed class AppendEncoder(WireEncoding form) : StreamEncoder
 {
     private EntryId _last;
 
@@ -59,7 +59,7 @@ internal sealed class AppendEncoder(WireForm form) : StreamEncoder
 /// <param name="to">The receiver's ID, which the short form omits.</param>
 internal sealed class AppendDecoder(FrameReader reader, ulong from, ulong to) : StreamDecoder(reader)
 {
-    private readonly EntryMemory _memory = new();
+    private readonly EntryArena _memory = new();
     private EntryId _last;
 
     protected override async ValueTask<Message> NextAsync(CancellationToken cancellation)

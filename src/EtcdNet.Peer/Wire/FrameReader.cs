@@ -65,7 +65,7 @@ internal sealed class FrameReader(Stream stream, Action<bool>? waiting = null) :
     }
 
     /// <summary>Reads a block into the given arena if it is completely buffered. Returns false otherwise.</summary>
-    public bool TryReadBlock(EntryMemory memory, out ReadOnlyMemory<byte> block)
+    public bool TryReadBlock(EntryArena memory, out ReadOnlyMemory<byte> block)
     {
         block = default;
         var arrived = _buffer.AsSpan(_start, _end - _start);

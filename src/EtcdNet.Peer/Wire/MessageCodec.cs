@@ -14,7 +14,7 @@ public static class MessageCodec
 
     /// <summary>Writes <paramref name="message"/>.</summary>
     /// <returns>Bytes written.</returns>
-    public static long Write(IBufferWriter<byte> output, Message message, WireForm form = WireForm.Etcd36)
+    public static long Write(IBufferWriter<byte> output, Message message, WireEncoding form = WireEncoding.Etcd36)
     {
         ArgumentNullException.ThrowIfNull(message);
         var writer = new WireWriter(output);
@@ -24,7 +24,7 @@ public static class MessageCodec
     }
 
     /// <summary>Encodes a message into a new array.</summary>
-    public static byte[] Encode(Message message, WireForm form = WireForm.Etcd36)
+    public static byte[] Encode(Message message, WireEncoding form = WireEncoding.Etcd36)
     {
         ArgumentNullException.ThrowIfNull(message);
         var buffer = new ArrayBufferWriter<byte>(Size(message, form));
@@ -101,7 +101,7 @@ public static class MessageCodec
         return new Entry((EntryType)type, term, index, payload);
     }
 
-    internal static void Write(ref WireWriter writer, Message message, WireForm form)
+    internal static void Write(ref WireWriter writer, Message message, WireEncoding form)
     {
         writer.Field(0x08, (ulong)message.Type);
         writer.Field(0x10, message.To);
@@ -122,7 +122,7 @@ public static class MessageCodec
         writer.Field(0x58, message.RejectHint);
         if (!message.Context.IsEmpty)
             writer.Field(0x62, message.Context.Span);
-        if (form == WireForm.Etcd36)
+        if (form == WireEncoding.Etcd36)
             writer.Field(0x68, message.Vote);
     }
 
@@ -136,7 +136,7 @@ public static class MessageCodec
     }
 
     /// <summary>Encoded length of a message.</summary>
-    internal static int Size(Message message, WireForm form)
+    internal static int Size(Message message, WireEncoding form)
     {
         var size = Number((ulong)message.Type) + Number(message.To) + Number(message.From) + Number(message.Term)
             + Number(message.LogTerm) + Number(message.Index) + Number(message.Commit) + Number(0) + Number(message.RejectHint);
@@ -144,20 +144,20 @@ public static class MessageCodec
             size += Block(Size(entry));
         if (message.Snapshot is { } snapshot)
             size += Block(Size(snapshot));
-        else if (form == WireForm.Etcd35)
+        else if (form == WireEncoding.Etcd35)
             size += Block(Size(Snapshot.Empty));
         if (!message.Context.IsEmpty)
             size += Block(message.Context.Length);
-        return checked(form == WireForm.Etcd36 ? size + Number(message.Vote) : size);
+        return checked(form == WireEncoding.Etcd36 ? size + Number(message.Vote) : size);
     }
 
     /// <summary>Encoded length of an entry.</summary>
     internal static int Size(in Entry entry) => Number((ulong)entry.Type) + Number(entry.Term) + Number(entry.Index)
         + (entry.Data.IsEmpty ? 0 : Block(entry.Data.Length));
 
-    private static void WriteSnapshot(ref WireWriter writer, Snapshot? snapshot, WireForm form)
+    private static void WriteSnapshot(ref WireWriter writer, Snapshot? snapshot, WireEncoding form)
     {
-        if (snapshot is null && form == WireForm.Etcd36)
+        if (snapshot is null && form == WireEncoding.Etcd36)
             return;
         snapshot ??= Snapshot.Empty;
         writer.Byte(0x4a);

@@ -16,7 +16,7 @@ public enum StreamKind
 /// <summary>Encodes the messages of a stream. It is stateful, so each connection needs its own instance.</summary>
 internal abstract class StreamEncoder
 {
-    public static StreamEncoder For(StreamKind kind, WireForm form) =>
+    public static StreamEncoder For(StreamKind kind, WireEncoding form) =>
         kind == StreamKind.Append ? new AppendEncoder(form) : new MessageEncoder(form);
 
     /// <summary>Writes one message and returns its encoded size.</summary>
@@ -43,7 +43,7 @@ internal abstract class StreamDecoder(FrameReader reader)
 }
 
 /// <summary>etcd's "message" encoding: length (8 bytes, big-endian), raftpb.Message.</summary>
-internal sealed class MessageEncoder(WireForm form) : StreamEncoder
+internal sealed class MessageEncoder(WireEncoding form) : StreamEncoder
 {
     public override long Write(IBufferWriter<byte> output, Message message)
     {

@@ -7,9 +7,9 @@ namespace EtcdNet.Protocol.Wire;
 /// Serializes protobuf fields without a message object. Like generated code, it omits zero and empty fields. The caller
 /// must write fields in field number order and supply a buffer that is large enough.
 /// </summary>
-public ref struct FieldWriter(Span<byte> room)
+public ref struct FieldWriter(Span<byte> buffer)
 {
-    private readonly Span<byte> _room = room;
+    private readonly Span<byte> _buffer = buffer;
 
     /// <summary>The number of bytes written.</summary>
     public int Position { readonly get; private set; }
@@ -32,7 +32,7 @@ public ref struct FieldWriter(Span<byte> room)
             return;
         WriteVarint((uint)field << 3 | (uint)WireFormat.WireType.LengthDelimited);
         WriteVarint((uint)value.Length);
-        value.CopyTo(_room[Position..]);
+        value.CopyTo(_buffer[Position..]);
         Position += value.Length;
     }
 
@@ -41,8 +41,8 @@ public ref struct FieldWriter(Span<byte> room)
     {
         int position = Position;
         for (; value >= 0x80; value >>= 7)
-            _room[position++] = (byte)(value | 0x80);
-        _room[position] = (byte)value;
+            _buffer[position++] = (byte)(value | 0x80);
+        _buffer[position] = (byte)value;
         Position = position + 1;
     }
 }

@@ -23,16 +23,16 @@ public sealed class MessageReader(MessageDescriptor type, int levelsMax)
     /// <exception cref="MessageTooDeepException">The message is nested too deeply.</exception>
     public IMessage Read(in ReadOnlySequence<byte> message)
     {
-        InvalidProtocolBufferException refusal;
+        InvalidProtocolBufferException parseError;
         try
         {
             return _parser.ParseFrom(message);
         }
         catch (InvalidProtocolBufferException error)
         {
-            refusal = error;
+            parseError = error;
         }
-        return ReadUnusual(message.ToArray(), refusal);
+        return ReadLenient(message.ToArray(), parseError);
     }
 
     /// <summary>Parses a message.</summary>
@@ -40,25 +40,25 @@ public sealed class MessageReader(MessageDescriptor type, int levelsMax)
     /// <exception cref="MessageTooDeepException">The message is nested too deeply.</exception>
     public IMessage Read(ReadOnlySpan<byte> message)
     {
-        InvalidProtocolBufferException refusal;
+        InvalidProtocolBufferException parseError;
         try
         {
             return _parser.ParseFrom(message);
         }
         catch (InvalidProtocolBufferException error)
         {
-            refusal = error;
+            parseError = error;
         }
-        return ReadUnusual(message.ToArray(), refusal);
+        return ReadLenient(message.ToArray(), parseError);
     }
 
     // Call this outside the catch block, because the failed parse's stack frames are freed only when that block exits.
-    private IMessage ReadUnusual(byte[] message, InvalidProtocolBufferException refusal)
+    private IMessage ReadLenient(byte[] message, InvalidProtocolBufferException parseError)
     {
-        MessageShape shape = MessageShape.Of(type);
+        MessageSchema shape = MessageSchema.Of(type);
         if (!UnknownGroups.TryFlatten(message, shape, levelsMax, out int levels))
-            ExceptionDispatchInfo.Throw(refusal);
-        using var input = CodedInputStream.CreateWithLimits(new MemoryStream(TextRepair.Repair(message, shape)), int.MaxValue, levels);
+            ExceptionDispatchInfo.Throw(parseError);
+        using var input = CodedInputStream.CreateWithLimits(new MemoryStream(Utf8Sanitizer.Repair(message, shape)), int.MaxValue, levels);
         return _parser.ParseFrom(input);
     }
 }

@@ -14,7 +14,7 @@ internal static class UnknownGroups
     /// <param name="levelsMax">The maximum nesting depth.</param>
     /// <param name="levels">The actual nesting depth.</param>
     /// <exception cref="MessageTooDeepException">The message is nested too deeply.</exception>
-    public static bool TryFlatten(Span<byte> message, MessageShape shape, int levelsMax, out int levels)
+    public static bool TryFlatten(Span<byte> message, MessageSchema shape, int levelsMax, out int levels)
     {
         levels = 0;
         if (levelsMax == 0)
@@ -25,7 +25,7 @@ internal static class UnknownGroups
             int start = reader.Position;
             if (!reader.TryReadTag(out uint tag))
                 return false;
-            int behindTag = reader.Position;
+            int afterTag = reader.Position;
             if (shape.Find(tag)?.Message is { } nested)
             {
                 if (!reader.TryReadBytes(out ReadOnlySpan<byte> value)
@@ -41,8 +41,8 @@ internal static class UnknownGroups
             if (shape.FreeNumber == 0)
                 return false;
             Span<byte> group = message[start..reader.Position];
-            Write(group[..(behindTag - start)], WireFormat.MakeTag(shape.FreeNumber, WireFormat.WireType.LengthDelimited));
-            WriteLength(group[(behindTag - start)..]);
+            Write(group[..(afterTag - start)], WireFormat.MakeTag(shape.FreeNumber, WireFormat.WireType.LengthDelimited));
+            WriteLength(group[(afterTag - start)..]);
         }
         levels++;
         return true;

@@ -12,22 +12,22 @@ namespace EtcdNet.Server.Auth;
 /// Authenticates callers and checks their permissions. Reads are authorized here. Writes are only stamped with the
 /// caller's name, and every member authorizes them identically when it applies them.
 /// </summary>
-public sealed class AuthGuard(AuthStore store, LeaseStore leases, ITokenProvider tokens) : ILeaseGuard, IWatchGuard, IAdministration
+public sealed class AuthGuard(AuthStore store, LeaseStore leases, ITokenProvider tokens) : ILeaseGuard, IWatchGuard, IAdminAuthorizer
 {
     /// <summary>Maximum number of authorization attempts while the auth state keeps changing.</summary>
-    private const int TurnsMax = 5;
+    private const int AttemptsMax = 5;
 
     /// <summary>Whether authentication is enabled. If it is not, callers can skip all checks.</summary>
     public bool IsOn => store.View.Enabled;
 
     /// <inheritdoc/>
-    bool IAdministration.NeedsUsers => IsOn;
+    bool IAdminAuthorizer.IsAuthEnabled => IsOn;
 
     /// <summary>
     /// Whether a read that skipped authorization is valid: authentication is still disabled, and no snapshot is
     /// replacing the state. Check this after the read.
     /// </summary>
-    public bool NobodyNeedsRights => !store.IsBeingReplaced && !store.View.Enabled;
+    public bool CanSkipAuthorization => !store.IsBeingReplaced && !store.View.Enabled;
 
     /// <summary>Identifies the caller, which is anonymous if authentication is disabled or no token was sent.</summary>
     /// <exception cref="EtcdException">InvalidAuthToken, or the member cannot validate the token.</exception>
@@ -48,8 +48,8 @@ public sealed class AuthGuard(AuthStore store, LeaseStore leases, ITokenProvider
     public async ValueTask<Caller> RequireAdminAsync(CallContext call)
     {
         if (!IsOn)
-            return Caller.Nobody;
-        Admission admission = await AdmitAsync(call).ConfigureAwait(false);
+            return Caller.Anonymous;
+        AuthorizationResult admission = await AdmitAsync(call).ConfigureAwait(false);
         admission.Auth.CheckAdmin(admission.Caller);
         return admission.Caller;
     }
@@ -58,18 +58,18 @@ public sealed class AuthGuard(AuthStore store, LeaseStore leases, ITokenProvider
     /// Requires read permission for a range. Call <see cref="Holds"/> before sending the result of the read.
     /// </summary>
     /// <exception cref="EtcdException">UserEmpty, InvalidAuthToken, AuthOldRevision, PermissionDenied.</exception>
-    public async ValueTask<Admission> AdmitAsync(RangeRequest request, CallContext call)
+    public async ValueTask<AuthorizationResult> AdmitAsync(RangeRequest request, CallContext call)
     {
-        Admission admission = await AdmitAsync(call).ConfigureAwait(false);
+        AuthorizationResult admission = await AdmitAsync(call).ConfigureAwait(false);
         admission.Auth.CheckRead(admission.Caller, request.Key.Span, request.RangeEnd.Span);
         return admission;
     }
 
     /// <summary>Like <see cref="AdmitAsync(RangeRequest, CallContext)"/>, for a read-only transaction.</summary>
     /// <exception cref="EtcdException">UserEmpty, InvalidAuthToken, AuthOldRevision, PermissionDenied.</exception>
-    public async ValueTask<Admission> AdmitAsync(TxnRequest request, CallContext call)
+    public async ValueTask<AuthorizationResult> AdmitAsync(TxnRequest request, CallContext call)
     {
-        Admission admission = await AdmitAsync(call).ConfigureAwait(false);
+        AuthorizationResult admission = await AdmitAsync(call).ConfigureAwait(false);
         RequestPermissions.Check(admission.Auth, admission.Caller, leases, request);
         return admission;
     }
@@ -79,18 +79,18 @@ public sealed class AuthGuard(AuthStore store, LeaseStore leases, ITokenProvider
     /// the caller must authorize and read again. (etcd fails the read with AuthOldRevision after any auth change.)
     /// </summary>
     /// <param name="admission">The authorization of the read.</param>
-    /// <param name="turn">The number of attempts so far.</param>
+    /// <param name="attempt">The number of attempts so far.</param>
     /// <param name="call">The client's call.</param>
     /// <exception cref="EtcdException">
     /// AuthOldRevision: the token is for another auth revision, or the auth state keeps changing.
     /// </exception>
     /// <exception cref="OperationCanceledException">A retry is needed, but the call was cancelled.</exception>
-    public bool Holds(Admission admission, int turn, CallContext call)
+    public bool Holds(AuthorizationResult admission, int attempt, CallContext call)
     {
-        if (!IsPresent(admission, turn, call))
+        if (!IsStillValid(admission, attempt, call))
             return false;
         // A JWT may carry an auth revision that this member has not reached yet.
-        if (admission.Auth.Enabled && !admission.Caller.IsNobody && admission.Caller.Revision != admission.Auth.Revision)
+        if (admission.Auth.Enabled && !admission.Caller.IsAnonymous && admission.Caller.Revision != admission.Auth.Revision)
             throw EtcdError.AuthOldRevision.ToException();
         return true;
     }
@@ -108,19 +108,19 @@ public sealed class AuthGuard(AuthStore store, LeaseStore leases, ITokenProvider
     {
         if (!IsOn)
             return;
-        Admission admission = await AdmitAsync(context).ConfigureAwait(false);
+        AuthorizationResult admission = await AdmitAsync(context).ConfigureAwait(false);
         admission.RequireUser();
-        if (!admission.Caller.IsNobody)
+        if (!admission.Caller.IsAnonymous)
             request.Header = new RequestHeader { Username = admission.Caller.Name, AuthRevision = admission.Caller.Revision };
     }
 
     /// <inheritdoc/>
     public async ValueTask CheckAsync(CallContext context, LeaseAccess access, IEnumerable<ReadOnlyMemory<byte>> keys)
     {
-        if (NobodyNeedsRights)
+        if (CanSkipAuthorization)
             return;
-        Admission admission;
-        int turn = 0;
+        AuthorizationResult admission;
+        int attempt = 0;
         do
         {
             admission = await AdmitAsync(context).ConfigureAwait(false);
@@ -129,41 +129,41 @@ public sealed class AuthGuard(AuthStore store, LeaseStore leases, ITokenProvider
                 Check(admission, access, keys);
         }
         // as in etcd, only the per-key check rejects a stale token, so root and empty leases accept it
-        while (!IsPresent(admission, ++turn, context));
+        while (!IsStillValid(admission, ++attempt, context));
     }
 
     /// <inheritdoc/>
     public async ValueTask CheckAsync(CallContext context, WatchRange range) => await AdmitAsync(context, range).ConfigureAwait(false);
 
     /// <inheritdoc/>
-    public async ValueTask<Admission?> AdmitAsync(CallContext context, WatchRange range)
+    public async ValueTask<AuthorizationResult?> AdmitAsync(CallContext context, WatchRange range)
     {
-        Admission admission;
-        int turn = 0;
+        AuthorizationResult admission;
+        int attempt = 0;
         do
         {
             admission = await AdmitAsync(context).ConfigureAwait(false);
             admission.Auth.CheckRead(admission.Caller, range.Key.Span, range.RangeEnd.Span);
         }
-        while (!Holds(admission, ++turn, context));
+        while (!Holds(admission, ++attempt, context));
         return admission;
     }
 
     private async ValueTask<IMessage> ProposeStampedAsync(IProposer proposer, InternalRaftRequest request, CallContext call, CancellationToken cancellation)
     {
         (AuthView auth, Caller caller) = await AdmitAsync(call).ConfigureAwait(false);
-        if (caller.IsNobody && auth.Enabled)
+        if (caller.IsAnonymous && auth.Enabled)
         {
             // etcd checks the size when it proposes and the user when it applies, so the size error takes priority.
             request.Header = new RequestHeader { ID = ulong.MaxValue };
             throw (request.CalculateSize() > proposer.RequestBytesMax ? EtcdError.RequestTooLarge : EtcdError.UserEmpty).ToException();
         }
-        if (!caller.IsNobody)
+        if (!caller.IsAnonymous)
             request.Header = new RequestHeader { Username = caller.Name, AuthRevision = caller.Revision };
         return await proposer.ProposeAsync(request, call, cancellation).ConfigureAwait(false);
     }
 
-    private static void Check(Admission admission, LeaseAccess access, IEnumerable<ReadOnlyMemory<byte>> keys)
+    private static void Check(AuthorizationResult admission, LeaseAccess access, IEnumerable<ReadOnlyMemory<byte>> keys)
     {
         foreach (ReadOnlyMemory<byte> key in keys)
         {
@@ -181,33 +181,33 @@ public sealed class AuthGuard(AuthStore store, LeaseStore leases, ITokenProvider
     /// <exception cref="EtcdException">
     /// InvalidAuthToken, or AuthOldRevision if the auth state keeps changing.
     /// </exception>
-    private async ValueTask<Admission> AdmitAsync(CallContext call)
+    private async ValueTask<AuthorizationResult> AdmitAsync(CallContext call)
     {
-        for (int turn = 1; turn <= TurnsMax; turn++)
+        for (int attempt = 1; attempt <= AttemptsMax; attempt++)
         {
             AuthView auth = store.View;
             if (!auth.Enabled)
-                return new Admission(auth, Caller.Nobody);
+                return new AuthorizationResult(auth, Caller.Anonymous);
             if (call.Token is not { } token)
             {
                 // An empty common name is an unknown user, as in etcd: no account can have that name.
                 string? name = call.CertificateUser;
-                return new Admission(auth, name is null ? Caller.Nobody : new Caller(name, auth.Revision));
+                return new AuthorizationResult(auth, name is null ? Caller.Anonymous : new Caller(name, auth.Revision));
             }
             Caller? caller = await tokens.IdentifyAsync(token, auth.Revision, call.Cancellation).ConfigureAwait(false);
             if (ReferenceEquals(store.View, auth))
-                return new Admission(auth, caller ?? throw EtcdError.InvalidAuthToken.ToException());
+                return new AuthorizationResult(auth, caller ?? throw EtcdError.InvalidAuthToken.ToException());
         }
         throw EtcdError.AuthOldRevision.ToException();
     }
 
     /// <summary>Returns false if the auth state has changed, so that authorization must be repeated.</summary>
-    private bool IsPresent(Admission admission, int turn, CallContext call)
+    private bool IsStillValid(AuthorizationResult admission, int attempt, CallContext call)
     {
         if (!IsReplaced(admission.Auth))
             return true;
         call.Cancellation.ThrowIfCancellationRequested();
-        return turn < TurnsMax ? false : throw EtcdError.AuthOldRevision.ToException();
+        return attempt < AttemptsMax ? false : throw EtcdError.AuthOldRevision.ToException();
     }
 
     // The order of the two reads matters: see IsBeingReplaced.

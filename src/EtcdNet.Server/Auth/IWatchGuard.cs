@@ -4,7 +4,7 @@ namespace EtcdNet.Server.Auth;
 
 /// <summary>
 /// Authorizes watchers. A watcher continues when its token expires, but is cancelled when its user loses the permission
-/// (<c>WatchRights</c>).
+/// (<c>WatchAuthorization</c>).
 /// </summary>
 public interface IWatchGuard
 {
@@ -19,7 +19,7 @@ public interface IWatchGuard
     /// never rechecked.
     /// </summary>
     /// <exception cref="StateMachine.Errors.EtcdException">The caller is not authorized.</exception>
-    async ValueTask<Admission?> AdmitAsync(CallContext context, WatchRange range)
+    async ValueTask<AuthorizationResult?> AdmitAsync(CallContext context, WatchRange range)
     {
         await CheckAsync(context, range).ConfigureAwait(false);
         return null;

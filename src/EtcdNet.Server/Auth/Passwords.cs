@@ -18,7 +18,7 @@ internal sealed class Passwords(int cost, TaskScheduler? threads = null) : IDisp
     private const int CostLimitDefault = 16;
 
     // Password guessing must not starve authenticated clients of CPU.
-    private readonly SemaphoreSlim _places = new(Math.Max(1, Environment.ProcessorCount / 2));
+    private readonly SemaphoreSlim _slots = new(Math.Max(1, Environment.ProcessorCount / 2));
     private int _waiting;
 
     /// <summary>Hashes a new password.</summary>
@@ -44,7 +44,7 @@ internal sealed class Passwords(int cost, TaskScheduler? threads = null) : IDisp
     /// <exception cref="EtcdException">The hash's cost is too high, or too many requests are waiting.</exception>
     public Task<bool> VerifyAsync(string password, ReadOnlyMemory<byte> hash, CancellationToken cancellation)
     {
-        RefuseCostly(hash.Span);
+        RejectExpensiveHash(hash.Span);
         return RunAsync(() => Bcrypt.Verify(password, hash.Span), cancellation);
     }
 
@@ -54,7 +54,7 @@ internal sealed class Passwords(int cost, TaskScheduler? threads = null) : IDisp
     /// accepted.
     /// </summary>
     /// <exception cref="EtcdException">The hash's cost is too high.</exception>
-    public void RefuseCostly(ReadOnlySpan<byte> hash)
+    public void RejectExpensiveHash(ReadOnlySpan<byte> hash)
     {
         int limit = Math.Max(cost, CostLimitDefault);
         if (Bcrypt.CostOf(hash) is { } found && found > limit)
@@ -62,7 +62,7 @@ internal sealed class Passwords(int cost, TaskScheduler? threads = null) : IDisp
     }
 
     /// <inheritdoc/>
-    public void Dispose() => _places.Dispose();
+    public void Dispose() => _slots.Dispose();
 
     private async Task<T> RunAsync<T>(Func<T> work, CancellationToken cancellation)
     {
@@ -73,7 +73,7 @@ internal sealed class Passwords(int cost, TaskScheduler? threads = null) : IDisp
         }
         try
         {
-            await _places.WaitAsync(cancellation).ConfigureAwait(false);
+            await _slots.WaitAsync(cancellation).ConfigureAwait(false);
         }
         finally
         {
@@ -92,7 +92,7 @@ internal sealed class Passwords(int cost, TaskScheduler? threads = null) : IDisp
             catch (TaskSchedulerException)
             {
                 // The OS cannot create a thread right now.
-                _places.Release();
+                _slots.Release();
                 throw EtcdError.RequestTooManyRequests.ToException();
             }
         }
@@ -105,7 +105,7 @@ internal sealed class Passwords(int cost, TaskScheduler? threads = null) : IDisp
             }
             finally
             {
-                _places.Release();
+                _slots.Release();
             }
         }
     }

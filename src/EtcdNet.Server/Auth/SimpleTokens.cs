@@ -8,7 +8,7 @@ namespace EtcdNet.Server.Auth;
 
 /// <summary>
 /// Implements etcd's simple tokens: 16 letters, a dot, and the index of the entry before the login entry. Each member
-/// keeps a token in memory until it has been unused on that member for its lifetime. With a <see cref="TokenMemory"/>,
+/// keeps a token in memory until it has been unused on that member for its lifetime. With a <see cref="TokenPersistence"/>,
 /// tokens survive restarts.
 /// </summary>
 /// <param name="lifetime">How long an unused token stays valid (<c>--auth-token-ttl</c>).</param>
@@ -31,7 +31,7 @@ public sealed class SimpleTokens(
 
     // Held while the file is written, which can be slow. The applier must never take it.
     private readonly Lock _fileGate = new();
-    private TokenMemory? _memory;
+    private TokenPersistence? _memory;
     private ITimer? _saving;
     private bool _isDisposed;
     private long _saved = time.GetTimestamp();
@@ -41,10 +41,10 @@ public sealed class SimpleTokens(
     public int Count => _tokens.Count;
 
     /// <summary>Restores the tokens that were saved before the restart. Call it before any entry is applied.</summary>
-    internal void Remember(TokenMemory memory)
+    internal void Remember(TokenPersistence memory)
     {
         _memory = memory;
-        foreach ((string text, KeptToken token) in memory.AtCheckpoint())
+        foreach ((string text, PersistedToken token) in memory.AtCheckpoint())
             Revive(text, token.User, token.LastUse);
         // Without a file, tokens already in the WAL are lost. Create the file so that later tokens survive.
         if (memory.IsNew)
@@ -168,7 +168,7 @@ public sealed class SimpleTokens(
             if (Volatile.Read(ref _isDisposed))
                 return;
             if (appliedIndex() < replayedUpTo)
-                _memory!.Save(replayedUpTo, time.GetUtcNow(), static () => new Dictionary<string, KeptToken>());
+                _memory!.Save(replayedUpTo, time.GetUtcNow(), static () => new Dictionary<string, PersistedToken>());
             else
                 SaveUnderLock();
         }
@@ -185,8 +185,8 @@ public sealed class SimpleTokens(
             _memory?.Save(index, time.GetUtcNow(), Collect);
     }
 
-    private Dictionary<string, KeptToken> Collect() => _tokens.Where(token => !HasEnded(token.Value))
-        .ToDictionary(static token => token.Key, token => new KeptToken(token.Value.User, time.GetUtcNow() - time.GetElapsedTime(token.Value.LastUse)));
+    private Dictionary<string, PersistedToken> Collect() => _tokens.Where(token => !HasEnded(token.Value))
+        .ToDictionary(static token => token.Key, token => new PersistedToken(token.Value.User, time.GetUtcNow() - time.GetElapsedTime(token.Value.LastUse)));
 
     private Token? Find(string text)
     {

@@ -12,11 +12,11 @@ namespace EtcdNet.Server.Auth;
 /// </summary>
 /// <param name="path">The file's path.</param>
 /// <param name="member">Identifies the member and its cluster, so that another cluster's tokens are ignored.</param>
-/// <param name="lastSign">See <see cref="LastSign"/>.</param>
-internal sealed class TokenFile(string path, string member, DateTimeOffset lastSign)
+/// <param name="lastWalWrite">See <see cref="LastWalWrite"/>.</param>
+internal sealed class TokenFile(string path, string member, DateTimeOffset lastWalWrite)
 {
     /// <summary>When the previous process last wrote to the WAL.</summary>
-    public DateTimeOffset LastSign => lastSign;
+    public DateTimeOffset LastWalWrite => lastWalWrite;
 
     private const UnixFileMode WritableByOthers = UnixFileMode.GroupWrite | UnixFileMode.OtherWrite;
 
@@ -27,8 +27,8 @@ internal sealed class TokenFile(string path, string member, DateTimeOffset lastS
     /// <param name="dataDirectory">The value of --data-dir.</param>
     /// <param name="member">Identifies the member and its cluster.</param>
     /// <param name="isNew">The member was just bootstrapped.</param>
-    /// <param name="lastSign">See <see cref="LastSign"/>.</param>
-    public static TokenFile Open(string dataDirectory, string member, bool isNew, DateTimeOffset lastSign)
+    /// <param name="lastWalWrite">See <see cref="LastWalWrite"/>.</param>
+    public static TokenFile Open(string dataDirectory, string member, bool isNew, DateTimeOffset lastWalWrite)
     {
         string path = DirectoryLayout.TokensFile(dataDirectory);
         string legacy = LegacyLayout.TokensFile(dataDirectory);
@@ -46,18 +46,18 @@ internal sealed class TokenFile(string path, string member, DateTimeOffset lastS
         }
         string store = Path.GetDirectoryName(path)!;
         string[] parents = [store, Path.GetDirectoryName(store)!, dataDirectory];
-        return new TokenFile(path, member, lastSign) { Parents = parents };
+        return new TokenFile(path, member, lastWalWrite) { Parents = parents };
     }
 
     /// <summary>Loads the saved tokens. Returns null if the file is missing or unusable.</summary>
-    public KeptTokens? Load()
+    public PersistedTokens? Load()
     {
         try
         {
             if (Parents.Any(IsWritableByOthers))
                 return null;
             using FileStream file = File.OpenRead(path);
-            return JsonSerializer.Deserialize(file, TokenFileJson.Default.KeptTokens) is { Tokens: not null } kept && kept.Member == member ? kept : null;
+            return JsonSerializer.Deserialize(file, TokenFileJson.Default.PersistedTokens) is { Tokens: not null } kept && kept.Member == member ? kept : null;
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException or JsonException)
         {
@@ -66,7 +66,7 @@ internal sealed class TokenFile(string path, string member, DateTimeOffset lastS
     }
 
     /// <summary>Saves the tokens. Returns false on failure.</summary>
-    public bool Save(KeptTokens tokens)
+    public bool Save(PersistedTokens tokens)
     {
         string next = path + ".new";
         // Use a separate disk object: after a failure it rejects all writes, which must not stop the member.
@@ -74,7 +74,7 @@ internal sealed class TokenFile(string path, string member, DateTimeOffset lastS
         try
         {
             using (IDiskFile file = disk.Open(next, DiskOpenMode.Create))
-                file.Write(0, JsonSerializer.SerializeToUtf8Bytes(tokens with { Member = member }, TokenFileJson.Default.KeptTokens));
+                file.Write(0, JsonSerializer.SerializeToUtf8Bytes(tokens with { Member = member }, TokenFileJson.Default.PersistedTokens));
             disk.Rename(next, path);
             return true;
         }
@@ -93,15 +93,15 @@ internal sealed class TokenFile(string path, string member, DateTimeOffset lastS
 /// <param name="Revision">The auth revision at that index or later, read before the tokens were collected.</param>
 /// <param name="SavedAt">When the file was written.</param>
 /// <param name="Tokens">The tokens, keyed by token string.</param>
-internal sealed record KeptTokens(ulong Index, ulong Revision, DateTimeOffset SavedAt, IReadOnlyDictionary<string, KeptToken> Tokens)
+internal sealed record PersistedTokens(ulong Index, ulong Revision, DateTimeOffset SavedAt, IReadOnlyDictionary<string, PersistedToken> Tokens)
 {
     /// <summary>Identifies the member and cluster that own the tokens.</summary>
     public string Member { get; init; } = "";
 }
 
 /// <summary>The user and the last use of a saved token.</summary>
-internal sealed record KeptToken(string User, DateTimeOffset LastUse);
+internal sealed record PersistedToken(string User, DateTimeOffset LastUse);
 
 /// <summary>A source-generated serializer, so that the native build needs no reflection.</summary>
-[JsonSerializable(typeof(KeptTokens))]
+[JsonSerializable(typeof(PersistedTokens))]
 internal sealed partial class TokenFileJson : JsonSerializerContext;

@@ -186,7 +186,7 @@ internal sealed class BackupCatalog(BackupOwner owner, IBackupTarget target, Tim
     /// </summary>
     private bool IsUnknownToLog(BackupName backup)
     {
-        IReadOnlyList<LogName> files = owner.PiecesIn(Files);
+        IReadOnlyList<ArchiveFileName> files = owner.SegmentsIn(Files);
         // The times of log files never decrease, so after the clock was corrected they say nothing about the order.
         DateTimeOffset now = time.GetUtcNow();
         return (files.Count > 0 && _listedLate.Contains(backup)) || files.Any(file =>

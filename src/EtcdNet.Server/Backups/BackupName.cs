@@ -27,7 +27,7 @@ public sealed partial record BackupName(string Member, DateTimeOffset Time, ulon
     /// Returns the backup that a file is or, for a log file, the backup that started its chain. Returns null for other
     /// files.
     /// </summary>
-    public static BackupName? OfFile(string fileName) => Parse(fileName) ?? LogName.Parse(fileName)?.Chain;
+    public static BackupName? OfFile(string fileName) => Parse(fileName) ?? ArchiveFileName.Parse(fileName)?.Chain;
 
     /// <summary>Formats the file name.</summary>
     public override string ToString() => string.Create(CultureInfo.InvariantCulture, $"{Member}_{Format(Time)}_{Cluster:x}-{Sequence}_{Revision}.db");

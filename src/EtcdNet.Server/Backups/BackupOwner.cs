@@ -15,8 +15,8 @@ public sealed record BackupOwner(string Member, ulong Cluster)
         [.. files.Select(BackupName.Parse).OfType<BackupName>().Where(Owns).OrderBy(static backup => backup.Sequence)];
 
     /// <summary>Returns this member's archived log files in a listing, ordered by chain and then by index.</summary>
-    public IReadOnlyList<LogName> PiecesIn(IEnumerable<string> files) =>
-        [.. files.Select(LogName.Parse).OfType<LogName>().Where(piece => Owns(piece.Chain)).OrderBy(static piece => (piece.Chain.Sequence, piece.Last))];
+    public IReadOnlyList<ArchiveFileName> SegmentsIn(IEnumerable<string> files) =>
+        [.. files.Select(ArchiveFileName.Parse).OfType<ArchiveFileName>().Where(piece => Owns(piece.Chain)).OrderBy(static piece => (piece.Chain.Sequence, piece.Last))];
 
     /// <summary>Returns the IDs of other clusters that have files in a listing under the same member name.</summary>
     public IReadOnlyList<ulong> OthersIn(IEnumerable<string> files) =>
@@ -24,7 +24,7 @@ public sealed record BackupOwner(string Member, ulong Cluster)
 
     /// <summary>Returns the sequence number of the next backup.</summary>
     public long NextSequence(IReadOnlyCollection<string> files) =>
-        1 + BackupsIn(files).Select(static backup => backup.Sequence).Concat(PiecesIn(files).Select(static piece => piece.After)).DefaultIfEmpty().Max();
+        1 + BackupsIn(files).Select(static backup => backup.Sequence).Concat(SegmentsIn(files).Select(static piece => piece.After)).DefaultIfEmpty().Max();
 
     private bool Owns(BackupName backup) => backup.IsOf(Member) && backup.Cluster == Cluster;
 }

@@ -86,12 +86,12 @@ internal sealed class BackupPruner(
         return deleted;
     }
 
-    private IEnumerable<LogName> UnneededLogFiles()
+    private IEnumerable<ArchiveFileName> UnneededLogFiles()
     {
         IReadOnlyList<BackupName> kept = catalog.Kept;
         // Later files stay even if no known backup needs them, because the listing may lack their backup.
         long newest = catalog.Newest?.Sequence ?? 0;
-        return owner.PiecesIn(catalog.Files).Where(piece =>
+        return owner.SegmentsIn(catalog.Files).Where(piece =>
             archive?.IsAbandoned(piece.Chain) == true
             || (piece.After < newest && !kept.Any(piece.IsNeededBy) && archive?.IsNeededToResume(piece) != true));
     }

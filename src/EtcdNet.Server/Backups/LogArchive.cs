@@ -35,7 +35,7 @@ internal sealed class LogArchive : IDisposable
     private TaskCompletionSource _nextGap = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private bool _isResumed;
     private int _backupsBeforeResume;
-    private LogChain? _chain;
+    private ArchiveChain? _chain;
     private PendingFile? _pending;
     private DateTimeOffset _latestTime;
     private long _announced;
@@ -79,7 +79,7 @@ internal sealed class LogArchive : IDisposable
         while (true)
         {
             await Task.Delay(Backoff.Min(s_backlogCheck, interval), _time, cancellation).ConfigureAwait(false);
-            bool hasBacklog = _wal.WrittenBytes - copiedBytes >= LogChain.FileBytesMax / 2;
+            bool hasBacklog = _wal.WrittenBytes - copiedBytes >= ArchiveChain.FileBytesMax / 2;
             if (_time.GetElapsedTime(copiedAt) < interval && (hasFailed || !hasBacklog))
                 continue;
             (copiedAt, copiedBytes) = (_time.GetTimestamp(), _wal.WrittenBytes);
@@ -133,7 +133,7 @@ internal sealed class LogArchive : IDisposable
             NotBefore(backup.Time);
             EndChainIfEntriesAreGone();
             if (_isResumed && _chain is null)
-                MoveTo(LogChain.StartAt(backup, last));
+                MoveTo(ArchiveChain.StartAt(backup, last));
         }
     }
 
@@ -174,7 +174,7 @@ internal sealed class LogArchive : IDisposable
     }
 
     /// <summary>Whether a restart would need the file to find its position, even if no backup needs it.</summary>
-    public bool IsNeededToResume(LogName file)
+    public bool IsNeededToResume(ArchiveFileName file)
     {
         lock (_gate)
             return !_isResumed || (_chain is { } chain && file.Chain == chain.Backup && file.Last >= chain.HeldFrom);
@@ -188,8 +188,8 @@ internal sealed class LogArchive : IDisposable
         if (_isResumed)
             return;
         IReadOnlyList<BackupName> backups = _owner.BackupsIn(files);
-        IReadOnlyList<LogName> pieces = backups is [.., var newest] ? LogName.Behind(newest, files) : [];
-        LogChain? chain = await FindPositionAsync(pieces, cancellation).ConfigureAwait(false);
+        IReadOnlyList<ArchiveFileName> pieces = backups is [.., var newest] ? ArchiveFileName.Behind(newest, files) : [];
+        ArchiveChain? chain = await FindPositionAsync(pieces, cancellation).ConfigureAwait(false);
         lock (_gate)
         {
             _announced = Math.Max(_announced, _owner.NextSequence(files) - 1);
@@ -210,17 +210,17 @@ internal sealed class LogArchive : IDisposable
     /// <summary>
     /// Finds the position after the last intact file. A crash can leave later files that are damaged.
     /// </summary>
-    private async Task<LogChain?> FindPositionAsync(IReadOnlyList<LogName> pieces, CancellationToken cancellation)
+    private async Task<ArchiveChain?> FindPositionAsync(IReadOnlyList<ArchiveFileName> pieces, CancellationToken cancellation)
     {
         IOException? failure = null;
-        LogChain? chain = null;
-        foreach (LogName piece in pieces.Reverse().TakeWhile(piece => piece.Last + 1 >= _wal.Reader.FirstIndex))
+        ArchiveChain? chain = null;
+        foreach (ArchiveFileName piece in pieces.Reverse().TakeWhile(piece => piece.Last + 1 >= _wal.Reader.FirstIndex))
         {
             try
             {
-                if (await LogFiles.ReadAsync(_target, piece, cancellation).ConfigureAwait(false) is not { } entries)
+                if (await ArchiveFiles.ReadAsync(_target, piece, cancellation).ConfigureAwait(false) is not { } entries)
                     continue;
-                chain = LogChain.Resume(piece.Chain, entries, _wal);
+                chain = ArchiveChain.Resume(piece.Chain, entries, _wal);
                 break;
             }
             catch (IOException error)
@@ -237,11 +237,11 @@ internal sealed class LogArchive : IDisposable
     {
         if (NextFile(applied) is not { } file)
             return false;
-        await LogFiles.WriteAsync(_target, file.Name, file.Entries, cancellation).ConfigureAwait(false);
+        await ArchiveFiles.WriteAsync(_target, file.Name, file.Entries, cancellation).ConfigureAwait(false);
         lock (_gate)
         {
             if (_pending == file)
-                MoveTo(LogChain.After(file.Name.Chain, file.Entries));
+                MoveTo(ArchiveChain.After(file.Name.Chain, file.Entries));
         }
         return true;
     }
@@ -252,7 +252,7 @@ internal sealed class LogArchive : IDisposable
     /// </summary>
     private PendingFile? NextFile(ulong applied)
     {
-        LogChain? chain;
+        ArchiveChain? chain;
         lock (_gate)
         {
             EndChainIfEntriesAreGone();
@@ -267,7 +267,7 @@ internal sealed class LogArchive : IDisposable
                 if (entries.Count == 0 || _chain != chain)
                     return null;
                 DateTimeOffset time = BackupName.WholeSeconds(NotBefore(_time.GetUtcNow()));
-                var name = new LogName(chain.Backup, entries[0].Index, entries[^1].Index, time, _announced);
+                var name = new ArchiveFileName(chain.Backup, entries[0].Index, entries[^1].Index, time, _announced);
                 return _pending = new PendingFile(name, entries);
             }
         }
@@ -297,7 +297,7 @@ internal sealed class LogArchive : IDisposable
         Interlocked.Exchange(ref _nextGap, new(TaskCreationOptions.RunContinuationsAsynchronously)).SetResult();
     }
 
-    private void MoveTo(LogChain? chain)
+    private void MoveTo(ArchiveChain? chain)
     {
         (_chain, _pending) = (chain, null);
         Hold(chain?.HeldFrom ?? ulong.MaxValue);
@@ -344,5 +344,5 @@ internal sealed class LogArchive : IDisposable
         }
     }
 
-    private sealed record PendingFile(LogName Name, IReadOnlyList<Entry> Entries);
+    private sealed record PendingFile(ArchiveFileName Name, IReadOnlyList<Entry> Entries);
 }

@@ -21,7 +21,7 @@ internal sealed class LogReplay(StateMachine.StateMachine machine)
     /// The minimum lease TTL. etcd and earlier releases log the requested TTL instead of the granted one.
     /// </param>
     /// <exception cref="InvalidDataException">The log does not reach from the backup to the revision.</exception>
-    public static (EtcdState State, long Newest) GoOn(string file, EtcdState state, long newest, FasterBackend backend, long revision, long leaseTtlMin)
+    public static (EtcdState State, long Newest) ReplayTo(string file, EtcdState state, long newest, FasterBackend backend, long revision, long leaseTtlMin)
     {
         BackupName backup = BackupName.Parse(Path.GetFileName(file))
             ?? throw new InvalidDataException(
@@ -55,8 +55,8 @@ internal sealed class LogReplay(StateMachine.StateMachine machine)
     {
         string directory = Path.GetDirectoryName(Path.GetFullPath(file))!;
         string[] files = [.. Directory.EnumerateFiles(directory, "*.log").Select(static log => Path.GetFileName(log))];
-        IReadOnlyList<LogName> pieces = LogName.Behind(backup, files);
-        RefuseForeign(backup, index, pieces, files);
+        IReadOnlyList<ArchiveFileName> pieces = ArchiveFileName.Behind(backup, files);
+        RejectForeignLog(backup, index, pieces, files);
         return Read(directory, pieces, index);
     }
 
@@ -69,7 +69,7 @@ internal sealed class LogReplay(StateMachine.StateMachine machine)
     public bool TryReach(long revision, IEnumerable<Entry> entries)
     {
         bool reached = false;
-        DeepStack.Run(() => reached = Apply(revision, entries));
+        LargeStackThread.Run(() => reached = Apply(revision, entries));
         return reached;
     }
 
@@ -100,7 +100,7 @@ internal sealed class LogReplay(StateMachine.StateMachine machine)
         return machine.Store.CurrentRevision == revision;
     }
 
-    private static void RefuseForeign(BackupName backup, ulong index, IReadOnlyList<LogName> pieces, string[] files)
+    private static void RejectForeignLog(BackupName backup, ulong index, IReadOnlyList<ArchiveFileName> pieces, string[] files)
     {
         if (pieces.FirstOrDefault(piece => !piece.IsOf(backup, index)) is { } older)
         {
@@ -108,7 +108,7 @@ internal sealed class LogReplay(StateMachine.StateMachine machine)
                 $"no archived log continues the backup: {older} is older and belongs to another cluster with the "
                 + "same ID");
         }
-        if (pieces.Count == 0 && files.Select(LogName.Parse).FirstOrDefault(piece => piece?.Chain.Member == backup.Member && piece.Chain.Cluster != backup.Cluster) is { } foreign)
+        if (pieces.Count == 0 && files.Select(ArchiveFileName.Parse).FirstOrDefault(piece => piece?.Chain.Member == backup.Member && piece.Chain.Cluster != backup.Cluster) is { } foreign)
         {
             throw new InvalidDataException(
                 $"no archived log continues the backup: the backup belongs to cluster {backup.Cluster:x}, but "
@@ -120,11 +120,11 @@ internal sealed class LogReplay(StateMachine.StateMachine machine)
     /// Reads the files that can have entries from an index on. Files overlap after an interrupted write, so a damaged
     /// file is an error only if no other file has its entries.
     /// </summary>
-    private static IEnumerable<Entry> Read(string directory, IReadOnlyList<LogName> pieces, ulong index)
+    private static IEnumerable<Entry> Read(string directory, IReadOnlyList<ArchiveFileName> pieces, ulong index)
     {
         (ulong Last, InvalidDataException? Error) damaged = default;
         ulong last = index;
-        foreach (LogName piece in pieces.Where(piece => piece.Last >= index).OrderBy(static piece => piece.First))
+        foreach (ArchiveFileName piece in pieces.Where(piece => piece.Last >= index).OrderBy(static piece => piece.First))
         {
             if (piece.First > last + 1 && damaged.Last > last)
                 break;
@@ -132,7 +132,7 @@ internal sealed class LogReplay(StateMachine.StateMachine machine)
             IReadOnlyList<Entry> entries = [];
             try
             {
-                entries = LogPiece.Read(File.ReadAllBytes(path));
+                entries = LogArchiveSegment.Read(File.ReadAllBytes(path));
                 last = Math.Max(last, piece.Last);
             }
             catch (InvalidDataException error)

@@ -48,7 +48,7 @@ internal sealed class SnapshotStreamer : IDisposable
     /// <summary>Sends the database and its checksum.</summary>
     /// <exception cref="OperationCanceledException">The call was cancelled.</exception>
     /// <exception cref="StateMachine.Errors.EtcdException">Compacted: the client was too slow.</exception>
-    /// <exception cref="BackendDamagedException">A record is corrupt.</exception>
+    /// <exception cref="BackendCorruptedException">A record is corrupt.</exception>
     public async Task RunAsync(CancellationToken cancellation)
     {
         while (_file.MeasureNext(ChunkBytes))

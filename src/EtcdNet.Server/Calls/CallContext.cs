@@ -15,7 +15,7 @@ public class CallContext : IProposalClient
     public virtual TimeSpan? TimeLeft { get; init; }
 
     /// <inheritdoc/>
-    public virtual Action<IThreadPoolWorkItem>? PostAnswer => null;
+    public virtual Action<IThreadPoolWorkItem>? PostCompletion => null;
 
     /// <inheritdoc/>
     public virtual Action<IThreadPoolWorkItem>? PostBatch => null;

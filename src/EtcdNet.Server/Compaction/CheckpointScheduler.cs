@@ -58,7 +58,7 @@ internal sealed class CheckpointScheduler
     /// </summary>
     public bool IsDueForLog =>
         (HasGrownSince(_writtenAtNewest)
-            || ((_keepsLongLog || HasGrownSince(_appliedAtNewest)) && !_collector.HasAmpleRoom))
+            || ((_keepsLongLog || HasGrownSince(_appliedAtNewest)) && !_collector.HasEnoughFreeSpace))
         && CanBegin;
 
     /// <summary>Collected space should be released now, without waiting for the log to grow. Any thread.</summary>
@@ -125,7 +125,7 @@ internal sealed class CheckpointScheduler
         _isRunning = true;
         _index = _storage.Machine.ConsistentIndex;
         _writtenAtNewest = _storage.Log.WrittenBytes;
-        long applied = _writtenAtNewest - _storage.Entries.BytesBehind(_index);
+        long applied = _writtenAtNewest - _storage.Entries.BytesAfter(_index);
         // The log is kept from the older checkpoint on, which may be far back after a slow checkpoint.
         _keepsLongLog = (applied - _appliedAtNewest) / 2 >= _intervalBytes;
         _appliedAtNewest = applied;

@@ -29,7 +29,7 @@ internal sealed class CompactionHasher(MvccStore store, Action wake, ILogger log
     private bool _isStopped;
     private Task _running = Task.CompletedTask;
     private int _hashing;
-    private bool _isTold;
+    private bool _hasWarned;
 
     /// <summary>Whether a compaction is waiting for its hash. Any thread.</summary>
     public bool IsBusy => Volatile.Read(ref _hashing) > 0;
@@ -44,7 +44,7 @@ internal sealed class CompactionHasher(MvccStore store, Action wake, ILogger log
             if (store.LiveKeys > KeysMax || _isStopped)
             {
                 compaction.Dispose();
-                TellOnce();
+                WarnOnce();
             }
             else
             {
@@ -70,11 +70,11 @@ internal sealed class CompactionHasher(MvccStore store, Action wake, ILogger log
         _pending = new CancellationTokenSource();
     }
 
-    private void TellOnce()
+    private void WarnOnce()
     {
-        if (_isTold || _isStopped)
+        if (_hasWarned || _isStopped)
             return;
-        _isTold = true;
+        _hasWarned = true;
         _log.Warning(
             "a store of more than {KeysMax} keys is not hashed at compactions: compaction hash checks are skipped",
             KeysMax);
@@ -101,7 +101,7 @@ internal sealed class CompactionHasher(MvccStore store, Action wake, ILogger log
         {
             // The corruption check compares only the hashes that a member has.
         }
-        catch (BackendDamagedException damage)
+        catch (BackendCorruptedException damage)
         {
             _log.Error("the state at compaction {Revision} could not be hashed: {Damage:l}", compaction.Revision, damage.Message);
         }

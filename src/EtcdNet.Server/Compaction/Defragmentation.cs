@@ -14,7 +14,7 @@ namespace EtcdNet.Server.Compaction;
 /// <param name="beginCheckpoint">
 /// Starts a checkpoint, or returns false if it cannot. <see cref="Step"/> must be called again afterwards.
 /// </param>
-internal sealed class Defragmentation(StoreCollector collector, SlicePace pace, Func<bool> beginCheckpoint)
+internal sealed class Defragmentation(StoreCollector collector, MaintenanceThrottle pace, Func<bool> beginCheckpoint)
 {
     // Less dead space than this does not justify rewriting the store.
     private const long DeadBytesMin = 4096;

@@ -44,7 +44,7 @@ internal sealed class Housekeeping : IHousekeeping
     private Defragmentation? _defragmentation;
     private long _puts;
     private long _writesAtSlice;
-    private readonly SlicePace _pace = new();
+    private readonly MaintenanceThrottle _pace = new();
     private ulong _appliedAtSlice;
 
     /// <param name="storage">The storage to maintain.</param>
@@ -91,11 +91,11 @@ internal sealed class Housekeeping : IHousekeeping
     /// <remarks>
     /// The steps are checked in the order in which they occur, so a transition between two is not missed.
     /// </remarks>
-    public bool IsMakingRoom =>
+    public bool IsReclaimingSpace =>
         _collector.IsCollecting || IsCheckpointDue || _checkpoints.IsRunning || _core.Writer.IsReleasing;
 
     /// <summary>Clients that wait for a physical compaction.</summary>
-    public CompactionWaits Compactions { get; } = new();
+    public CompactionWaiters Compactions { get; } = new();
 
     /// <inheritdoc/>
     public bool HasWork => HasSlices && _pace.Rest == TimeSpan.Zero;
@@ -106,7 +106,7 @@ internal sealed class Housekeeping : IHousekeeping
     /// <inheritdoc/>
     public bool Step()
     {
-        _entries.Trim(_core.Applier.IsCalm);
+        _entries.Trim(_core.Applier.IsLightlyLoaded);
         _checkpoints.Poll();
         _hasher.Step();
         // The compactor waits for the hashes, and above a quota the writes wait for the compactor.
@@ -114,9 +114,9 @@ internal sealed class Housekeeping : IHousekeeping
             _hasher.CancelPending();
         _collector.Observe();
         _storage.CloseRetired();
-        TellOfGrowth();
+        ReportGrowth();
         // When space is low, writes will soon depend on the space that the checkpoint releases.
-        _storage.Checkpointer.IsUrgent = !_collector.HasAmpleRoom;
+        _storage.Checkpointer.IsUrgent = !_collector.HasEnoughFreeSpace;
         // A snapshot that is being sent to a peer pins its records.
         bool isPinned = _storage.IsPinned;
         if (isPinned || _defragmentation is not null)
@@ -168,7 +168,7 @@ internal sealed class Housekeeping : IHousekeeping
             return false;
         ulong applied = _storage.Machine.ConsistentIndex;
         // Do not yield when space is low, because writes would soon have to wait for space instead.
-        _pace.End(yields: applied != _appliedAtSlice && _collector.HasAmpleRoom && !IsBehind);
+        _pace.End(yields: applied != _appliedAtSlice && _collector.HasEnoughFreeSpace && !IsBehind);
         _appliedAtSlice = applied;
         return true;
     }
@@ -196,7 +196,7 @@ internal sealed class Housekeeping : IHousekeeping
         return true;
     }
 
-    private void TellOfGrowth()
+    private void ReportGrowth()
     {
         long puts = _storage.Machine.Store.PutTotal;
         if (puts == _puts)

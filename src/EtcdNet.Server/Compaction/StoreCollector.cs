@@ -62,26 +62,26 @@ internal sealed class StoreCollector
 
     /// <summary>Whether the disk has enough free space to move records. If not, space must be released first.</summary>
     /// <remarks>While writes are accepted, moving records must not use the reserve and so raise NOSPACE.</remarks>
-    public bool MayMove => _storage.Space.HasRoomToWork && (!HasMuchUnreleased || HasAmpleRoom || !HasRoom);
+    public bool MayMove => _storage.Space.HasSpaceToCollect && (!HasMuchUnreleased || HasEnoughFreeSpace || !HasRoom);
 
     /// <summary>False if the disk is so low on space that writes are rejected.</summary>
     public bool HasRoom => _storage.Space.HasRoom;
 
     /// <summary>False if the disk will soon be low on space.</summary>
-    public bool HasAmpleRoom => _storage.Space.HasAmpleRoom;
+    public bool HasEnoughFreeSpace => _storage.Space.HasEnoughFreeSpace;
 
     private bool HasMuchUnreleased =>
         _collected - _collectedAtOlder >= _storage.Space.StoreReserveBytes / UnreleasedReserveShare;
 
     private StoreUsage Usage => new(
         _backend.SizeInUseInBytes, _backend.ReclaimableBytes,
-        _backend.StoredRecords - _storage.Machine.Store.Footprint.Revisions, !HasAmpleRoom);
+        _backend.StoredRecords - _storage.Machine.Store.Footprint.Revisions, !HasEnoughFreeSpace);
 
     /// <summary>Whether a checkpoint should begin in order to release collected space. Any thread.</summary>
     /// <param name="intervalBytes">The amount that justifies a checkpoint while the disk has ample space.</param>
     public bool IsReleaseDue(long intervalBytes) => _isCollecting
         ? _collected - _collectedAtNewest >= intervalBytes
-        : _collected - _collectedAtOlder >= intervalBytes || (CheckpointsDue > 0 && !HasAmpleRoom);
+        : _collected - _collectedAtOlder >= intervalBytes || (CheckpointsDue > 0 && !HasEnoughFreeSpace);
 
     /// <summary>Records the start of a checkpoint, which no longer needs the space collected so far.</summary>
     public void CheckpointBegins()
@@ -121,7 +121,7 @@ internal sealed class StoreCollector
     }
 
     /// <summary>Collects one slice if that is worthwhile. Returns whether it made progress.</summary>
-    public bool CollectIfWorthwhile(SlicePace pace) =>
+    public bool CollectIfWorthwhile(MaintenanceThrottle pace) =>
         _isCollecting = _policy.IsWorthwhile(Usage) && MayMove && Collect(pace) > 0;
 
     /// <summary>Requests a slice, because there may be new dead space or new space to work in.</summary>
@@ -145,7 +145,7 @@ internal sealed class StoreCollector
     /// peer, or exits with an error.
     /// </remarks>
     /// <returns>The number of bytes scanned; 0 if no more can be collected.</returns>
-    public long Collect(SlicePace pace)
+    public long Collect(MaintenanceThrottle pace)
     {
         if (_damage is not null)
             return 0;
@@ -158,7 +158,7 @@ internal sealed class StoreCollector
                 step = _storage.Backend.CollectStep(_isLive, BytesPerStep).ScannedBytes;
                 scanned += step;
             }
-            while (step > 0 && (pace.HasTime || (scanned < _policy.RequiredBytes && HasAmpleRoom)));
+            while (step > 0 && (pace.HasTime || (scanned < _policy.RequiredBytes && HasEnoughFreeSpace)));
             _policy.OnScanned(scanned);
             _collected += scanned;
             _appendedBytes = _backend.AppendedBytes;
@@ -166,12 +166,12 @@ internal sealed class StoreCollector
                 ReleaseAll();
             return scanned;
         }
-        catch (Exception damage) when (damage is StoreDamagedException or BackendDamagedException)
+        catch (Exception damage) when (damage is StoreCorruptedException or BackendCorruptedException)
         {
             _damage = damage;
             _log.Error(
                 "the store is damaged and can no longer reclaim space: {Damage:l}. Other requests are still served. "
-                + "{Advice:l}", damage.Message, DamageAdvice.WhileRunning);
+                + "{Advice:l}", damage.Message, RecoveryHints.WhileRunning);
             return 0;
         }
     }

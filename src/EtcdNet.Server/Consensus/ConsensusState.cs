@@ -51,7 +51,7 @@ internal sealed class ConsensusState(ulong memberId, ulong clusterId) : IConsens
     /// this member's vote to become leader, and the loop publishes the new term before sending that vote. A third voter
     /// cannot be added until the configuration with the second is published here.
     /// </summary>
-    public bool LeadsAlone => IsLeader && IsOnlyVoter && Volatile.Read(ref _appliedTerm) == Term;
+    public bool IsSoleLeader => IsLeader && IsOnlyVoter && Volatile.Read(ref _appliedTerm) == Term;
 
     public ConsensusStatus Current
     {

@@ -15,9 +15,9 @@ internal sealed class ConsensusThreads
     private static readonly TimeSpan s_failureCheck = TimeSpan.FromMilliseconds(50);
 
     private readonly RaftLoop _loop;
-    private readonly LogWriter _writer;
+    private readonly WalWriter _writer;
     private readonly Applier _applier;
-    private readonly StandIn _standIn;
+    private readonly InlineWritePath _standIn;
     private readonly Action<Exception> _fatal;
     private readonly ILogger _log;
     private readonly List<Thread> _threads = [];
@@ -25,7 +25,7 @@ internal sealed class ConsensusThreads
     private volatile bool _isAbandoned;
     private volatile bool _hasApplierEnded;
 
-    public ConsensusThreads(RaftLoop loop, LogWriter writer, Applier applier, StandIn standIn, Action<Exception> fatal, ILogger log)
+    public ConsensusThreads(RaftLoop loop, WalWriter writer, Applier applier, InlineWritePath standIn, Action<Exception> fatal, ILogger log)
     {
         _loop = loop;
         _writer = writer;
@@ -58,7 +58,7 @@ internal sealed class ConsensusThreads
         _threads.Add(Start("applier", RunApplier, EntryReader.StackBytes));
         // This thread is never joined: it may be running a client continuation that waits for this member to stop, and
         // it cannot run a stage that has stopped.
-        Start(StandIn.ThreadName, _standIn.Run);
+        Start(InlineWritePath.ThreadName, _standIn.Run);
     }
 
     /// <summary>Stops the threads in pipeline order, letting each finish its queued work.</summary>

@@ -28,7 +28,7 @@ internal sealed class MemberCore : IDisposable
     private long _expired;
     private volatile LeaderStart _leaderStart = new(0, 0);
 
-    public MemberCore(CoreParts parts, CoreSettings settings, Func<MemberCore, IHousekeeping> housekeeping, TimeProvider time, ILogger log)
+    public MemberCore(RecoveredState parts, CoreSettings settings, Func<MemberCore, IHousekeeping> housekeeping, TimeProvider time, ILogger log)
     {
         _time = time;
         _log = log.ForContext<MemberCore>();
@@ -48,12 +48,12 @@ internal sealed class MemberCore : IDisposable
         // Read rounds also start at a random number, so that responses meant for a previous process or another member
         // are not mistaken for ours.
         Reads = new ReadIndexGate(BitOperations.RotateLeft(settings.FirstRequestId, 32), State, Loop.ReadIndex, settings.Proposals.RequestTimeout, time);
-        Writer = new LogWriter(parts.Wal, parts.Entries, Loop.Incoming, Deliver, Loop.Wake, time);
+        Writer = new WalWriter(parts.Wal, parts.Entries, Loop.Incoming, Deliver, Loop.Wake, time);
         Housekeeping = housekeeping(this);
         ulong committed = parts.Entries.InitialState().HardState.Commit;
         Applier = new Applier(machine, State, Pending, Loop, Housekeeping, committed, time, log) { SlowApply = settings.SlowApply };
-        StandIn = new StandIn(Loop, Writer, Applier);
-        Proposer = new Proposer(State, Pending, Ids, Loop, StandIn, settings.Proposals, time);
+        InlineWritePath = new InlineWritePath(Loop, Writer, Applier);
+        Proposer = new Proposer(State, Pending, Ids, Loop, InlineWritePath, settings.Proposals, time);
         _outgoing = new OutgoingSnapshots(
             State, () => Math.Max(parts.Entries.FirstIndex, parts.Wal.Reader.FirstIndex), Applier.Run,
             () => parts.States.Capture(Applier.Configuration));
@@ -70,7 +70,7 @@ internal sealed class MemberCore : IDisposable
         Loop.Ticked = OnTick;
         Loop.LeaderChanged = OnLeaderChanged;
         Writer.Install = Applier.Install;
-        Writer.RespondedLast = Loop.WakeOrStandIn;
+        Writer.RespondedLast = Loop.WakeOrRunInline;
         Applier.Applied = Reads.Applied;
         Applier.NewTermApplied = OnNewTermApplied;
         Applier.MembersChanged = () => Loop.Transport.MembersChanged(
@@ -91,11 +91,11 @@ internal sealed class MemberCore : IDisposable
 
     public RaftLoop Loop { get; }
 
-    public LogWriter Writer { get; }
+    public WalWriter Writer { get; }
 
     public Applier Applier { get; }
 
-    public StandIn StandIn { get; }
+    public InlineWritePath InlineWritePath { get; }
 
     public IHousekeeping Housekeeping { get; }
 
@@ -154,11 +154,11 @@ internal sealed class MemberCore : IDisposable
     private void OnTick()
     {
         long now = _time.GetTimestamp();
-        _expired += Pending.Expire(now, WhyLate);
+        _expired += Pending.Expire(now, TimeoutError);
         Pending.ForgetLost(now, (long)(_requestTimeout.TotalSeconds * _time.TimestampFrequency), Loop.Node.LastIndex, State.AppliedIndex);
         Reads.Tick();
         CatchUps.Tick(Loop.Node);
-        HandOverWhenStalled();
+        TransferLeadershipWhenStalled();
     }
 
     private void OnLeaderChanged(LeaderChange change)
@@ -190,7 +190,7 @@ internal sealed class MemberCore : IDisposable
     /// Transfers leadership if a WAL write has stalled. Such a leader still sends heartbeats, so it would otherwise
     /// never be replaced.
     /// </summary>
-    private void HandOverWhenStalled()
+    private void TransferLeadershipWhenStalled()
     {
         long since = Writer.WritingSince;
         if (since == 0 || !State.IsLeader || Loop.Node.LeadTransferee != 0 || _time.GetElapsedTime(since) < _electionTimeout)
@@ -205,7 +205,7 @@ internal sealed class MemberCore : IDisposable
     }
 
     /// <summary>Chooses among etcd's three timeout errors (see docs/internals/etcd-semantics.md).</summary>
-    private EtcdException WhyLate(long deadline)
+    private EtcdException TimeoutError(long deadline)
     {
         long started = deadline - (long)(_requestTimeout.TotalSeconds * _time.TimestampFrequency);
         long elected = _leaderSince;
@@ -237,8 +237,8 @@ internal sealed class MemberCore : IDisposable
 /// <param name="Machine">The state machine, restored from a checkpoint or empty.</param>
 /// <param name="Configuration">The Raft configuration at that checkpoint.</param>
 /// <param name="States">Captures and receives snapshots.</param>
-internal sealed record CoreParts(
-    Wal Wal, EntryLog Entries, StateMachine.StateMachine Machine, ConfState Configuration, IStateStore States);
+internal sealed record RecoveredState(
+    Wal Wal, RaftEntryLog Entries, StateMachine.StateMachine Machine, ConfState Configuration, IStateStore States);
 
 /// <summary>Timing settings and limits of the consensus components.</summary>
 internal sealed record CoreSettings

@@ -42,14 +42,14 @@ internal sealed class CorruptionCheck(
         if (await own.AtAsync(0, cancellation).ConfigureAwait(false) is not { } here)
         {
             throw new DataDirectoryException(
-                $"the data of this member is damaged (the log says which record). {DamageAdvice.Text}");
+                $"the data of this member is damaged (the log says which record). {RecoveryHints.Text}");
         }
-        Answer[] others = await AskOthersAsync(here.Revision, cancellation).ConfigureAwait(false);
-        foreach (Answer other in others.Where(other => other.Hash is not { IsDamaged: false } hash || hash.CompactRevision != here.CompactRevision))
+        PeerHash[] others = await AskOthersAsync(here.Revision, cancellation).ConfigureAwait(false);
+        foreach (PeerHash other in others.Where(other => other.Hash is not { IsDamaged: false } hash || hash.CompactRevision != here.CompactRevision))
             _log.Warning(
                 "skipped member {RemotePeerId:x} in the startup comparison: it did not respond, is at a different "
                 + "revision, or is corrupted", other.Member);
-        Answer[] different = [.. others.Where(other => Differs(other, here) && !other.Hash!.Value.IsDamaged)];
+        PeerHash[] different = [.. others.Where(other => Differs(other, here) && !other.Hash!.Value.IsDamaged)];
         if (different.Length == 0)
         {
             _log.Information("compared the data with the peers that responded; revision {Revision}", here.Revision);
@@ -57,7 +57,7 @@ internal sealed class CorruptionCheck(
         }
         string members = string.Join(", ", different.Select(other => $"{other.Member:x} has {other.Hash!.Value.Hash}"));
         throw new DataDirectoryException($"found data inconsistency with peers: the hash of the keys at revision {here.Revision} is {here.Hash} here, but member {members}; "
-            + $"if the others agree, {DamageAdvice.ReplaceMember}");
+            + $"if the others agree, {RecoveryHints.ReplaceMember}");
     }
 
     /// <summary>
@@ -72,15 +72,15 @@ internal sealed class CorruptionCheck(
             await RaiseAsync(self, cancellation).ConfigureAwait(false);
             return;
         }
-        Answer[] others = await AskOthersAsync(here.Revision, cancellation).ConfigureAwait(false);
+        PeerHash[] others = await AskOthersAsync(here.Revision, cancellation).ConfigureAwait(false);
         await CatchUpAsync(cancellation).ConfigureAwait(false);
-        foreach (Answer other in others)
+        foreach (PeerHash other in others)
         {
             if (other.Hash is not { } hash)
                 _log.Warning(
                     "skipped member {RemotePeerId:x} in the comparison: it did not respond or is lagging",
                     other.Member);
-            else if (WhyWrong(hash, here) is { } reason)
+            else if (FindMismatch(hash, here) is { } reason)
             {
                 _log.Error("found data inconsistency with member {RemotePeerId:x}: {Reason:l}", other.Member, reason);
                 await RaiseAsync(other.Member, cancellation).ConfigureAwait(false);
@@ -109,16 +109,16 @@ internal sealed class CorruptionCheck(
     {
         foreach (KvHashResult here in machine.Store.Hashes.NewestFirst().Where(hash => hash.Revision > _compactionChecked))
         {
-            Answer[] others = await AskOthersAsync(here.Revision, cancellation).ConfigureAwait(false);
-            if (others.Length > 0 && await JudgeCompactionAsync(here, others, cancellation).ConfigureAwait(false))
+            PeerHash[] others = await AskOthersAsync(here.Revision, cancellation).ConfigureAwait(false);
+            if (others.Length > 0 && await CompareCompactionAsync(here, others, cancellation).ConfigureAwait(false))
                 return;
         }
     }
 
-    private static bool Differs(Answer other, KvHashResult here) =>
+    private static bool Differs(PeerHash other, KvHashResult here) =>
         other.Hash is { } hash && hash.CompactRevision == here.CompactRevision && hash.Hash != here.Hash;
 
-    private string? WhyWrong(MemberHash other, KvHashResult here)
+    private string? FindMismatch(MemberHash other, KvHashResult here)
     {
         if (other.CurrentRevision > machine.Store.CurrentRevision)
             return $"its revision {other.CurrentRevision} is higher than the leader's {machine.Store.CurrentRevision}";
@@ -131,9 +131,9 @@ internal sealed class CorruptionCheck(
 
     /// <summary>Compares the hashes of one compaction.</summary>
     /// <returns>True if older compactions can be skipped, because all members agree or the alarm was raised.</returns>
-    private async Task<bool> JudgeCompactionAsync(KvHashResult here, Answer[] others, CancellationToken cancellation)
+    private async Task<bool> CompareCompactionAsync(KvHashResult here, PeerHash[] others, CancellationToken cancellation)
     {
-        Answer[] comparable = [.. others.Where(other => other.Hash?.CompactRevision == here.CompactRevision)];
+        PeerHash[] comparable = [.. others.Where(other => other.Hash?.CompactRevision == here.CompactRevision)];
         bool all = comparable.Length == others.Length;
         if (comparable.All(other => other.Hash!.Value.Hash == here.Hash))
         {
@@ -170,13 +170,13 @@ internal sealed class CorruptionCheck(
         _log.Error("alarm CORRUPT raised for member {MemberId:x}: writes are rejected until it is disarmed", member);
     }
 
-    private async Task<Answer[]> AskOthersAsync(long revision, CancellationToken cancellation)
+    private async Task<PeerHash[]> AskOthersAsync(long revision, CancellationToken cancellation)
     {
         IPeerClient? link = client();
         return await Task.WhenAll(machine.Members.Members.Where(member => member.Id != self)
-            .Select(async member => new Answer(member.Id, link is null ? null : await link.AskHashAsync(member.Id, revision, cancellation).ConfigureAwait(false)))).ConfigureAwait(false);
+            .Select(async member => new PeerHash(member.Id, link is null ? null : await link.AskHashAsync(member.Id, revision, cancellation).ConfigureAwait(false)))).ConfigureAwait(false);
     }
 
     /// <summary>A peer's hash, or null if it returned no usable response.</summary>
-    private readonly record struct Answer(ulong Member, MemberHash? Hash);
+    private readonly record struct PeerHash(ulong Member, MemberHash? Hash);
 }

@@ -25,7 +25,7 @@ internal sealed class LocalKvHasher(StateMachine.StateMachine machine, ILogger l
         {
             return await Task.Run(() => machine.HashKv(revision, cancellation), cancellation).ConfigureAwait(false);
         }
-        catch (BackendDamagedException damage)
+        catch (BackendCorruptedException damage)
         {
             _log.Error("the data of this member cannot be hashed: {Damage:l}", damage.Message);
             return null;

@@ -79,7 +79,7 @@ public sealed partial class LeaseExpirer : ILeaseObserver, IDisposable
     /// <summary>
     /// The size of the expiry heap, including stale items. At most twice the number of leases plus a constant.
     /// </summary>
-    public int TimerPlaces
+    public int TimerHeapSize
     {
         get
         {
@@ -301,7 +301,7 @@ public sealed partial class LeaseExpirer : ILeaseObserver, IDisposable
         foreach (TimedLease lease in _leases.Values)
         {
             lease.Expiry = TimedLease.Never;
-            lease.NextLook = TimedLease.Never;
+            lease.NextCheck = TimedLease.Never;
             lease.NextCheckpoint = TimedLease.Never;
             lease.Revoking = false;
             lease.Gone?.TrySetResult(); // the waiting renewal retries and gets NotLeader

@@ -37,7 +37,7 @@ public sealed class LeaseRouter(
     /// </summary>
     /// <exception cref="EtcdException">NoLeader, NotLeader, Timeout, or a linearizable read error.</exception>
     public ValueTask<LeaseTimeToLiveResponse?> TimeToLiveAsync(LeaseTimeToLiveRequest request, CancellationToken cancellation) =>
-        RouteAsync<TimeQuestion, LeaseTimeToLiveResponse?>(new TimeQuestion(this, request), cancellation);
+        RouteAsync<TimeToLiveRequest, LeaseTimeToLiveResponse?>(new TimeToLiveRequest(this, request), cancellation);
 
     /// <summary>
     /// Like <see cref="RenewAsync"/>, for a request that another member has authorized and forwarded. Never forwards it
@@ -52,7 +52,7 @@ public sealed class LeaseRouter(
     public async ValueTask<LeaseTimeToLiveResponse?> TimeToLiveHereAsync(LeaseTimeToLiveRequest request, CancellationToken cancellation)
     {
         await ConfirmAsync(cancellation);
-        return Look(request);
+        return ReadTimeToLive(request);
     }
 
     /// <summary>Confirms that this member is the leader and has applied all acknowledged entries.</summary>
@@ -95,7 +95,7 @@ public sealed class LeaseRouter(
 
     private ValueTask ConfirmReadAsync(CancellationToken cancellation) => readIndex.WaitAsync(cancellation);
 
-    private LeaseTimeToLiveResponse? Look(LeaseTimeToLiveRequest request)
+    private LeaseTimeToLiveResponse? ReadTimeToLive(LeaseTimeToLiveRequest request)
     {
         if (!expirer.TryGetRemaining(request.ID, out TimeSpan remaining, out long granted))
             return null;
@@ -114,7 +114,7 @@ public sealed class LeaseRouter(
     }
 
     private async ValueTask<T> RouteAsync<TQuestion, T>(TQuestion question, CancellationToken cancellation)
-        where TQuestion : struct, IQuestion<T>
+        where TQuestion : struct, ILeaderRequest<T>
     {
         long start = time.GetTimestamp();
         while (true)
@@ -146,21 +146,21 @@ public sealed class LeaseRouter(
     }
 
     private static ValueTask<T> AskLeaderAsync<TQuestion, T>(TQuestion question, IPeerClient link, ConsensusStatus now, CancellationToken cancellation)
-        where TQuestion : struct, IQuestion<T> =>
-        LeaderQuestion.AskAsync(now, asking => question.AskLeaderAsync(link, now.Leader, asking), cancellation);
+        where TQuestion : struct, ILeaderRequest<T> =>
+        LeaderForwarder.AskAsync(now, asking => question.AskLeaderAsync(link, now.Leader, asking), cancellation);
 
     /// <summary>
     /// A request that is handled locally on the leader and forwarded otherwise. Implemented by structs, so that the
     /// common synchronous local case does not allocate.
     /// </summary>
-    private interface IQuestion<T>
+    private interface ILeaderRequest<T>
     {
         ValueTask<T> AskHereAsync(ulong term, CancellationToken cancellation);
 
         ValueTask<T> AskLeaderAsync(IPeerClient link, ulong leader, CancellationToken cancellation);
     }
 
-    private readonly record struct Renewal(LeaseRouter Router, long Id, RenewalBatch Batch) : IQuestion<long>
+    private readonly record struct Renewal(LeaseRouter Router, long Id, RenewalBatch Batch) : ILeaderRequest<long>
     {
         public async ValueTask<long> AskHereAsync(ulong term, CancellationToken cancellation)
         {
@@ -179,7 +179,7 @@ public sealed class LeaseRouter(
         private ValueTask CheckAsync() => Batch.Guard is not { } guard ? ValueTask.CompletedTask : guard.CheckAsync(Batch.Context, LeaseAccess.Write, Router.KeysOf(Id));
     }
 
-    private readonly record struct TimeQuestion(LeaseRouter Router, LeaseTimeToLiveRequest Request) : IQuestion<LeaseTimeToLiveResponse?>
+    private readonly record struct TimeToLiveRequest(LeaseRouter Router, LeaseTimeToLiveRequest Request) : ILeaderRequest<LeaseTimeToLiveResponse?>
     {
         public ValueTask<LeaseTimeToLiveResponse?> AskHereAsync(ulong term, CancellationToken cancellation) => Router.TimeToLiveHereAsync(Request, cancellation);
 

@@ -18,8 +18,8 @@ internal sealed class LeaseTimers
     public void Set(TimedLease lease, long expiry)
     {
         lease.Expiry = expiry;
-        if (expiry < lease.NextLook)
-            LookAt(lease, expiry);
+        if (expiry < lease.NextCheck)
+            ScheduleCheck(lease, expiry);
     }
 
     /// <summary>
@@ -30,10 +30,10 @@ internal sealed class LeaseTimers
         while (_heap.TryPeek(out TimedLease? lease, out long look) && look <= now)
         {
             _heap.Dequeue();
-            if (!lease.Alive || lease.NextLook != look)
+            if (!lease.Alive || lease.NextCheck != look)
                 continue; // stale: the lease was revoked or has another heap item
             bool expired = lease.Expiry <= now;
-            LookAt(lease, expired ? again : lease.Expiry);
+            ScheduleCheck(lease, expired ? again : lease.Expiry);
             if (expired)
                 return lease;
         }
@@ -49,12 +49,12 @@ internal sealed class LeaseTimers
             return;
         _heap.Clear();
         foreach (TimedLease lease in alive.Values)
-            _heap.Enqueue(lease, lease.NextLook);
+            _heap.Enqueue(lease, lease.NextCheck);
     }
 
-    private void LookAt(TimedLease lease, long moment)
+    private void ScheduleCheck(TimedLease lease, long moment)
     {
-        lease.NextLook = moment;
+        lease.NextCheck = moment;
         _heap.Enqueue(lease, moment);
     }
 }

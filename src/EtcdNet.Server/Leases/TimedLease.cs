@@ -17,7 +17,7 @@ internal sealed class TimedLease(Lease lease)
     /// When the heap next checks this lease. This is earlier than <see cref="Expiry"/> after a renewal, and later only
     /// while a revocation waits for its retry.
     /// </summary>
-    public long NextLook { get; set; } = Never;
+    public long NextCheck { get; set; } = Never;
 
     /// <summary>When the next checkpoint is due.</summary>
     public long NextCheckpoint { get; set; } = Never;

@@ -11,7 +11,7 @@ namespace EtcdNet.Server.Locks;
 /// </summary>
 internal sealed class LeaderObserver(LockQueue queue, IResponseStream<LeaderResponse> responses, CallContext call)
 {
-    private (ByteString Key, long Revision) _told = (ByteString.Empty, 0);
+    private (ByteString Key, long Revision) _lastSent = (ByteString.Empty, 0);
 
     /// <summary>Runs until the call is cancelled or an underlying call fails.</summary>
     public async Task RunAsync(ByteString name)
@@ -26,7 +26,7 @@ internal sealed class LeaderObserver(LockQueue queue, IResponseStream<LeaderResp
                 if (leader is null)
                     continue;
             }
-            await TellAsync(header, leader).ConfigureAwait(false);
+            await SendLeaderAsync(header, leader).ConfigureAwait(false);
             await FollowAsync(leader.Key, header.Revision + 1).ConfigureAwait(false);
         }
     }
@@ -66,18 +66,18 @@ internal sealed class LeaderObserver(LockQueue queue, IResponseStream<LeaderResp
                 {
                     if (change.Type == Event.Types.EventType.Delete)
                         return;
-                    await TellAsync(response.Header, change.Kv).ConfigureAwait(false);
+                    await SendLeaderAsync(response.Header, change.Kv).ConfigureAwait(false);
                 }
             }
         }
     }
 
-    private async ValueTask TellAsync(ResponseHeader header, KeyValue leader)
+    private async ValueTask SendLeaderAsync(ResponseHeader header, KeyValue leader)
     {
         // After a compaction the same value may be found again.
-        if (leader.Key == _told.Key && leader.ModRevision <= _told.Revision)
+        if (leader.Key == _lastSent.Key && leader.ModRevision <= _lastSent.Revision)
             return;
-        _told = (leader.Key, leader.ModRevision);
+        _lastSent = (leader.Key, leader.ModRevision);
         await responses.WriteAsync(new LeaderResponse { Header = header, Kv = leader }, call.Cancellation).ConfigureAwait(false);
     }
 }

@@ -49,7 +49,7 @@ internal sealed class LocalWaiters
     /// <returns>
     /// An entry that another call abandoned and that must now be deleted, as for <see cref="Leave"/>.
     /// </returns>
-    public GivenUpEntry? LeaveUnsettled(ByteString key)
+    public AbandonedWaiter? LeaveUnsettled(ByteString key)
     {
         lock (_gate)
         {
@@ -68,7 +68,7 @@ internal sealed class LocalWaiters
     /// The entry to delete, if a call abandoned it, no call waits on it or is about to, and no call acquired it. The
     /// caller must then call <see cref="Deleted"/>.
     /// </returns>
-    public GivenUpEntry? Leave(QueueEntry entry, CallContext caller, bool holds, bool keeps = false)
+    public AbandonedWaiter? Leave(QueueEntry entry, CallContext caller, bool holds, bool keeps = false)
     {
         lock (_gate)
         {
@@ -78,7 +78,7 @@ internal sealed class LocalWaiters
             else if (keeps)
                 waiters.Keep(entry);
             else
-                waiters.GiveUp(new GivenUpEntry(entry, caller));
+                waiters.GiveUp(new AbandonedWaiter(entry, caller));
             if (--waiters.Calls[entry.Revision] == 0)
                 waiters.Calls.Remove(entry.Revision);
             return EndUnderLock(entry.Key, waiters);
@@ -116,13 +116,13 @@ internal sealed class LocalWaiters
         }
     }
 
-    private GivenUpEntry? EndUnderLock(ByteString key, Waiters waiters)
+    private AbandonedWaiter? EndUnderLock(ByteString key, Waiters waiters)
     {
-        GivenUpEntry? nobodys = waiters.TakeNobodys();
-        if (nobodys is not null)
+        AbandonedWaiter? abandoned = waiters.TakeAbandoned();
+        if (abandoned is not null)
             waiters.Deletions++;
         RemoveIfEmptyUnderLock(key, waiters);
-        return nobodys;
+        return abandoned;
     }
 
     private void RemoveIfEmptyUnderLock(ByteString key, Waiters waiters)
@@ -136,7 +136,7 @@ internal sealed class LocalWaiters
         /// <summary>
         /// The newest entry that was abandoned while other calls were registered. Older entries no longer exist.
         /// </summary>
-        private GivenUpEntry? _givenUp;
+        private AbandonedWaiter? _abandoned;
 
         /// <summary>The number of calls that have not received their entry yet.</summary>
         public int Asking { get; set; }
@@ -155,25 +155,25 @@ internal sealed class LocalWaiters
         /// <summary>Completes when all deletions have finished. Created on demand.</summary>
         public TaskCompletionSource? Deletion { get; set; }
 
-        public void GiveUp(GivenUpEntry given)
+        public void GiveUp(AbandonedWaiter given)
         {
-            long known = _givenUp?.Entry.Revision ?? 0;
-            if (given.Entry.Revision > known || (given.Entry.Revision == known && !_givenUp!.IsByMaker))
-                _givenUp = given;
+            long known = _abandoned?.Entry.Revision ?? 0;
+            if (given.Entry.Revision > known || (given.Entry.Revision == known && !_abandoned!.IsByCreator))
+                _abandoned = given;
         }
 
         public void Keep(QueueEntry entry)
         {
-            if (_givenUp is { IsByMaker: false } found && found.Entry.Revision == entry.Revision)
-                _givenUp = null;
+            if (_abandoned is { IsByCreator: false } found && found.Entry.Revision == entry.Revision)
+                _abandoned = null;
         }
 
         /// <summary>Takes the abandoned entry, unless a call waits on it, is about to, or has acquired it.</summary>
-        public GivenUpEntry? TakeNobodys()
+        public AbandonedWaiter? TakeAbandoned()
         {
-            if (_givenUp is not { } given || Asking > 0 || Calls.ContainsKey(given.Entry.Revision) || HeldRevision == given.Entry.Revision)
+            if (_abandoned is not { } given || Asking > 0 || Calls.ContainsKey(given.Entry.Revision) || HeldRevision == given.Entry.Revision)
                 return null;
-            _givenUp = null;
+            _abandoned = null;
             return given;
         }
     }

@@ -102,11 +102,11 @@ internal sealed class LockQueue(KvService kv, WatchService watch, LeaseService l
                 // The caller may have lost its write permission while it waited.
                 if (guard is not null)
                     await guard.CheckAsync(call, LeaseAccess.Write, [entry.Key.Memory]).ConfigureAwait(false);
-                return await IsThereAsync(entry, call).ConfigureAwait(false);
+                return await FindEntryAsync(entry, call).ConfigureAwait(false);
             }
             ByteString[] keys = [answer.Kvs[0].Key, entry.Key];
             // The watch would miss a deletion of the caller's own key before this read.
-            if (await IsThereAsync(entry, call).ConfigureAwait(false) is null)
+            if (await FindEntryAsync(entry, call).ConfigureAwait(false) is null)
                 return null;
             if (await FirstDeletedAsync(keys, answer.Header.Revision + 1, call).ConfigureAwait(false) == entry.Key)
                 return null;
@@ -158,8 +158,8 @@ internal sealed class LockQueue(KvService kv, WatchService watch, LeaseService l
     /// </summary>
     private void Leave(QueueEntry entry, bool holds, bool keeps, CallContext caller)
     {
-        if (_waiters.Leave(entry, caller, holds, keeps) is { } nobodys)
-            _ = DeleteAsync(nobodys);
+        if (_waiters.Leave(entry, caller, holds, keeps) is { } abandoned)
+            _ = DeleteAsync(abandoned);
     }
 
     /// <summary>
@@ -167,7 +167,7 @@ internal sealed class LockQueue(KvService kv, WatchService watch, LeaseService l
     /// the identity of the abandoning call: if that call's token has expired, another call with the same lease may have
     /// acquired the entry in the meantime.
     /// </summary>
-    private async Task DeleteAsync(GivenUpEntry given)
+    private async Task DeleteAsync(AbandonedWaiter given)
     {
         QueueEntry entry = given.Entry;
         try
@@ -210,8 +210,8 @@ internal sealed class LockQueue(KvService kv, WatchService watch, LeaseService l
         }
         catch
         {
-            if (_waiters.LeaveUnsettled(key) is { } nobodys)
-                _ = DeleteAsync(nobodys);
+            if (_waiters.LeaveUnsettled(key) is { } abandoned)
+                _ = DeleteAsync(abandoned);
             throw;
         }
     }
@@ -230,7 +230,7 @@ internal sealed class LockQueue(KvService kv, WatchService watch, LeaseService l
         return new QueueEntry(key, lease, existing?.CreateRevision ?? answer.Header.Revision, answer.Header.Revision, existing, owner);
     }
 
-    private async ValueTask<long?> IsThereAsync(QueueEntry entry, CallContext call)
+    private async ValueTask<long?> FindEntryAsync(QueueEntry entry, CallContext call)
     {
         RangeResponse own = await kv.RangeAsync(new RangeRequest { Key = entry.Key }, call).ConfigureAwait(false);
         return own.Kvs is [{ } found] && found.CreateRevision == entry.Revision ? own.Header.Revision : null;

@@ -7,7 +7,7 @@ using Serilog;
 namespace EtcdNet.Server.Membership;
 
 /// <summary>Publishes this member's name and client URLs to the cluster through the Raft log.</summary>
-internal sealed class AttributePublisher(MemberOptions options, IConsensusStatus status, IProposer proposer, PeerReleases releases, TimeProvider time, ILogger log)
+internal sealed class AttributePublisher(MemberOptions options, IConsensusStatus status, IProposer proposer, PeerVersions releases, TimeProvider time, ILogger log)
 {
     private static readonly TimeSpan s_pause = TimeSpan.FromMilliseconds(100);
 

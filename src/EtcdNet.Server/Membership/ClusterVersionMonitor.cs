@@ -14,7 +14,7 @@ namespace EtcdNet.Server.Membership;
 /// it is higher than the current one. If no version is set yet and a member does not respond, it proposes "3.0.0".
 /// </summary>
 internal sealed class ClusterVersionMonitor(
-    MemberStore members, IConsensusStatus status, IProposer proposer, Func<IPeerClient?> client, TimeProvider time, ILogger log)
+    MembershipStore members, IConsensusStatus status, IProposer proposer, Func<IPeerClient?> client, TimeProvider time, ILogger log)
     : IDisposable
 {
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(4);
@@ -27,7 +27,7 @@ internal sealed class ClusterVersionMonitor(
     private long? _downgradeLookedAt;
 
     /// <summary>Queries the versions that the members run.</summary>
-    public PeerReleases Releases { get; } = new(status.Current.MemberId, members, client, time, log);
+    public PeerVersions Releases { get; } = new(status.Current.MemberId, members, client, time, log);
 
     /// <summary>
     /// How often to check whether a downgrade is complete (<c>--downgrade-check-time</c>). With zero, a downgrade never

@@ -11,7 +11,7 @@ namespace EtcdNet.Server.Membership;
 /// <summary>
 /// Transfers leadership to another member (Raft thesis §3.10): on request, before shutdown, or when the disk stalls.
 /// </summary>
-internal sealed class Leadership(MemberCore core, MemberStore members, MemberOptions options, TimeProvider time, ILogger log)
+internal sealed class Leadership(MemberCore core, MembershipStore members, MemberOptions options, TimeProvider time, ILogger log)
 {
     private readonly ILogger _log = log.ForContext<Leadership>();
 

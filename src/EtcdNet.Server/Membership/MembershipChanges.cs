@@ -16,7 +16,7 @@ namespace EtcdNet.Server.Membership;
 /// <param name="limits">Provides the timeout of a forwarded promotion.</param>
 /// <param name="time">The clock, on which new member IDs depend.</param>
 internal sealed class MembershipChanges(
-    MemberCore core, MemberStore members, ReconfigurationCheck? check, Func<IPeerClient?> client, ProposerLimits limits, TimeProvider time)
+    MemberCore core, MembershipStore members, ReconfigurationCheck? check, Func<IPeerClient?> client, ProposerLimits limits, TimeProvider time)
 {
     /// <summary>As in etcd, a learner can be promoted when it has this fraction of the leader's log.</summary>
     private const double ReadyShare = 0.9;
@@ -83,7 +83,7 @@ internal sealed class MembershipChanges(
                     return await PromoteHereAsync(id, cancellation).ConfigureAwait(false);
                 if (now.Leader != 0 && client() is { } link)
                 {
-                    return await LeaderQuestion
+                    return await LeaderForwarder
                         .AskAsync(now, asking => link.PromoteAsync(now.Leader, id, user, asking), cancellation)
                         .ConfigureAwait(false);
                 }

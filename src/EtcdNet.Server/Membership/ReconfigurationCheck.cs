@@ -9,7 +9,7 @@ namespace EtcdNet.Server.Membership;
 /// have started (published a name) and which are connected. Changes that are invalid in themselves are rejected when
 /// applied.
 /// </summary>
-internal sealed class ReconfigurationCheck(ulong self, MemberStore members, Func<IPeerClient?> client, TimeProvider time)
+internal sealed class ReconfigurationCheck(ulong self, MembershipStore members, Func<IPeerClient?> client, TimeProvider time)
 {
     /// <summary>A member counts as healthy after it has been connected for this long.</summary>
     private static readonly TimeSpan HealthyAfter = TimeSpan.FromSeconds(5);

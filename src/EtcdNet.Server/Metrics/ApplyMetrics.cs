@@ -22,7 +22,7 @@ internal sealed class ApplyMetrics(ServerMetrics metrics, TimeSpan slow, ILogger
     /// <inheritdoc/>
     public void Applied(InternalRaftRequest request, in ApplyResult result, TimeSpan took)
     {
-        (string, bool) key = (RequestText.Operation(request), result.Error is null);
+        (string, bool) key = (RequestFormatter.Operation(request), result.Error is null);
         if (key != _last.Key)
             _last = (key, SeriesOf(key));
         _last.Series.Observe(took);
@@ -46,7 +46,7 @@ internal sealed class ApplyMetrics(ServerMetrics metrics, TimeSpan slow, ILogger
     {
         Interlocked.Increment(ref _slowTotal);
         ILogger line = _log.ForContext("took", took).ForContext("expected-duration", slow).ForContext("prefix", "")
-            .ForContext("request", RequestText.Of(request)).ForContext("response", result.Response is { } response ? $"size:{response.CalculateSize()}" : "");
+            .ForContext("request", RequestFormatter.Of(request)).ForContext("response", result.Response is { } response ? $"size:{response.CalculateSize()}" : "");
         if (result.Error is { } error)
             line = line.ForContext("error", error.Message);
         line.Warning("apply request took too long");

@@ -30,14 +30,14 @@ public static class EtcdExport
         using StoppedMember member = StoppedMember.Open(dataDirectory, logDirectory, FileDisk.Create());
         using NewDataDirectory made = NewDataDirectory.Begin(FileDisk.Create, target, null, isForEtcd: true);
         member.ApplyUpTo(member.Committed);
-        RefuseJointChanges(member);
+        RejectJointChanges(member);
         using PinnedState state = member.Machine.Pin();
-        EtcdMemberMaker.Make(FileDisk.Create(), Path.Combine(made.Staging, "member"), state, LogOf(member, state));
+        EtcdDataDirectoryWriter.Make(FileDisk.Create(), Path.Combine(made.Staging, "member"), state, LogOf(member, state));
         made.Complete();
         return new ExportedMember(member.Id, member.Files.Wal.Metadata.ClusterId, member.Machine.Store.CurrentRevision, state.ClusterVersion, state.Members.Count);
     }
 
-    private static void RefuseJointChanges(StoppedMember member)
+    private static void RejectJointChanges(StoppedMember member)
     {
         if (member.Configuration.VotersOutgoing.Count > 0 || member.Files.Contents.Entries.Any(static entry => entry.Type == EntryType.ConfChangeV2))
         {
@@ -56,7 +56,7 @@ public static class EtcdExport
         var begin = new WalSnapshotMark(state.AppliedIndex, state.AppliedTerm);
         IReadOnlyList<Entry> entries = member.Files.Contents.Entries;
         int first = entries.Count;
-        while (first > 0 && (entries[first - 1].Index > begin.Index || !MembershipEntries.Contains(entries[first - 1].Type, entries[first - 1].Data.Span)))
+        while (first > 0 && (entries[first - 1].Index > begin.Index || !MembershipEntryScanner.Contains(entries[first - 1].Type, entries[first - 1].Data.Span)))
             first--;
         // The entry before the first exported one supplies the snapshot's term.
         if (first == 0 && entries.Count > 0 && entries[0].Index <= begin.Index)

@@ -38,7 +38,7 @@ internal sealed class EtcdMembers
     /// <summary>Whether the cluster has a single voter, which commits every entry that it has stored.</summary>
     public bool HasSingleVoter => _configuration.Voters.Count == 1;
 
-    /// <summary>Applies a normal entry that <see cref="MembershipEntries"/> selects.</summary>
+    /// <summary>Applies a normal entry that <see cref="MembershipEntryScanner"/> selects.</summary>
     public void Apply(in Entry entry, InternalRaftRequest request) =>
         _machine.Apply(entry.Index, entry.Term, request, isAwaited: false);
 
@@ -46,7 +46,7 @@ internal sealed class EtcdMembers
     /// <returns>False if the change is rejected and has no effect.</returns>
     public bool TryApply(in Entry entry, ConfChange change)
     {
-        bool isAccepted = _machine.Members.Judge(change) is null;
+        bool isAccepted = _machine.Members.Validate(change) is null;
         var effective = ConfChangeCodec.Decode(entry.Data) with { NodeId = isAccepted ? change.NodeId : 0 };
         _configuration = ConfStateChange.After(_configuration, effective.AsV2());
         _machine.ApplyConfChange(entry.Index, entry.Term, change, ConfStateCodec.Encode(_configuration));
@@ -77,7 +77,7 @@ internal sealed class EtcdMembers
         var known = new SmallState { CompactRevision = -1, ConfState = snapshot.ConfState.ToByteString() };
         EtcdMembership membership = EtcdV2Store.Read(snapshot.Store)
             ?? throw new DataDirectoryException(
-                $"etcd's snapshot file at index {snapshot.Mark.Index} lists no members. {DamageAdvice.Text}");
+                $"etcd's snapshot file at index {snapshot.Mark.Index} lists no members. {RecoveryHints.Text}");
         known.ClusterVersion = membership.ClusterVersion;
         known.Members.Add(membership.Members.Select(MemberCodec.Write));
         known.RemovedMembers.Add(membership.Removed);

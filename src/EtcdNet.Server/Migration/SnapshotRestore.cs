@@ -24,7 +24,7 @@ namespace EtcdNet.Server.Migration;
 public static class SnapshotRestore
 {
     // Every bootstrapped member starts in this term.
-    private const ulong FoundingTerm = 1;
+    private const ulong BootstrapTerm = 1;
 
     /// <summary>Runs the restore.</summary>
     /// <exception cref="DataDirectoryException">The target is not empty, or disk space is insufficient.</exception>
@@ -47,9 +47,9 @@ public static class SnapshotRestore
             file.VerifyChecksum();
         Member[] members = [.. plan.Cluster.Select(founder => New(founder.Key, founder.Value, plan.ClusterToken)).OrderBy(static member => member.Id)];
         var identity = new WalMetadata(members.First(member => member.Name == plan.Name).Id, MemberIds.OfCluster(members.Select(static member => member.Id)));
-        var last = new EntryId(FoundingTerm, (ulong)members.Length);
+        var last = new EntryId(BootstrapTerm, (ulong)members.Length);
         MemberOptions options =
-            VolumeFit.Fit(StoppedMember.OptionsOf(made.Staging, made.StagingLog), FileDisk.Create());
+            StorageSizing.Fit(StoppedMember.OptionsOf(made.Staging, made.StagingLog), FileDisk.Create());
         var files = new MemberFilesOptions { LogDirectory = made.StagingLog, Faster = options.Store, Wal = new WalOptions { SegmentBytes = options.LogSegmentBytes } };
         StateImage image = Make(made, files, identity, backend => Fill(backend, file, plan, members, last, options.LeaseTtlMin), members[0].Id);
         made.Complete();
@@ -65,14 +65,14 @@ public static class SnapshotRestore
     }
 
     /// <summary>Writes the member's files. As with etcdutl, every member votes for the first member.</summary>
-    private static StateImage Make(NewDataDirectory made, MemberFilesOptions files, WalMetadata identity, MemberFilesMaker.StateSource source, ulong vote)
+    private static StateImage Make(NewDataDirectory made, MemberFilesOptions files, WalMetadata identity, DataDirectoryBuilder.StateSource source, ulong vote)
     {
         try
         {
-            return MemberFilesMaker.Make(FileDisk.Create(), made.Staging, files, identity, source, last =>
+            return DataDirectoryBuilder.Make(FileDisk.Create(), made.Staging, files, identity, source, last =>
                 (new HardState(last.Term, vote, last.Index), []));
         }
-        catch (Exception error) when (error is StateDamagedException or BackendDamagedException)
+        catch (Exception error) when (error is StateCorruptedException or BackendCorruptedException)
         {
             throw new InvalidDataException($"the database is damaged: {error.Message}", error);
         }
@@ -82,7 +82,7 @@ public static class SnapshotRestore
     {
         var reader = new EtcdDatabaseReader(file.OpenDatabase());
         EtcdState state = reader.ReadState();
-        state.RefuseLaterRelease();
+        state.RejectNewerSchema();
         long newest = reader.CopyKeys(backend);
         if (plan.ToRevision > 0)
         {
@@ -90,9 +90,9 @@ public static class SnapshotRestore
             string backup = Path.GetExtension(plan.File) is ".gz" or ".zip"
                 ? Path.ChangeExtension(plan.File, null)
                 : plan.File;
-            (state, newest) = LogReplay.GoOn(backup, state, newest, backend, plan.ToRevision, leaseTtlMin);
+            (state, newest) = LogReplay.ReplayTo(backup, state, newest, backend, plan.ToRevision, leaseTtlMin);
         }
-        Found(state.Small, members);
+        ResetMembership(state.Small, members);
         if (plan.BumpRevision > 0)
         {
             // A record with an empty key, which clients cannot read, advances the revision. Earlier revisions count as
@@ -111,7 +111,7 @@ public static class SnapshotRestore
     }
 
     /// <summary>Replaces the membership, and resets the cluster version and the downgrade state.</summary>
-    private static void Found(SmallState state, Member[] members)
+    private static void ResetMembership(SmallState state, Member[] members)
     {
         state.Members.Clear();
         state.Members.Add(members.Select(MemberCodec.Write));

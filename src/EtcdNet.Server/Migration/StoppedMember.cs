@@ -47,7 +47,7 @@ internal sealed class StoppedMember : IDisposable
     {
         if (!DataDirectory.HasMember(disk, dataDirectory))
             throw new DataDirectoryException($"{dataDirectory} does not contain an EtcdNet member's data");
-        MemberOptions options = VolumeFit.Fit(OptionsOf(dataDirectory, logDirectory), disk);
+        MemberOptions options = StorageSizing.Fit(OptionsOf(dataDirectory, logDirectory), disk);
         var files = MemberFiles.Open(disk, options.DataDirectory, new MemberFilesOptions
         {
             CatchUpEntries = options.CatchUpEntries,
@@ -83,7 +83,7 @@ internal sealed class StoppedMember : IDisposable
     {
         try
         {
-            DeepStack.Run(() =>
+            LargeStackThread.Run(() =>
             {
                 foreach (Entry entry in Files.Contents.Entries.Where(entry => entry.Index > Machine.ConsistentIndex && entry.Index <= index))
                     Apply(entry);

@@ -38,7 +38,7 @@ internal sealed class V2DataCheck
         {
             if (entry.Type != EntryType.Normal)
                 ApplyConfChange(entry);
-            else if (MembershipEntries.Contains(entry.Type, entry.Data.Span))
+            else if (MembershipEntryScanner.Contains(entry.Type, entry.Data.Span))
                 ApplyRequest(entry);
         }
     }

@@ -61,7 +61,7 @@ public sealed record MemberOptions
     public bool StrictReconfigurationCheck { get; init; } = true;
 
     /// <summary>The maximum number of learners (<c>--max-learners</c>). Must be the same on every member.</summary>
-    public int MaxLearners { get; init; } = MemberStore.DefaultMaxLearners;
+    public int MaxLearners { get; init; } = MembershipStore.DefaultMaxLearners;
 
     /// <summary>
     /// Whether to compare data with the peers at startup, and fail if it differs (feature gate InitialCorruptCheck).
@@ -173,7 +173,7 @@ public sealed record MemberOptions
     /// previous values, or a range sorted by value. The default is 1/8 of the available memory, so that several fit at
     /// once, but at least 32 MiB (about twenty of the largest values) and at most 1 GiB.
     /// </summary>
-    public long AnswerBytesMax { get; init; } = Math.Clamp(GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 8, 32L << 20, MvccStore.DefaultAnswerBytesMax);
+    public long ResponseBytesMax { get; init; } = Math.Clamp(GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 8, 32L << 20, MvccStore.DefaultResponseBytesMax);
 
     /// <summary>
     /// The auth token settings (<c>--auth-token</c>, <c>--auth-token-ttl</c>). Must be the same on every member.

@@ -24,18 +24,18 @@ internal sealed class MemberStorage : IStateStore, IDisposable
     private const long RecordsWorthCollecting = 100_000;
     private const long BytesWorthCollecting = 16L << 20;
 
-    private const long IncomingRoomBytesMin = 8L << 20;
+    private const long SnapshotReserveBytesMin = 8L << 20;
 
     private readonly MemberFiles _store;
     private readonly MemberOptions _options;
     private readonly FileDisk? _disk;
-    private readonly List<ExchangeableBackend.Retired> _retired = [];
+    private readonly List<SwappableBackend.Retired> _retired = [];
     private int _pins;
 
     // The free space to keep while receiving a snapshot, for the next WAL segments and the snapshot's checkpoint.
-    private long IncomingRoomBytes => Math.Max(IncomingRoomBytesMin, 2L * _options.LogSegmentBytes);
+    private long SnapshotReserveBytes => Math.Max(SnapshotReserveBytesMin, 2L * _options.LogSegmentBytes);
 
-    private MemberStorage(MemberFiles store, EntryLog entries, StateMachine.StateMachine machine, DiskSpaceGuard space, MemberOptions options, FileDisk? disk)
+    private MemberStorage(MemberFiles store, RaftEntryLog entries, StateMachine.StateMachine machine, DiskSpaceGuard space, MemberOptions options, FileDisk? disk)
     {
         _store = store;
         _disk = disk;
@@ -54,7 +54,7 @@ internal sealed class MemberStorage : IStateStore, IDisposable
 
     public Wal Log => _store.Wal;
 
-    public EntryLog Entries { get; }
+    public RaftEntryLog Entries { get; }
 
     public FasterBackend Backend => _store.Backend;
 
@@ -100,7 +100,7 @@ internal sealed class MemberStorage : IStateStore, IDisposable
             CatchUpBytes = options.CatchUpBytes,
             LogDirectory = options.LogDirectory,
             Founding = options.IsFirstStart ? MemberIdentity.Of(options) : null,
-            Givers = options.States is { } others ? new LostState(others, options, disk, time, log).Givers : null,
+            SnapshotSources = options.States is { } others ? new PeerStateRecovery(others, options, disk, time, log).SnapshotSources : null,
             Faster = options.Store,
             Wal = new WalOptions { SegmentBytes = options.LogSegmentBytes, UnsafeNoSync = options.UnsafeNoSync, Observer = walObserver },
         };
@@ -109,9 +109,9 @@ internal sealed class MemberStorage : IStateStore, IDisposable
         {
             bool isNew = store.IsNew;
             StateMachine.StateMachine machine = Recover(store, options, time, log);
-            EntryLog entries = OpenLog(store, machine, options, log);
+            RaftEntryLog entries = OpenLog(store, machine, options, log);
             var space = new DiskSpaceGuard(
-                disk, VolumeFit.Reserves(options), time, () => store.Wal.WrittenBytes + store.Backend.AppendedBytes);
+                disk, StorageSizing.Reserves(options), time, () => store.Wal.WrittenBytes + store.Backend.AppendedBytes);
             var storage = new MemberStorage(store, entries, machine, space, options, disk as FileDisk) { Tokens = disk is FileDisk ? OpenTokens(store, options, isNew, lastSign) : null };
             long keptBytes = EntryTrimmer.BytesMax(storage.Configuration, options.CatchUpBytes) / 2;
             entries.Trim(machine.AppliedIndex, ulong.MaxValue, keptBytes);
@@ -156,24 +156,24 @@ internal sealed class MemberStorage : IStateStore, IDisposable
         try
         {
             StateMachine.StateMachine machine = NewMachine(incoming.Backend, _options);
-            StateImage image = StreamedDatabase.IsBegunBy(opening)
+            StateImage image = StreamedDatabase.StartsWithMetaPage(opening)
                 ? EtcdStateStream.Read(opening, stream, announced, incoming, machine, CheckRoom)
-                : ReadOwnForm(opening, stream, announced.Metadata, incoming.Backend, machine, CheckRoom);
+                : ReadNativeFormat(opening, stream, announced.Metadata, incoming.Backend, machine, CheckRoom);
             return new ReceivedState(this, incoming, image, machine, started);
         }
         catch (Exception error)
         {
             incoming.Abandon();
             // The new state machine is isolated, so an inconsistency in it indicates bad input rather than a bug.
-            if (error is StateDamagedException or BackendDamagedException or InvariantException)
+            if (error is StateCorruptedException or BackendCorruptedException or InvariantException)
                 throw new InvalidDataException(error.Message, error);
             throw;
         }
 
-        void CheckRoom() => ThrowWithoutRoom(incoming.Backend);
+        void CheckRoom() => ThrowIfLowOnSpace(incoming.Backend);
     }
 
-    private static StateImage ReadOwnForm(
+    private static StateImage ReadNativeFormat(
         ReadOnlySpan<byte> opening, Stream stream, SnapshotMetadata expected, FasterBackend backend, StateMachine.StateMachine machine, Action more)
     {
         StateImage image = StateStream.Read(opening, stream, backend, more);
@@ -184,9 +184,9 @@ internal sealed class MemberStorage : IStateStore, IDisposable
 
     // A snapshot needs as much space as the current state, and a full disk is fatal. The leader retries after this
     // error.
-    private void ThrowWithoutRoom(FasterBackend backend)
+    private void ThrowIfLowOnSpace(FasterBackend backend)
     {
-        if (!Space.HasBytes(backend.UnwrittenBytes + IncomingRoomBytes))
+        if (!Space.HasBytes(backend.UnwrittenBytes + SnapshotReserveBytes))
             throw new IOException($"not enough disk space for the leader's snapshot: {Space.FindShortage(0)}");
     }
 
@@ -203,7 +203,7 @@ internal sealed class MemberStorage : IStateStore, IDisposable
     {
         if (_retired.Count == 0 || IsPinned || !_retired.TrueForAll(static retired => retired.IsUnused))
             return;
-        foreach (ExchangeableBackend.Retired retired in _retired)
+        foreach (SwappableBackend.Retired retired in _retired)
             ((FasterBackend)retired.Backend).Dispose();
         _retired.Clear();
     }
@@ -240,7 +240,7 @@ internal sealed class MemberStorage : IStateStore, IDisposable
 
     public void Dispose()
     {
-        foreach (ExchangeableBackend.Retired retired in _retired)
+        foreach (SwappableBackend.Retired retired in _retired)
             ((FasterBackend)retired.Backend).Dispose();
         _store.Dispose();
     }
@@ -272,7 +272,7 @@ internal sealed class MemberStorage : IStateStore, IDisposable
             machine.Restore(checkpoint.Image, backend.RecoveredRecords);
             return machine;
         }
-        catch (StateDamagedException damaged)
+        catch (StateCorruptedException damaged)
         {
             throw new InvalidDataException(damaged.Message, damaged);
         }
@@ -281,30 +281,30 @@ internal sealed class MemberStorage : IStateStore, IDisposable
     private static StateMachine.StateMachine NewMachine(FasterBackend backend, MemberOptions options) =>
         new(backend, options.LeaseTtlMin, options.MaxLearners);
 
-    private static EntryLog OpenLog(MemberFiles store, StateMachine.StateMachine machine, MemberOptions options, ILogger log)
+    private static RaftEntryLog OpenLog(MemberFiles store, StateMachine.StateMachine machine, MemberOptions options, ILogger log)
     {
         WalMetadata self = store.Wal.Metadata;
         if (machine.Members.Removed.Contains(self.MemberId))
             throw new DataDirectoryException($"{store.Directory.Root} belongs to member {self.MemberId:x}, which was removed from cluster {self.ClusterId:x} for good; to join again, remove the directory and add the member anew (etcdctl member add)");
         ConfState configuration = ConfStateCodec.Decode(machine.ConfState);
-        if (IsUnfounded(store, machine, options))
-            return Found(store.Wal, options);
+        if (NeedsBootstrap(store, machine, options))
+            return Bootstrap(store.Wal, options);
         bool force = options.ForceNewCluster && options.Joins is null && store.Wal.LastIndex > 0;
-        return force ? LoneCluster.Make(store, machine, configuration, options, log) : store.NewEntryLog(configuration);
+        return force ? SingleMemberReset.Make(store, machine, configuration, options, log) : store.NewEntryLog(configuration);
     }
 
     // The commit index is written after the bootstrap entries, in the same batch. If it is missing, a power loss tore
     // the batch, and any surviving entry would never be applied because there are no voters yet. A member that has
     // voted is waiting for a snapshot instead, and bootstrapping it would erase its vote.
-    private static bool IsUnfounded(MemberFiles store, StateMachine.StateMachine machine, MemberOptions options) =>
+    private static bool NeedsBootstrap(MemberFiles store, StateMachine.StateMachine machine, MemberOptions options) =>
         machine.ConsistentIndex == 0 && store.Wal.HardState is { Term: <= 1, Vote: 0, Commit: 0 }
         && options.Joins is null && store.Wal.Metadata == MemberIdentity.Of(options);
 
     /// <summary>Writes the first entries of a new cluster. An interrupted bootstrap restarts here.</summary>
-    private static EntryLog Found(Wal wal, MemberOptions options)
+    private static RaftEntryLog Bootstrap(Wal wal, MemberOptions options)
     {
         (HardState state, IReadOnlyList<Entry> entries) = MemberIdentity.FirstEntries(options);
         wal.Save(state, entries);
-        return new EntryLog(state, new ConfState(), compacted: default, entries);
+        return new RaftEntryLog(state, new ConfState(), compacted: default, entries);
     }
 }

@@ -21,7 +21,7 @@ internal sealed class AuditLog(ILogger log)
     public void Note(InternalRaftRequest request, CallContext call)
     {
         if (SubjectOf(request) is { } subject)
-            Note(RequestText.Operation(request), subject, request.Header?.Username ?? "", call);
+            Note(RequestFormatter.Operation(request), subject, request.Header?.Username ?? "", call);
     }
 
     /// <summary>Awaits a change, and logs it if it fails with an unknown outcome.</summary>
@@ -33,7 +33,7 @@ internal sealed class AuditLog(ILogger log)
         }
         catch (Exception error) when (IsUncertain(error) && SubjectOf(request) is { } subject)
         {
-            NoteUncertain(RequestText.Operation(request), subject, request.Header?.Username ?? "", call);
+            NoteUncertain(RequestFormatter.Operation(request), subject, request.Header?.Username ?? "", call);
             throw;
         }
     }
@@ -80,8 +80,8 @@ internal sealed class AuditLog(ILogger log)
         { AuthRoleAdd: { } add } => add.Name,
         { AuthRoleDelete: { } delete } => delete.Role,
         { AuthRoleGrantPermission: { Perm: { } granted } grant } =>
-            $"{grant.Name}: {granted.PermType.ToString().ToUpperInvariant()} {RequestText.Of(new RangeRequest { Key = granted.Key, RangeEnd = granted.RangeEnd })}",
-        { AuthRoleRevokePermission: { } revoke } => $"{revoke.Role}: {RequestText.Of(new RangeRequest { Key = revoke.Key, RangeEnd = revoke.RangeEnd })}",
+            $"{grant.Name}: {granted.PermType.ToString().ToUpperInvariant()} {RequestFormatter.Of(new RangeRequest { Key = granted.Key, RangeEnd = granted.RangeEnd })}",
+        { AuthRoleRevokePermission: { } revoke } => $"{revoke.Role}: {RequestFormatter.Of(new RangeRequest { Key = revoke.Key, RangeEnd = revoke.RangeEnd })}",
         { Alarm: { Action: not AlarmRequest.Types.AlarmAction.Get } alarm } =>
             $"{alarm.Action.ToString().ToUpperInvariant()} {alarm.Alarm.ToString().ToUpperInvariant()} of {alarm.MemberID:x}",
         _ => null,

@@ -48,15 +48,15 @@ public sealed class AuthService
     /// <summary>Enables authentication.</summary>
     /// <exception cref="EtcdException">RootUserNotExist, RootRoleNotExist.</exception>
     public ValueTask<AuthEnableResponse> AuthEnableAsync(AuthEnableRequest request, CallContext call) =>
-        AskAsync<AuthEnableResponse>(new InternalRaftRequest { AuthEnable = request }, call, static answer => answer.Header);
+        ProposeAndAuditAsync<AuthEnableResponse>(new InternalRaftRequest { AuthEnable = request }, call, static answer => answer.Header);
 
     /// <summary>Disables authentication and invalidates all tokens.</summary>
     public ValueTask<AuthDisableResponse> AuthDisableAsync(AuthDisableRequest request, CallContext call) =>
-        AskAsync<AuthDisableResponse>(new InternalRaftRequest { AuthDisable = request }, call, static answer => answer.Header);
+        ProposeAndAuditAsync<AuthDisableResponse>(new InternalRaftRequest { AuthDisable = request }, call, static answer => answer.Header);
 
     /// <summary>Returns whether authentication is enabled, and the auth revision.</summary>
     public ValueTask<AuthStatusResponse> AuthStatusAsync(AuthStatusRequest request, CallContext call) =>
-        AskAsync<AuthStatusResponse>(new InternalRaftRequest { AuthStatus = request }, call, static answer => answer.Header);
+        ProposeAndAuditAsync<AuthStatusResponse>(new InternalRaftRequest { AuthStatus = request }, call, static answer => answer.Header);
 
     /// <summary>Verifies a user's password and issues a token.</summary>
     /// <exception cref="EtcdException">
@@ -78,7 +78,7 @@ public sealed class AuthService
         var add = new AuthUserAddRequest { Name = request.Name, Options = request.Options, HashedPassword = request.HashedPassword };
         if (request.Options is not { NoPassword: true })
             add.HashedPassword = await _passwords.HashForLogAsync(request.Password, call.Cancellation).ConfigureAwait(false);
-        return await AskAsync<AuthUserAddResponse>(new InternalRaftRequest { AuthUserAdd = add }, call, static answer => answer.Header).ConfigureAwait(false);
+        return await ProposeAndAuditAsync<AuthUserAddResponse>(new InternalRaftRequest { AuthUserAdd = add }, call, static answer => answer.Header).ConfigureAwait(false);
     }
 
     /// <summary>Returns the roles of a user.</summary>
@@ -86,19 +86,19 @@ public sealed class AuthService
     public async ValueTask<AuthUserGetResponse> UserGetAsync(AuthUserGetRequest request, CallContext call)
     {
         // Callers may always read their own user. For an anonymous caller, that user does not exist.
-        if (request.Name.Length == 0 && (await _guard.IdentifyAsync(call).ConfigureAwait(false)).IsNobody)
+        if (request.Name.Length == 0 && (await _guard.IdentifyAsync(call).ConfigureAwait(false)).IsAnonymous)
             throw EtcdError.UserNotFound.ToException();
-        return await AskAsync<AuthUserGetResponse>(new InternalRaftRequest { AuthUserGet = request }, call, static answer => answer.Header).ConfigureAwait(false);
+        return await ProposeAndAuditAsync<AuthUserGetResponse>(new InternalRaftRequest { AuthUserGet = request }, call, static answer => answer.Header).ConfigureAwait(false);
     }
 
     /// <summary>Lists all users.</summary>
     public ValueTask<AuthUserListResponse> UserListAsync(AuthUserListRequest request, CallContext call) =>
-        AskAsync<AuthUserListResponse>(new InternalRaftRequest { AuthUserList = request }, call, static answer => answer.Header);
+        ProposeAndAuditAsync<AuthUserListResponse>(new InternalRaftRequest { AuthUserList = request }, call, static answer => answer.Header);
 
     /// <summary>Deletes a user and invalidates its tokens.</summary>
     /// <exception cref="EtcdException">UserNotFound, InvalidAuthMgmt.</exception>
     public ValueTask<AuthUserDeleteResponse> UserDeleteAsync(AuthUserDeleteRequest request, CallContext call) =>
-        AskAsync<AuthUserDeleteResponse>(new InternalRaftRequest { AuthUserDelete = request }, call, static answer => answer.Header);
+        ProposeAndAuditAsync<AuthUserDeleteResponse>(new InternalRaftRequest { AuthUserDelete = request }, call, static answer => answer.Header);
 
     /// <summary>Changes a user's password and invalidates its tokens.</summary>
     /// <exception cref="EtcdException">UserNotFound.</exception>
@@ -109,52 +109,52 @@ public sealed class AuthService
         if (request.Password.Length > 0)
             change.HashedPassword = await _passwords.HashForLogAsync(request.Password, call.Cancellation).ConfigureAwait(false);
         else
-            RefuseCostly(request.HashedPassword);
-        return await AskAsync<AuthUserChangePasswordResponse>(
+            RejectExpensiveHash(request.HashedPassword);
+        return await ProposeAndAuditAsync<AuthUserChangePasswordResponse>(
             new InternalRaftRequest { AuthUserChangePassword = change }, call, static answer => answer.Header).ConfigureAwait(false);
     }
 
     /// <summary>Grants a role to a user.</summary>
     /// <exception cref="EtcdException">UserNotFound, RoleNotFound.</exception>
     public ValueTask<AuthUserGrantRoleResponse> UserGrantRoleAsync(AuthUserGrantRoleRequest request, CallContext call) =>
-        AskAsync<AuthUserGrantRoleResponse>(new InternalRaftRequest { AuthUserGrantRole = request }, call, static answer => answer.Header);
+        ProposeAndAuditAsync<AuthUserGrantRoleResponse>(new InternalRaftRequest { AuthUserGrantRole = request }, call, static answer => answer.Header);
 
     /// <summary>Revokes a role from a user.</summary>
     /// <exception cref="EtcdException">UserNotFound, RoleNotGranted, InvalidAuthMgmt.</exception>
     public ValueTask<AuthUserRevokeRoleResponse> UserRevokeRoleAsync(AuthUserRevokeRoleRequest request, CallContext call) =>
-        AskAsync<AuthUserRevokeRoleResponse>(new InternalRaftRequest { AuthUserRevokeRole = request }, call, static answer => answer.Header);
+        ProposeAndAuditAsync<AuthUserRevokeRoleResponse>(new InternalRaftRequest { AuthUserRevokeRole = request }, call, static answer => answer.Header);
 
     /// <summary>Adds a role without permissions.</summary>
     /// <exception cref="EtcdException">RoleEmpty, RoleAlreadyExist; InvalidArgument for a name that is too long.</exception>
     public ValueTask<AuthRoleAddResponse> RoleAddAsync(AuthRoleAddRequest request, CallContext call)
     {
         RequestChecks.CheckName("role", request.Name);
-        return AskAsync<AuthRoleAddResponse>(new InternalRaftRequest { AuthRoleAdd = request }, call, static answer => answer.Header);
+        return ProposeAndAuditAsync<AuthRoleAddResponse>(new InternalRaftRequest { AuthRoleAdd = request }, call, static answer => answer.Header);
     }
 
     /// <summary>Returns the permissions of a role.</summary>
     /// <exception cref="EtcdException">RoleNotFound.</exception>
     public ValueTask<AuthRoleGetResponse> RoleGetAsync(AuthRoleGetRequest request, CallContext call) =>
-        AskAsync<AuthRoleGetResponse>(new InternalRaftRequest { AuthRoleGet = request }, call, static answer => answer.Header);
+        ProposeAndAuditAsync<AuthRoleGetResponse>(new InternalRaftRequest { AuthRoleGet = request }, call, static answer => answer.Header);
 
     /// <summary>Lists all roles.</summary>
     public ValueTask<AuthRoleListResponse> RoleListAsync(AuthRoleListRequest request, CallContext call) =>
-        AskAsync<AuthRoleListResponse>(new InternalRaftRequest { AuthRoleList = request }, call, static answer => answer.Header);
+        ProposeAndAuditAsync<AuthRoleListResponse>(new InternalRaftRequest { AuthRoleList = request }, call, static answer => answer.Header);
 
     /// <summary>Deletes a role and revokes it from all users.</summary>
     /// <exception cref="EtcdException">RoleNotFound, InvalidAuthMgmt.</exception>
     public ValueTask<AuthRoleDeleteResponse> RoleDeleteAsync(AuthRoleDeleteRequest request, CallContext call) =>
-        AskAsync<AuthRoleDeleteResponse>(new InternalRaftRequest { AuthRoleDelete = request }, call, static answer => answer.Header);
+        ProposeAndAuditAsync<AuthRoleDeleteResponse>(new InternalRaftRequest { AuthRoleDelete = request }, call, static answer => answer.Header);
 
     /// <summary>Adds a permission to a role, or changes its type.</summary>
     /// <exception cref="EtcdException">PermissionNotGiven, InvalidAuthMgmt, RoleNotFound.</exception>
     public ValueTask<AuthRoleGrantPermissionResponse> RoleGrantPermissionAsync(AuthRoleGrantPermissionRequest request, CallContext call) =>
-        AskAsync<AuthRoleGrantPermissionResponse>(new InternalRaftRequest { AuthRoleGrantPermission = request }, call, static answer => answer.Header);
+        ProposeAndAuditAsync<AuthRoleGrantPermissionResponse>(new InternalRaftRequest { AuthRoleGrantPermission = request }, call, static answer => answer.Header);
 
     /// <summary>Revokes a permission from a role.</summary>
     /// <exception cref="EtcdException">RoleNotFound, PermissionNotGranted.</exception>
     public ValueTask<AuthRoleRevokePermissionResponse> RoleRevokePermissionAsync(AuthRoleRevokePermissionRequest request, CallContext call) =>
-        AskAsync<AuthRoleRevokePermissionResponse>(new InternalRaftRequest { AuthRoleRevokePermission = request }, call, static answer => answer.Header);
+        ProposeAndAuditAsync<AuthRoleRevokePermissionResponse>(new InternalRaftRequest { AuthRoleRevokePermission = request }, call, static answer => answer.Header);
 
     private async ValueTask<AuthenticateResponse> LogInAsync(AuthenticateRequest request, CallContext call)
     {
@@ -176,7 +176,7 @@ public sealed class AuthService
         }
     }
 
-    private async ValueTask<T> AskAsync<T>(InternalRaftRequest request, CallContext call, Func<T, ResponseHeader> headerOf)
+    private async ValueTask<T> ProposeAndAuditAsync<T>(InternalRaftRequest request, CallContext call, Func<T, ResponseHeader> headerOf)
         where T : IMessage
     {
         var answer = (T)await _audit.WatchAsync(_guard.ProposeAsync(_proposer, request, call, call.Cancellation), request, call).ConfigureAwait(false);
@@ -186,11 +186,11 @@ public sealed class AuthService
     }
 
     // A malformed hash is rejected later, when the entry is applied.
-    private void RefuseCostly(string hash)
+    private void RejectExpensiveHash(string hash)
     {
         byte[] bytes = new byte[Encoding.UTF8.GetMaxByteCount(hash.Length)];
         if (Convert.TryFromBase64String(hash, bytes, out int length))
-            _passwords.RefuseCostly(bytes.AsSpan(0, length));
+            _passwords.RejectExpensiveHash(bytes.AsSpan(0, length));
     }
 
     /// <summary>Verifies the password and returns the auth revision at which it was valid.</summary>

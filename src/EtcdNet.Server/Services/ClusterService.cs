@@ -16,7 +16,7 @@ namespace EtcdNet.Server.Services;
 /// </summary>
 public sealed class ClusterService
 {
-    private readonly MemberStore _members;
+    private readonly MembershipStore _members;
     private readonly IReadIndexGate _reads;
     private readonly HeaderSource _headers;
 
@@ -24,7 +24,7 @@ public sealed class ClusterService
     private readonly MembershipChanges _changes;
     private readonly AuditLog _audit;
 
-    internal ClusterService(MemberStore members, IReadIndexGate reads, AuthGuard guard, HeaderSource headers, MembershipChanges changes, AuditLog audit)
+    internal ClusterService(MembershipStore members, IReadIndexGate reads, AuthGuard guard, HeaderSource headers, MembershipChanges changes, AuditLog audit)
     {
         _audit = audit;
         _guard = guard;
@@ -86,7 +86,7 @@ public sealed class ClusterService
     public async ValueTask<MemberPromoteResponse> MemberPromoteAsync(MemberPromoteRequest request, CallContext call)
     {
         Caller caller = await _guard.RequireAdminAsync(call).ConfigureAwait(false);
-        ForwardedUser user = caller.IsNobody ? default : new ForwardedUser(call.Token, caller.Name);
+        ForwardedUser user = caller.IsAnonymous ? default : new ForwardedUser(call.Token, caller.Name);
         IReadOnlyList<StateMachine.Cluster.Member> members = await AuditPromotionAsync(
             _changes.PromoteAsync(request.ID, user, call.Cancellation).AsTask(), request.ID, caller, call)
             .ConfigureAwait(false);

@@ -14,7 +14,7 @@ namespace EtcdNet.Server.Services;
 /// Manages the downgrade of a cluster by one minor version, as in etcd 3.6. The downgrade state is replicated through
 /// the Raft log. Only one downgrade can be in progress.
 /// </summary>
-internal sealed partial class DowngradeJob(MemberStore members, IProposer proposer, IReadIndexGate reads)
+internal sealed partial class DowngradeJob(MembershipStore members, IProposer proposer, IReadIndexGate reads)
 {
     /// <summary>The downgrade state that the Status RPC reports.</summary>
     public DowngradeInfo Info => members.DowngradeTarget is { } target

@@ -42,7 +42,7 @@ public sealed class KvService
     private readonly AuthGuard _guard;
     private readonly HeaderSource _headers;
     private readonly QuotaGuard _quota;
-    private readonly CompactionWaits _compactions;
+    private readonly CompactionWaiters _compactions;
     private readonly int _txnOpsMax;
     private readonly TimeProvider _time;
     // Most stores have no large values and can skip the size lookup.
@@ -50,7 +50,7 @@ public sealed class KvService
 
     internal KvService(
         StateMachine.StateMachine machine, Proposer proposer, IReadIndexGate reads, AuthGuard guard, HeaderSource headers, QuotaGuard quota,
-        CompactionWaits compactions, int txnOpsMax, TimeProvider time)
+        CompactionWaiters compactions, int txnOpsMax, TimeProvider time)
     {
         _store = machine.Store;
         _txns = machine.Txns;
@@ -91,11 +91,11 @@ public sealed class KvService
 
     /// <summary>
     /// Like <see cref="RangeAsync"/>, for transports that can send a response while it is encoded. A large range is
-    /// returned as an <see cref="IEncodedAnswer"/> and is never held in memory. Small ranges and ranges sorted by value
+    /// returned as an <see cref="IEncodedResponse"/> and is never held in memory. Small ranges and ranges sorted by value
     /// are returned as messages.
     /// </summary>
     /// <exception cref="EtcdException">As <see cref="RangeAsync"/>.</exception>
-    public ValueTask<(RangeResponse? Message, IEncodedAnswer? Encoded)> AnswerRangeAsync(RangeRequest request, CallContext call)
+    public ValueTask<(RangeResponse? Message, IEncodedResponse? Encoded)> RespondToRangeAsync(RangeRequest request, CallContext call)
     {
         RequestChecks.Check(request);
         ValueTask confirmed = request.Serializable ? ValueTask.CompletedTask : _reads.WaitAsync(call);
@@ -106,7 +106,7 @@ public sealed class KvService
             _hasLargeValues = true;
         return new((response, null));
 
-        async ValueTask<(RangeResponse?, IEncodedAnswer?)> AfterConfirmation(ValueTask wait, RangeRequest range, CallContext context)
+        async ValueTask<(RangeResponse?, IEncodedResponse?)> AfterConfirmation(ValueTask wait, RangeRequest range, CallContext context)
         {
             await wait.ConfigureAwait(false);
             NoteConfirmed(range, context);
@@ -191,7 +191,7 @@ public sealed class KvService
             }
             // The transaction may read any number of keys, so do not run it on the calling thread.
             await Task.Yield();
-            Admission admission;
+            AuthorizationResult admission;
             int turn = 0;
             do
             {
@@ -235,7 +235,7 @@ public sealed class KvService
     {
         // Alarms take priority: every member rejects the transaction when it applies it.
         bool isRefused = _alarms.HasCorrupt || (_alarms.HasNoSpace && RequestChecks.HasPut(request));
-        bool namesRevision = !isRefused && RequestChecks.NamesRevision(request), isLarge = _txns.NeedsAnswerCheck(request, _proposer.RequestBytesMax);
+        bool namesRevision = !isRefused && RequestChecks.HasExplicitRevision(request), isLarge = _txns.NeedsResponseSizeCheck(request, _proposer.RequestBytesMax);
         if (!namesRevision && !isLarge)
             return;
         if (namesRevision)
@@ -246,7 +246,7 @@ public sealed class KvService
         if (namesRevision)
             _txns.Check(request);
         if (isLarge)
-            _txns.CheckAnswer(request);
+            _txns.CheckResponseSize(request);
     }
 
     /// <summary>
@@ -288,7 +288,7 @@ public sealed class KvService
         if (_guard.IsOn)
             return null;
         RangeResponse response = ReadRange(request);
-        return _guard.NobodyNeedsRights ? response : null;
+        return _guard.CanSkipAuthorization ? response : null;
     }
 
     private static void NoteConfirmed(RangeRequest request, CallContext call)
@@ -301,7 +301,7 @@ public sealed class KvService
     {
         for (int turn = 1; ; turn++)
         {
-            Admission admission = await _guard.AdmitAsync(request, call).ConfigureAwait(false);
+            AuthorizationResult admission = await _guard.AdmitAsync(request, call).ConfigureAwait(false);
             RangeResponse response = ReadRange(request);
             if (_guard.Holds(admission, turn, call))
                 return response;
@@ -312,7 +312,7 @@ public sealed class KvService
     {
         for (int turn = 1; ; turn++)
         {
-            Admission admission = await _guard.AdmitAsync(request, call).ConfigureAwait(false);
+            AuthorizationResult admission = await _guard.AdmitAsync(request, call).ConfigureAwait(false);
             PinnedRange range = _store.OpenRange(request);
             bool holds = false;
             try
@@ -329,10 +329,10 @@ public sealed class KvService
         }
     }
 
-    private async ValueTask<IEncodedAnswer> EncodeAdmittedAsync(RangeRequest request, CallContext call)
+    private async ValueTask<IEncodedResponse> EncodeAdmittedAsync(RangeRequest request, CallContext call)
     {
         PinnedRange range = await OpenAdmittedAsync(request, call).ConfigureAwait(false);
-        var answer = new RangeAnswer(range, _headers.Header(range.CurrentRevision), _time);
+        var answer = new EncodedRangeResponse(range, _headers.Header(range.CurrentRevision), _time);
         try
         {
             for (int slice = 1; answer.MeasureNext(); slice++)

@@ -21,7 +21,7 @@ namespace EtcdNet.Server.Services;
 public sealed class MaintenanceService
 {
     // JSON omits a size of zero, which tools treat as missing. etcd's empty database also has a few pages.
-    private const long SizeOfNothing = 4096;
+    private const long EmptyDatabaseBytes = 4096;
 
     private readonly StateMachine.StateMachine _machine;
     private readonly IBackend _backend;
@@ -73,8 +73,8 @@ public sealed class MaintenanceService
             Header = _headers.Header(_machine.Store.CurrentRevision),
             Version = EtcdVersion.Server,
             StorageVersion = EtcdVersion.Storage(_machine.Members.ClusterVersion),
-            DbSize = Math.Max(_backend.SizeInBytes, SizeOfNothing),
-            DbSizeInUse = Math.Max(_backend.SizeInUseInBytes, SizeOfNothing),
+            DbSize = Math.Max(_backend.SizeInBytes, EmptyDatabaseBytes),
+            DbSizeInUse = Math.Max(_backend.SizeInUseInBytes, EmptyDatabaseBytes),
             DbSizeQuota = Math.Max(_quota.QuotaBytes, 0),
             Leader = status.Leader,
             RaftIndex = status.CommitIndex,
@@ -147,7 +147,7 @@ public sealed class MaintenanceService
     {
         await _guard.RequireAdminAsync(call).ConfigureAwait(false);
         Task done = await StageCall
-            .RunAsync(_runOnApplier, () => HealthyWhenDoneAsync(_defragment()), null, _stopped, call.Cancellation)
+            .RunAsync(_runOnApplier, () => TrackDefragmentationAsync(_defragment()), null, _stopped, call.Cancellation)
             .ConfigureAwait(false);
         await StageCall.WaitAsync(done, _stopped, call.Cancellation).ConfigureAwait(false);
         return new DefragmentResponse();
@@ -159,7 +159,7 @@ public sealed class MaintenanceService
     /// <summary>
     /// Updates the health status for the duration of a defragmentation, which continues even if the client disconnects.
     /// </summary>
-    private async Task HealthyWhenDoneAsync(Task defragmentation)
+    private async Task TrackDefragmentationAsync(Task defragmentation)
     {
         _health.DefragmentationBegins();
         try

@@ -28,7 +28,7 @@ internal sealed class QuotaGuard
     private const double AlarmDuringCompactionAbove = 1 + (1.0 / 8);
 
     // Well below the write timeout. A checkpoint on a small volume, where this matters, takes about 0.1 s.
-    private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(3);
+    private static readonly TimeSpan s_waitLimit = TimeSpan.FromSeconds(3);
     private static readonly TimeSpan s_interval = TimeSpan.FromMilliseconds(10);
 
     private readonly StoreQuota _size;
@@ -70,7 +70,7 @@ internal sealed class QuotaGuard
     /// Returns whether disk space is about to be reclaimed automatically. Writes then wait briefly instead of failing:
     /// under load the WAL can grow faster than checkpoints release it, although the disk is not really full.
     /// </summary>
-    public Func<bool> IsRoomComing { get; set; } = static () => false;
+    public Func<bool> IsReclaimPending { get; set; } = static () => false;
 
     /// <summary>Returns whether a compaction has yet to release its records.</summary>
     public Func<bool> IsCompacting { get; init; } = static () => false;
@@ -134,25 +134,25 @@ internal sealed class QuotaGuard
         if (isAboveQuota)
             ThrowIfQuotaIsUsedUp(cost);
         return isAboveQuota || _turn.CurrentCount == 0 || IsTight(cost)
-            ? WaitForRoomAsync(cost, call.Cancellation)
+            ? WaitForSpaceAsync(cost, call.Cancellation)
             : ValueTask.CompletedTask;
     }
 
-    private async ValueTask WaitForRoomAsync(long cost, CancellationToken cancellation)
+    private async ValueTask WaitForSpaceAsync(long cost, CancellationToken cancellation)
     {
         long began = _time.GetTimestamp();
         await _turn.WaitAsync(cancellation).ConfigureAwait(false);
         try
         {
             bool shouldWait;
-            while ((shouldWait = ShouldWait(cost)) && _time.GetElapsedTime(began) < s_patience)
+            while ((shouldWait = ShouldWait(cost)) && _time.GetElapsedTime(began) < s_waitLimit)
                 await Task.Delay(s_interval, _time, cancellation).ConfigureAwait(false);
             // Space is still being reclaimed, so return a retryable error instead of raising the alarm.
             if (shouldWait && MustWaitForCompaction(cost))
                 throw EtcdError.RequestTooManyRequests.ToException();
             ThrowIfQuotaIsUsedUp(cost);
             if (FindShortage(cost) is { } shortage)
-                throw shouldWait ? EtcdError.RequestTooManyRequests.ToException() : Refuse(shortage);
+                throw shouldWait ? EtcdError.RequestTooManyRequests.ToException() : Reject(shortage);
             (_passedBytes, _passedAt) = (JustPassed() + cost, _time.GetTimestamp());
         }
         finally
@@ -164,13 +164,13 @@ internal sealed class QuotaGuard
     // Pending writes are counted at their worst case, so a write that fails only because of them waits for them.
     private bool ShouldWait(long cost) =>
         MustWaitForCompaction(cost)
-        || (IsTight(JustPassed() + cost) && IsRoomComing())
+        || (IsTight(JustPassed() + cost) && IsReclaimPending())
         || (FindShortage(cost) is not null && _space.FindShortage(WritesPerByte * cost) is null);
 
     /// <summary>Returns the bytes of recently admitted writes, which may not count as pending yet.</summary>
     private long JustPassed() => _time.GetElapsedTime(_passedAt) < s_interval ? _passedBytes : 0;
 
-    private EtcdException Refuse(string reason)
+    private EtcdException Reject(string reason)
     {
         _raiseAlarm(reason);
         return EtcdError.NoSpace.ToException();
@@ -181,7 +181,7 @@ internal sealed class QuotaGuard
     private void ThrowIfQuotaIsUsedUp(long cost)
     {
         if (FindQuotaExcess(cost, double.PositiveInfinity) is { } excess)
-            throw Refuse(excess);
+            throw Reject(excess);
     }
 
     private string? FindQuotaExcess(long cost, double limitDuringCompaction)
@@ -194,11 +194,11 @@ internal sealed class QuotaGuard
     }
 
     // Neither the WAL nor the store may ever hit a full disk, so the disk reserve is enforced like the quota.
-    private string? FindShortage(long cost) => _space.FindShortage(UnderWay(cost))?.ToString();
+    private string? FindShortage(long cost) => _space.FindShortage(InFlightBytes(cost))?.ToString();
 
     // Writes start waiting before the reserve is reached, because an admitted write is checked again when it reaches
     // the WAL (CheckGrowth).
-    private bool IsTight(long cost) => _space.IsTight(UnderWay(cost));
+    private bool IsTight(long cost) => _space.IsTight(InFlightBytes(cost));
 
-    private long UnderWay(long cost) => WritesPerByte * (_pendingBytes() + cost);
+    private long InFlightBytes(long cost) => WritesPerByte * (_pendingBytes() + cost);
 }

@@ -15,7 +15,7 @@ namespace EtcdNet.Server.Services;
 /// <summary>
 /// Serves one KV/RangeStream call (etcd 3.7): sends a range at one revision in messages of bounded size. Only the last
 /// message has the <c>header</c>, <c>count</c> and <c>more</c> fields. The state is pinned during the call, with the
-/// same time limit as in <see cref="RangeAnswer"/>.
+/// same time limit as in <see cref="EncodedRangeResponse"/>.
 /// </summary>
 internal sealed class RangeStreamer
 {
@@ -74,7 +74,7 @@ internal sealed class RangeStreamer
     public static async Task RunAsync(PinnedRange range, HeaderSource headers, TimeProvider time, IResponseStream<RangeStreamResponse> responses, CallContext call)
     {
         using ITimer pinTimer = time.CreateTimer(
-            static state => ((PinnedRange)state!).Unpin(), range, RangeAnswer.PinLimit, Timeout.InfiniteTimeSpan);
+            static state => ((PinnedRange)state!).Unpin(), range, EncodedRangeResponse.PinLimit, Timeout.InfiniteTimeSpan);
         await new RangeStreamer(range, headers.Header(range.CurrentRevision), responses).SendAllAsync(call.Cancellation).ConfigureAwait(false);
     }
 

@@ -10,7 +10,7 @@ namespace EtcdNet.Server.Threading;
 /// <remarks>
 /// The mailbox also ensures that only one thread runs the consumer's stage at a time. The consumer owns the stage from
 /// the return of <see cref="Wait"/> until it calls that method again. While it sleeps and no wake-up is pending,
-/// another thread may run the stage inline (<see cref="TryStandIn"/>). Ownership changes under the lock, so each owner
+/// another thread may run the stage inline (<see cref="TryRunInline"/>). Ownership changes under the lock, so each owner
 /// sees the previous owner's writes. No wake-up is lost: at the end of an inline run, the consumer is woken if items
 /// posted during the run require it, or if it woke up during the run.
 /// </remarks>
@@ -22,7 +22,7 @@ public sealed class Mailbox<T>
     private Urgency _urgency;
     private Urgency _wakesAt;
     private bool _consumerWaits;
-    private bool _isStoodInFor;
+    private bool _isRunningInline;
     private bool _closed;
     private ExceptionDispatchInfo? _failure;
 
@@ -30,7 +30,7 @@ public sealed class Mailbox<T>
     /// The inline thread, whose posts do not wake the consumer because it handles them itself. May be null. Set before
     /// anything is posted.
     /// </summary>
-    internal StandInThread? StandIn { get; set; }
+    internal InlineThread? InlineWritePath { get; set; }
 
     /// <summary>Whether the queue is currently empty.</summary>
     internal bool IsEmpty
@@ -58,8 +58,8 @@ public sealed class Mailbox<T>
         return true;
     }
 
-    /// <summary>Adds several items atomically, like <see cref="PostQuietly(T, Urgency, out bool)"/>.</summary>
-    internal bool PostQuietly(List<T> items, Urgency urgency, out bool wouldWake)
+    /// <summary>Adds several items atomically, like <see cref="PostWithoutWake(T, Urgency, out bool)"/>.</summary>
+    internal bool PostWithoutWake(List<T> items, Urgency urgency, out bool wouldWake)
     {
         wouldWake = false;
         lock (_gate)
@@ -78,7 +78,7 @@ public sealed class Mailbox<T>
     /// Adds an item like <see cref="Post(T, Urgency)"/>, but only reports whether the consumer needs waking. The caller
     /// must then wake it or run its stage inline.
     /// </summary>
-    internal bool PostQuietly(T item, Urgency urgency, out bool wouldWake)
+    internal bool PostWithoutWake(T item, Urgency urgency, out bool wouldWake)
     {
         wouldWake = false;
         lock (_gate)
@@ -124,7 +124,7 @@ public sealed class Mailbox<T>
             {
                 _failure?.Throw();
                 _consumerWaits = false;
-                hasTurn = !_isStoodInFor;
+                hasTurn = !_isRunningInline;
                 if (hasTurn)
                 {
                     _wakesAt = wakesAt;
@@ -144,13 +144,13 @@ public sealed class Mailbox<T>
     /// is not suitable for an inline run, wakes the consumer instead.
     /// </summary>
     /// <param name="batch">The consumer's batch list, as in <see cref="TryTakeAll"/>.</param>
-    /// <param name="isLittle">Decides, under the lock, whether the items may be processed inline.</param>
+    /// <param name="canRunInline">Decides, under the lock, whether the items may be processed inline.</param>
     /// <param name="turn">
     /// Processes the batch and returns the urgency at which to wake the consumer afterwards. <see cref="Urgency.Lazy"/>
     /// wakes it immediately.
     /// </param>
     /// <param name="urgency">Raises the queued items to at least this urgency.</param>
-    internal StandInTurn TryStandIn(ref List<T> batch, Func<List<T>, bool> isLittle, Func<Urgency> turn, Urgency urgency = Urgency.Lazy)
+    internal InlineRunResult TryRunInline(ref List<T> batch, Func<List<T>, bool> canRunInline, Func<Urgency> turn, Urgency urgency = Urgency.Lazy)
     {
         bool isMine;
         lock (_gate)
@@ -158,8 +158,8 @@ public sealed class Mailbox<T>
             if (_incoming.Count > 0 && urgency > _urgency)
                 _urgency = urgency;
             if (!IsWakeDue)
-                return StandInTurn.NoNeed;
-            isMine = _isStoodInFor = !_closed && isLittle(_incoming);
+                return InlineRunResult.Idle;
+            isMine = _isRunningInline = !_closed && canRunInline(_incoming);
             if (isMine)
             {
                 batch.Clear();
@@ -170,17 +170,17 @@ public sealed class Mailbox<T>
         if (!isMine)
         {
             WakeWhenDue();
-            return StandInTurn.TooMuch;
+            return InlineRunResult.Declined;
         }
         try
         {
-            EndStandIn(turn(), null);
-            return StandInTurn.Done;
+            EndInlineRun(turn(), null);
+            return InlineRunResult.Done;
         }
         catch (Exception error)
         {
-            EndStandIn(Urgency.Lazy, ExceptionDispatchInfo.Capture(error));
-            return StandInTurn.NoNeed;
+            EndInlineRun(Urgency.Lazy, ExceptionDispatchInfo.Capture(error));
+            return InlineRunResult.Idle;
         }
     }
 
@@ -221,14 +221,14 @@ public sealed class Mailbox<T>
     /// <summary>
     /// Whether the consumer is asleep with urgent work queued, and no thread is running its stage or waking it.
     /// </summary>
-    private bool IsWakeDue => _consumerWaits && !_isStoodInFor && _urgency >= _wakesAt;
+    private bool IsWakeDue => _consumerWaits && !_isRunningInline && _urgency >= _wakesAt;
 
-    private void EndStandIn(Urgency wakesAt, ExceptionDispatchInfo? failure)
+    private void EndInlineRun(Urgency wakesAt, ExceptionDispatchInfo? failure)
     {
         bool wakes;
         lock (_gate)
         {
-            _isStoodInFor = false;
+            _isRunningInline = false;
             _failure = failure;
             _wakesAt = wakesAt;
             // A consumer that is no longer waiting woke up during the run, and is parked until the stage is free.
@@ -247,7 +247,7 @@ public sealed class Mailbox<T>
     {
         if (urgency > _urgency)
             _urgency = urgency;
-        if (!_consumerWaits || _isStoodInFor || urgency < _wakesAt || StandIn is { IsHere: true })
+        if (!_consumerWaits || _isRunningInline || urgency < _wakesAt || InlineWritePath is { IsCurrentThread: true })
             return false;
         _consumerWaits = false;
         return true;
@@ -268,13 +268,13 @@ public enum Urgency
 }
 
 /// <summary>The outcome of an attempt to run a stage inline.</summary>
-internal enum StandInTurn
+internal enum InlineRunResult
 {
     /// <summary>There was no work, the consumer is handling it, or the run threw an exception.</summary>
-    NoNeed,
+    Idle,
 
     /// <summary>The work was not suitable for an inline run, so the consumer was woken.</summary>
-    TooMuch,
+    Declined,
 
     /// <summary>All queued work was processed.</summary>
     Done,

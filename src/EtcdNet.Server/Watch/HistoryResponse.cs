@@ -11,7 +11,7 @@ internal sealed class HistoryResponse(SharedHistoryCache past, WatchOptions opti
     private int _revisions;
 
     /// <summary>Whether the response must be written before more is read.</summary>
-    public bool IsComplete => _revisions >= options.ResponseRevisionsMax || (_revisions > 0 && past.IsCrowded);
+    public bool IsComplete => _revisions >= options.ResponseRevisionsMax || (_revisions > 0 && past.IsAtMemoryLimit);
 
     /// <summary>Adds as many revisions of a chunk as fit, starting at <c>from</c>.</summary>
     /// <returns>The first revision that was not added; past the chunk's end if all were added.</returns>

@@ -16,7 +16,7 @@ internal enum WatcherState
 }
 
 /// <summary>The parameters of a client's request to create a watcher.</summary>
-internal readonly record struct WatchRequested(WatchRange Range)
+internal readonly record struct WatcherParameters(WatchRange Range)
 {
     public WatchFilters Filters { get; init; }
 
@@ -32,7 +32,7 @@ internal readonly record struct WatchRequested(WatchRange Range)
 }
 
 /// <summary>A watcher on a client stream. Its mutable properties are guarded by the hub's lock.</summary>
-internal sealed class HubWatcher(WatchStream stream, long id, WatchRequested requested)
+internal sealed class HubWatcher(WatchStream stream, long id, WatcherParameters requested)
     : Watcher(requested.Range, requested.Filters)
 {
     /// <summary>Unique in its stream.</summary>

@@ -9,21 +9,21 @@ namespace EtcdNet.Server.Watch;
 public sealed class LeaderMonitor : IDisposable
 {
     /// <summary>The number of consecutive checks without a leader after which streams are closed.</summary>
-    private const int LooksMax = 3;
+    private const int ChecksMax = 3;
 
     private readonly Lock _gate = new();
     private readonly HashSet<Registration> _registrations = [];
     private readonly IConsensusStatus _status;
     private readonly ITimer _timer;
     private readonly TimeSpan _period;
-    private int _looksWithout;
+    private int _checksWithoutLeader;
 
     /// <summary>Creates a monitor that checks once per <paramref name="electionTimeout"/>.</summary>
     public LeaderMonitor(IConsensusStatus status, TimeProvider time, TimeSpan electionTimeout)
     {
         _status = status;
         _period = electionTimeout;
-        _timer = time.CreateTimer(_ => Look(), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+        _timer = time.CreateTimer(_ => Check(), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
     }
 
     /// <summary>True when a leader is known now.</summary>
@@ -38,7 +38,7 @@ public sealed class LeaderMonitor : IDisposable
             _registrations.Add(registration);
             if (_registrations.Count == 1)
             {
-                _looksWithout = 0;
+                _checksWithoutLeader = 0;
                 _timer.Change(_period, _period);
             }
         }
@@ -48,13 +48,13 @@ public sealed class LeaderMonitor : IDisposable
     /// <inheritdoc/>
     public void Dispose() => _timer.Dispose();
 
-    private void Look()
+    private void Check()
     {
         Registration[] lost;
         lock (_gate)
         {
-            _looksWithout = HasLeader ? 0 : _looksWithout + 1;
-            if (_looksWithout < LooksMax)
+            _checksWithoutLeader = HasLeader ? 0 : _checksWithoutLeader + 1;
+            if (_checksWithoutLeader < ChecksMax)
                 return;
             lost = [.. _registrations];
             _registrations.Clear();

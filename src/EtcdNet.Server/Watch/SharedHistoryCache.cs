@@ -13,7 +13,7 @@ namespace EtcdNet.Server.Watch;
 internal sealed class SharedHistoryCache(IHistory history, WatchOptions options)
 {
     /// <summary>The maximum number of idle cursors kept for reuse. Each can hold several megabytes.</summary>
-    private const int RestingCursorsMax = 4;
+    private const int IdleCursorsMax = 4;
 
     private readonly Lock _gate = new();
     private readonly SemaphoreSlim _readers = new(options.HistoryReadersMax);
@@ -48,7 +48,7 @@ internal sealed class SharedHistoryCache(IHistory history, WatchOptions options)
     /// <summary>
     /// Whether pending responses have reached the memory limit, so that streams should write what they have.
     /// </summary>
-    public bool IsCrowded => Volatile.Read(ref _heldBytes) >= options.GatheredBytesMax;
+    public bool IsAtMemoryLimit => Volatile.Read(ref _heldBytes) >= options.GatheredBytesMax;
 
     /// <summary>
     /// Counts a chunk as held by a pending response. Its memory counts once, however many responses hold it.
@@ -149,25 +149,25 @@ internal sealed class SharedHistoryCache(IHistory history, WatchOptions options)
     private HistoryChunk Read(WatchRange range, long next, int events)
     {
         WatchHistoryCursor cursor = TakeCursor(range, next, out int generation);
-        bool goesOn = false;
+        bool keepCursor = false;
         try
         {
             HistoryChunk piece = cursor.Read(events);
-            goesOn = !cursor.IsAtEnd;
+            keepCursor = !cursor.IsAtEnd;
             lock (_gate)
             {
-                goesOn &= generation == _generation && _users > 0;
+                keepCursor &= generation == _generation && _users > 0;
                 // With a single job, a cached chunk would never be reused and would only be promoted by the GC.
                 if (generation == _generation && _users > 1)
                     KeepUnderLock(piece);
-                if (goesOn)
+                if (keepCursor)
                     RestUnderLock(cursor);
             }
             return piece;
         }
         finally
         {
-            if (!goesOn)
+            if (!keepCursor)
                 cursor.Dispose();
         }
     }
@@ -191,7 +191,7 @@ internal sealed class SharedHistoryCache(IHistory history, WatchOptions options)
     private void RestUnderLock(WatchHistoryCursor cursor)
     {
         _resting.Add(cursor);
-        if (_resting.Count <= RestingCursorsMax)
+        if (_resting.Count <= IdleCursorsMax)
             return;
         _resting[0].Dispose();
         _resting.RemoveAt(0);
@@ -201,7 +201,7 @@ internal sealed class SharedHistoryCache(IHistory history, WatchOptions options)
     {
         _pieces.AddFirst(piece);
         _bytes += piece.Bytes;
-        while (_pieces.Count > 1 && (_bytes > options.PastBytesMax || _pieces.Count > options.HistoryChunksMax))
+        while (_pieces.Count > 1 && (_bytes > options.HistoryCacheBytesMax || _pieces.Count > options.HistoryChunksMax))
         {
             _bytes -= _pieces.Last!.Value.Bytes;
             _pieces.RemoveLast();

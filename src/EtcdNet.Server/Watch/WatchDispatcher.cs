@@ -28,7 +28,7 @@ internal sealed class WatchDispatcher(WatchHub hub, IHistory history, WatchOptio
     public SharedHistoryCache Past { get; } = new(history, options);
 
     /// <summary>Limits the number of concurrent steps.</summary>
-    public CatchUpTurns Turns { get; } = new(options.CatchUpTurnsMax);
+    public CatchUpLimiter Turns { get; } = new(options.ConcurrentCatchUpsMax);
 
     /// <summary>
     /// Runs one catch-up step. The returned chunk applies to every watcher of the job, starting at the job's previous

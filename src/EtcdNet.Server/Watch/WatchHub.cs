@@ -32,7 +32,7 @@ public sealed class WatchHub : IWatchSink
     private int _scheduled;
     private long _eventsSent;
     private AuthStore? _auth;
-    private AuthView _judgedBy = AuthView.Initial;
+    private AuthView _lastCheckedAuth = AuthView.Initial;
 
     /// <summary>
     /// Starts at the history's current revision. Every later revision must be reported, with events or as skipped.
@@ -104,13 +104,13 @@ public sealed class WatchHub : IWatchSink
 
     /// <inheritdoc/>
     /// <exception cref="InvalidOperationException">The revision was already reported.</exception>
-    public void OnEvents(long revision, IReadOnlyList<StoreEvent> events) => Tell(revision, WantsEvents ? new EventBatch(revision, events) : null);
+    public void OnEvents(long revision, IReadOnlyList<StoreEvent> events) => Publish(revision, WantsEvents ? new EventBatch(revision, events) : null);
 
     /// <inheritdoc/>
     /// <exception cref="InvalidOperationException">The revision was already reported.</exception>
-    public void OnSkipped(long revision) => Tell(revision, null);
+    public void OnSkipped(long revision) => Publish(revision, null);
 
-    private void Tell(long revision, EventBatch? batch)
+    private void Publish(long revision, EventBatch? batch)
     {
         // Without watchers, no batch is created. A new watcher increments the count before it drains the inbox, so
         // either it finds this revision or the check below sees it. It then reads the history.
@@ -138,10 +138,10 @@ public sealed class WatchHub : IWatchSink
     /// <summary>
     /// Subscribes to auth changes, to cancel watchers that lose their permission. Call it before any entry is applied.
     /// </summary>
-    public void Obey(AuthStore auth)
+    public void SubscribeToAuthChanges(AuthStore auth)
     {
-        (_auth, _judgedBy) = (auth, auth.View);
-        auth.Changed = OnRightsChanged;
+        (_auth, _lastCheckedAuth) = (auth, auth.View);
+        auth.Changed = OnAuthChanged;
     }
 
     internal WatchStream OpenStream(Func<long, long, EtcdException, WatchResponse>? refused = null)
@@ -169,15 +169,15 @@ public sealed class WatchHub : IWatchSink
     /// <summary>Creates a watcher and queues its response, which precedes all of its events.</summary>
     /// <returns>Null on success, or the reason for the rejection.</returns>
     /// <exception cref="EtcdException">The permission was revoked after the watcher was authorized.</exception>
-    internal string? Create(WatchStream stream, WatchRequested requested, Func<HubWatcher, long, WatchResponse> answer, Admission? admission = null)
+    internal string? Create(WatchStream stream, WatcherParameters requested, Func<HubWatcher, long, WatchResponse> answer, AuthorizationResult? admission = null)
     {
         lock (_gate)
         {
             ObjectDisposedException.ThrowIf(stream.Closed, stream);
             // Recheck existing watchers first, so that this one is not rechecked against an older auth state.
-            JudgeUnderLock();
+            RecheckAuthUnderLock();
             // A change after this check is reported to the hub later, and then finds the watcher.
-            if (admission is { } by && _auth?.View is { } now && !ReferenceEquals(by.Auth, now) && WatchRights.Refusal(by.Auth, now, by.Caller.Name, requested.Range) is { } refusal)
+            if (admission is { } by && _auth?.View is { } now && !ReferenceEquals(by.Auth, now) && WatchAuthorization.Refusal(by.Auth, now, by.Caller.Name, requested.Range) is { } refusal)
                 throw refusal;
             stream.User = admission?.Caller.Name;
             Interlocked.Increment(ref _watchers); // before draining the inbox; see Tell
@@ -343,30 +343,30 @@ public sealed class WatchHub : IWatchSink
     /// the hub, but no later ones. This blocks the applier on the hub's lock, which is acceptable because auth changes
     /// are rare.
     /// </summary>
-    private void OnRightsChanged()
+    private void OnAuthChanged()
     {
         lock (_gate)
-            JudgeUnderLock();
+            RecheckAuthUnderLock();
     }
 
-    private void JudgeUnderLock()
+    private void RecheckAuthUnderLock()
     {
-        if (_auth?.View is not { } now || ReferenceEquals(now, _judgedBy))
+        if (_auth?.View is not { } now || ReferenceEquals(now, _lastCheckedAuth))
             return;
         DeliverUnderLock();
         foreach (WatchStream stream in _streams)
         {
-            if (now.Enabled && stream.User is { } user && !now.IsSameFor(user, _judgedBy))
-                RefuseUnderLock(stream, user, now);
+            if (now.Enabled && stream.User is { } user && !now.IsSameFor(user, _lastCheckedAuth))
+                CancelUnauthorizedUnderLock(stream, user, now);
         }
-        _judgedBy = now;
+        _lastCheckedAuth = now;
     }
 
-    private void RefuseUnderLock(WatchStream stream, string user, AuthView now)
+    private void CancelUnauthorizedUnderLock(WatchStream stream, string user, AuthView now)
     {
         foreach (HubWatcher watcher in stream.Watchers.Values.ToArray())
         {
-            if (WatchRights.Refusal(_judgedBy, now, user, watcher.Range) is not { } refusal)
+            if (WatchAuthorization.Refusal(_lastCheckedAuth, now, user, watcher.Range) is not { } refusal)
                 continue;
             EndUnderLock(watcher);
             stream.Enqueue(stream.Refused!(watcher.Id, _revision, refusal));

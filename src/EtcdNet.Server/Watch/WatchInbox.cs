@@ -9,7 +9,7 @@ internal sealed class WatchInbox(long revision, int revisionsMax, long bytesMax)
 {
     private readonly Lock _gate = new();
     private List<EventBatch> _batches = [];
-    private long _told = revision;
+    private long _reported = revision;
     private long _bytes;
 
     /// <summary>Adds a revision. The batch is null if there were no watchers.</summary>
@@ -18,9 +18,9 @@ internal sealed class WatchInbox(long revision, int revisionsMax, long bytesMax)
     {
         lock (_gate)
         {
-            if (revision <= _told)
-                throw new InvalidOperationException($"events of revision {revision} after those of {_told}");
-            _told = revision;
+            if (revision <= _reported)
+                throw new InvalidOperationException($"events of revision {revision} after those of {_reported}");
+            _reported = revision;
             if (batch is null)
                 return;
             if (_batches.Count >= revisionsMax || _bytes >= bytesMax)
@@ -43,7 +43,7 @@ internal sealed class WatchInbox(long revision, int revisionsMax, long bytesMax)
         {
             (batches, _batches) = (_batches, batches);
             _bytes = 0;
-            return _told;
+            return _reported;
         }
     }
 
@@ -54,7 +54,7 @@ internal sealed class WatchInbox(long revision, int revisionsMax, long bytesMax)
         {
             _batches.Clear();
             _bytes = 0;
-            _told = revision;
+            _reported = revision;
         }
     }
 }

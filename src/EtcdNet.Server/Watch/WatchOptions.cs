@@ -79,7 +79,7 @@ public sealed class WatchOptions
     /// <summary>
     /// The bytes of history that are cached while several jobs catch up, excluding the serialized form. Default 8 MiB.
     /// </summary>
-    public long PastBytesMax { get; init; } = 8 * 1024 * 1024;
+    public long HistoryCacheBytesMax { get; init; } = 8 * 1024 * 1024;
 
     /// <summary>
     /// The maximum number of cached history chunks, each from one read. Default 64, which is 4 MiB of small events.
@@ -89,7 +89,7 @@ public sealed class WatchOptions
     /// <summary>
     /// The maximum number of streams that run a catch-up step concurrently. Default: the CPU count, at least 2.
     /// </summary>
-    public int CatchUpTurnsMax { get; init; } = Math.Max(2, Environment.ProcessorCount);
+    public int ConcurrentCatchUpsMax { get; init; } = Math.Max(2, Environment.ProcessorCount);
 
     /// <summary>Reads of the history that may run at a time. Default: number of processors, at least 2.</summary>
     public int HistoryReadersMax { get; init; } = Math.Max(2, Environment.ProcessorCount);

@@ -70,7 +70,7 @@ internal sealed class WatchSession(
     {
         while (await requests.ReadAsync(cancellation) is { } request)
         {
-            await _stream.WaitForRoomAsync(cancellation);
+            await _stream.WaitForSpaceAsync(cancellation);
             switch (request.RequestUnionCase)
             {
                 case WatchRequest.RequestUnionOneofCase.CreateRequest:
@@ -90,10 +90,10 @@ internal sealed class WatchSession(
 
     private async ValueTask CreateAsync(WatchCreateRequest request)
     {
-        WatchRequested wanted = Read(request);
+        WatcherParameters wanted = Read(request);
         if (await TryCreateAsync(wanted) is { } refusal)
         {
-            WatchResponse answer = Answer(NoWatcher, hub.CurrentRevision);
+            WatchResponse answer = NewResponse(NoWatcher, hub.CurrentRevision);
             answer.Created = true;
             answer.Canceled = true;
             answer.CancelReason = refusal;
@@ -108,13 +108,13 @@ internal sealed class WatchSession(
     /// <summary>
     /// Creates a watcher and returns null, or returns the cancel reason. The checks are in etcd's order.
     /// </summary>
-    private async ValueTask<string?> TryCreateAsync(WatchRequested wanted)
+    private async ValueTask<string?> TryCreateAsync(WatcherParameters wanted)
     {
         if (wanted.StartRevision < 0)
             return EtcdError.Compacted.Message;
         try
         {
-            Admission? admission = guard is null ? null : await guard.AdmitAsync(context, wanted.Range);
+            AuthorizationResult? admission = guard is null ? null : await guard.AdmitAsync(context, wanted.Range);
             return wanted.Range.IsEmpty ? "mvcc: watcher range is empty" : hub.Create(_stream, wanted, _created ??= Created, admission);
         }
         catch (EtcdException refused) when (refused.Code != Protocol.GrpcStatus.Unavailable)
@@ -131,7 +131,7 @@ internal sealed class WatchSession(
         return $"rpc error: code = {refused.Code} desc = {refused.Message}";
     }
 
-    private static WatchRequested Read(WatchCreateRequest request)
+    private static WatcherParameters Read(WatchCreateRequest request)
     {
         var filters = WatchFilters.None;
         foreach (WatchCreateRequest.Types.FilterType filter in request.Filters)
@@ -143,7 +143,7 @@ internal sealed class WatchSession(
                 _ => WatchFilters.None,
             };
         }
-        return new WatchRequested(new WatchRange(request.Key.Memory, request.RangeEnd.Memory))
+        return new WatcherParameters(new WatchRange(request.Key.Memory, request.RangeEnd.Memory))
         {
             Filters = filters,
             Id = request.WatchId,
@@ -158,7 +158,7 @@ internal sealed class WatchSession(
     {
         hub.Cancel(_stream, id, revision =>
         {
-            WatchResponse answer = Answer(id, revision);
+            WatchResponse answer = NewResponse(id, revision);
             answer.Canceled = true;
             return answer;
         });
@@ -178,14 +178,14 @@ internal sealed class WatchSession(
 
     private WatchResponse Created(HubWatcher watcher, long revision)
     {
-        WatchResponse answer = Answer(watcher.Id, revision);
+        WatchResponse answer = NewResponse(watcher.Id, revision);
         answer.Created = true;
         return answer;
     }
 
-    private WatchResponse IdleProgress(HubWatcher watcher, long revision) => Answer(watcher.Id, revision);
+    private WatchResponse IdleProgress(HubWatcher watcher, long revision) => NewResponse(watcher.Id, revision);
 
-    private WatchResponse Progress(long revision) => Answer(NoWatcher, revision);
+    private WatchResponse Progress(long revision) => NewResponse(NoWatcher, revision);
 
-    private WatchResponse Answer(long id, long revision) => new() { Header = headers.Header(revision), WatchId = id };
+    private WatchResponse NewResponse(long id, long revision) => new() { Header = headers.Header(revision), WatchId = id };
 }

@@ -12,7 +12,7 @@ internal sealed class WatchStream(WatchOptions options)
 {
     private readonly Lock _gate = new();
     private readonly AsyncSignal _work = new();
-    private readonly AsyncSignal _room = new();
+    private readonly AsyncSignal _spaceAvailable = new();
     private ResponseQueue _queue = new();
     private List<HubWatcher> _behind = [];
     private EventBatch? _newest;
@@ -72,7 +72,7 @@ internal sealed class WatchStream(WatchOptions options)
     }
 
     /// <summary>
-    /// Queues a control response. The request reader bounds their number with <see cref="WaitForRoomAsync"/>.
+    /// Queues a control response. The request reader bounds their number with <see cref="WaitForSpaceAsync"/>.
     /// </summary>
     public void Enqueue(WatchResponse control)
     {
@@ -108,14 +108,14 @@ internal sealed class WatchStream(WatchOptions options)
             _events = 0;
             _controls = 0;
         }
-        _room.Set();
+        _spaceAvailable.Set();
     }
 
     /// <summary>Waits until the writer has work.</summary>
     public ValueTask WaitForWorkAsync() => _work.WaitAsync();
 
     /// <summary>Waits until the request reader may queue another control response.</summary>
-    public async ValueTask WaitForRoomAsync(CancellationToken cancellation)
+    public async ValueTask WaitForSpaceAsync(CancellationToken cancellation)
     {
         while (true)
         {
@@ -125,7 +125,7 @@ internal sealed class WatchStream(WatchOptions options)
                 if (_controls < options.QueuedControlMax)
                     return;
             }
-            await _room.WaitAsync();
+            await _spaceAvailable.WaitAsync();
         }
     }
 
@@ -133,6 +133,6 @@ internal sealed class WatchStream(WatchOptions options)
     public void Wake()
     {
         _work.Set();
-        _room.Set();
+        _spaceAvailable.Set();
     }
 }

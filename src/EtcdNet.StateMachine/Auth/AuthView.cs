@@ -10,7 +10,7 @@ namespace EtcdNet.StateMachine.Auth;
 /// </summary>
 public sealed class AuthView
 {
-    private readonly ConcurrentDictionary<string, UserRights> _rights = new(StringComparer.Ordinal);
+    private readonly ConcurrentDictionary<string, UserPermissions> _rights = new(StringComparer.Ordinal);
     private readonly ImmutableDictionary<string, User> _users;
     private readonly ImmutableDictionary<string, Role> _roles;
 
@@ -77,7 +77,7 @@ public sealed class AuthView
     /// <exception cref="EtcdException">UserEmpty, AuthOldRevision, PermissionDenied.</exception>
     public void CheckRead(Caller caller, ReadOnlySpan<byte> key, ReadOnlySpan<byte> rangeEnd)
     {
-        if (Enabled && !RightsOf(caller).MayRead(key, rangeEnd))
+        if (Enabled && !PermissionsOf(caller).MayRead(key, rangeEnd))
             throw EtcdError.PermissionDenied.ToException();
     }
 
@@ -85,7 +85,7 @@ public sealed class AuthView
     /// <exception cref="EtcdException">UserEmpty, AuthOldRevision, PermissionDenied.</exception>
     public void CheckWrite(Caller caller, ReadOnlySpan<byte> key, ReadOnlySpan<byte> rangeEnd)
     {
-        if (Enabled && !RightsOf(caller).MayWrite(key, rangeEnd))
+        if (Enabled && !PermissionsOf(caller).MayWrite(key, rangeEnd))
             throw EtcdError.PermissionDenied.ToException();
     }
 
@@ -109,16 +109,16 @@ public sealed class AuthView
         return With(revision: Revision + 1, users: users, roles: _roles.Remove(name));
     }
 
-    private UserRights RightsOf(Caller caller)
+    private UserPermissions PermissionsOf(Caller caller)
     {
         if (caller.Revision == 0)
             throw EtcdError.UserEmpty.ToException();
         if (caller.Revision < Revision)
             throw EtcdError.AuthOldRevision.ToException();
-        if (_rights.TryGetValue(caller.Name, out UserRights? known))
+        if (_rights.TryGetValue(caller.Name, out UserPermissions? known))
             return known;
         if (!_users.TryGetValue(caller.Name, out User? user))
             throw EtcdError.PermissionDenied.ToException();
-        return _rights.GetOrAdd(caller.Name, new UserRights(user, _roles));
+        return _rights.GetOrAdd(caller.Name, new UserPermissions(user, _roles));
     }
 }

@@ -6,8 +6,8 @@ namespace EtcdNet.StateMachine.Auth;
 public readonly record struct Caller(string Name, ulong Revision)
 {
     /// <summary>The anonymous caller.</summary>
-    public static Caller Nobody => new("", 0);
+    public static Caller Anonymous => new("", 0);
 
     /// <summary>True if the caller is anonymous.</summary>
-    public bool IsNobody => Name.Length == 0 && Revision == 0;
+    public bool IsAnonymous => Name.Length == 0 && Revision == 0;
 }

@@ -74,7 +74,7 @@ public sealed class ScheduledCompaction : IDisposable
     /// revision. Thread-safe.
     /// </summary>
     /// <exception cref="OperationCanceledException">Cancelled.</exception>
-    /// <exception cref="BackendDamagedException">A record is damaged or missing.</exception>
+    /// <exception cref="BackendCorruptedException">A record is damaged or missing.</exception>
     public void Hash(CancellationToken cancellation) => _store.KeepHash(_view, _adoptions, Revision, _before, cancellation);
 
     /// <inheritdoc/>

@@ -47,7 +47,7 @@ internal sealed class KvHash(MvccStore store, RecordReader records)
         }
         catch (RecordMissingException missing)
         {
-            throw new BackendDamagedException(missing.Revision, $"it is missing (hashed at revision {revision})");
+            throw new BackendCorruptedException(missing.Revision, $"it is missing (hashed at revision {revision})");
         }
     }
 

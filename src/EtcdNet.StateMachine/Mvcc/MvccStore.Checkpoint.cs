@@ -42,7 +42,7 @@ public sealed partial class MvccStore
             uint hash = new KvHash(this, _records).Hash(view, revision, cancellation);
             return Adoptions == adoptions ? hash : null;
         }
-        catch (BackendDamagedException) when (Adoptions != adoptions)
+        catch (BackendCorruptedException) when (Adoptions != adoptions)
         {
             // The record is missing because it was compacted in the snapshot's state.
             return null;
@@ -56,7 +56,7 @@ public sealed partial class MvccStore
             image, source, new IndexBuilder(image.Revision, image.FinishedCompactRevision));
         if (builder.RecordCount != image.RecordCount || builder.RecordCrcSum != image.RecordCrcSum)
         {
-            throw new StateDamagedException(
+            throw new StateCorruptedException(
                 $"{builder.RecordCount} live records with checksum sum {builder.RecordCrcSum:x16} were found, "
                 + $"{image.RecordCount} with {image.RecordCrcSum:x16} were written");
         }
@@ -70,7 +70,7 @@ public sealed partial class MvccStore
     internal void Import(StateImage image, long compactRevision, IRecordSource source)
     {
         if (image.Revision > PackedVersion.MaxRevision)
-            throw new StateDamagedException($"revision {image.Revision} exceeds {PackedVersion.MaxRevision}");
+            throw new StateCorruptedException($"revision {image.Revision} exceeds {PackedVersion.MaxRevision}");
         var dead = new List<Revision>();
         IndexBuilder builder = BuildIndex(
             image, source, new IndexBuilder(image.Revision, image.FinishedCompactRevision) { Dead = dead });

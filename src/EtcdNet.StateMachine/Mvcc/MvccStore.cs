@@ -19,8 +19,8 @@ namespace EtcdNet.StateMachine.Mvcc;
 /// </summary>
 public sealed partial class MvccStore : IHistory
 {
-    /// <summary>Default of <see cref="AnswerBytesMax"/>.</summary>
-    public const long DefaultAnswerBytesMax = 1L << 30;
+    /// <summary>Default of <see cref="ResponseBytesMax"/>.</summary>
+    public const long DefaultResponseBytesMax = 1L << 30;
 
     private readonly IBackend _backend;
     private readonly RecordReader _records;
@@ -81,7 +81,7 @@ public sealed partial class MvccStore : IHistory
     /// The memory limit for a response that must be built entirely in memory: a transaction, the previous values of a
     /// delete, or a range sorted by value. Members may use different limits.
     /// </summary>
-    public long AnswerBytesMax { get; set; } = DefaultAnswerBytesMax;
+    public long ResponseBytesMax { get; set; } = DefaultResponseBytesMax;
 
     internal LeaseStore Leases { get; }
 
@@ -91,18 +91,18 @@ public sealed partial class MvccStore : IHistory
 
     /// <summary>Reads a range from the newest state. Thread-safe.</summary>
     /// <exception cref="EtcdException">
-    /// FutureRev, Compacted; ResourceExhausted when it cannot be sorted by value within <see cref="AnswerBytesMax"/>.
+    /// FutureRev, Compacted; ResourceExhausted when it cannot be sorted by value within <see cref="ResponseBytesMax"/>.
     /// </exception>
     public RangeResponse Range(RangeRequest request)
     {
         while (true)
         {
             ReadView view = View;
-            AnswerBudget? budget = request.SortTarget == RangeRequest.Types.SortTarget.Value ? NewBudget() : null;
+            ResponseBudget? budget = request.SortTarget == RangeRequest.Types.SortTarget.Value ? NewBudget() : null;
             try
             {
                 RangeResponse response = Range(request, view, budget);
-                return budget is { IsExceeded: true } ? throw budget.Refusal("sort by another field, or in the client") : response;
+                return budget is { IsExceeded: true } ? throw budget.Rejection("sort by another field, or in the client") : response;
             }
             catch (EtcdException) when (IsOvertaken(view))
             {
@@ -115,7 +115,7 @@ public sealed partial class MvccStore : IHistory
     /// <exception cref="EtcdException">FutureRev, Compacted (also when a compaction passed the view).</exception>
     public RangeResponse Range(RangeRequest request, ReadView view) => Range(request, view, budget: null);
 
-    internal RangeResponse Range(RangeRequest request, ReadView view, AnswerBudget? budget)
+    internal RangeResponse Range(RangeRequest request, ReadView view, ResponseBudget? budget)
     {
         CountRange();
         long revision = view.Resolve(request.Revision);
@@ -171,7 +171,7 @@ public sealed partial class MvccStore : IHistory
     internal Exception Explain(RecordMissingException missing, long revision) =>
         revision < View.CompactRevision
             ? EtcdError.Compacted.ToException()
-            : new BackendDamagedException(missing.Revision, $"it is missing (read at revision {revision})");
+            : new BackendCorruptedException(missing.Revision, $"it is missing (read at revision {revision})");
 
     internal void ThrowIfCompacted(long revision)
     {
@@ -197,7 +197,7 @@ public sealed partial class MvccStore : IHistory
         return index >= 0 && versions[index].Revision == revision && !versions[index].IsDropped;
     }
 
-    internal AnswerBudget NewBudget() => new(AnswerBytesMax);
+    internal ResponseBudget NewBudget() => new(ResponseBytesMax);
 
     internal void CountRange() => Interlocked.Increment(ref _rangeTotal);
 }

@@ -71,7 +71,7 @@ public sealed class PinnedHistory : IDisposable
     /// <exception cref="Errors.EtcdException">
     /// Compacted; only after <see cref="Unpin"/> or after a snapshot has replaced the state.
     /// </exception>
-    /// <exception cref="BackendDamagedException">The record is corrupted or missing.</exception>
+    /// <exception cref="BackendCorruptedException">The record is corrupted or missing.</exception>
     public bool TryReadNext(out Revision revision, out bool isTombstone)
     {
         _record.Clear();

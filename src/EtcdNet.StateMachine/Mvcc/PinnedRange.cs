@@ -14,7 +14,7 @@ namespace EtcdNet.StateMachine.Mvcc;
 /// </summary>
 public sealed class PinnedRange : IDisposable
 {
-    private const int PairsPerLook = 256;
+    private const int PairsPerScan = 256;
     private const int PairsPerRead = 64;
     private const int LargeRecordBytes = 64 << 10;
 
@@ -25,7 +25,7 @@ public sealed class PinnedRange : IDisposable
     private readonly ReadPins.Pin _pin;
     private readonly long _revision;
     private readonly List<RangeReader.Found>? _ordered;
-    private readonly List<RangeReader.Found> _look;
+    private readonly List<RangeReader.Found> _scanned;
     private readonly RecordBuffer _record = new();
     private int _place;
     private long _read;
@@ -53,7 +53,7 @@ public sealed class PinnedRange : IDisposable
             }
             Pairs = request.Limit > 0 ? Math.Min(request.Limit, left) : left;
             More = Pairs < left;
-            _look = new List<RangeReader.Found>(_ordered is null ? (int)Math.Min(Pairs, PairsPerLook) : 0);
+            _scanned = new List<RangeReader.Found>(_ordered is null ? (int)Math.Min(Pairs, PairsPerScan) : 0);
             Rewind();
         }
         catch
@@ -98,7 +98,7 @@ public sealed class PinnedRange : IDisposable
     {
         _read = 0;
         _place = 0;
-        _look.Clear();
+        _scanned.Clear();
         _from = _request.Key.Memory;
     }
 
@@ -107,7 +107,7 @@ public sealed class PinnedRange : IDisposable
     /// </summary>
     /// <returns>How many bytes were added; 0 at the end.</returns>
     /// <exception cref="Errors.EtcdException">Compacted, only after <see cref="Unpin"/>.</exception>
-    /// <exception cref="BackendDamagedException">A record is damaged or missing.</exception>
+    /// <exception cref="BackendCorruptedException">A record is damaged or missing.</exception>
     public long ReadNext(IBufferWriter<byte> destination, int pairsMax, int bytesEnough)
     {
         long bytes = 0;
@@ -133,7 +133,7 @@ public sealed class PinnedRange : IDisposable
     /// a read.
     /// </summary>
     /// <exception cref="Errors.EtcdException">Compacted, only after <see cref="Unpin"/>.</exception>
-    /// <exception cref="BackendDamagedException">A record is damaged or missing.</exception>
+    /// <exception cref="BackendCorruptedException">A record is damaged or missing.</exception>
     public long MeasureNext(int pairsMax)
     {
         long bytes = 0;
@@ -173,9 +173,9 @@ public sealed class PinnedRange : IDisposable
     {
         if (_request.KeysOnly)
             return 0;
-        if (_ordered is null && _place == _look.Count)
-            Look();
-        ReadOnlySpan<RangeReader.Found> next = CollectionsMarshal.AsSpan(_ordered ?? _look)[_place..];
+        if (_ordered is null && _place == _scanned.Count)
+            ScanIndex();
+        ReadOnlySpan<RangeReader.Found> next = CollectionsMarshal.AsSpan(_ordered ?? _scanned)[_place..];
         Span<Revision> revisions = stackalloc Revision[PairsPerRead];
         int count = 0;
         // The index stores sizes only for small records.
@@ -186,7 +186,7 @@ public sealed class PinnedRange : IDisposable
         }
         if (count < 2)
             return 0;
-        var taker = new Taker(_ordered ?? _look, _place, destination);
+        var taker = new RecordCopier(_ordered ?? _scanned, _place, destination);
         int read = _records.ReadMany(revisions[..count], taker);
         _place += read;
         bytes += taker.Bytes;
@@ -197,24 +197,24 @@ public sealed class PinnedRange : IDisposable
     {
         if (_ordered is not null)
             return _ordered[_place++];
-        if (_place == _look.Count)
-            Look();
-        return _look[_place++];
+        if (_place == _scanned.Count)
+            ScanIndex();
+        return _scanned[_place++];
     }
 
-    private void Look()
+    private void ScanIndex()
     {
-        _look.Clear();
+        _scanned.Clear();
         _place = 0;
         if (_from is { } from)
-            RangeReader.Collect(_view.Root, KeyRange.Of(from, _request.RangeEnd.Memory), _revision, Math.Min(Pairs - _read, PairsPerLook), _look);
-        if (_look.Count == 0)
+            RangeReader.Collect(_view.Root, KeyRange.Of(from, _request.RangeEnd.Memory), _revision, Math.Min(Pairs - _read, PairsPerScan), _scanned);
+        if (_scanned.Count == 0)
         {
             if (_pin.IsReleased)
                 _store.ThrowIfCompacted(_revision);
             throw new InvariantException($"a pinned range of {Pairs} pairs ended after {_read}");
         }
-        byte[] last = _look[^1].Item.Key;
+        byte[] last = _scanned[^1].Item.Key;
         byte[] next = new byte[last.Length + 1];
         last.CopyTo(next, 0);
         _from = next;
@@ -270,14 +270,14 @@ public sealed class PinnedRange : IDisposable
     }
 
     /// <summary>Copies records directly from the store into the response.</summary>
-    private sealed class Taker(List<RangeReader.Found> found, int place, IBufferWriter<byte> destination) : IRecordTaker
+    private sealed class RecordCopier(List<RangeReader.Found> found, int place, IBufferWriter<byte> destination) : IRecordVisitor
     {
         public long Bytes { get; private set; }
 
         public bool Take(bool isTombstone, ReadOnlySpan<byte> keyValue)
         {
             ref readonly RangeReader.Found wanted = ref CollectionsMarshal.AsSpan(found)[place];
-            if (!RecordReader.IsMeant(wanted.Item, wanted.Version, isTombstone, keyValue))
+            if (!RecordReader.MatchesIndex(wanted.Item, wanted.Version, isTombstone, keyValue))
                 return false;
             Bytes += Write(keyValue, destination);
             place++;

@@ -24,7 +24,7 @@ internal sealed class RangeReader(RecordReader records)
     /// <param name="budget">
     /// The memory limit, or null for no limit. If it is exceeded, the response is incomplete.
     /// </param>
-    public RangeResponse Range(RangeRequest request, ReadView view, AnswerBudget? budget = null)
+    public RangeResponse Range(RangeRequest request, ReadView view, ResponseBudget? budget = null)
     {
         long revision = view.Resolve(request.Revision);
         var response = new RangeResponse { Header = new ResponseHeader { Revision = view.CurrentRevision } };
@@ -40,7 +40,7 @@ internal sealed class RangeReader(RecordReader records)
             {
                 response.Count = 1;
                 KeyValue pair = Read(one, withValue: !request.KeysOnly);
-                if (HasRoom(budget, pair))
+                if (TryReserve(budget, pair))
                 {
                     response.Kvs.Capacity = 1;
                     response.Kvs.Add(pair);
@@ -115,19 +115,19 @@ internal sealed class RangeReader(RecordReader records)
     public int SizeOf(in Found found) => found.Version.Size > 0 ? found.Version.Size : records.SizeOf(found.Version.Revision);
 
     /// <summary>Reads the key-value pairs for index entries until the budget is exceeded.</summary>
-    public void ReadAll(List<Found> found, ICollection<KeyValue> pairs, AnswerBudget? budget)
+    public void ReadAll(List<Found> found, ICollection<KeyValue> pairs, ResponseBudget? budget)
     {
         foreach (Found entry in found)
         {
             if (budget is { IsExceeded: true })
                 return;
             KeyValue pair = Read(entry);
-            if (HasRoom(budget, pair))
+            if (TryReserve(budget, pair))
                 pairs.Add(pair);
         }
     }
 
-    private void Fill(RangeRequest request, List<Found> found, RepeatedField<KeyValue> pairs, AnswerBudget? budget)
+    private void Fill(RangeRequest request, List<Found> found, RepeatedField<KeyValue> pairs, ResponseBudget? budget)
     {
         int take = (int)Math.Min(found.Count, request.Limit > 0 ? request.Limit : long.MaxValue);
         bool descending = request.SortOrder == SortOrder.Descend;
@@ -151,13 +151,13 @@ internal sealed class RangeReader(RecordReader records)
             if (pairs.Count == take)
                 break;
             KeyValue pair = Read(entry, withValue: !request.KeysOnly);
-            if (!HasRoom(budget, pair))
+            if (!TryReserve(budget, pair))
                 break;
             pairs.Add(pair);
         }
     }
 
-    private static bool HasRoom(AnswerBudget? budget, KeyValue pair) => budget is null || budget.TryTake(pair.Key.Length + pair.Value.Length);
+    private static bool TryReserve(ResponseBudget? budget, KeyValue pair) => budget is null || budget.TryTake(pair.Key.Length + pair.Value.Length);
 
     private static IEnumerable<Found> Sort(List<Found> found, SortTarget target, bool descending)
     {

@@ -16,7 +16,7 @@ internal sealed class RecordReader(IBackend backend)
     /// <exception cref="RecordMissingException">
     /// The record is missing, for example after a concurrent compaction.
     /// </exception>
-    /// <exception cref="BackendDamagedException">The record does not match the index.</exception>
+    /// <exception cref="BackendCorruptedException">The record does not match the index.</exception>
     public KeyValue Read(KeyHistory item, in KeyVersion version, bool withValue = true)
     {
         var pair = new KeyValue
@@ -76,31 +76,31 @@ internal sealed class RecordReader(IBackend backend)
         if (!backend.TryRead(revision, buffer, out RecordInfo info))
             throw new RecordMissingException(revision);
         if (info.Tombstone != tombstone)
-            throw new BackendDamagedException(revision, "its tombstone flag does not match the index");
+            throw new BackendCorruptedException(revision, "its tombstone flag does not match the index");
     }
 
     /// <summary>Reads a serialized KeyValue into an empty buffer, with the same checks as <see cref="Read"/>.</summary>
     public void Verify(KeyHistory item, in KeyVersion version, RecordBuffer buffer) => ReadFields(item, version, buffer);
 
     /// <summary>
-    /// Passes several put records to a visitor, which checks each with <see cref="IsMeant"/>. Use <see cref="Verify"/>
+    /// Passes several put records to a visitor, which checks each with <see cref="MatchesIndex"/>. Use <see cref="Verify"/>
     /// for a definitive check of a record that the visitor rejects.
     /// </summary>
     /// <returns>The number of records that the visitor accepted.</returns>
-    public int ReadMany(ReadOnlySpan<Revision> revisions, IRecordTaker taker) => backend.ReadMany(revisions, taker);
+    public int ReadMany(ReadOnlySpan<Revision> revisions, IRecordVisitor taker) => backend.ReadMany(revisions, taker);
 
     /// <summary>Returns true if a stored record is the put that the index refers to.</summary>
-    public static bool IsMeant(KeyHistory item, in KeyVersion version, bool isTombstone, ReadOnlySpan<byte> record) =>
+    public static bool MatchesIndex(KeyHistory item, in KeyVersion version, bool isTombstone, ReadOnlySpan<byte> record) =>
         !isTombstone && RecordCodec.IsExactly(record, item.Key, version);
 
     private RecordFields ReadFields(KeyHistory item, in KeyVersion version, RecordBuffer buffer)
     {
         ReadBytes(version.Revision, tombstone: false, buffer);
         if (!RecordCodec.TryDecode(buffer.WrittenSpan, out RecordFields fields))
-            throw new BackendDamagedException(version.Revision, "it is not a valid KeyValue");
+            throw new BackendCorruptedException(version.Revision, "it is not a valid KeyValue");
         // Also accept the empty record that bumps the revision after a restore; see IndexBuilder.
         bool matches = Matches(item, version, fields) || (item.Key.Length == 0 && buffer.WrittenSpan.IsEmpty);
-        return matches ? fields : throw new BackendDamagedException(version.Revision, "it does not match the index");
+        return matches ? fields : throw new BackendCorruptedException(version.Revision, "it does not match the index");
     }
 
     private static bool Matches(KeyHistory item, in KeyVersion version, in RecordFields fields) =>

@@ -90,7 +90,7 @@ internal sealed class WriteTxn(MvccStore store, IBackend backend)
     /// <param name="previous">Receives the deleted key-value pairs.</param>
     /// <param name="budget">The memory limit for the deleted pairs, or null if they are not needed.</param>
     /// <returns>The number of keys deleted.</returns>
-    public long DeleteRange(in KeyRange range, ICollection<KeyValue>? previous = null, AnswerBudget? budget = null)
+    public long DeleteRange(in KeyRange range, ICollection<KeyValue>? previous = null, ResponseBudget? budget = null)
     {
         // Users delete keys to recover from low memory, so work in batches unless the response needs all pairs.
         bool readsPrevious = previous is not null && budget is not null;

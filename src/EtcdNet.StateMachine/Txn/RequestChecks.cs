@@ -81,7 +81,7 @@ public static class RequestChecks
     public static bool IsSerializable(TxnRequest request) => !AnyOp(request, static op => !IsSerializable(op));
 
     /// <summary>Returns true if any branch reads a range at an explicit revision.</summary>
-    public static bool NamesRevision(TxnRequest request) => AnyOp(request, NamesRevision);
+    public static bool HasExplicitRevision(TxnRequest request) => AnyOp(request, HasExplicitRevision);
 
     /// <summary>Returns true if any branch contains a put, which needs storage space.</summary>
     public static bool HasPut(TxnRequest request) => AnyOp(request, HasPut);
@@ -134,10 +134,10 @@ public static class RequestChecks
         _ => false,
     };
 
-    private static bool NamesRevision(RequestOp op) => op.RequestCase switch
+    private static bool HasExplicitRevision(RequestOp op) => op.RequestCase switch
     {
         RequestOp.RequestOneofCase.RequestRange => op.RequestRange.Revision != 0,
-        RequestOp.RequestOneofCase.RequestTxn => NamesRevision(op.RequestTxn),
+        RequestOp.RequestOneofCase.RequestTxn => HasExplicitRevision(op.RequestTxn),
         _ => false,
     };
 

@@ -11,7 +11,7 @@ namespace EtcdNet.StateMachine.Txn;
 /// Executes key-value requests. It first evaluates all comparisons, including nested ones, on the state before the
 /// transaction. It then runs every check that can reject the request, and only then writes.
 /// <para>
-/// Response data is read only if a client is waiting. A write without an <see cref="AnswerBudget"/> reads only what the
+/// Response data is read only if a client is waiting. A write without an <see cref="ResponseBudget"/> reads only what the
 /// write needs, and its response omits ranges and previous values.
 /// </para>
 /// </summary>
@@ -30,7 +30,7 @@ public sealed class TxnApplier
 
     /// <summary>Executes a read-only transaction on the newest state. Thread-safe.</summary>
     /// <exception cref="EtcdException">
-    /// FutureRev, Compacted; ResourceExhausted if the response exceeds <see cref="MvccStore.AnswerBytesMax"/>.
+    /// FutureRev, Compacted; ResourceExhausted if the response exceeds <see cref="MvccStore.ResponseBytesMax"/>.
     /// </exception>
     public TxnResponse Read(TxnRequest request)
     {
@@ -55,10 +55,10 @@ public sealed class TxnApplier
     public TxnResponse Read(TxnRequest request, ReadView view)
     {
         TxnResponse response;
-        AnswerBudget budget = _store.NewBudget();
+        ResponseBudget budget = _store.NewBudget();
         try
         {
-            Queue<bool> path = _checks.Judge(request, view);
+            Queue<bool> path = _checks.ChooseBranches(request, view);
             TxnChecks.CheckRanges(request, view, path);
             response = ReadBranch(request, view, path, budget);
         }
@@ -68,37 +68,37 @@ public sealed class TxnApplier
         }
         _store.ThrowIfCompacted(view.CurrentRevision);
         if (budget.IsExceeded)
-            throw budget.Refusal(Advice);
+            throw budget.Rejection(Advice);
         response.Header = new ResponseHeader { Revision = view.CurrentRevision };
         return response;
     }
 
     /// <summary>
     /// Returns false if a transaction returns so few key-value pairs that its response can never exceed
-    /// <see cref="MvccStore.AnswerBytesMax"/>, given the largest possible pair size.
+    /// <see cref="MvccStore.ResponseBytesMax"/>, given the largest possible pair size.
     /// </summary>
-    public bool NeedsAnswerCheck(TxnRequest request, int pairBytesMax) =>
-        RequestChecks.ReturnedPairs(request) is not { } pairs || pairs * pairBytesMax > _store.AnswerBytesMax;
+    public bool NeedsResponseSizeCheck(TxnRequest request, int pairBytesMax) =>
+        RequestChecks.ReturnedPairs(request) is not { } pairs || pairs * pairBytesMax > _store.ResponseBytesMax;
 
     /// <summary>
-    /// Rejects a write whose response would exceed <see cref="MvccStore.AnswerBytesMax"/> on the current state. Call it
+    /// Rejects a write whose response would exceed <see cref="MvccStore.ResponseBytesMax"/> on the current state. Call it
     /// before proposing, because an error at apply time cannot undo the write. Thread-safe.
     /// </summary>
     /// <exception cref="EtcdException">ResourceExhausted.</exception>
-    public void CheckAnswer(TxnRequest request)
+    public void CheckResponseSize(TxnRequest request)
     {
-        AnswerBudget budget = _store.NewBudget();
+        ResponseBudget budget = _store.NewBudget();
         ReadView view = _store.View;
         try
         {
-            new AnswerEstimate(_store.Ranges, view, budget).Add(request, _checks.Judge(request, view));
+            new ResponseSizeEstimator(_store.Ranges, view, budget).Add(request, _checks.ChooseBranches(request, view));
         }
         catch (RecordMissingException missing) when (_store.Explain(missing, view.CurrentRevision) is EtcdException)
         {
             // A concurrent compaction removed a record. The budget is enforced again at apply time.
         }
         if (budget.IsExceeded)
-            throw budget.Refusal(Advice);
+            throw budget.Rejection(Advice);
     }
 
     /// <summary>
@@ -109,7 +109,7 @@ public sealed class TxnApplier
     public void Check(TxnRequest request)
     {
         ReadView view = _store.View;
-        Queue<bool> path = _checks.Judge(request, view);
+        Queue<bool> path = _checks.ChooseBranches(request, view);
         _checks.CheckPuts(request, view, path);
         TxnChecks.CheckRanges(request, view, path);
     }
@@ -123,7 +123,7 @@ public sealed class TxnApplier
             TxnChecks.RequireKey(request, _store.WorkingView());
         WriteTxn txn = _store.BeginTxn();
         // No limit is needed, because a single pair is no larger than a request.
-        PutResponse response = Put(txn, request, isAwaited && request.PrevKv ? new AnswerBudget(long.MaxValue) : null);
+        PutResponse response = Put(txn, request, isAwaited && request.PrevKv ? new ResponseBudget(long.MaxValue) : null);
         txn.End();
         return response;
     }
@@ -133,11 +133,11 @@ public sealed class TxnApplier
     /// </exception>
     internal DeleteRangeResponse DeleteRange(DeleteRangeRequest request, bool isAwaited)
     {
-        AnswerBudget? budget = isAwaited && request.PrevKv ? _store.NewBudget() : null;
+        ResponseBudget? budget = isAwaited && request.PrevKv ? _store.NewBudget() : null;
         WriteTxn txn = _store.BeginTxn();
         DeleteRangeResponse response = DeleteRange(txn, request, budget);
         txn.End();
-        return budget is { IsExceeded: true } ? throw budget.Regret(response.Header.Revision) : response;
+        return budget is { IsExceeded: true } ? throw budget.AppliedButTooLarge(response.Header.Revision) : response;
     }
 
     /// <exception cref="EtcdException">
@@ -146,16 +146,16 @@ public sealed class TxnApplier
     /// </exception>
     internal TxnResponse Txn(TxnRequest request, bool isAwaited)
     {
-        AnswerBudget? budget = isAwaited ? _store.NewBudget() : null;
+        ResponseBudget? budget = isAwaited ? _store.NewBudget() : null;
         ReadView before = _store.WorkingView();
-        Queue<bool> path = _checks.Judge(request, before);
+        Queue<bool> path = _checks.ChooseBranches(request, before);
         _checks.CheckPuts(request, before, path);
         TxnChecks.CheckRanges(request, before, path);
         WriteTxn txn = _store.BeginTxn();
         TxnResponse response = RunBranch(txn, request, path, budget);
         response.Header.Revision = txn.Revision;
         txn.End();
-        return budget is { IsExceeded: true } ? throw budget.Regret(response.Header.Revision) : response;
+        return budget is { IsExceeded: true } ? throw budget.AppliedButTooLarge(response.Header.Revision) : response;
     }
 
     /// <summary>Deletes keys, in the given order, in one revision.</summary>
@@ -167,7 +167,7 @@ public sealed class TxnApplier
         txn.End();
     }
 
-    private TxnResponse RunBranch(WriteTxn txn, TxnRequest request, Queue<bool> path, AnswerBudget? budget)
+    private TxnResponse RunBranch(WriteTxn txn, TxnRequest request, Queue<bool> path, ResponseBudget? budget)
     {
         var response = new TxnResponse { Header = new ResponseHeader(), Succeeded = path.Dequeue() };
         foreach (RequestOp op in TxnChecks.Branch(request, response.Succeeded))
@@ -184,7 +184,7 @@ public sealed class TxnApplier
         return response;
     }
 
-    private TxnResponse ReadBranch(TxnRequest request, ReadView view, Queue<bool> path, AnswerBudget budget)
+    private TxnResponse ReadBranch(TxnRequest request, ReadView view, Queue<bool> path, ResponseBudget budget)
     {
         var response = new TxnResponse { Header = new ResponseHeader(), Succeeded = path.Dequeue() };
         foreach (RequestOp op in TxnChecks.Branch(request, response.Succeeded))
@@ -199,7 +199,7 @@ public sealed class TxnApplier
         return response;
     }
 
-    private RangeResponse Range(WriteTxn txn, RangeRequest request, AnswerBudget? budget)
+    private RangeResponse Range(WriteTxn txn, RangeRequest request, ResponseBudget? budget)
     {
         if (budget is not { IsExceeded: false })
             return new RangeResponse { Header = new ResponseHeader { Revision = txn.Revision } };
@@ -207,7 +207,7 @@ public sealed class TxnApplier
         return _store.Ranges.Range(request, txn.View, budget);
     }
 
-    private static PutResponse Put(WriteTxn txn, PutRequest request, AnswerBudget? budget)
+    private static PutResponse Put(WriteTxn txn, PutRequest request, ResponseBudget? budget)
     {
         bool showsOld = request.PrevKv && budget is { IsExceeded: false };
         KeyValue? old = showsOld || request.IgnoreValue || request.IgnoreLease ? txn.Get(request.Key.Span) : null;
@@ -220,7 +220,7 @@ public sealed class TxnApplier
         return response;
     }
 
-    private static DeleteRangeResponse DeleteRange(WriteTxn txn, DeleteRangeRequest request, AnswerBudget? budget)
+    private static DeleteRangeResponse DeleteRange(WriteTxn txn, DeleteRangeRequest request, ResponseBudget? budget)
     {
         var response = new DeleteRangeResponse();
         response.Deleted = txn.DeleteRange(

@@ -14,10 +14,10 @@ internal sealed class TxnChecks(MvccStore store)
     private readonly CompareEvaluator _compares = new(store.Ranges);
 
     /// <summary>Evaluates the comparisons and returns the branch that each transaction takes, in pre-order.</summary>
-    public Queue<bool> Judge(TxnRequest request, ReadView view)
+    public Queue<bool> ChooseBranches(TxnRequest request, ReadView view)
     {
         var path = new Queue<bool>();
-        Judge(request, view, path);
+        ChooseBranches(request, view, path);
         return path;
     }
 
@@ -52,14 +52,14 @@ internal sealed class TxnChecks(MvccStore store)
             ? Branch(request, path.Current)
             : throw new InvariantException("a transaction was checked before its comparisons were evaluated");
 
-    private void Judge(TxnRequest request, ReadView view, Queue<bool> path)
+    private void ChooseBranches(TxnRequest request, ReadView view, Queue<bool> path)
     {
         bool succeeded = _compares.HoldsAll(request.Compare.AsSpan(), view);
         path.Enqueue(succeeded);
         foreach (RequestOp op in Branch(request, succeeded))
         {
             if (op.RequestCase == RequestOp.RequestOneofCase.RequestTxn)
-                Judge(op.RequestTxn, view, path);
+                ChooseBranches(op.RequestTxn, view, path);
         }
     }
 

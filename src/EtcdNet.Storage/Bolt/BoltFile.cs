@@ -15,7 +15,7 @@ public sealed class BoltFile : IDisposable
 
     private readonly BoltBucket[] _buckets;
     private readonly BoltPages _measured = new(null);
-    private readonly ArrayBufferWriter<byte> _piece = new();
+    private readonly ArrayBufferWriter<byte> _chunk = new();
     private BoltPages? _written;
     private IEnumerator<int> _pass;
     private ulong _root;
@@ -50,13 +50,13 @@ public sealed class BoltFile : IDisposable
     /// <exception cref="InvalidOperationException">The buckets have changed since the first pass.</exception>
     public ReadOnlyMemory<byte> WriteNext(int bytesEnough)
     {
-        _piece.ResetWrittenCount();
+        _chunk.ResetWrittenCount();
         if (_written is null)
             BeginSecondPass();
         bool more = Advance(_written!, bytesEnough);
         if (_written!.Bytes > Size || (!more && _written.Bytes != Size))
             throw new InvalidOperationException($"the file size changed from {Size} to {_written.Bytes} bytes");
-        return _piece.WrittenMemory;
+        return _chunk.WrittenMemory;
     }
 
     /// <inheritdoc/>
@@ -67,7 +67,7 @@ public sealed class BoltFile : IDisposable
         if (Size == 0)
             throw new InvalidOperationException("the first pass is not over");
         _pass.Dispose();
-        _written = new BoltPages(_piece);
+        _written = new BoltPages(_chunk);
         _pass = Pass(_written).GetEnumerator();
     }
 

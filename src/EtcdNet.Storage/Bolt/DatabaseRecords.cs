@@ -33,5 +33,5 @@ internal sealed class DatabaseRecords(BoltDatabase database) : IBackend, IRecord
     public bool TryRead(Revision revision, IBufferWriter<byte> destination, out RecordInfo info) => throw new NotSupportedException();
 
     /// <inheritdoc/>
-    public int ReadMany(ReadOnlySpan<Revision> revisions, IRecordTaker taker) => throw new NotSupportedException();
+    public int ReadMany(ReadOnlySpan<Revision> revisions, IRecordVisitor taker) => throw new NotSupportedException();
 }

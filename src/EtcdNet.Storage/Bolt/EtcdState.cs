@@ -14,7 +14,7 @@ public sealed record EtcdState(ulong Index, ulong Term, string StorageVersion, l
 {
     /// <summary>Rejects a database with a newer schema, which EtcdNet could misinterpret.</summary>
     /// <exception cref="InvalidDataException">The schema is too new.</exception>
-    public void RefuseLaterRelease()
+    public void RejectNewerSchema()
     {
         if (Version.TryParse(StorageVersion, out Version? release) && new Version(release.Major, release.Minor, 0) > Version.Parse(EtcdDatabase.StorageVersion))
             throw new InvalidDataException(

@@ -49,7 +49,7 @@ public static class SnapshotCheck
     {
         var reader = new EtcdDatabaseReader(database);
         EtcdState state = reader.ReadState();
-        state.RefuseLaterRelease();
+        state.RejectNewerSchema();
         var records = new DatabaseRecords(database);
         new StateMachine.StateMachine(records, minLeaseTtl: 1).Import(state.ToImage(reader.MeasureKeys().Revision, state.Index, state.Term), records);
     }
@@ -60,7 +60,7 @@ public static class SnapshotCheck
         {
             check();
         }
-        catch (Exception error) when (error is InvalidDataException or StateDamagedException or BackendDamagedException)
+        catch (Exception error) when (error is InvalidDataException or StateCorruptedException or BackendCorruptedException)
         {
             problems.Add(where + error.Message);
         }

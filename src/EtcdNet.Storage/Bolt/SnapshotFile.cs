@@ -10,7 +10,7 @@ public sealed class SnapshotFile : IDisposable
 {
     // Page sizes are multiples of this, so the remainder of the file length reveals a trailer.
     private const int SectorBytes = 512;
-    private const int PieceBytes = 1 << 20;
+    private const int ChunkBytes = 1 << 20;
 
     private readonly IDiskFile _file;
     private readonly IDisposable _lock;
@@ -52,7 +52,7 @@ public sealed class SnapshotFile : IDisposable
         }
         long content = _file.Length - SHA256.HashSizeInBytes;
         using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
-        byte[] piece = new byte[PieceBytes];
+        byte[] piece = new byte[ChunkBytes];
         for (long offset = 0; offset < content;)
         {
             int read = _file.Read(offset, piece.AsSpan(0, (int)Math.Min(piece.Length, content - offset)));

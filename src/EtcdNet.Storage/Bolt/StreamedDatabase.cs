@@ -9,7 +9,7 @@ namespace EtcdNet.Storage.Bolt;
 /// </summary>
 public sealed class StreamedDatabase : IDisposable
 {
-    private const int PieceBytes = 128 << 10;
+    private const int ChunkBytes = 128 << 10;
     private const int BytesPerReport = 1 << 20;
 
     private readonly IDisk _disk;
@@ -23,7 +23,7 @@ public sealed class StreamedDatabase : IDisposable
 
     /// <summary>Returns whether a stream starts with a bbolt meta page.</summary>
     /// <param name="opening">At least the first 10 bytes of the stream.</param>
-    public static bool IsBegunBy(ReadOnlySpan<byte> opening) =>
+    public static bool StartsWithMetaPage(ReadOnlySpan<byte> opening) =>
         BinaryPrimitives.ReadUInt64LittleEndian(opening) == 0 && BinaryPrimitives.ReadUInt16LittleEndian(opening[8..]) == BoltFormat.MetaPage;
 
     /// <summary>Copies a stream to a temporary file.</summary>
@@ -64,7 +64,7 @@ public sealed class StreamedDatabase : IDisposable
     {
         more();
         _file.Write(0, opening);
-        byte[] piece = new byte[PieceBytes];
+        byte[] piece = new byte[ChunkBytes];
         (long length, long reported) = (opening.Length, 0);
         while (rest.ReadAtLeast(piece, piece.Length, throwOnEndOfStream: false) is > 0 and var read)
         {

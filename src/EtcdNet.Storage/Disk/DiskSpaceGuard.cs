@@ -29,7 +29,7 @@ public sealed class DiskSpaceGuard(IDisk disk, IReadOnlyList<DiskReserve> reserv
     private readonly DiskShortage[] _found = new DiskShortage[reserves.Count];
     private readonly long _unseenBytesMax = reserves.Min(static reserve => reserve.Bytes) / UnseenShare;
     private readonly Lock _lock = new();
-    private long _askedAt = long.MinValue;
+    private long _refreshedAt = long.MinValue;
     private long _writtenThen;
 
     /// <summary>
@@ -41,13 +41,13 @@ public sealed class DiskSpaceGuard(IDisk disk, IReadOnlyList<DiskReserve> reserv
     /// <summary>
     /// Whether 1.5 times each reserve is free. If not, the member should reclaim space before it has to reject writes.
     /// </summary>
-    public bool HasAmpleRoom
+    public bool HasEnoughFreeSpace
     {
         get
         {
             lock (_lock)
             {
-                Ask();
+                RefreshIfStale();
                 return Array.TrueForAll(_found, static found => found.FreeBytes - found.NeededBytes >= found.NeededBytes / 2);
             }
         }
@@ -69,7 +69,7 @@ public sealed class DiskSpaceGuard(IDisk disk, IReadOnlyList<DiskReserve> reserv
     public long StoreReserveBytes => reserves[0].Bytes;
 
     /// <summary>Whether half of the store's reserve is free right now, so that collection may move records.</summary>
-    public bool HasRoomToWork => HasBytes(reserves[0].Bytes / 2);
+    public bool HasSpaceToCollect => HasBytes(reserves[0].Bytes / 2);
 
     /// <summary>Returns the current free space on the file system of a reserve.</summary>
     public long FreeBytes(DiskReserve reserve) => disk.FreeBytes(reserve.Directory);
@@ -80,64 +80,64 @@ public sealed class DiskSpaceGuard(IDisk disk, IReadOnlyList<DiskReserve> reserv
     public bool HasBytes(long count) => disk.FreeBytes(reserves[0].Directory) >= count;
 
     /// <summary>Returns the shortage that would exist after the in-flight bytes are written, or null.</summary>
-    public DiskShortage? FindShortage(long bytesUnderWay)
+    public DiskShortage? FindShortage(long bytesInFlight)
     {
         lock (_lock)
         {
-            Ask();
-            if (Find(bytesUnderWay) is null)
+            RefreshIfStale();
+            if (Find(bytesInFlight) is null)
                 return null;
             // Files may have been deleted since the last query. Never reject a write on stale figures.
-            AskNow();
-            return Find(bytesUnderWay);
+            Refresh();
+            return Find(bytesInFlight);
         }
     }
 
     /// <summary>Returns whether writing the in-flight bytes would leave less than 1.25 times a reserve.</summary>
-    public bool IsTight(long bytesUnderWay)
+    public bool IsTight(long bytesInFlight)
     {
         lock (_lock)
         {
-            Ask();
-            if (!WouldBeTight(bytesUnderWay))
+            RefreshIfStale();
+            if (!WouldBeTight(bytesInFlight))
                 return false;
-            AskNow();
-            return WouldBeTight(bytesUnderWay);
+            Refresh();
+            return WouldBeTight(bytesInFlight);
         }
     }
 
-    private bool WouldBeTight(long bytesUnderWay)
+    private bool WouldBeTight(long bytesInFlight)
     {
         foreach (DiskShortage found in _found)
         {
-            if (found.FreeBytes - bytesUnderWay < found.NeededBytes + (found.NeededBytes / 4) || found.FreeFiles < ReserveFiles)
+            if (found.FreeBytes - bytesInFlight < found.NeededBytes + (found.NeededBytes / 4) || found.FreeFiles < ReserveFiles)
                 return true;
         }
 
         return false;
     }
 
-    private DiskShortage? Find(long bytesUnderWay)
+    private DiskShortage? Find(long bytesInFlight)
     {
         foreach (DiskShortage found in _found)
         {
-            if (found.FreeBytes - bytesUnderWay < found.NeededBytes || found.FreeFiles < ReserveFiles)
-                return found with { NeededBytes = found.NeededBytes + bytesUnderWay };
+            if (found.FreeBytes - bytesInFlight < found.NeededBytes || found.FreeFiles < ReserveFiles)
+                return found with { NeededBytes = found.NeededBytes + bytesInFlight };
         }
 
         return null;
     }
 
-    private void Ask()
+    private void RefreshIfStale()
     {
-        if (_askedAt == long.MinValue || time.GetElapsedTime(_askedAt) >= s_interval
+        if (_refreshedAt == long.MinValue || time.GetElapsedTime(_refreshedAt) >= s_interval
             || Math.Abs((written?.Invoke() ?? 0) - _writtenThen) > _unseenBytesMax)
-            AskNow();
+            Refresh();
     }
 
-    private void AskNow()
+    private void Refresh()
     {
-        (_askedAt, _writtenThen) = (time.GetTimestamp(), written?.Invoke() ?? 0);
+        (_refreshedAt, _writtenThen) = (time.GetTimestamp(), written?.Invoke() ?? 0);
         for (int i = 0; i < _found.Length; i++)
             _found[i] = new DiskShortage(reserves[i].Directory, disk.FreeBytes(reserves[i].Directory), reserves[i].Bytes, disk.FreeFiles(reserves[i].Directory));
     }

@@ -8,7 +8,7 @@ namespace EtcdNet.Storage.Disk;
 /// </summary>
 public abstract class FileDisk : IDisk
 {
-    private readonly ConcurrentQueue<Action> _givenUp = new();
+    private readonly ConcurrentQueue<Action> _pendingUnlocks = new();
     private DiskFailedException? _failure;
     private int _changes;
 
@@ -77,10 +77,10 @@ public abstract class FileDisk : IDisk
     public abstract IDisposable? TryLock(string path);
 
     /// <inheritdoc/>
-    public abstract bool IsPartLocked(string path);
+    public abstract bool HasRecordLock(string path);
 
     /// <inheritdoc/>
-    public abstract bool IsElsewhere(string directory);
+    public abstract bool IsLinkOrMountPoint(string directory);
 
     /// <summary>Rejects all further changes. Used when a member stops but its process keeps running.</summary>
     public void Seal() => Interlocked.CompareExchange(
@@ -109,7 +109,7 @@ public abstract class FileDisk : IDisk
     {
         if (Interlocked.Decrement(ref _changes) != 0)
             return;
-        while (_givenUp.TryDequeue(out Action? unlock))
+        while (_pendingUnlocks.TryDequeue(out Action? unlock))
             unlock();
     }
 
@@ -145,14 +145,14 @@ public abstract class FileDisk : IDisk
     /// </summary>
     private sealed class FileLock(FileDisk disk, Action unlock) : IDisposable
     {
-        private int _isGivenUp;
+        private int _isDisposed;
 
         public void Dispose()
         {
-            if (Interlocked.Exchange(ref _isGivenUp, 1) != 0)
+            if (Interlocked.Exchange(ref _isDisposed, 1) != 0)
                 return;
             Interlocked.Increment(ref disk._changes);
-            disk._givenUp.Enqueue(unlock);
+            disk._pendingUnlocks.Enqueue(unlock);
             disk.EndChange();
         }
     }

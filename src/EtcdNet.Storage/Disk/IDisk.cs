@@ -62,13 +62,13 @@ public interface IDisk
     /// Returns whether another process holds an fcntl record lock on a file. <see cref="TryLock"/> does not detect such
     /// locks.
     /// </summary>
-    bool IsPartLocked(string path);
+    bool HasRecordLock(string path);
 
     /// <summary>
     /// Returns whether a directory is a symbolic link or a mount point. Its contents then do not move with its parent,
     /// or survive its replacement.
     /// </summary>
-    bool IsElsewhere(string directory);
+    bool IsLinkOrMountPoint(string directory);
 }
 
 /// <summary>How a file is opened.</summary>

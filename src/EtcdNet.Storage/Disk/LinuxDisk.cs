@@ -107,7 +107,7 @@ internal sealed class LinuxDisk : FileDisk
     }
 
     /// <inheritdoc/>
-    public override bool IsPartLocked(string path)
+    public override bool HasRecordLock(string path)
     {
         using SafeFileHandle handle = OpenToLook(path);
         var found = new Native.PartLock { Type = Native.LockForWriting };
@@ -117,7 +117,7 @@ internal sealed class LinuxDisk : FileDisk
     }
 
     /// <inheritdoc/>
-    public override bool IsElsewhere(string directory) =>
+    public override bool IsLinkOrMountPoint(string directory) =>
         new DirectoryInfo(directory).LinkTarget is not null
         || MountOf(directory) != MountOf(Path.GetDirectoryName(directory)!);
 
@@ -163,12 +163,12 @@ internal sealed class LinuxDisk : FileDisk
             if (scarce)
                 Thread.Sleep(ScarcePauseMilliseconds);
             else if (error != Native.ErrorInterrupted)
-                return Refused(error);
+                return FailWith(error);
         }
     }
 
     // Restores errno, which the sleep may have overwritten.
-    private static int Refused(int error)
+    private static int FailWith(int error)
     {
         Marshal.SetLastPInvokeError(error);
         return -1;

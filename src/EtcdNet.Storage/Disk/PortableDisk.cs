@@ -161,14 +161,14 @@ internal sealed class PortableDisk : FileDisk
     }
 
     /// <summary>etcd holds its WAL with flock on macOS, and keeps it open for writing on Windows.</summary>
-    public override bool IsPartLocked(string path)
+    public override bool HasRecordLock(string path)
     {
         using FileStream? stream = TryOpenExclusively(path, FileMode.Open, FileAccess.Read);
         return stream is null;
     }
 
     /// <inheritdoc/>
-    public override bool IsElsewhere(string directory)
+    public override bool IsLinkOrMountPoint(string directory)
     {
         // Symbolic links and the mount points of Windows are reparse points. Unix lists its mount points as drives.
         var info = new DirectoryInfo(directory);
@@ -234,13 +234,13 @@ internal sealed class PortableDisk : FileDisk
                 operation();
                 return;
             }
-            catch (Exception error) when (Environment.TickCount64 - started < PatienceFor(error))
+            catch (Exception error) when (Environment.TickCount64 - started < RetryTimeoutFor(error))
             {
                 Thread.Sleep(RetryPauseMilliseconds);
             }
         }
 
-        int PatienceFor(Exception error) =>
+        int RetryTimeoutFor(Exception error) =>
             FileErrors.IsOutOfHandles(error) ? OutOfHandlesMillisecondsMax : isBusy(error) ? BusyMillisecondsMax : 0;
     }
 

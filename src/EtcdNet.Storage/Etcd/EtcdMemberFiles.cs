@@ -52,20 +52,20 @@ public sealed class EtcdMemberFiles : IDisposable
     /// <exception cref="DataDirectoryException">
     /// etcd is running, or the files are missing, corrupt or inconsistent.
     /// </exception>
-    /// <exception cref="WalDamagedException">The WAL is corrupt.</exception>
+    /// <exception cref="WalCorruptedException">The WAL is corrupt.</exception>
     public static EtcdMemberFiles Open(IDisk disk, string member, string logDirectory)
     {
         string snap = Path.Combine(member, "snap");
         string database = Path.Combine(snap, DatabaseName);
         if (!disk.FileExists(database))
-            throw new DataDirectoryException($"{logDirectory} holds the log of an etcd, but its database {database} is missing. {DamageAdvice.Text}");
+            throw new DataDirectoryException($"{logDirectory} holds the log of an etcd, but its database {database} is missing. {RecoveryHints.Text}");
         IDisposable @lock = disk.TryLock(database)
             ?? throw new DataDirectoryException($"{database} is in use: stop the etcd, or the tool, that has it open, and start again. Nothing was changed");
         EtcdMemberFiles? files = null;
         try
         {
             // With --wal-dir, the WAL may belong to another etcd that is running.
-            if (disk.List(logDirectory).Where(EtcdWalReader.IsFile).Select(name => Path.Combine(logDirectory, name)).FirstOrDefault(disk.IsPartLocked) is { } inUse)
+            if (disk.List(logDirectory).Where(EtcdWalReader.IsFile).Select(name => Path.Combine(logDirectory, name)).FirstOrDefault(disk.HasRecordLock) is { } inUse)
                 throw new DataDirectoryException($"{inUse} is in use: stop the etcd whose log it is, and start again. Nothing was changed");
             files = new EtcdMemberFiles(disk, snap, logDirectory, @lock);
             files.FitToLog();
@@ -90,13 +90,13 @@ public sealed class EtcdMemberFiles : IDisposable
     /// Selects the applied entries whose data is loaded. Unapplied entries always have their data.
     /// </param>
     /// <exception cref="DataDirectoryException">The WAL lacks the database's last applied entry.</exception>
-    /// <exception cref="WalDamagedException">The WAL is corrupt.</exception>
+    /// <exception cref="WalCorruptedException">The WAL is corrupt.</exception>
     public (EntryId Last, IReadOnlyList<Entry> Before, IReadOnlyList<Entry> Behind) ReadEntries(WalSnapshotMark after, Func<EntryType, ReadOnlySpan<byte>, bool> isNeeded)
     {
         IReadOnlyList<Entry> entries = _log.ReadEntries(after, (type, index, data) => index > State.Index || isNeeded(type, data));
         ulong before = State.Index - after.Index;
         if (before > (ulong)entries.Count)
-            throw new DataDirectoryException($"{_file.Path} ends at entry {State.Index}, which the log does not have. {DamageAdvice.Text}");
+            throw new DataDirectoryException($"{_file.Path} ends at entry {State.Index}, which the log does not have. {RecoveryHints.Text}");
         ulong term = before == 0 ? after.Term : entries[(int)before - 1].Term;
         return (new EntryId(term, State.Index), [.. entries.Take((int)before)], [.. entries.Skip((int)before)]);
     }
@@ -124,7 +124,7 @@ public sealed class EtcdMemberFiles : IDisposable
         if (State.Index < newest || State.Index > Log.LastIndex)
             throw new DataDirectoryException(
                 $"{_file.Path} ends at entry {State.Index} and does not fit the log, which covers entries {newest} to "
-                + $"{Log.LastIndex}. {DamageAdvice.Text}");
+                + $"{Log.LastIndex}. {RecoveryHints.Text}");
     }
 
     private static (IDiskFile File, EtcdDatabaseReader Database, EtcdState State) Read(IDisk disk, string path)
@@ -138,7 +138,7 @@ public sealed class EtcdMemberFiles : IDisposable
         catch (InvalidDataException error)
         {
             file.Dispose();
-            throw new DataDirectoryException($"{path} cannot be read: {error.Message}. {DamageAdvice.Text}", error);
+            throw new DataDirectoryException($"{path} cannot be read: {error.Message}. {RecoveryHints.Text}", error);
         }
     }
 }

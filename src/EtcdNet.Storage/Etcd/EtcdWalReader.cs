@@ -34,7 +34,7 @@ public sealed class EtcdWalReader
         for (int i = 1; i < _files.Length; i++)
         {
             if (_files[i].Sequence != _files[i - 1].Sequence + 1)
-                throw new DataDirectoryException($"the log of etcd in {directory} has a gap: {_files[i].Name} follows {_files[i - 1].Name}. {DamageAdvice.Text}");
+                throw new DataDirectoryException($"the log of etcd in {directory} has a gap: {_files[i].Name} follows {_files[i - 1].Name}. {RecoveryHints.Text}");
         }
     }
 
@@ -50,7 +50,7 @@ public sealed class EtcdWalReader
     /// Scans the WAL and returns everything except its entries. etcd's checksums do not cover the record type, so a
     /// corrupted type is detected by checking for impossible sequences of records.
     /// </summary>
-    /// <exception cref="WalDamagedException">The WAL is corrupt.</exception>
+    /// <exception cref="WalCorruptedException">The WAL is corrupt.</exception>
     public EtcdWalSummary Summarize()
     {
         EtcdWalRecords records = RecordsFrom(0);
@@ -89,7 +89,7 @@ public sealed class EtcdWalReader
     /// </summary>
     /// <param name="after">One of the snapshots in the summary.</param>
     /// <param name="isNeeded">Selects the entries whose data is loaded. The others have empty data.</param>
-    /// <exception cref="WalDamagedException">The WAL is corrupt.</exception>
+    /// <exception cref="WalCorruptedException">The WAL is corrupt.</exception>
     /// <exception cref="DataDirectoryException">The WAL starts after the snapshot.</exception>
     public IReadOnlyList<Entry> ReadEntries(WalSnapshotMark after, EntryFilter isNeeded)
     {
@@ -97,7 +97,7 @@ public sealed class EtcdWalReader
         if (first < 0)
             throw new DataDirectoryException(
                 $"the log of etcd in {_directory} begins at entry {_files[0].FirstIndex}, but the entries after "
-                + $"{after.Index} are needed. {DamageAdvice.Text}");
+                + $"{after.Index} are needed. {RecoveryHints.Text}");
         EtcdWalRecords records = RecordsFrom(first);
         var entries = new List<Entry>();
         ulong termThere = 0;

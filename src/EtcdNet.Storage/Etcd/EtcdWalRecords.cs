@@ -44,10 +44,10 @@ internal sealed class EtcdWalRecords(IDisk disk, IReadOnlyList<string> paths)
     internal bool IsTorn { get; private set; }
 
     /// <summary>Creates a corruption error that locates the current record.</summary>
-    internal WalDamagedException Damaged(string found) => new(_path, _offset, found);
+    internal WalCorruptedException Damaged(string found) => new(_path, _offset, found);
 
     /// <summary>Passes every record to a visitor.</summary>
-    /// <exception cref="WalDamagedException">A record is corrupt.</exception>
+    /// <exception cref="WalCorruptedException">A record is corrupt.</exception>
     internal void Visit(Visitor visitor)
     {
         using var window = new WalSegmentWindow();
@@ -90,7 +90,7 @@ internal sealed class EtcdWalRecords(IDisk disk, IReadOnlyList<string> paths)
         if (bytes + padding > Array.MaxLength)
             throw Damaged($"a record of {bytes} bytes is too large");
         ReadOnlySpan<byte> padded = window.Load(_offset + FrameBytes, (int)bytes + padding);
-        if (TryParse(padded[..(int)bytes], out record) && IsProven(record, isFirst))
+        if (TryParse(padded[..(int)bytes], out record) && VerifyChecksum(record, isFirst))
         {
             record.FrameBytes = FrameBytes + padded.Length;
             return true;
@@ -106,7 +106,7 @@ internal sealed class EtcdWalRecords(IDisk disk, IReadOnlyList<string> paths)
         IsTorn = true;
     }
 
-    private bool IsProven(in Fields record, bool isFirst)
+    private bool VerifyChecksum(in Fields record, bool isFirst)
     {
         if (record.Type != EtcdWalRecordType.Checksum)
         {

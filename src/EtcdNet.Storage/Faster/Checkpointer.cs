@@ -57,7 +57,7 @@ public sealed class Checkpointer : IDisposable
     /// <param name="image">The current state of the state machine.</param>
     /// <returns>
     /// A task that completes when the checkpoint is durable. If it fails with <see cref="DiskFailedException"/> or
-    /// <see cref="StoreDamagedException"/>, the member must stop.
+    /// <see cref="StoreCorruptedException"/>, the member must stop.
     /// </returns>
     public Task<CheckpointResult> Begin(StateImage image)
     {

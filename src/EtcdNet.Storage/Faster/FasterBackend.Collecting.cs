@@ -25,7 +25,7 @@ public sealed partial class FasterBackend
     private readonly ArrayBufferWriter<byte> _collected = new();
     private (Revision Revision, bool Live)? _lastVerdict;
     private StoreVerifier? _verifier;
-    private byte[] _piece = [];
+    private byte[] _chunk = [];
 
     /// <summary>
     /// Collects at most one page from the start of the hybrid log: copies live records to the tail and advances the
@@ -34,8 +34,8 @@ public sealed partial class FasterBackend
     /// </summary>
     /// <param name="isLive">Called for each scanned record.</param>
     /// <param name="budgetBytes">The maximum number of bytes to scan. At least one record is scanned.</param>
-    /// <exception cref="BackendDamagedException">A record fails its checksum. Nothing was dropped.</exception>
-    /// <exception cref="StoreDamagedException">The range cannot be read. Nothing was dropped.</exception>
+    /// <exception cref="BackendCorruptedException">A record fails its checksum. Nothing was dropped.</exception>
+    /// <exception cref="StoreCorruptedException">The range cannot be read. Nothing was dropped.</exception>
     public CollectResult CollectStep(RecordLiveness isLive, long budgetBytes)
     {
         long begin = Store.Log.BeginAddress;
@@ -48,7 +48,7 @@ public sealed partial class FasterBackend
         (long next, long moved) = (begin, 0);
         // A record may be longer than the budget.
         for (long bytes = Math.Max(WordBytes, budgetBytes & -WordBytes); next == begin; bytes *= 2)
-            (next, moved) = CollectPiece(isLive, begin, Math.Min(limit, begin + bytes), limit);
+            (next, moved) = CollectChunk(isLive, begin, Math.Min(limit, begin + bytes), limit);
         Store.Log.ShiftBeginAddress(next);
         _index.BeginAddress = next;
         _totals.RemovePaddingBelow(next);
@@ -63,11 +63,11 @@ public sealed partial class FasterBackend
     {
         long end = ((TailAddress >> Options.PageBits) + 1) << Options.PageBits;
         // No real record has revision 0. The page number makes each padding key unique.
-        var nobody = new Revision(0, checked((int)(end >> Options.PageBits)));
+        var padding = new Revision(0, checked((int)(end >> Options.PageBits)));
         for (int part = 1; TailAddress <= end; part++)
         {
             long room = Math.Clamp(end - TailAddress - RecordSize.OverheadBytes, 0, RecordCodec.PartBytesMax);
-            AppendPart(nobody, part, parts: part + 1, tombstone: false, s_filling.AsSpan(0, (int)room));
+            AppendPart(padding, part, parts: part + 1, tombstone: false, s_filling.AsSpan(0, (int)room));
         }
     }
 
@@ -100,9 +100,9 @@ public sealed partial class FasterBackend
     }
 
     // Reads the file directly, because FASTER's scan would allocate and read a full page in every step.
-    private (long Next, long Moved) CollectPiece(RecordLiveness isLive, long begin, long end, long limit)
+    private (long Next, long Moved) CollectChunk(RecordLiveness isLive, long begin, long end, long limit)
     {
-        var records = new RawRecords(_device, ReadWritten(begin, end), begin) { IsPiece = end < limit };
+        var records = new RawRecords(_device, ReadWritten(begin, end), begin) { IsPartial = end < limit };
         long moved = 0;
         while (records.MoveNext())
         {
@@ -117,10 +117,10 @@ public sealed partial class FasterBackend
     {
         long first = from & -StoreDevice.Sector;
         int length = (int)(((to + StoreDevice.Sector - 1) & -StoreDevice.Sector) - first);
-        if (_piece.Length < length)
-            _piece = GC.AllocateUninitializedArray<byte>(length);
-        _device.ReadProven(first, _piece.AsSpan(0, length));
-        return _piece.AsSpan((int)(from - first), (int)(to - from));
+        if (_chunk.Length < length)
+            _chunk = GC.AllocateUninitializedArray<byte>(length);
+        _device.ReadVerified(first, _chunk.AsSpan(0, length));
+        return _chunk.AsSpan((int)(from - first), (int)(to - from));
     }
 
     private long MoveIfNeeded(RevisionKey key, ReadOnlySpan<byte> stored, RecordLiveness isLive)

@@ -18,7 +18,7 @@ public sealed partial class FasterBackend
         FasterKV<RevisionKey, SpanByte> store = Build(options, device, new NoCheckpointManager());
         device.StartAt(0);
         return new FasterBackend(
-            directory, options, device, Task.FromResult(store), new RecordIndex(), new LogTotals(), recovered: null)
+            directory, options, device, Task.FromResult(store), new RecordIndex(), new HybridLogTotals(), recovered: null)
         {
             _verifier = new StoreVerifier(device, options.PageBits, 0),
         };
@@ -30,22 +30,22 @@ public sealed partial class FasterBackend
     /// <see cref="RecoveredRecords"/> and compare their count and CRC sum with the checkpoint's
     /// <see cref="StateMachine.StateImage"/>.
     /// </summary>
-    /// <exception cref="StoreDamagedException">The store is corrupt. Try an older checkpoint.</exception>
+    /// <exception cref="StoreCorruptedException">The store is corrupt. Try an older checkpoint.</exception>
     public static FasterBackend Recover(IDisk disk, Checkpoint checkpoint, FasterOptions? options = null)
     {
         options = (options ?? new FasterOptions()) with { PageBits = checkpoint.PageBits, SegmentBits = checkpoint.SegmentBits };
         options = options with { MemoryBits = Math.Max(options.MemoryBits, options.PageBits + 2) };
         options.Validate();
         if (!disk.DirectoryExists(checkpoint.StoreDirectory))
-            throw new StoreDamagedException(checkpoint.StoreDirectory, 0, "the directory is missing");
+            throw new StoreCorruptedException(checkpoint.StoreDirectory, 0, "the directory is missing");
         var device = new StoreDevice(disk, checkpoint.StoreDirectory, checkpoint.SegmentBits);
         try
         {
-            device.DropCacheBehind(checkpoint.TailAddress);
+            device.DropCacheAfter(checkpoint.TailAddress);
             var verifier = new StoreVerifier(device, checkpoint.PageBits, checkpoint.BeginAddress);
             CompareSums(device, checkpoint, verifier.Extend(checkpoint.BeginAddress, checkpoint.TailAddress, learn: true));
             var index = new RecordIndex();
-            var totals = new LogTotals();
+            var totals = new HybridLogTotals();
             // Recover FASTER in the background. The caller can scan the records without it in the meantime.
             Task<FasterKV<RevisionKey, SpanByte>> opening =
                 Task.Run(() => Reopen(device, checkpoint, options, index, totals));
@@ -65,7 +65,7 @@ public sealed partial class FasterBackend
     }
 
     private static FasterKV<RevisionKey, SpanByte> Reopen(
-        StoreDevice device, Checkpoint checkpoint, FasterOptions options, RecordIndex index, LogTotals totals)
+        StoreDevice device, Checkpoint checkpoint, FasterOptions options, RecordIndex index, HybridLogTotals totals)
     {
         var manager = new NoCheckpointManager();
         FasterKV<RevisionKey, SpanByte> store = Build(options, device, manager);
@@ -101,7 +101,7 @@ public sealed partial class FasterBackend
     private static FasterKV<RevisionKey, SpanByte> Build(FasterOptions options, StoreDevice device, NoCheckpointManager manager)
     {
         FasterKV<RevisionKey, SpanByte> store = New(options, device, manager);
-        new LogPages(store, options.PageBits).ReleaseEmpty();
+        new HybridLogPages(store, options.PageBits).ReleaseEmpty();
         device.FinalUntil = () => store.Log.SafeReadOnlyAddress;
         return store;
     }

@@ -23,7 +23,7 @@ public sealed partial class FasterBackend : IBackend, IRecordSource, IDisposable
     private readonly Task<FasterKV<RevisionKey, SpanByte>> _opening;
     private readonly StoreDevice _device;
     private readonly RecordIndex _index;
-    private readonly LogTotals _totals;
+    private readonly HybridLogTotals _totals;
     private readonly ulong _linkMask;
     private FasterKV<RevisionKey, SpanByte>? _opened;
     private StoreReader? _ownReader;
@@ -34,7 +34,7 @@ public sealed partial class FasterBackend : IBackend, IRecordSource, IDisposable
 
     private FasterBackend(
         string directory, FasterOptions options, StoreDevice device, Task<FasterKV<RevisionKey, SpanByte>> opening,
-        RecordIndex index, LogTotals totals, Checkpoint? recovered)
+        RecordIndex index, HybridLogTotals totals, Checkpoint? recovered)
     {
         _totals = totals;
         (Directory, Options, _device, _opening, _index) = (directory, options, device, opening, index);
@@ -131,7 +131,7 @@ public sealed partial class FasterBackend : IBackend, IRecordSource, IDisposable
     }
 
     /// <inheritdoc/>
-    public int ReadMany(ReadOnlySpan<Revision> revisions, IRecordTaker taker)
+    public int ReadMany(ReadOnlySpan<Revision> revisions, IRecordVisitor taker)
     {
         if (!_readers.TryTake(out StoreReader? reader))
             reader = NewReader();
@@ -156,7 +156,7 @@ public sealed partial class FasterBackend : IBackend, IRecordSource, IDisposable
         for (int part = 0; part < parts; part++)
         {
             if (!ReadPart(Writer, revision, part))
-                throw new BackendDamagedException(revision, part == 0 ? "it is missing and was to be released" : $"part {part} is missing");
+                throw new BackendCorruptedException(revision, part == 0 ? "it is missing and was to be released" : $"part {part} is missing");
             if (part == 0)
                 parts = RecordCodec.Parts(Writer.Sink.Bytes);
             crc = RecordCodec.Combine(crc, part, RecordCodec.Crc(Writer.Sink.Bytes));
@@ -222,7 +222,7 @@ public sealed partial class FasterBackend : IBackend, IRecordSource, IDisposable
             throw Mismatch(revision);
     }
 
-    private static BackendDamagedException Mismatch(Revision revision) => new(revision, "its checksum does not match");
+    private static BackendCorruptedException Mismatch(Revision revision) => new(revision, "its checksum does not match");
 
     private StoreReader NewReader() => new(Store, Options.PageBits, _index, _device);
 
@@ -276,11 +276,11 @@ public sealed partial class FasterBackend : IBackend, IRecordSource, IDisposable
     }
 
     /// <summary>Reads a multi-part record. Returns false if any part is missing.</summary>
-    internal bool TryReadWhole(Revision revision, IBufferWriter<byte> destination, out RecordInfo info) =>
+    internal bool TryReadAllParts(Revision revision, IBufferWriter<byte> destination, out RecordInfo info) =>
         TryReadParts(Writer, revision, destination, out info, out _);
 
     /// <summary>Waits until recovery has finished.</summary>
-    /// <exception cref="StoreDamagedException">Recovery failed.</exception>
+    /// <exception cref="StoreCorruptedException">Recovery failed.</exception>
     internal void WaitUntilRecovered() => _ = Store;
 
     // On failure, "missing" is the number of the first missing part. 0 means that the record does not exist.
@@ -323,13 +323,13 @@ public sealed partial class FasterBackend : IBackend, IRecordSource, IDisposable
                 Volatile.ReadBarrier();
                 StoreDevice.TakeReadFailure();
                 bool found = reader.Read(new RevisionKey(revision, part));
-                StoreDamagedException? failure = StoreDevice.TakeReadFailure();
+                StoreCorruptedException? failure = StoreDevice.TakeReadFailure();
                 Volatile.ReadBarrier();
                 // The failure may concern another record with the same hash.
                 if (found && reader.Sink.IsValid)
                     return true;
                 if (failure is not null && begin == Store.Log.BeginAddress)
-                    throw new BackendDamagedException(revision, failure.Message);
+                    throw new BackendCorruptedException(revision, failure.Message);
                 if (found && failure is null)
                     throw Mismatch(revision);
             }

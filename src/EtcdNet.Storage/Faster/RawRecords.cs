@@ -22,7 +22,7 @@ internal ref struct RawRecords(StoreDevice device, Span<byte> bytes, long addres
 
     // The "sealed" and "dirty" bits. FASTER sets them in memory and clears them in recovery, so they may change when a
     // checkpoint's last sector is rewritten. They mean nothing on disk and are excluded from the checksums.
-    private const long PassingBits = 1L << 57 | 1L << 59;
+    private const long TransientBits = 1L << 57 | 1L << 59;
 
     private readonly Span<byte> _bytes = bytes;
     private int _at;
@@ -39,7 +39,7 @@ internal ref struct RawRecords(StoreDevice device, Span<byte> bytes, long addres
     /// <summary>
     /// Whether more data follows the buffer. If so, a record that crosses the end is left for the next buffer.
     /// </summary>
-    public bool IsPiece { get; init; }
+    public bool IsPartial { get; init; }
 
     /// <summary>The address of the next record or padding.</summary>
     public readonly long NextAddress => address + _at;
@@ -47,7 +47,7 @@ internal ref struct RawRecords(StoreDevice device, Span<byte> bytes, long addres
     /// <summary>
     /// Fills a buffer from the files. The range must start and end at record boundaries within one page.
     /// </summary>
-    /// <exception cref="StoreDamagedException">The file is missing or too short.</exception>
+    /// <exception cref="StoreCorruptedException">The file is missing or too short.</exception>
     public static RawRecords Read(StoreDevice device, long address, Span<byte> buffer) => device.ReadAt(address, buffer) < buffer.Length
         ? throw device.Damaged(address, "the file is missing or ends too early")
         : new RawRecords(device, buffer, address);
@@ -66,7 +66,7 @@ internal ref struct RawRecords(StoreDevice device, Span<byte> bytes, long addres
     /// <summary>
     /// Advances to the next record and clears its transient bits in the buffer. Returns false at the end.
     /// </summary>
-    /// <exception cref="StoreDamagedException">The record is corrupt.</exception>
+    /// <exception cref="StoreCorruptedException">The record is corrupt.</exception>
     public bool MoveNext()
     {
         while (_at < _bytes.Length)
@@ -79,9 +79,9 @@ internal ref struct RawRecords(StoreDevice device, Span<byte> bytes, long addres
                 continue;
             }
 
-            if (IsPiece && ReachesBeyond(rest))
+            if (IsPartial && ReachesBeyond(rest))
                 return false;
-            BinaryPrimitives.WriteInt64LittleEndian(rest, info & ~PassingBits);
+            BinaryPrimitives.WriteInt64LittleEndian(rest, info & ~TransientBits);
             Address = NextAddress;
             Read(rest, info, Address);
             _at += (HeaderBytes + Stored.Length + 7) & ~7;

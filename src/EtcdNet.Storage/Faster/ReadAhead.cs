@@ -22,7 +22,7 @@ internal sealed class ReadAhead(ReadAhead.ReadFile read)
     /// </summary>
     /// <param name="place">The record's location.</param>
     /// <param name="finalUntil">The address below which the files no longer change.</param>
-    /// <exception cref="StoreDamagedException">The read failed.</exception>
+    /// <exception cref="StoreCorruptedException">The read failed.</exception>
     public ReadOnlySpan<byte> Read(RecordPlace place, long finalUntil)
     {
         bool follows = place.Address - _lastEnd is >= 0 and <= GapMax;
@@ -44,7 +44,7 @@ internal sealed class ReadAhead(ReadAhead.ReadFile read)
         {
             _length = read(_start, _bytes.AsSpan(0, length));
         }
-        catch (StoreDamagedException)
+        catch (StoreCorruptedException)
         {
             // The failure may lie after the requested record, so the caller retries with just that record.
         }

@@ -24,7 +24,7 @@ internal sealed class ReadSink
     /// An optional visitor that receives valid single-part records without buffering. <see cref="Found"/> then
     /// indicates whether the visitor accepted the record.
     /// </summary>
-    internal IRecordTaker? Taker { get; set; }
+    internal IRecordVisitor? RecordCopier { get; set; }
 
     /// <summary>The stored bytes that were found, or only their header if the payload went to a target.</summary>
     internal ReadOnlySpan<byte> Bytes => _buffer.AsSpan(0, _length);
@@ -34,10 +34,10 @@ internal sealed class ReadSink
         if (Found && Target is not null)
             throw new InvalidOperationException($"part {key.Part} of revision {key.Revision} was found twice");
         IsValid = RecordCodec.IsValid(stored, key.Revision, key.Part);
-        if (Taker is not null)
+        if (RecordCopier is not null)
         {
             Found = Found ? throw new InvalidOperationException($"revision {key.Revision} was found twice")
-                : IsValid && RecordCodec.Parts(stored) == 1 && Taker.Take(RecordCodec.Tombstone(stored), stored[RecordCodec.HeaderBytes..]);
+                : IsValid && RecordCodec.Parts(stored) == 1 && RecordCopier.Take(RecordCodec.Tombstone(stored), stored[RecordCodec.HeaderBytes..]);
             return;
         }
         if (Target is null || !IsValid)

@@ -31,7 +31,7 @@ internal sealed class RecordFileReader(StoreDevice device, ReadSink sink)
             }
             StoreDevice.NoteReadFailure(device.Damaged(place.Address, StoreDevice.NotWhatWasWritten));
         }
-        catch (StoreDamagedException failure)
+        catch (StoreCorruptedException failure)
         {
             StoreDevice.NoteReadFailure(failure);
         }

@@ -49,7 +49,7 @@ internal sealed class RecordIndex
             throw new InvalidOperationException($"a record of {place.Bytes} bytes cannot be at address {place.Address}");
         IndexPage page;
         while ((page = PageOf(hash)).Count == IndexPage.CountMax)
-            MakeRoom(page, hash);
+            RebuildPage(page, hash);
         page.Add(hash, place);
     }
 
@@ -62,7 +62,7 @@ internal sealed class RecordIndex
     /// <summary>
     /// Replaces a full page with a copy that omits collected records, or splits it if that frees too little.
     /// </summary>
-    private void MakeRoom(IndexPage full, ulong hash)
+    private void RebuildPage(IndexPage full, ulong hash)
     {
         bool splits = full.CountFrom(BeginAddress) > IndexPage.CountMax * 3 / 4;
         int depth = splits ? full.Depth + 1 : full.Depth;

@@ -27,7 +27,7 @@ internal sealed class StoreDevice : StorageDeviceBase
 
     // FASTER cannot be notified of a failed read, so its caller checks this afterwards. All reads are synchronous.
     [ThreadStatic]
-    private static StoreDamagedException? t_readFailure;
+    private static StoreCorruptedException? t_readFailure;
     private readonly Func<bool> _isUrgent;
     private bool _isUrgentNow;
     private int _firstKept;
@@ -112,7 +112,7 @@ internal sealed class StoreDevice : StorageDeviceBase
     public override unsafe void ReadAsync(
         int segmentId, ulong sourceAddress, IntPtr destinationAddress, uint readLength, DeviceIOCompletionCallback callback, object context)
     {
-        ReadProven(segmentId, (long)sourceAddress, new Span<byte>((void*)destinationAddress, (int)readLength));
+        ReadVerified(segmentId, (long)sourceAddress, new Span<byte>((void*)destinationAddress, (int)readLength));
         callback(0, readLength, context);
     }
 
@@ -120,15 +120,15 @@ internal sealed class StoreDevice : StorageDeviceBase
     /// Returns and clears the calling thread's first read failure since the last call, or returns null. FASTER received
     /// zeros instead of the unreadable data.
     /// </summary>
-    internal static StoreDamagedException? TakeReadFailure()
+    internal static StoreCorruptedException? TakeReadFailure()
     {
-        StoreDamagedException? failure = t_readFailure;
+        StoreCorruptedException? failure = t_readFailure;
         t_readFailure = null;
         return failure;
     }
 
     /// <summary>Records a read failure of the calling thread for <see cref="TakeReadFailure"/>.</summary>
-    internal static void NoteReadFailure(StoreDamagedException failure) => t_readFailure ??= failure;
+    internal static void NoteReadFailure(StoreCorruptedException failure) => t_readFailure ??= failure;
 
     /// <summary>Records the checksums of sectors that were verified at startup.</summary>
     /// <param name="address">A sector-aligned address.</param>
@@ -137,7 +137,7 @@ internal sealed class StoreDevice : StorageDeviceBase
         _checksums.Note((int)(address >> SegmentBits), address & ((1L << SegmentBits) - 1), bytes);
 
     /// <summary>Creates a corruption error with the file and offset of an address.</summary>
-    internal StoreDamagedException Damaged(long address, string found) =>
+    internal StoreCorruptedException Damaged(long address, string found) =>
         new(PathOf((int)(address >> SegmentBits)), address & ((1L << SegmentBits) - 1), found);
 
     /// <summary>Throws if a write has failed on any thread, so that the caller does not wait for that page.</summary>
@@ -151,7 +151,7 @@ internal sealed class StoreDevice : StorageDeviceBase
     /// Evicts data after the checkpoint's tail from the page cache, because its sync may have failed. Call it at
     /// startup, before any read.
     /// </summary>
-    internal void DropCacheBehind(long address)
+    internal void DropCacheAfter(long address)
     {
         foreach ((int segment, IDiskFile file) in _files)
             file.DropCache(Math.Clamp(address - ((long)segment << SegmentBits), 0, 1L << SegmentBits));
@@ -213,7 +213,7 @@ internal sealed class StoreDevice : StorageDeviceBase
     }
 
     /// <summary>Reads from an address without verification. The caller must verify the bytes.</summary>
-    /// <exception cref="StoreDamagedException">The read failed.</exception>
+    /// <exception cref="StoreCorruptedException">The read failed.</exception>
     internal int ReadAt(long address, Span<byte> target)
     {
         try
@@ -227,11 +227,11 @@ internal sealed class StoreDevice : StorageDeviceBase
     }
 
     /// <summary>Reads complete sectors from one file and verifies their checksums.</summary>
-    /// <exception cref="StoreDamagedException">A sector is corrupt or unreadable.</exception>
-    internal void ReadProven(long address, Span<byte> target)
+    /// <exception cref="StoreCorruptedException">A sector is corrupt or unreadable.</exception>
+    internal void ReadVerified(long address, Span<byte> target)
     {
         TakeReadFailure();
-        ReadProven((int)(address >> SegmentBits), address & ((1L << SegmentBits) - 1), target);
+        ReadVerified((int)(address >> SegmentBits), address & ((1L << SegmentBits) - 1), target);
         if (TakeReadFailure() is { } failure)
             throw failure;
     }
@@ -290,7 +290,7 @@ internal sealed class StoreDevice : StorageDeviceBase
 
     // FASTER guesses lengths and reads past the end, and a late reader may access a collected file. Such a reader gets
     // zeros, finds no record and retries.
-    private void ReadProven(int segment, long offset, Span<byte> target)
+    private void ReadVerified(int segment, long offset, Span<byte> target)
     {
         long wrong = TryRead(segment, offset, target);
         if (wrong < 0)
@@ -299,7 +299,7 @@ internal sealed class StoreDevice : StorageDeviceBase
         lock (_writing)
             wrong = TryRead(segment, offset, target);
         if (wrong >= 0)
-            t_readFailure ??= new StoreDamagedException(PathOf(segment), wrong, NotWhatWasWritten);
+            t_readFailure ??= new StoreCorruptedException(PathOf(segment), wrong, NotWhatWasWritten);
     }
 
     private long TryRead(int segment, long offset, Span<byte> target)
@@ -312,7 +312,7 @@ internal sealed class StoreDevice : StorageDeviceBase
         catch (IOException e)
         {
             target.Clear();
-            t_readFailure ??= new StoreDamagedException(PathOf(segment), offset, e.Message);
+            t_readFailure ??= new StoreCorruptedException(PathOf(segment), offset, e.Message);
             return -1;
         }
     }

@@ -23,7 +23,7 @@ internal sealed class StoreFileRecords(StoreDevice device, Checkpoint checkpoint
     }
 
     /// <summary>Visits all record parts in address order.</summary>
-    /// <exception cref="StoreDamagedException">A part is corrupt.</exception>
+    /// <exception cref="StoreCorruptedException">A part is corrupt.</exception>
     internal static void Walk(StoreDevice device, Checkpoint checkpoint, PartVisitor visitor)
     {
         byte[] page = ArrayPool<byte>.Shared.Rent(1 << checkpoint.PageBits);
@@ -56,7 +56,7 @@ internal sealed class StoreFileRecords(StoreDevice device, Checkpoint checkpoint
 
         // A record with missing parts died during collection. If it should be live, the record count will not match.
         assembled.ResetWrittenCount();
-        if (backend.TryReadWhole(record.Key.Revision, assembled, out RecordInfo info))
+        if (backend.TryReadAllParts(record.Key.Revision, assembled, out RecordInfo info))
             visitor(record.Key.Revision, info, assembled.WrittenSpan);
     }
 }

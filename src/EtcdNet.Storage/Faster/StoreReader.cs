@@ -11,7 +11,7 @@ internal sealed class StoreReader : IDisposable
     private readonly LogAccessor<RevisionKey, SpanByte> _log;
     private readonly RecordIndex _index;
     private readonly StoreDevice _device;
-    private readonly LogPages _pages;
+    private readonly HybridLogPages _pages;
     private readonly ReadSink _sink = new();
     private RecordFileReader? _files;
     private bool _isInEpoch;
@@ -19,7 +19,7 @@ internal sealed class StoreReader : IDisposable
     internal StoreReader(FasterKV<RevisionKey, SpanByte> store, int pageBits, RecordIndex index, StoreDevice device)
     {
         (_log, _index, _device) = (store.Log, index, device);
-        _pages = new LogPages(store, pageBits);
+        _pages = new HybridLogPages(store, pageBits);
         Session = store.For(Functions).NewSession<StoreFunctions>();
     }
 
@@ -47,9 +47,9 @@ internal sealed class StoreReader : IDisposable
     /// Passes single-part records to a visitor. Stops at the first record that is missing, invalid or declined.
     /// </summary>
     /// <returns>The number of records that the visitor accepted.</returns>
-    internal int ReadMany(ReadOnlySpan<Revision> revisions, IRecordTaker taker)
+    internal int ReadMany(ReadOnlySpan<Revision> revisions, IRecordVisitor taker)
     {
-        _sink.Taker = taker;
+        _sink.RecordCopier = taker;
         try
         {
             // All reads share one entry into FASTER's epoch, because entering costs as much as a read.
@@ -63,7 +63,7 @@ internal sealed class StoreReader : IDisposable
         }
         finally
         {
-            _sink.Taker = null;
+            _sink.RecordCopier = null;
             LeaveEpoch();
         }
     }

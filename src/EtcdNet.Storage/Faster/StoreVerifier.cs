@@ -12,12 +12,12 @@ internal sealed class StoreVerifier
     private const int FirstAddress = 64;
 
     // The buffer is small and reused. Allocating 4 MiB per checkpoint would soon trigger a full GC.
-    private const int PieceBytes = 64 << 10;
+    private const int ChunkBytes = 64 << 10;
 
     private readonly StoreDevice _device;
     private readonly int _pageBits;
     private readonly List<uint> _checksums = [];
-    private byte[] _piece = new byte[PieceBytes];
+    private byte[] _chunk = new byte[ChunkBytes];
     private long _firstPage;
     private long _until;
 
@@ -36,7 +36,7 @@ internal sealed class StoreVerifier
     /// <param name="tail">The address at which to stop.</param>
     /// <param name="learn">True at startup, to register the sectors' checksums with the device.</param>
     /// <returns>One checksum per page.</returns>
-    /// <exception cref="StoreDamagedException">A record is corrupt or a file ends too early.</exception>
+    /// <exception cref="StoreCorruptedException">A record is corrupt or a file ends too early.</exception>
     internal uint[] Extend(long begin, long tail, bool learn = false)
     {
         while (_until < tail)
@@ -48,7 +48,7 @@ internal sealed class StoreVerifier
     }
 
     /// <summary>Does the reading of <see cref="Extend"/> in advance, until it is done or asked to stop.</summary>
-    /// <exception cref="StoreDamagedException">A record is damaged or a file ends too early.</exception>
+    /// <exception cref="StoreCorruptedException">A record is damaged or a file ends too early.</exception>
     internal void ReadUntil(long tail, Func<bool> shouldStop)
     {
         while (_until < tail && !shouldStop())
@@ -58,21 +58,21 @@ internal sealed class StoreVerifier
     private void Advance(long tail, bool learn)
     {
         long end = Math.Min(tail, ((_until >> _pageBits) + 1) << _pageBits);
-        long next = ReadPiece(end, learn);
+        long next = ReadChunk(end, learn);
         // A record may be longer than the buffer.
         if (next == _until)
-            _piece = new byte[2 * _piece.Length];
+            _chunk = new byte[2 * _chunk.Length];
         _until = next;
     }
 
     /// <summary>
     /// Verifies the next complete records before an end address, and returns the address that follows them.
     /// </summary>
-    private long ReadPiece(long end, bool learn)
+    private long ReadChunk(long end, bool learn)
     {
-        long pieceEnd = Math.Min(end, (_until & -StoreDevice.Sector) + _piece.Length);
+        long pieceEnd = Math.Min(end, (_until & -StoreDevice.Sector) + _chunk.Length);
         Span<byte> bytes = ReadPart(_until, pieceEnd, learn);
-        var records = new RawRecords(_device, bytes, _until) { IsPiece = pieceEnd < end };
+        var records = new RawRecords(_device, bytes, _until) { IsPartial = pieceEnd < end };
         while (records.MoveNext())
         {
             // MoveNext validates each record.
@@ -86,7 +86,7 @@ internal sealed class StoreVerifier
     private Span<byte> ReadPart(long from, long end, bool learn)
     {
         long first = from & -StoreDevice.Sector;
-        Span<byte> sectors = _piece.AsSpan(0, (int)(((end + StoreDevice.Sector - 1) & -StoreDevice.Sector) - first));
+        Span<byte> sectors = _chunk.AsSpan(0, (int)(((end + StoreDevice.Sector - 1) & -StoreDevice.Sector) - first));
         int read = _device.ReadAt(first, sectors);
         if (first + read < end)
             throw _device.Damaged(first + read, "the file ends here or is missing");

@@ -17,7 +17,7 @@ internal sealed class WriteOutQueue(Action<DiskFailedException> failed) : IDispo
     private static readonly TimeSpan s_pause = TimeSpan.FromMilliseconds(1);
 
     // How long an idle thread waits for more work. Waiting is cheaper than starting a new thread.
-    private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan s_idleTimeout = TimeSpan.FromSeconds(1);
 
     private readonly Dictionary<IDiskFile, (long From, long To)> _waiting = [];
     private readonly Lock _step = new();
@@ -94,7 +94,7 @@ internal sealed class WriteOutQueue(Action<DiskFailedException> failed) : IDispo
         lock (_waiting)
         {
             if (!_isClosed && _waiting.Count == 0)
-                Monitor.Wait(_waiting, s_patience);
+                Monitor.Wait(_waiting, s_idleTimeout);
             _isRunning = !_isClosed && _waiting.Count > 0;
             if (!_isRunning)
                 return null;

@@ -46,7 +46,7 @@ public sealed class MemoryBackend : IBackend, IRecordSource
     }
 
     /// <inheritdoc/>
-    public int ReadMany(ReadOnlySpan<Revision> revisions, IRecordTaker taker)
+    public int ReadMany(ReadOnlySpan<Revision> revisions, IRecordVisitor taker)
     {
         int taken = 0;
         while (taken < revisions.Length && _records.TryGetValue(revisions[taken], out (byte[] Bytes, bool Tombstone, uint Crc) record)

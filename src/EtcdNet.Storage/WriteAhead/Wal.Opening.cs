@@ -16,7 +16,7 @@ public sealed partial class Wal
         ArgumentOutOfRangeException.ThrowIfLessThan(options.SegmentBytes, WalOptions.SegmentBytesMin);
         if (disk.List(directory).Count > 0)
             throw new InvalidOperationException($"{directory} is not empty, so a WAL cannot be created there");
-        var maker = new WalSegmentMaker(disk, directory, options);
+        var maker = new WalSegmentPreallocator(disk, directory, options);
         WalSyncedMark mark = WalSyncedMark.Open(disk, directory);
         (WalSegment segment, string name) = Begin(disk, directory, maker, OpeningBytesMax, metadata, default, 0, 1, null);
         var file = new WalSegmentFile(0, 1, name, segment.Capacity);
@@ -27,7 +27,7 @@ public sealed partial class Wal
     /// Reads a WAL and opens it for appending. Entries below <paramref name="fromIndex"/> are verified but not kept. A
     /// torn final batch is discarded, because it was never acknowledged.
     /// </summary>
-    /// <exception cref="WalDamagedException">Synced data is corrupt or missing.</exception>
+    /// <exception cref="WalCorruptedException">Synced data is corrupt or missing.</exception>
     public static (Wal Wal, WalContents Contents) Open(IDisk disk, string directory, ulong fromIndex = 1, WalOptions? options = null)
     {
         options ??= new WalOptions();
@@ -46,7 +46,7 @@ public sealed partial class Wal
         // Everything that was read counts as durable from now on, so it must be synced.
         disk.SyncDirectory(directory);
         WalSegment segment = reader.OpenForAppend();
-        var maker = new WalSegmentMaker(disk, directory, options);
+        var maker = new WalSegmentPreallocator(disk, directory, options);
         WalSyncedMark mark = WalSyncedMark.Open(disk, directory);
         return new Wal(
             disk, directory, options, contents.Metadata, segment, maker, mark, reader.Segments, reader.Index,
@@ -54,7 +54,7 @@ public sealed partial class Wal
     }
 
     /// <summary>Reads and verifies a WAL without modifying it.</summary>
-    /// <exception cref="WalDamagedException">Synced data is corrupt or missing.</exception>
+    /// <exception cref="WalCorruptedException">Synced data is corrupt or missing.</exception>
     public static WalContents Read(IDisk disk, string directory, ulong fromIndex = 1) =>
         new WalReader(disk, directory, fromIndex).ReadAll();
 
@@ -69,7 +69,7 @@ public sealed partial class Wal
 
     // Header, metadata and hard state are synced before the file gets its final name.
     private static (WalSegment Segment, string Name) Begin(
-        IDisk disk, string directory, WalSegmentMaker maker, int bytesMin, WalMetadata metadata, HardState hardState,
+        IDisk disk, string directory, WalSegmentPreallocator maker, int bytesMin, WalMetadata metadata, HardState hardState,
         ulong sequence, ulong firstIndex, WalSegment? previous)
     {
         int metadataEnd = WalSegmentHeader.Bytes + WalFrame.SizeOf(WalRecord.MetadataBytes);

@@ -31,7 +31,7 @@ public sealed partial class Wal : IDisposable
     private readonly string _directory;
     private readonly WalOptions _options;
     private readonly WalMetadata _metadata;
-    private readonly WalSegmentMaker _maker;
+    private readonly WalSegmentPreallocator _maker;
     private readonly WalSegmentRemover _remover;
     private readonly WalSyncedMark _mark;
     private readonly WalIndex _index;
@@ -46,7 +46,7 @@ public sealed partial class Wal : IDisposable
     private long _writtenBytes;
 
     private Wal(
-        IDisk disk, string directory, WalOptions options, WalMetadata metadata, WalSegment segment, WalSegmentMaker maker,
+        IDisk disk, string directory, WalOptions options, WalMetadata metadata, WalSegment segment, WalSegmentPreallocator maker,
         WalSyncedMark mark, List<WalSegmentFile> segments, WalIndex index, HardState hardState, ulong lastIndex)
     {
         (_disk, _directory, _options, _metadata, _segment, _maker) = (disk, directory, options, metadata, segment, maker);
@@ -195,7 +195,7 @@ public sealed partial class Wal : IDisposable
         if (entry.Index <= _hardState.Commit && entry.Index <= _lastIndex)
             throw new InvalidOperationException($"entry {entry.Index} would replace a committed one (commit index {_hardState.Commit})");
         int payloadBytes = WalRecord.EntryHeaderBytes + entry.Data.Length;
-        MakeRoom(payloadBytes);
+        EnsureSegmentSpace(payloadBytes);
         _index.Add(entry.Index, _segmentName, _segment.End + _buffered);
         if (entry.Data.Length < OwnWriteBytesMin)
         {
@@ -281,11 +281,11 @@ public sealed partial class Wal : IDisposable
     // Reserves buffer space for one frame, and starts a new segment if the frame does not fit.
     private Span<byte> Reserve(int payloadBytes)
     {
-        MakeRoom(payloadBytes);
+        EnsureSegmentSpace(payloadBytes);
         return ReserveInBuffer(payloadBytes);
     }
 
-    private void MakeRoom(int payloadBytes)
+    private void EnsureSegmentSpace(int payloadBytes)
     {
         if (_segment.End + _buffered + WalFrame.SizeOf(payloadBytes) > _segment.Capacity - ReservedBytes)
         {

@@ -19,7 +19,7 @@ internal sealed class WalReader(IDisk disk, string directory, ulong fromIndex)
     private long _appliedBytes;
     private (WalSegmentHeader Header, long Capacity, long End, uint LastCrc) _tail;
     private WalSyncedPlace? _synced;
-    private readonly WalUnprovenEnd _unproven = new();
+    private readonly WalUnsyncedTail _unsyncedTail = new();
 
     /// <summary>The last entry that a checkpoint contains. Entries before it are kept only as a cache.</summary>
     internal ulong AppliedIndex { get; init; }
@@ -36,7 +36,7 @@ internal sealed class WalReader(IDisk disk, string directory, ulong fromIndex)
     internal string? Problem { get; private set; }
 
     /// <summary>Reads the entire WAL.</summary>
-    /// <exception cref="WalDamagedException">Synced data is corrupt or missing.</exception>
+    /// <exception cref="WalCorruptedException">Synced data is corrupt or missing.</exception>
     /// <exception cref="DataDirectoryException">A read failed.</exception>
     internal WalContents ReadAll()
     {
@@ -46,7 +46,7 @@ internal sealed class WalReader(IDisk disk, string directory, ulong fromIndex)
         }
         catch (IOException e)
         {
-            throw new DataDirectoryException($"the write-ahead log cannot be read: {e.Message}. {DamageAdvice.Text}", e);
+            throw new DataDirectoryException($"the write-ahead log cannot be read: {e.Message}. {RecoveryHints.Text}", e);
         }
     }
 
@@ -81,10 +81,10 @@ internal sealed class WalReader(IDisk disk, string directory, ulong fromIndex)
     {
         string path = Path.Combine(directory, Segments[^1].Name);
         IDiskFile file = disk.Open(path, DiskOpenMode.ReadWrite);
-        file.DropCache(_unproven.Bytes.IsEmpty ? _tail.End : _unproven.Start);
+        file.DropCache(_unsyncedTail.Bytes.IsEmpty ? _tail.End : _unsyncedTail.Start);
         // After a power loss here, each sector has its old or its rewritten contents. At worst that is a torn batch.
-        if (!_unproven.Bytes.IsEmpty)
-            file.Write(_unproven.Start, _unproven.Bytes);
+        if (!_unsyncedTail.Bytes.IsEmpty)
+            file.Write(_unsyncedTail.Start, _unsyncedTail.Bytes);
         if (_tornBytes > 0)
             file.Write(_tail.End, new byte[_tornBytes]);
         file.Sync();
@@ -160,7 +160,7 @@ internal sealed class WalReader(IDisk disk, string directory, ulong fromIndex)
         long offset = WalSegmentHeader.Bytes;
         uint crc = 0;
         WalRecordType lastType = default;
-        _unproven.BeginSegment(_synced is { } mark && mark.Sequence == header.Sequence && mark.Seed == header.Seed ? mark.End : header.PreambleEnd);
+        _unsyncedTail.BeginSegment(_synced is { } mark && mark.Sequence == header.Sequence && mark.Seed == header.Seed ? mark.End : header.PreambleEnd);
         while (next is not { } n || offset < n.PreviousEnd)
         {
             ReadOnlySpan<byte> frame = window.ReadFrame(offset);
@@ -170,14 +170,14 @@ internal sealed class WalReader(IDisk disk, string directory, ulong fromIndex)
             lastType = WalFrame.Type(frame);
             Accept(name, offset, lastType, WalFrame.Payload(frame));
             if (next is null)
-                _unproven.Add(offset, frame);
+                _unsyncedTail.Add(offset, frame);
             offset += frame.Length;
         }
 
         if (next is { } follower)
             CheckSealedEnd(name, offset, crc, follower);
         else
-            JudgeEnd(window, header, name, offset, lastType);
+            ValidateTail(window, header, name, offset, lastType);
         _tail = (header, capacity, offset, crc);
     }
 
@@ -187,7 +187,7 @@ internal sealed class WalReader(IDisk disk, string directory, ulong fromIndex)
             throw Damaged(name, offset, $"no valid record, although the next segment says that this one ends at {next.PreviousEnd}");
     }
 
-    private void JudgeEnd(WalSegmentWindow window, in WalSegmentHeader header, string name, long offset, WalRecordType lastType)
+    private void ValidateTail(WalSegmentWindow window, in WalSegmentHeader header, string name, long offset, WalRecordType lastType)
     {
         if (lastType == WalRecordType.Seal)
             throw Damaged(name, offset, $"segment {header.Sequence + 1:x16}, which follows it, is missing");
@@ -195,7 +195,7 @@ internal sealed class WalReader(IDisk disk, string directory, ulong fromIndex)
             throw Damaged(name, offset, "no valid record in the part that is synced before the file gets its name");
         if (_synced is { } place)
             CompareWithMark(place, header, name, offset);
-        long syncedBefore = window.FindSyncedBehind(offset, header.Seed, out long garbageEnd);
+        long syncedBefore = window.FindSyncedAfter(offset, header.Seed, out long garbageEnd);
         if (syncedBefore > offset)
             throw Damaged(name, offset, $"no valid record, although a later one says that everything before {syncedBefore} was on the disk");
         _tornBytes = Math.Max(0, garbageEnd - offset);
@@ -275,5 +275,5 @@ internal sealed class WalReader(IDisk disk, string directory, ulong fromIndex)
         _start += (ulong)first;
     }
 
-    private WalDamagedException Damaged(string name, long offset, string found) => new(Path.Combine(directory, name), offset, found);
+    private WalCorruptedException Damaged(string name, long offset, string found) => new(Path.Combine(directory, name), offset, found);
 }

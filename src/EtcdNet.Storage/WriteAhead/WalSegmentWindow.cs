@@ -34,7 +34,7 @@ internal sealed class WalSegmentWindow : IDisposable
     /// Scans the data after an invalid frame. Returns the highest synced offset that a later valid frame records, or 0
     /// if no frame records one past the invalid frame. Also reports where the nonzero data ends.
     /// </summary>
-    internal long FindSyncedBehind(long offset, uint seed, out long garbageEnd)
+    internal long FindSyncedAfter(long offset, uint seed, out long garbageEnd)
     {
         garbageEnd = FindGarbageEnd(offset);
         PartChecksums checksums = ChecksumsOf(offset, garbageEnd);

@@ -94,7 +94,7 @@ public sealed class RecoveryAdviceTests : IAsyncLifetime, IDisposable
         }
         member.Launch();
         Assert.Equal(1, await member.WaitForExitAsync());
-        Assert.Contains(DamageAdvice.Text, member.LogSinceStart, StringComparison.Ordinal);
+        Assert.Contains(RecoveryHints.Text, member.LogSinceStart, StringComparison.Ordinal);
     }
 
     /// <summary>Membership changes are rejected until the members have been connected for a few seconds.</summary>

@@ -90,7 +90,7 @@ internal sealed class RequestGenerator(Random random, StoreState store)
         return range;
     }
 
-    /// <summary>In the order of the keys and without bounds on revisions: others are refused by the releases that know it (RangeAnswerTests).</summary>
+    /// <summary>In the order of the keys and without bounds on revisions: others are refused by the releases that know it (EncodedRangeResponseTests).</summary>
     public RangeRequest RangeInPieces()
     {
         RangeRequest range = Range(plain: true);

@@ -46,7 +46,7 @@ public sealed class DamagedStoreTests
         await server.KillAsync();
         var refused = await Assert.ThrowsAsync<InvalidOperationException>(() => server.StartAsync());
         Assert.Contains(file, refused.Message, StringComparison.Ordinal);
-        Assert.Contains(DamageAdvice.Text, refused.Message, StringComparison.Ordinal);
+        Assert.Contains(RecoveryHints.Text, refused.Message, StringComparison.Ordinal);
     }
 
     // Changes bytes in the middle of a value.

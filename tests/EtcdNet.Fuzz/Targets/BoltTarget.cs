@@ -69,7 +69,7 @@ internal sealed class BoltTarget : IFuzzTarget
     }
 
     private static bool IsDocumented(Exception error) =>
-        error is InvalidDataException or StateDamagedException or BackendDamagedException;
+        error is InvalidDataException or StateCorruptedException or BackendCorruptedException;
 
     private static byte[] FromPages(IEnumerable<byte[]> pages)
     {

@@ -64,7 +64,7 @@ internal sealed class EtcdWalTarget : IFuzzTarget
             Read(new EtcdWalReader(disk, Directory));
             return true;
         }
-        catch (Exception error) when (error is WalDamagedException or DataDirectoryException)
+        catch (Exception error) when (error is WalCorruptedException or DataDirectoryException)
         {
             return false;
         }

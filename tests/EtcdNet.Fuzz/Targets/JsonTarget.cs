@@ -135,7 +135,7 @@ internal sealed class JsonTarget : IFuzzTarget
             return;
         }
         using var json = new PooledBuffer();
-        new JsonMessageWriter(json, escapeHtml: true).Write(message.ToByteArray(), JsonShape.Of(type));
+        new JsonMessageWriter(json, escapeHtml: true).Write(message.ToByteArray(), JsonMessageSchema.Of(type));
         Check.That(message.Equals(JsonMessageParser.Parse(json.Written.Span, type)), "a message survives a round trip");
     }
 }

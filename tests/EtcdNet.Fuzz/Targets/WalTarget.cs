@@ -40,7 +40,7 @@ internal sealed class WalTarget : IFuzzTarget
         {
             read = Wal.Read(disk, WalBuilder.Directory);
         }
-        catch (WalDamagedException)
+        catch (WalCorruptedException)
         {
             return false;
         }

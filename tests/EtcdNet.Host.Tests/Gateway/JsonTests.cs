@@ -95,7 +95,7 @@ public sealed class JsonTests
         // count 2, a pair, more false, field 15, an empty pair, the header
         byte[] encoded = Convert.FromHexString("2002" + "12030A0161" + "1800" + "7801" + "1200" + "0A021807");
         using var json = new PooledBuffer();
-        new JsonMessageWriter(json, escapeHtml: false).Write(encoded, JsonShape.Of(RangeResponse.Descriptor));
+        new JsonMessageWriter(json, escapeHtml: false).Write(encoded, JsonMessageSchema.Of(RangeResponse.Descriptor));
         Assert.Equal("""{"header":{"revision":"7"},"kvs":[{"key":"YQ=="},{}],"count":"2"}""", Encoding.UTF8.GetString(json.Written.Span));
     }
 
@@ -134,7 +134,7 @@ public sealed class JsonTests
     private static string Write(IMessage message, bool escapeHtml)
     {
         using var buffer = new PooledBuffer();
-        new JsonMessageWriter(buffer, escapeHtml).Write(message.ToByteArray(), JsonShape.Of(message.Descriptor));
+        new JsonMessageWriter(buffer, escapeHtml).Write(message.ToByteArray(), JsonMessageSchema.Of(message.Descriptor));
         return Encoding.UTF8.GetString(buffer.Written.Span);
     }
 

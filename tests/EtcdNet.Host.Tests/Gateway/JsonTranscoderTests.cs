@@ -22,7 +22,7 @@ public sealed class JsonTranscoderTests(ITestOutputHelper log)
         {
             TxnResponse message = RandomTxn(random, depth: 0);
             byte[] encoded = message.ToByteArray();
-            JsonShape shape = JsonShape.Of(TxnResponse.Descriptor);
+            JsonMessageSchema shape = JsonMessageSchema.Of(TxnResponse.Descriptor);
             using var expected = new PooledBuffer();
             new JsonMessageWriter(expected, escapeHtml: false).Write(encoded, shape);
             Assert.Equal(Encoding.UTF8.GetString(expected.Written.Span), Transcode(encoded, shape, random));
@@ -35,10 +35,10 @@ public sealed class JsonTranscoderTests(ITestOutputHelper log)
         var pair = new KeyValue { Value = ByteString.CopyFrom(new byte[JsonTranscoder.SmallMessageBytesMax]) };
         byte[] half = new RangeResponse { Kvs = { pair }, Count = 1 }.ToByteArray();
         Assert.Throws<InvalidOperationException>(
-            () => Transcode([.. half, .. half], JsonShape.Of(RangeResponse.Descriptor), new Random(1)));
+            () => Transcode([.. half, .. half], JsonMessageSchema.Of(RangeResponse.Descriptor), new Random(1)));
     }
 
-    private static string Transcode(byte[] encoded, JsonShape shape, Random random)
+    private static string Transcode(byte[] encoded, JsonMessageSchema shape, Random random)
     {
         using var part = new PooledBuffer();
         var json = new StringBuilder();

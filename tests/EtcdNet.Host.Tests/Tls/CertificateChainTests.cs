@@ -87,7 +87,7 @@ public sealed class CertificateChainTests : IDisposable
         var wishes = new CertificateWishes { WithIntermediates = false };
         X509Certificate2 caller = Read(_middle.Issue("a", wishes).Certificate)[0];
         X509Certificate2[] decoys = [.. all.Select(static one => one.Certificate)];
-        var trusted = TrustedAuthorities.Read(_root.Authority);
+        var trusted = TrustStore.Read(_root.Authority);
         using var oneMore = new TestCertificates("middle");
 
         Assert.Null(JudgeWith(caller, [.. decoys, _middle.Certificate]));
@@ -249,7 +249,7 @@ public sealed class CertificateChainTests : IDisposable
     private static Refusal? Judge(string certificate, string authorities)
     {
         X509Certificate2Collection all = Read(certificate);
-        return CertificateChain.Judge(all[0], [.. all.Skip(1)], TrustedAuthorities.Read(authorities), CertificateChain.ClientPurpose);
+        return CertificateChain.Judge(all[0], [.. all.Skip(1)], TrustStore.Read(authorities), CertificateChain.ClientPurpose);
     }
 
     private static X509Certificate2Collection Read(string file) => [.. PemFile.ReadCertificates(file)];

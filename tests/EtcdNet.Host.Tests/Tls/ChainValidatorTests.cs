@@ -20,7 +20,7 @@ public sealed class ChainValidatorTests : IDisposable
         DateTimeOffset from = DateTimeOffset.FromUnixTimeSeconds(2_000_000_000), to = from.AddDays(1);
         using var intermediate = new TestCertificates("middle", _root, new CertificateWishes { From = from, To = to });
         X509Certificate2 leaf = Issue(intermediate, new() { From = from.AddDays(-9), To = to.AddDays(9) });
-        CertificatePool trusted = TrustedAuthorities.Read(intermediate.Authority).Pool;
+        CertificatePool trusted = TrustStore.Read(intermediate.Authority).Pool;
 
         Assert.Null(At(from));
         Assert.Null(At(to));
@@ -40,7 +40,7 @@ public sealed class ChainValidatorTests : IDisposable
         using var intermediate = new TestCertificates("middle", _root);
         var wishes = new CertificateWishes { Names = ["a.test", "10.0.0.1"], Purposes = [CertificateWishes.Client] };
         byte[][] original = [Issue(intermediate, wishes).RawData, intermediate.Certificate.RawData];
-        var trusted = TrustedAuthorities.Read(_root.Authority);
+        var trusted = TrustStore.Read(_root.Authority);
         Assert.Null(Validate(Load(original)!));
 
         int validated = 0;
@@ -65,7 +65,7 @@ public sealed class ChainValidatorTests : IDisposable
     public void Without_a_trusted_file_only_the_CAs_of_the_system_are_trusted()
     {
         DateTime now = DateTime.Now;
-        X509Certificate2 known = TrustedAuthorities.OfSystem.All.First(ca => ca.NotAfter > now.AddDays(1));
+        X509Certificate2 known = TrustStore.OfSystem.All.First(ca => ca.NotAfter > now.AddDays(1));
 
         Assert.Null(CertificateChain.Judge(known, [], trusted: null, CertificateChain.ServerPurpose));
         X509Certificate2 unknown = Issue(_root, new());

@@ -141,7 +141,7 @@ public sealed class ExpiryMonitorTests : IDisposable
         [
             .. (from line in Encoding.UTF8.GetString(text.ToArray()).Split('\n')
                 where line.StartsWith("etcdnet_certificate_expiry_timestamp_seconds{", StringComparison.Ordinal)
-                let sample = ExposedSample.Parse(line)
+                let sample = MetricSample.Parse(line)
                 let labels = sample.Labels.Where(label => label.Name != "serial").Select(label => label.Value)
                 select $"{string.Join(' ', labels)} {sample.Value / DaySeconds}").Order(StringComparer.Ordinal),
         ];

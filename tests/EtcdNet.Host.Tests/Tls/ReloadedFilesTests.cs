@@ -110,22 +110,22 @@ public sealed class ReloadedFilesTests : IDisposable
     public void Refusals_cannot_flood_the_log()
     {
         var time = new ManualTimeProvider();
-        var refusals = new RefusalLog("rejected connection on client endpoint", time, _log.Logger);
+        var refusals = new RejectionLogger("rejected connection on client endpoint", time, _log.Logger);
         var certificate = PemFile.ReadCertificates(_certificates.Issue("alice\nforged").Certificate)[0];
         for (int i = 0; i < 1000; i++)
             refusals.Write(new IPEndPoint(IPAddress.Loopback, i + 1), new string('x', 100_000), new Refusal("because", certificate));
-        Assert.Equal(RefusalLog.LinesMax, Count("rejected connection"));
-        Assert.True(_lines.ToString().Length < RefusalLog.LinesMax * 2000, "lines are short");
-        time.Advance(RefusalLog.Window);
+        Assert.Equal(RejectionLogger.LinesMax, Count("rejected connection"));
+        Assert.True(_lines.ToString().Length < RejectionLogger.LinesMax * 2000, "lines are short");
+        time.Advance(RejectionLogger.Window);
         refusals.Write(null, null, new Refusal("because", null));
-        Assert.Contains($"\"omitted\":{1000 - RefusalLog.LinesMax}", _lines.ToString(), StringComparison.Ordinal);
+        Assert.Contains($"\"omitted\":{1000 - RejectionLogger.LinesMax}", _lines.ToString(), StringComparison.Ordinal);
     }
 
     [Fact]
     public void A_caller_that_is_refused_every_second_is_summed_up()
     {
         var time = new ManualTimeProvider();
-        var refusals = new RefusalLog("rejected connection on client endpoint", time, _log.Logger);
+        var refusals = new RejectionLogger("rejected connection on client endpoint", time, _log.Logger);
         for (int second = 0; second < 60; second++)
         {
             refusals.Write(new IPEndPoint(IPAddress.Loopback, 1000 + second), null, new Refusal("remote error: tls: bad certificate", null));

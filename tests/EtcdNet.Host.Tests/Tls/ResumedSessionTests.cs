@@ -102,7 +102,7 @@ public sealed class ResumedSessionTests : IDisposable
 
     private static async Task<GrpcHost> StartAsync(TlsOptions options, string suite = "")
     {
-        var refusals = new RefusalLog("rejected connection", TimeProvider.System, Logger.None);
+        var refusals = new RejectionLogger("rejected connection", TimeProvider.System, Logger.None);
         var listener = new TlsListener(Security(options, suite), comparesAddress: false, refusals, new SystemResolver(), TimeProvider.System);
         var host = new GrpcHost(
             TestTransport.Options,

@@ -103,7 +103,7 @@ public sealed class TlsListenerTests : IDisposable
 
     private async Task<GrpcHost> StartAsync(TransportSecurity security)
     {
-        var listener = new TlsListener(security, comparesAddress: true, new RefusalLog("rejected connection", _time, _log.Logger), new SystemResolver(), _time);
+        var listener = new TlsListener(security, comparesAddress: true, new RejectionLogger("rejected connection", _time, _log.Logger), new SystemResolver(), _time);
         var host = new GrpcHost(
             TestTransport.Options,
             [new GrpcEndpoint { Address = new IPEndPoint(IPAddress.Loopback, 0), Secure = listener.Secure }],

@@ -79,6 +79,6 @@ public sealed class TlsOptionsTests
         Assert.Equal(["alice", "bob"], options.ClientTls.AllowedCommonNames);
         Assert.True(options.ClientTls is { CertFile: "c", KeyFile: "k", ClientCertAuth: true, TrustedCaFile: "ca", SkipClientSanVerification: true });
         Assert.Equal(["a.example"], options.PeerTls.AllowedHostNames);
-        Assert.True(options.PeerTls is { CertFile: "pc", KeyFile: "pk", ClientCertFile: "pcc", ClientKeyFile: "pck", DemandsCertificate: false, SkipClientSanVerification: true });
+        Assert.True(options.PeerTls is { CertFile: "pc", KeyFile: "pk", ClientCertFile: "pcc", ClientKeyFile: "pck", RequiresCertificate: false, SkipClientSanVerification: true });
     }
 }

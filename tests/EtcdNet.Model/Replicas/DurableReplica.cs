@@ -163,7 +163,7 @@ public sealed class DurableReplica : IReplica
         {
             _machine.Restore(checkpoint.Image, backend);
         }
-        catch (StateDamagedException damaged)
+        catch (StateCorruptedException damaged)
         {
             throw new InvalidDataException(damaged.Message, damaged);
         }

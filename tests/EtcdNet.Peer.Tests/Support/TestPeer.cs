@@ -54,7 +54,7 @@ internal sealed class TestPeer : IAsyncDisposable
         var recording = receiver as RecordingReceiver ?? new RecordingReceiver();
         var metrics = new CollectorRegistry();
         var transport = new PeerTransport(options, receiver ?? recording, metrics, log ?? Logger.None);
-        endpoints = new PeerEndpoints(new MemberStore(), options.ClusterId, () => """{"etcdnet":"test"}""", TimeProvider.System, transport);
+        endpoints = new PeerEndpoints(new MembershipStore(), options.ClusterId, () => """{"etcdnet":"test"}""", TimeProvider.System, transport);
         return new TestPeer(web, options.MemberId, url, recording, transport, metrics);
     }
 

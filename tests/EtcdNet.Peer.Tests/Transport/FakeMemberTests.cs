@@ -250,7 +250,7 @@ public sealed class FakeMemberTests
             Assert.True(SpinWait.SpinUntil(() => (removal.ThreadState & (ThreadState.Stopped | ThreadState.WaitSleepJoin)) != 0, Wait.Limit));
         };
 
-        peer.Transport.AddStranger(FakeMember.Id, fake.Url.ToString());
+        peer.Transport.AddRemote(FakeMember.Id, fake.Url.ToString());
 
         Assert.True(removal.Join(Wait.Limit));
         Assert.Contains($"etcd_network_known_peers{{Local=\"{Self:x}\",Remote=\"{FakeMember.Id:x}\"}} 0", peer.MetricsText(), StringComparison.Ordinal);

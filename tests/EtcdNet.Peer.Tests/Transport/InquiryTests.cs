@@ -17,7 +17,7 @@ public sealed class InquiryTests
         using var listener = new TcpListener(IPAddress.Loopback, 0);
         listener.Start();
         Task served = ServeAsync(listener, versionAnswer);
-        using var inquiry = new ClusterInquiry(TimeSpan.FromSeconds(10));
+        using var inquiry = new ClusterInfoClient(TimeSpan.FromSeconds(10));
         var refusals = new List<string>();
         var answers = await inquiry.AskAsync([$"http://127.0.0.1:{((IPEndPoint)listener.LocalEndpoint).Port}"], (_, reason) => refusals.Add(reason), CancellationToken.None);
         await served.WaitAsync(Wait.Limit);

@@ -142,7 +142,7 @@ public sealed class RefusalTests
             await Wait.UntilAsync(() => lines.Texts.Any(static text => text.StartsWith("added peer", StringComparison.Ordinal)));
         }
         Assert.Contains("peer 77 has no usable peer URL", lines.Texts);
-        using var inquiry = new ClusterInquiry(TimeSpan.FromSeconds(5));
+        using var inquiry = new ClusterInfoClient(TimeSpan.FromSeconds(5));
         var refused = new List<string>();
         Assert.Empty(await inquiry.AskAsync([url], (refusing, _) => refused.Add(refusing), CancellationToken.None));
         Assert.Equal([url], refused);

@@ -83,7 +83,7 @@ public sealed class StateConfirmationTests : IAsyncLifetime, IDisposable
     {
         await using var leader = await TestPeer.StartAsync(3);
         using var supplied = new FakeMember();
-        leader.Transport.AddStranger(2, supplied.Url.ToString());
+        leader.Transport.AddRemote(2, supplied.Url.ToString());
         leader.Transport.SendSnapshot(new Message { Type = MessageType.Snap, From = 3, To = 2 }, new State());
         Assert.Equal((2ul, false), Assert.Single(leader.Receiver.SnapshotReports));
     }

@@ -22,7 +22,7 @@ public sealed class TimeoutTests
     {
         PeerTransportOptions options = Options(election);
         Assert.Equal(dial, options.Connect.Dial.TotalSeconds);
-        Assert.Equal(request, options.QuestionTimeout.TotalSeconds);
+        Assert.Equal(request, options.ForwardTimeout.TotalSeconds);
         Assert.Equal(hash, options.HashTimeout.TotalSeconds);
         Assert.Equal(dial + 5, options.ResponseTimeout(new Uri("http://localhost:1")).TotalSeconds);
         Assert.Equal(dial + 15, options.SendTimeout(new Uri("https://localhost:1")).TotalSeconds);

@@ -9,21 +9,21 @@ namespace EtcdNet.Peer.Tests.Wire;
 public sealed class MessageCodecTests
 {
     /// <summary>Frames of real members, without their length: a link heartbeat, a pre-vote, a vote and a heartbeat each.</summary>
-    public static TheoryData<WireForm, string> Recorded => new()
+    public static TheoryData<WireEncoding, string> Recorded => new()
     {
-        { WireForm.Etcd36, "0808100018002000280030004000500058006800" },
-        { WireForm.Etcd36, "081110eadbcbe1d599d38d3218ceab8b9fbdb095a0712002280130024000500058006800" },
-        { WireForm.Etcd36, "080510eadbcbe1d599d38d3218ceab8b9fbdb095a0712002280130024000500058006800" },
-        { WireForm.Etcd36, "080810eadbcbe1d599d38d3218ceab8b9fbdb095a0712002280030004005500058006800" },
-        { WireForm.Etcd35, "08081000180020002800300040004a0a12080a0228001000180050005800" },
-        { WireForm.Etcd35, "081110eadbcbe1d599d38d3218ceab8b9fbdb095a07120022801300240004a0a12080a0228001000180050005800" },
-        { WireForm.Etcd35, "080510eadbcbe1d599d38d3218ceab8b9fbdb095a07120022801300240004a0a12080a0228001000180050005800" },
-        { WireForm.Etcd35, "080810eadbcbe1d599d38d3218ceab8b9fbdb095a07120022800300040054a0a12080a0228001000180050005800" },
+        { WireEncoding.Etcd36, "0808100018002000280030004000500058006800" },
+        { WireEncoding.Etcd36, "081110eadbcbe1d599d38d3218ceab8b9fbdb095a0712002280130024000500058006800" },
+        { WireEncoding.Etcd36, "080510eadbcbe1d599d38d3218ceab8b9fbdb095a0712002280130024000500058006800" },
+        { WireEncoding.Etcd36, "080810eadbcbe1d599d38d3218ceab8b9fbdb095a0712002280030004005500058006800" },
+        { WireEncoding.Etcd35, "08081000180020002800300040004a0a12080a0228001000180050005800" },
+        { WireEncoding.Etcd35, "081110eadbcbe1d599d38d3218ceab8b9fbdb095a07120022801300240004a0a12080a0228001000180050005800" },
+        { WireEncoding.Etcd35, "080510eadbcbe1d599d38d3218ceab8b9fbdb095a07120022801300240004a0a12080a0228001000180050005800" },
+        { WireEncoding.Etcd35, "080810eadbcbe1d599d38d3218ceab8b9fbdb095a07120022800300040054a0a12080a0228001000180050005800" },
     };
 
     [Theory]
     [MemberData(nameof(Recorded))]
-    public void What_real_members_sent_is_written_again_to_the_byte(WireForm form, string hex)
+    public void What_real_members_sent_is_written_again_to_the_byte(WireEncoding form, string hex)
     {
         var message = MessageCodec.Read(Convert.FromHexString(hex));
         Assert.Null(message.Snapshot);
@@ -68,7 +68,7 @@ public sealed class MessageCodecTests
         for (var round = 0; round < 5_000; round++)
         {
             var message = RandomMessages.Next(random);
-            var form = (WireForm)random.Next(2);
+            var form = (WireEncoding)random.Next(2);
             var bytes = MessageCodec.Encode(message, form);
             Assert.True(bytes.Length == MessageCodec.Size(message, form), $"seed {seed} round {round}: the length is not the one announced");
             RandomMessages.AssertSame(message, MessageCodec.Read(bytes), $"seed {seed} round {round}");

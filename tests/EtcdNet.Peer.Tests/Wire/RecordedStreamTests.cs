@@ -66,7 +66,7 @@ public sealed class RecordedStreamTests
             await File.WriteAllLinesAsync(Path.Combine(directory, $"{tap.Version}.txt"), [tap.Version, Convert.ToHexStringLower(messages), Convert.ToHexStringLower(appends)]);
     }
 
-    private static async Task<List<Message>> CheckAsync(StreamKind kind, WireForm form, byte[] bytes)
+    private static async Task<List<Message>> CheckAsync(StreamKind kind, WireEncoding form, byte[] bytes)
     {
         var messages = await StreamCodecTests.ReadAllAsync(kind, new MemoryStream(bytes));
         Assert.NotEmpty(messages);
@@ -75,7 +75,7 @@ public sealed class RecordedStreamTests
     }
 
     /// <summary>What was read whole, written again; the stream may end within a message that came after.</summary>
-    private static byte[] WholePart(List<Message> messages, StreamKind kind, WireForm form, MemoryStream raw)
+    private static byte[] WholePart(List<Message> messages, StreamKind kind, WireEncoding form, MemoryStream raw)
     {
         var again = Encode(kind, form, messages);
         Assert.True(again.Length <= raw.Length && again.Length > 0);
@@ -83,7 +83,7 @@ public sealed class RecordedStreamTests
         return again;
     }
 
-    private static byte[] Encode(StreamKind kind, WireForm form, List<Message> messages)
+    private static byte[] Encode(StreamKind kind, WireEncoding form, List<Message> messages)
     {
         var encoder = StreamEncoder.For(kind, form);
         var bytes = new ArrayBufferWriter<byte>();

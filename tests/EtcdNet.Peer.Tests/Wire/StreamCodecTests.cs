@@ -18,7 +18,7 @@ public sealed class StreamCodecTests
         var random = new Random(seed);
         for (var round = 0; round < 30; round++)
         {
-            var form = (WireForm)random.Next(2);
+            var form = (WireEncoding)random.Next(2);
             var last = default(EntryId);
             var messages = Enumerable.Range(0, 50).Select(_ => random.Next(6) == 0 ? LinkHeartbeat.Message
                 : kind == StreamKind.Append ? RandomMessages.NextAppend(random, ref last) : RandomMessages.Next(random)).ToList();
@@ -36,7 +36,7 @@ public sealed class StreamCodecTests
     [Fact]
     public void Appends_that_follow_each_other_are_short()
     {
-        var encoder = new AppendEncoder(WireForm.Etcd36);
+        var encoder = new AppendEncoder(WireEncoding.Etcd36);
         var first = Append(term: 2, logTerm: 1, index: 2, commit: 2, new Entry(EntryType.Normal, 2, 3, default));
         var whole = Write(encoder, first);
         Assert.Equal("02" + Length(MessageCodec.Encode(first)), whole[..18]);
@@ -54,7 +54,7 @@ public sealed class StreamCodecTests
     [Fact]
     public async Task Short_appends_get_back_what_they_left_out()
     {
-        var encoder = new AppendEncoder(WireForm.Etcd36);
+        var encoder = new AppendEncoder(WireEncoding.Etcd36);
         var bytes = new ArrayBufferWriter<byte>();
         encoder.Write(bytes, Append(2, 1, 2, 2, new Entry(EntryType.Normal, 2, 3, default)));
         encoder.Write(bytes, Append(2, 2, 3, 3, new Entry(EntryType.Normal, 2, 4, "a"u8.ToArray())));
@@ -90,7 +90,7 @@ public sealed class StreamCodecTests
     {
         var message = new Message { Type = MessageType.Snap, From = 1, To = 2, Snapshot = new Snapshot(new SnapshotMetadata(new ConfState { Voters = [1] }, 5, 1), new byte[200_000]) };
         var bytes = new ArrayBufferWriter<byte>();
-        SnapshotFrame.Write(bytes, message, WireForm.Etcd36);
+        SnapshotFrame.Write(bytes, message, WireEncoding.Etcd36);
         bytes.Write("database"u8);
         var body = new CutStream(bytes.WrittenSpan.ToArray(), new Random(1));
         RandomMessages.AssertSame(message, await SnapshotFrame.ReadAsync(body, CancellationToken.None), "snapshot");

@@ -223,8 +223,8 @@ public sealed class ReplicationTests
     }
 
     [Theory]
-    [InlineData(MessageType.Hup, 2, 1, StepResult.LocalMessageRefused)]
-    [InlineData(MessageType.StorageAppendResp, 2, 1, StepResult.LocalMessageRefused)]
+    [InlineData(MessageType.Hup, 2, 1, StepResult.LocalMessageRejected)]
+    [InlineData(MessageType.StorageAppendResp, 2, 1, StepResult.LocalMessageRejected)]
     [InlineData(MessageType.AppResp, 77, 1, StepResult.PeerNotFound)]
     [InlineData(MessageType.Heartbeat, 0, 0, StepResult.Malformed)]
     [InlineData(MessageType.App, 2, 0, StepResult.Malformed)]

@@ -47,7 +47,7 @@ internal sealed partial class InteractionTrace
             case StepResult.ProposalDropped:
                 _output.Print(Describe.ProposalDropped);
                 break;
-            case StepResult.LocalMessageRefused:
+            case StepResult.LocalMessageRejected:
                 _output.Print("raft: cannot step raft local message");
                 break;
             case StepResult.Malformed:

@@ -83,11 +83,11 @@ public sealed class BcryptTests
         Assert.Equal(cost, Bcrypt.CostOf(bytes));
         EtcdException refused = await Assert.ThrowsAsync<EtcdException>(() => passwords.VerifyAsync("x", bytes, CancellationToken.None).WaitAsync(Deadline.Limit));
         Assert.Contains($"bcrypt cost {cost} would take too long", refused.Message, StringComparison.Ordinal);
-        Assert.Throws<EtcdException>(() => passwords.RefuseCostly(bytes));
+        Assert.Throws<EtcdException>(() => passwords.RejectExpensiveHash(bytes));
         using var same = new Passwords(cost);
-        same.RefuseCostly(bytes);
-        passwords.RefuseCostly(Encoding.ASCII.GetBytes("$2a$16$CCCCCCCCCCCCCCCCCCCCC.7uG0VCzI2bS7j6ymqJi9CdcdxiRTWNy"));
-        passwords.RefuseCostly("no hash"u8);
+        same.RejectExpensiveHash(bytes);
+        passwords.RejectExpensiveHash(Encoding.ASCII.GetBytes("$2a$16$CCCCCCCCCCCCCCCCCCCCC.7uG0VCzI2bS7j6ymqJi9CdcdxiRTWNy"));
+        passwords.RejectExpensiveHash("no hash"u8);
     }
 
     [Fact]

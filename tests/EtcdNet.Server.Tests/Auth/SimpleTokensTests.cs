@@ -134,7 +134,7 @@ public sealed class SimpleTokensTests : IDisposable
         {
             // None of the starts is to change the file for the next one.
             var tokens = new SimpleTokens(TimeSpan.FromSeconds(300), _consensus, () => replayed == 0 ? _applied : 0, replayed, _time);
-            tokens.Remember(new TokenMemory(new TokenFile(path, member, lastSign), checkpoint, () => revision));
+            tokens.Remember(new TokenPersistence(new TokenFile(path, member, lastSign), checkpoint, () => revision));
             return tokens;
         }
 

@@ -15,7 +15,7 @@ public sealed class TokenFileTests : IDisposable
     {
         Directory.CreateDirectory(_directory.At("member"), Private);
         Directory.CreateDirectory(_directory.At("member/store"), Private);
-        var tokens = new KeptTokens(7, 1, default, new Dictionary<string, KeptToken>());
+        var tokens = new PersistedTokens(7, 1, default, new Dictionary<string, PersistedToken>());
         Assert.True(new TokenFile(_directory.At(".tokens"), "m", default).Save(tokens));
     }
 
@@ -42,5 +42,5 @@ public sealed class TokenFileTests : IDisposable
         Assert.Null(Load(isNew: false));
     }
 
-    private KeptTokens? Load(bool isNew) => TokenFile.Open(_directory.Path, "m", isNew, default).Load();
+    private PersistedTokens? Load(bool isNew) => TokenFile.Open(_directory.Path, "m", isNew, default).Load();
 }

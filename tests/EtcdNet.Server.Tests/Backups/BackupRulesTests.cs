@@ -24,9 +24,9 @@ public sealed class BackupRulesTests
     public void Names_of_the_log_tell_chain_entries_time_and_the_last_backup()
     {
         var owner = new BackupOwner("m1", 0xc7);
-        var piece = new LogName(owner.NewName(s_now, revision: 42, sequence: 7), 3, 5, s_now.AddMilliseconds(-250), After: 8);
+        var piece = new ArchiveFileName(owner.NewName(s_now, revision: 42, sequence: 7), 3, 5, s_now.AddMilliseconds(-250), After: 8);
         Assert.Equal("m1_20261220T031507Z_c7-7_42.00000000000000000003-00000000000000000005_20261220T031507Z-8.log", piece.ToString());
-        Assert.Equal([piece], owner.PiecesIn([piece.ToString()]));
+        Assert.Equal([piece], owner.SegmentsIn([piece.ToString()]));
     }
 
     [Fact]
@@ -38,7 +38,7 @@ public sealed class BackupRulesTests
         Assert.Equal([own], owner.BackupsIn(files));
         Assert.Equal([2ul], owner.OthersIn(files));
         Assert.Equal(2, owner.NextSequence(files));
-        Assert.Equal(6, owner.NextSequence([.. files, new LogName(own, 3, 5, s_now, After: 5).ToString()]));
+        Assert.Equal(6, owner.NextSequence([.. files, new ArchiveFileName(own, 3, 5, s_now, After: 5).ToString()]));
     }
 
     [Theory]
@@ -98,29 +98,29 @@ public sealed class BackupRulesTests
         BackupName first = Backup(1), second = Backup(2), third = Backup(3);
         string[] files =
             [$"{Piece(first, 1, 5)}", $"{Piece(first, 6, 9)}", $"{Piece(third, 4, 8)}", $"{first}", "another.log"];
-        Assert.Equal([6ul, 1], LogName.Behind(first, files).Reverse().Select(static piece => piece.First));
-        Assert.Equal([1ul, 6], LogName.Behind(second, files).Select(static piece => piece.First));
-        Assert.Equal([4ul], LogName.Behind(third, files).Select(static piece => piece.First));
-        Assert.Empty(LogName.Behind(first with { Member = "other" }, files));
+        Assert.Equal([6ul, 1], ArchiveFileName.Behind(first, files).Reverse().Select(static piece => piece.First));
+        Assert.Equal([1ul, 6], ArchiveFileName.Behind(second, files).Select(static piece => piece.First));
+        Assert.Equal([4ul], ArchiveFileName.Behind(third, files).Select(static piece => piece.First));
+        Assert.Empty(ArchiveFileName.Behind(first with { Member = "other" }, files));
 
         static BackupName Backup(int number) => new BackupOwner("m.1_x", 0xc7)
             .NewName(DateTimeOffset.UnixEpoch.AddMinutes(10 * number), revision: number, sequence: number);
-        static LogName Piece(BackupName chain, ulong from, ulong to) =>
+        static ArchiveFileName Piece(BackupName chain, ulong from, ulong to) =>
             new(chain, from, to, chain.Time.AddSeconds(10), chain.Sequence);
     }
 
     [Fact]
     public void A_damaged_piece_is_refused()
     {
-        byte[] piece = LogPiece.Write([new Entry(EntryType.Normal, 1, 2, "one"u8.ToArray())]);
-        Assert.Equal("one"u8.ToArray(), Assert.Single(LogPiece.Read(piece)).Data.ToArray());
+        byte[] piece = LogArchiveSegment.Write([new Entry(EntryType.Normal, 1, 2, "one"u8.ToArray())]);
+        Assert.Equal("one"u8.ToArray(), Assert.Single(LogArchiveSegment.Read(piece)).Data.ToArray());
         for (int i = 0; i < piece.Length; i++)
         {
             byte[] wrong = [.. piece];
             wrong[i] ^= 1;
-            Assert.Throws<InvalidDataException>(() => LogPiece.Read(wrong));
+            Assert.Throws<InvalidDataException>(() => LogArchiveSegment.Read(wrong));
         }
-        Assert.Throws<InvalidDataException>(() => LogPiece.Read(piece.AsMemory(0, 20)));
+        Assert.Throws<InvalidDataException>(() => LogArchiveSegment.Read(piece.AsMemory(0, 20)));
     }
 
     [Fact]
@@ -128,7 +128,7 @@ public sealed class BackupRulesTests
     {
         BackupName first = new BackupOwner("m", 1).NewName(s_now, revision: 1, sequence: 2);
         BackupName later = first with { Time = first.Time.AddMinutes(5), Sequence = 3 };
-        var file = new LogName(first, 1, 1, first.Time, After: 2);
+        var file = new ArchiveFileName(first, 1, 1, first.Time, After: 2);
         Assert.True(file.IsOf(later, 1));
         // The number and the time each reveal it.
         Assert.All(

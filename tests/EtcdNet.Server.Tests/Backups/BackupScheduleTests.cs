@@ -243,14 +243,14 @@ public sealed class BackupScheduleTests : IDisposable
             response.Wait();
             return _disk;
         });
-        Start(target: new DetachedTarget(directory, _time));
+        Start(target: new CancellableTarget(directory, _time));
         try
         {
             await Deadline.UntilAsync(() => Volatile.Read(ref calls) == 1, "the first call");
             await WaitsAsync();
             for (int attempt = 1; attempt <= 3; attempt++)
             {
-                _time.Advance(DetachedTarget.CallLimit);
+                _time.Advance(CancellableTarget.CallLimit);
                 await ResultsAsync(attempt);
                 Assert.Equal("/backups has not responded for 10 minutes", _results[^1].Error);
             }

@@ -51,7 +51,7 @@ internal sealed class FaultyTarget : IBackupTarget
 
     public BackupName[] Backups => [.. BackupWorld.Owner.BackupsIn(Files.Keys)];
 
-    public LogName[] LogFiles => [.. BackupWorld.Owner.PiecesIn(Files.Keys)];
+    public ArchiveFileName[] ArchiveFiles => [.. BackupWorld.Owner.SegmentsIn(Files.Keys)];
 
     /// <summary>Makes exactly these faults permanent.</summary>
     public void Always(params Fault[] faults) => Has = faults.Contains;
@@ -84,7 +84,7 @@ internal sealed class FaultyTarget : IBackupTarget
         ThrowIf(Fault.ReadFails);
         // Only for the file written last, as a cache with a wrong key would do.
         if (name == _committed.LastOrDefault() && Has(Fault.ReadReturnsOtherFile))
-            name = LogFiles.Select(static file => $"{file}").FirstOrDefault(other => other != name) ?? name;
+            name = ArchiveFiles.Select(static file => $"{file}").FirstOrDefault(other => other != name) ?? name;
         byte[] bytes = Files.GetValueOrDefault(name) ?? throw new FileNotFoundException($"{name} does not exist");
         bytes = Has(Fault.ReadCorrupts) ? Changed(bytes) : bytes;
         // The checksum is split between the chunks.

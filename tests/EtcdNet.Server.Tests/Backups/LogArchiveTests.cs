@@ -24,7 +24,7 @@ public sealed class LogArchiveTests : IAsyncLifetime, IAsyncDisposable
         for (int round = 0; round < 5; round++)
             await PutAndCopyAsync(count: 20);
         AssertNoGap();
-        Entry[] copied = [.. Target.LogFiles.SelectMany(file => LogPiece.Read(Target.Files[$"{file}"]))];
+        Entry[] copied = [.. Target.ArchiveFiles.SelectMany(file => LogArchiveSegment.Read(Target.Files[$"{file}"]))];
         Assert.Equal(101, copied.Length);
         Assert.False(NewReplay().TryReach(103, copied));
         Assert.Equal(
@@ -38,7 +38,7 @@ public sealed class LogArchiveTests : IAsyncLifetime, IAsyncDisposable
     public async Task Large_entries_make_more_than_one_file()
     {
         await PutAndCopyAsync(count: 12, bytes: 1_500_000);
-        Assert.Equal([1ul, 6, 11, 13], Target.LogFiles.Select(static file => file.Last));
+        Assert.Equal([1ul, 6, 11, 13], Target.ArchiveFiles.Select(static file => file.Last));
     }
 
     [Fact]
@@ -48,7 +48,7 @@ public sealed class LogArchiveTests : IAsyncLifetime, IAsyncDisposable
         Assert.Equal(1ul, _world.Wal.Reader.FirstIndex);
         await _world.CopyAsync();
         _world.WriteAndCheckpoint();
-        Assert.InRange(_world.Wal.Reader.FirstIndex, 2ul, Target.LogFiles[^1].Last);
+        Assert.InRange(_world.Wal.Reader.FirstIndex, 2ul, Target.ArchiveFiles[^1].Last);
         await _world.CopyAsync();
         AssertNoGap();
     }
@@ -95,7 +95,7 @@ public sealed class LogArchiveTests : IAsyncLifetime, IAsyncDisposable
         Target.Always(fault);
         for (int i = 0; i < 3; i++)
             await Assert.ThrowsAnyAsync<IOException>(() => PutAndCopyAsync());
-        Assert.InRange(Target.LogFiles.Length, 1, 2);
+        Assert.InRange(Target.ArchiveFiles.Length, 1, 2);
         Target.Always();
         if (restarts)
             await _world.StartAsync();
@@ -155,7 +155,7 @@ public sealed class LogArchiveTests : IAsyncLifetime, IAsyncDisposable
         await other.PassAsync(s_soon);
         other.Put();
         await other.CopyAsync();
-        Assert.Equal(2, Target.LogFiles.DistinctBy(static file => file.Chain).Count());
+        Assert.Equal(2, Target.ArchiveFiles.DistinctBy(static file => file.Chain).Count());
         _world.AssertRestorableFrom(Target.Backups[0]);
         other.AssertRestorableFrom(Target.Backups[1]);
     }
@@ -183,7 +183,7 @@ public sealed class LogArchiveTests : IAsyncLifetime, IAsyncDisposable
             await PutAndCopyAsync();
             await _world.PassAsync(BackupWorld.Hour);
         }
-        Assert.Equal([4L], Target.LogFiles.Select(static file => file.After));
+        Assert.Equal([4L], Target.ArchiveFiles.Select(static file => file.After));
         AssertNoGap();
 
         // No backup needs the last file now, but a restart does.
@@ -198,7 +198,7 @@ public sealed class LogArchiveTests : IAsyncLifetime, IAsyncDisposable
     public async Task Another_cluster_keeps_its_log()
     {
         BackupName foreign = Target.Backups[0] with { Cluster = 0xd8 };
-        string file = $"{new LogName(foreign, 1, 900, foreign.Time, After: 1)}";
+        string file = $"{new ArchiveFileName(foreign, 1, 900, foreign.Time, After: 1)}";
         Target.Files[file] = [1];
         await _world.RunHoursAsync(3);
         await _world.StartAsync();

@@ -25,7 +25,7 @@ public sealed class RestoreTests
     {
         await using BackupWorld world = await MakeAsync();
         using var restorer = new Restorer(world.Target.Files.ToDictionary(
-            static file => LogName.Parse(file.Key) is { } log
+            static file => ArchiveFileName.Parse(file.Key) is { } log
                 ? $"{log with { Chain = log.Chain with { Cluster = 0xd8 } }}"
                 : file.Key,
             static file => file.Value));
@@ -43,10 +43,10 @@ public sealed class RestoreTests
         await using BackupWorld world = await MakeAsync();
         world.Put();
         await world.CopyAsync();
-        world.Target.Damage(world.Target.LogFiles[^1]);
+        world.Target.Damage(world.Target.ArchiveFiles[^1]);
         using var restorer = new Restorer(world.Target.Files);
         Assert.EndsWith(
-            $"{world.Target.LogFiles[^1]}: the file is corrupt: its checksum does not match",
+            $"{world.Target.ArchiveFiles[^1]}: the file is corrupt: its checksum does not match",
             Failure(restorer, world, world.Revision),
             StringComparison.Ordinal);
         restorer.AssertRestores(world.Target.Backups[0], world.Revision - 1, world.Machine);

@@ -252,8 +252,8 @@ public sealed class UnreliableDestinationTests(ITestOutputHelper output)
     private static bool Reaches(FaultyTarget target, BackupName backup, long revision)
     {
         ulong first = (ulong)backup.Revision - 1, last = first;
-        IReadOnlyList<LogName> files = LogName.Behind(backup, target.Files.Keys);
-        foreach (LogName file in files.Where(file => IsIntact(target, file)).OrderBy(static file => file.First))
+        IReadOnlyList<ArchiveFileName> files = ArchiveFileName.Behind(backup, target.Files.Keys);
+        foreach (ArchiveFileName file in files.Where(file => IsIntact(target, file)).OrderBy(static file => file.First))
             last = file.First <= last + 1 ? Math.Max(last, file.Last) : last;
         return backup.Revision >= revision
             || ((long)last + 1 >= revision && files.All(file => file.IsOf(backup, first)));

@@ -45,7 +45,7 @@ public sealed class MemoryQuotaTests
     [InlineData(192, -1, -1)]
     public void The_quota_follows_the_heap_limit_unless_it_is_configured(long heap, long configured, long expected)
     {
-        MemberOptions fitted = MemoryFit.Fit(
+        MemberOptions fitted = MemorySizing.Fit(
             MemberYard.Options with { HeapLimitBytes = heap * MiB, MemoryQuotaBytes = configured * MiB });
         Assert.Equal(expected * MiB, fitted.MemoryQuotaBytes);
         Assert.Equal(heap * MiB / 16, fitted.CatchUpBytes);

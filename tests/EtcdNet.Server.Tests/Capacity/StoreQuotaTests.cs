@@ -37,7 +37,7 @@ public sealed class StoreQuotaTests
         Assert.False(member.Machine.Alarms.HasNoSpace);
         await CompactAsync(member, physical: true);
         // Collection also ends for values that leave a part of each page empty, where it can gain nothing.
-        await world.UntilAsync(() => !member.Housekeeping.IsMakingRoom, "collection to end");
+        await world.UntilAsync(() => !member.Housekeeping.IsReclaimingSpace, "collection to end");
         Assert.InRange(member.Backend.SizeInBytes, 0, valueBytes == 1 << 20 ? Quota * 4 / 3 : Quota);
     }
 
@@ -81,7 +81,7 @@ public sealed class StoreQuotaTests
 
         await CompactAsync(member, physical: true);
 
-        await world.UntilAsync(() => !member.Housekeeping.IsMakingRoom, "collection to end");
+        await world.UntilAsync(() => !member.Housekeeping.IsReclaimingSpace, "collection to end");
         Assert.InRange(member.Backend.SizeInBytes, 1_000_000, 1_100_000 + (4 << 20));
         Assert.DoesNotContain(
             world.DiskOf(1).Files(), static path => path.EndsWith("/log.00000005", StringComparison.Ordinal));

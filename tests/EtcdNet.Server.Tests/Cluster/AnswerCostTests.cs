@@ -12,7 +12,7 @@ public sealed class AnswerCostTests
     [Fact]
     public async Task Only_the_member_that_was_asked_reads_for_the_answer_and_refuses_one_that_is_too_large()
     {
-        await using var world = new ClusterWorld(3) { Adjust = static options => options with { AnswerBytesMax = 4 << 20 } };
+        await using var world = new ClusterWorld(3) { Adjust = static options => options with { ResponseBytesMax = 4 << 20 } };
         await world.StartAllAsync();
         RunningMember leader = await world.LeaderAsync();
         for (int i = 0; i < 8; i++)

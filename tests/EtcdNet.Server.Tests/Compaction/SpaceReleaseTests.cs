@@ -23,7 +23,7 @@ public sealed class SpaceReleaseTests
     {
         var disk = new SimDisk();
         await using RunningMember member = RunningMember.Open(s_options, disk, static error => Assert.Fail(error.ToString()), TimeProvider.System, Logger.None);
-        disk.Free = VolumeFit.Reserves(s_options)[0].Bytes * 5 / 4;
+        disk.Free = StorageSizing.Reserves(s_options)[0].Bytes * 5 / 4;
         var changes = new ConcurrentQueue<(string Operation, string Path)>();
         disk.BeforeChange = (operation, path) => changes.Enqueue((operation, path));
         await member.StartAsync(CancellationToken.None).WaitAsync(s_limit);

@@ -8,7 +8,7 @@ namespace EtcdNet.Server.Tests.Consensus;
 /// <summary>Which entries are kept in memory.</summary>
 public sealed class EntryTrimmerTests
 {
-    private readonly EntryLog _entries = new(default, new ConfState(), default, [.. Enumerable.Range(1, 100).Select(Entry)]);
+    private readonly RaftEntryLog _entries = new(default, new ConfState(), default, [.. Enumerable.Range(1, 100).Select(Entry)]);
     private readonly ConsensusState _state = new(1, 2);
 
     [Fact]
@@ -45,7 +45,7 @@ public sealed class EntryTrimmerTests
     [InlineData(3, true, 100)]
     public void Only_a_calm_member_without_others_keeps_less(int voters, bool isCalm, int kept)
     {
-        var entries = new EntryLog(default, new ConfState(), default, [.. Enumerable.Range(1, 100).Select(static index => Entry(index) with { Data = new byte[4096] })]);
+        var entries = new RaftEntryLog(default, new ConfState(), default, [.. Enumerable.Range(1, 100).Select(static index => Entry(index) with { Data = new byte[4096] })]);
         _state.PublishAppliedConfiguration(new ConfState { Voters = [.. Enumerable.Range(1, voters).Select(static id => (ulong)id)] });
         _state.PublishApplied(100, 1);
         _state.PublishReported(100);

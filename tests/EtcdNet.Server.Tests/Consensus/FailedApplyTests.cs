@@ -48,7 +48,7 @@ public sealed class FailedApplyTests
         static async Task WriteUntilItFailsAsync(RunningMember member)
         {
             while (true)
-                await PutAsync(member, new FailingCall(static () => Thread.CurrentThread.Name == StandIn.ThreadName));
+                await PutAsync(member, new FailingCall(static () => Thread.CurrentThread.Name == InlineWritePath.ThreadName));
         }
     }
 
@@ -97,6 +97,6 @@ public sealed class FailedApplyTests
     /// <summary>Throws in the applier's turn, while the clients of a batch are told.</summary>
     private sealed class UnreachableCall : CallContext
     {
-        public override Action<IThreadPoolWorkItem>? PostAnswer => static _ => throw new IOException(Planted);
+        public override Action<IThreadPoolWorkItem>? PostCompletion => static _ => throw new IOException(Planted);
     }
 }

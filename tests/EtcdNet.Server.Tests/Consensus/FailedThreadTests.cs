@@ -178,7 +178,7 @@ public sealed class FailedThreadTests
 
     private sealed class UndeliverableCall : CallContext
     {
-        public override Action<IThreadPoolWorkItem>? PostAnswer => static _ => throw new IOException(Planted);
+        public override Action<IThreadPoolWorkItem>? PostCompletion => static _ => throw new IOException(Planted);
 
         public override Action<IThreadPoolWorkItem>? PostBatch => static _ => { };
     }

@@ -96,7 +96,7 @@ public sealed class FirstElectionTests
 
     private static RaftNode Node()
     {
-        var log = new EntryLog(new HardState(1, 0, 0), new ConfState { Voters = [1, 2, 3] }, default, []);
+        var log = new RaftEntryLog(new HardState(1, 0, 0), new ConfState { Voters = [1, 2, 3] }, default, []);
         return new RaftNode(new RaftOptions { Id = 1, ElectionTick = 10, AsyncStorageWrites = true, PreVote = true, CheckQuorum = true, Random = new Least() }, log);
     }
 

@@ -25,7 +25,7 @@ public sealed class IncomingSnapshotsTests
         Assert.True(_snapshots.TryBegin());
         _snapshots.Offer(state);
         _snapshots.Accept(s_metadata);
-        _snapshots.Judged();
+        _snapshots.TakeRejected();
         Assert.False(_snapshots.TryBegin());
         Assert.Same(state, _snapshots.Take(s_metadata));
         Assert.False(_snapshots.TryBegin());
@@ -40,7 +40,7 @@ public sealed class IncomingSnapshotsTests
         var state = new State();
         Assert.True(_snapshots.TryBegin());
         _snapshots.Offer(state);
-        _snapshots.Judged();
+        _snapshots.TakeRejected();
         Assert.True(state.IsAbandoned);
         Assert.True(_snapshots.TryBegin());
     }

@@ -14,7 +14,7 @@ namespace EtcdNet.Server.Tests.Consensus;
 /// <summary>The loop of member 1 of three. The test speaks for the others; writes are durable at once, and nothing is applied.</summary>
 internal sealed class LoopOfThree : IPeerTransport
 {
-    private readonly EntryLog _log = new(new HardState(2, 0, 0), new ConfState { Voters = [1, 2, 3] }, default, []);
+    private readonly RaftEntryLog _log = new(new HardState(2, 0, 0), new ConfState { Voters = [1, 2, 3] }, default, []);
 
     public LoopOfThree()
     {

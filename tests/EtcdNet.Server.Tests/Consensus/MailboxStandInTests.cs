@@ -49,7 +49,7 @@ public sealed class MailboxStandInTests(ITestOutputHelper output)
     {
         using var consumer = new Consumer();
         bool hasEnded = true;
-        Assert.Equal(StandInTurn.Done, consumer.StandIn(static _ => true, () =>
+        Assert.Equal(InlineRunResult.Done, consumer.InlineWritePath(static _ => true, () =>
         {
             consumer.Box.Close();
             hasEnded = consumer.Thread.Join(TimeSpan.FromMilliseconds(20));
@@ -64,7 +64,7 @@ public sealed class MailboxStandInTests(ITestOutputHelper output)
     public void What_is_too_much_for_a_stand_in_wakes_the_consumer()
     {
         using var consumer = new Consumer();
-        Assert.Equal(StandInTurn.TooMuch, consumer.StandIn(static _ => false, static () => throw new InvalidOperationException("it was too much")));
+        Assert.Equal(InlineRunResult.Declined, consumer.InlineWritePath(static _ => false, static () => throw new InvalidOperationException("it was too much")));
         Assert.True(SpinWait.SpinUntil(() => consumer.Taken == consumer.Posted, _long));
     }
 
@@ -72,7 +72,7 @@ public sealed class MailboxStandInTests(ITestOutputHelper output)
     public void What_a_stand_in_throws_fails_the_consumer()
     {
         using var consumer = new Consumer();
-        Assert.Equal(StandInTurn.NoNeed, consumer.StandIn(static _ => true, static () => throw new IOException("the disk is gone")));
+        Assert.Equal(InlineRunResult.Idle, consumer.InlineWritePath(static _ => true, static () => throw new IOException("the disk is gone")));
         Assert.True(consumer.Thread.Join(_long));
         Assert.Equal("the disk is gone", Assert.IsType<IOException>(consumer.Failure).Message);
     }
@@ -81,7 +81,7 @@ public sealed class MailboxStandInTests(ITestOutputHelper output)
     public void What_the_stand_in_posts_wakes_nobody_until_it_says_so()
     {
         using var consumer = new Consumer();
-        consumer.Box.StandIn!.Enter();
+        consumer.Box.InlineWritePath!.Enter();
         Assert.True(SpinWait.SpinUntil(() => consumer.Box.Post(1) && consumer.Box.WakeWhenDue(), _long));
         Assert.False(consumer.Box.WakeWhenDue());
     }
@@ -124,12 +124,12 @@ public sealed class MailboxStandInTests(ITestOutputHelper output)
                     break;
                 case 1:
                     Box.Post(poster, Urgency.Lazy);
-                    StandIn(Urgency.Now);
+                    InlineWritePath(Urgency.Now);
                     break;
                 default:
-                    Box.PostQuietly(poster, Urgency.Soon, out bool wouldWake);
+                    Box.PostWithoutWake(poster, Urgency.Soon, out bool wouldWake);
                     if (wouldWake)
-                        StandIn(Urgency.Lazy);
+                        InlineWritePath(Urgency.Lazy);
                     break;
             }
             long begun = Environment.TickCount64;
@@ -142,7 +142,7 @@ public sealed class MailboxStandInTests(ITestOutputHelper output)
             return true;
         }
 
-        private void StandIn(Urgency urgency) => Box.TryStandIn(
+        private void InlineWritePath(Urgency urgency) => Box.TryRunInline(
             ref _batch,
             static waiting => waiting.Count < 3,
             () =>
@@ -173,7 +173,7 @@ public sealed class MailboxStandInTests(ITestOutputHelper output)
 
         public Consumer()
         {
-            Box.StandIn = new StandInThread();
+            Box.InlineWritePath = new InlineThread();
             Thread = new Thread(Run);
             Thread.Start();
         }
@@ -189,16 +189,16 @@ public sealed class MailboxStandInTests(ITestOutputHelper output)
         public Exception? Failure { get; private set; }
 
         /// <summary>Posts until the consumer sleeps over it, and does that turn.</summary>
-        public StandInTurn StandIn(Func<List<int>, bool> isLittle, Func<Urgency> turn)
+        public InlineRunResult InlineWritePath(Func<List<int>, bool> canRunInline, Func<Urgency> turn)
         {
             Assert.True(SpinWait.SpinUntil(
                 () =>
                 {
                     Posted++;
-                    return Box.PostQuietly(1, Urgency.Now, out bool wouldWake) && wouldWake;
+                    return Box.PostWithoutWake(1, Urgency.Now, out bool wouldWake) && wouldWake;
                 },
                 _long));
-            return Box.TryStandIn(ref _batch, isLittle, turn);
+            return Box.TryRunInline(ref _batch, canRunInline, turn);
         }
 
         public void Dispose()

@@ -186,7 +186,7 @@ public sealed class ReadIndexGateTests
         }
     }
 
-    private sealed record ReadClient(Action<IThreadPoolWorkItem>? PostAnswer, Action<IThreadPoolWorkItem>? PostBatch, CancellationToken Cancellation) : IWaitingClient
+    private sealed record ReadClient(Action<IThreadPoolWorkItem>? PostCompletion, Action<IThreadPoolWorkItem>? PostBatch, CancellationToken Cancellation) : IWaitingClient
     {
         public TimeSpan? TimeLeft => null;
     }

@@ -26,7 +26,7 @@ public sealed class StandInWakeTests(ITestOutputHelper output)
         int stoodIn = 0;
         world.DiskOf(1).BeforeChange = (operation, path) =>
         {
-            if (operation == "fdatasync" && path.Contains("/wal/", StringComparison.Ordinal) && Thread.CurrentThread.Name == StandIn.ThreadName)
+            if (operation == "fdatasync" && path.Contains("/wal/", StringComparison.Ordinal) && Thread.CurrentThread.Name == InlineWritePath.ThreadName)
                 Interlocked.Increment(ref stoodIn);
         };
         var random = new Random(seed);

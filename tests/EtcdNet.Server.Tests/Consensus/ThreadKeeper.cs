@@ -30,7 +30,7 @@ internal sealed class ThreadKeeper : IDisposable
     {
         do
             await member.Services.Kv.PutAsync(_put, new CallContext()).ConfigureAwait(false);
-        while (Thread.CurrentThread.Name != StandIn.ThreadName);
+        while (Thread.CurrentThread.Name != InlineWritePath.ThreadName);
         _keeps.SetResult();
         return _released.Wait(Deadline.Limit);
     }

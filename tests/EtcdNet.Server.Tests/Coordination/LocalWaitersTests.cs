@@ -57,7 +57,7 @@ public sealed class LocalWaitersTests
         await StandAsync(7);
         await _waiters.EnterAsync(s_key, default);
         Assert.Null(GiveUp(7));
-        GivenUpEntry? nobodys = _waiters.LeaveUnsettled(s_key);
+        AbandonedWaiter? nobodys = _waiters.LeaveUnsettled(s_key);
         Assert.Equal((7, _caller), (nobodys!.Entry.Revision, nobodys.Caller));
         _waiters.Deleted(s_key);
 

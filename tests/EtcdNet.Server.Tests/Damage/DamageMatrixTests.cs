@@ -129,7 +129,7 @@ public sealed partial class DamageMatrixTests(ITestOutputHelper output)
             else
                 _failures.Add($"{what}: the state is another one; the log ends at {last} and not at {left.LastIndex}; {FirstDifference(left.State, state)}");
         }
-        catch (Exception e) when (e is DataDirectoryException or WalDamagedException)
+        catch (Exception e) when (e is DataDirectoryException or WalCorruptedException)
         {
             Count(row, Outcome.Refused);
             JudgeMessage(e.Message, hit, what);
@@ -144,7 +144,7 @@ public sealed partial class DamageMatrixTests(ITestOutputHelper output)
     {
         if (!hit.Any(path => Names(message, path)))
             _failures.Add($"{what}: the refusal does not name the file: {message}");
-        if (!message.Contains(DamageAdvice.Text, StringComparison.Ordinal) && !message.Contains(DamageAdvice.OtherVersion, StringComparison.Ordinal))
+        if (!message.Contains(RecoveryHints.Text, StringComparison.Ordinal) && !message.Contains(RecoveryHints.OtherVersion, StringComparison.Ordinal))
             _failures.Add($"{what}: the refusal does not say what to do: {message}");
         _refusals.Add(Digits().Replace(message, "N"));
     }
@@ -187,7 +187,7 @@ public sealed partial class DamageMatrixTests(ITestOutputHelper output)
         {
             return Wal.Read(disk, MemberYard.Member + "/wal").LastIndex.ToString(CultureInfo.InvariantCulture);
         }
-        catch (WalDamagedException)
+        catch (WalCorruptedException)
         {
             return "refused";
         }

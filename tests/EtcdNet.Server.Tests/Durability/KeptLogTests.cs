@@ -19,12 +19,12 @@ public sealed class KeptLogTests
         member.Checkpointed += result => needed.Enqueue(result.LowestNeededIndex);
         ulong before = member.Status.Current.AppliedIndex;
         await ClusterWorld.PutAsync(member, "k", new string('v', 1 << 20));
-        await Deadline.UntilAsync(() => !needed.IsEmpty && !member.Housekeeping.IsMakingRoom, "the checkpoint after the put");
+        await Deadline.UntilAsync(() => !needed.IsEmpty && !member.Housekeeping.IsReclaimingSpace, "the checkpoint after the put");
         Assert.Single(needed);
 
         world.DiskOf(1).Free = TightBytes;
 
-        await Deadline.UntilAsync(() => needed.Last() > before && !member.Housekeeping.IsMakingRoom, "a checkpoint that lets go of the log");
+        await Deadline.UntilAsync(() => needed.Last() > before && !member.Housekeeping.IsReclaimingSpace, "a checkpoint that lets go of the log");
         Assert.Equal(2, needed.Count);
     }
 
@@ -59,7 +59,7 @@ public sealed class KeptLogTests
         world.Network.Cut(ClusterWorld.IdOf(away));
         for (int i = 0; i < 60; i++)
             await ClusterWorld.PutAsync(leader, $"k{i}", new string('v', 10_000));
-        await Deadline.UntilAsync(() => !made.IsEmpty && !member.Housekeeping.IsMakingRoom, "the checkpoint after the put");
+        await Deadline.UntilAsync(() => !made.IsEmpty && !member.Housekeeping.IsReclaimingSpace, "the checkpoint after the put");
         var isHeld = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         var goOn = new TaskCompletionSource();
         world.DiskOf(away).BeforeChange = (operation, path) =>
@@ -73,7 +73,7 @@ public sealed class KeptLogTests
         made.Clear();
 
         world.DiskOf(away).Free = TightBytes;
-        await Deadline.UntilAsync(() => !made.IsEmpty || member.Housekeeping.IsMakingRoom, "a checkpoint to be due");
+        await Deadline.UntilAsync(() => !made.IsEmpty || member.Housekeeping.IsReclaimingSpace, "a checkpoint to be due");
         // Housekeeping follows the first turn.
         await TakeTurnAsync(member);
         await TakeTurnAsync(member);

@@ -223,7 +223,7 @@ public sealed class QuotaGuardTests
         var memory = new MemoryQuota(static () => default, bytes: -1, Logger.None);
         return new QuotaGuard(size, memory, space, () => _pendingBytes, _alarms.Add, _time)
         {
-            IsRoomComing = () => _isRoomComing,
+            IsReclaimPending = () => _isRoomComing,
             IsCompacting = () => _isCompacting,
         };
     }
@@ -256,7 +256,7 @@ public sealed class QuotaGuardTests
 
         public bool TryRead(Revision revision, IBufferWriter<byte> destination, out RecordInfo info) => throw new NotSupportedException();
 
-        public int ReadMany(ReadOnlySpan<Revision> revisions, IRecordTaker taker) => throw new NotSupportedException();
+        public int ReadMany(ReadOnlySpan<Revision> revisions, IRecordVisitor taker) => throw new NotSupportedException();
 
         public uint Release(Revision revision) => throw new NotSupportedException();
     }

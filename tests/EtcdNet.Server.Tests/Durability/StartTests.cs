@@ -116,7 +116,7 @@ public sealed class StartTests(ITestOutputHelper output)
             for (int i = 0; i < 10; i++)
                 await PutAsync(member, $"{life}-{i}", 10_000);
             Assert.Equal(10 * (life + 1), await CountAsync(member));
-            await Deadline.UntilAsync(() => !member.Housekeeping.IsMakingRoom, "a checkpoint that is due");
+            await Deadline.UntilAsync(() => !member.Housekeeping.IsReclaimingSpace, "a checkpoint that is due");
             await KillAsync(disk, member);
             recovered += disk.List("/data/member/checkpoint").Count > 0 ? 1 : 0;
         }

@@ -225,7 +225,7 @@ public sealed class LeaseExpirerTests(ITestOutputHelper output)
             world.Leases.Grant(1, LeaseStore.MaxTtl);
             world.Leases.Remove(1);
         }
-        Assert.InRange(world.Expirer.TimerPlaces, 0, 1100);
+        Assert.InRange(world.Expirer.TimerHeapSize, 0, 1100);
         world.Leases.Grant(1, LeaseStore.MaxTtl);
         world.Leases.Grant(2, 10);
         world.Seconds(10.5);

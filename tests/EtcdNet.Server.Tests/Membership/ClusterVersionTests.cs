@@ -108,7 +108,7 @@ public sealed class ClusterVersionTests
             if (all[i] != "?")
                 _connections.Versions[(ulong)i + 2] = all[i];
         }
-        var members = new MemberStore();
+        var members = new MembershipStore();
         members.Restore(Enumerable.Range(1, all.Length + 1).Select(static id => new StateMachine.Cluster.Member { Id = (ulong)id }), []);
         members.SetClusterVersion(agreed);
         members.SetDowngrade(downgrade);

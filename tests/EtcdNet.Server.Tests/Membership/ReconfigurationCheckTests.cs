@@ -92,9 +92,9 @@ public sealed class ReconfigurationCheckTests
         return new ReconfigurationCheck(1, Members(cluster), () => connections, time);
     }
 
-    private static MemberStore Members(string cluster)
+    private static MembershipStore Members(string cluster)
     {
-        var members = new MemberStore();
+        var members = new MembershipStore();
         members.Restore(cluster.Select(static (kind, i) => new Member { Id = (ulong)i + 1, Name = kind == 'U' ? "" : $"m{i}", IsLearner = kind is 'L' or 'l' }), []);
         return members;
     }

@@ -98,7 +98,7 @@ public sealed class EtcdStateStreamTests(ITestOutputHelper output) : IAsyncLifet
         // Raft knows that b was promoted.
         var metadata = _message.Metadata with { ConfState = new ConfState { Voters = [0xa, 0xb] } };
         Install(new Snapshot(metadata, System.Text.Encoding.UTF8.GetBytes(members)));
-        MemberStore taken = _storage.Machine.Members;
+        MembershipStore taken = _storage.Machine.Members;
         Assert.Equal(["a http://a:2380 a http://a:2379 False", "b http://b:2380   False"], taken.Members.Select(Text));
         Assert.Equal((0xcul, "3.5.0"), (Assert.Single(taken.Removed), taken.ClusterVersion));
     }
@@ -107,7 +107,7 @@ public sealed class EtcdStateStreamTests(ITestOutputHelper output) : IAsyncLifet
     public void Without_any_in_the_message_the_members_are_those_of_the_database()
     {
         Install(_message with { Data = default });
-        MemberStore taken = _storage.Machine.Members;
+        MembershipStore taken = _storage.Machine.Members;
         Assert.Equal(["m http://127.0.0.1:2380"], taken.Members.Select(static member => $"{member.Name} {member.PeerUrls[0]}"));
         Assert.Equal(("3.6.0", 0), (taken.ClusterVersion, taken.Removed.Count));
     }

@@ -73,7 +73,7 @@ public sealed class WatchFlowTests
         using var world = new WatchWorld();
         var responses = new RawResponses();
         var writer = new WatchResponseWriter(responses, world.Headers, world.Store, world.Hub);
-        var watcher = new HubWatcher(new WatchStream(new WatchOptions()), 1, new WatchRequested(new WatchRange("k"u8.ToArray(), default)));
+        var watcher = new HubWatcher(new WatchStream(new WatchOptions()), 1, new WatcherParameters(new WatchRange("k"u8.ToArray(), default)));
         for (ulong term = 3; term < 6; term++)
         {
             world.Headers.Term = term;

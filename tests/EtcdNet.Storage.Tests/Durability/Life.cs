@@ -152,7 +152,7 @@ internal sealed class Life : IDisposable
         {
             Machine.Restore(checkpoint.Image, backend);
         }
-        catch (StateDamagedException damaged)
+        catch (StateCorruptedException damaged)
         {
             throw new InvalidDataException(damaged.Message, damaged);
         }

@@ -41,7 +41,7 @@ public sealed class EtcdWalReaderTests(ITestOutputHelper output)
     public void A_snapshot_record_that_would_discard_committed_entries_is_damage()
     {
         EtcdLogScript log = new EtcdLogScript(7, 9).Entry(1, 1).Entry(2, 2).Entry(3, 2).State(2, 7, 3).Snapshot(2, 1);
-        var error = Assert.Throws<WalDamagedException>(() => Read(log.Files));
+        var error = Assert.Throws<WalCorruptedException>(() => Read(log.Files));
         Assert.Contains("entry 3 was committed", error.Message, StringComparison.Ordinal);
     }
 
@@ -55,7 +55,7 @@ public sealed class EtcdWalReaderTests(ITestOutputHelper output)
             sparse.SetLength(3L << 30);
         }
         var reader = new EtcdWalReader(Disk.FileDisk.Create(), directory.Path);
-        var error = Assert.Throws<WalDamagedException>(reader.Summarize);
+        var error = Assert.Throws<WalCorruptedException>(reader.Summarize);
         Assert.Contains("is too large", error.Message, StringComparison.Ordinal);
     }
 
@@ -82,7 +82,7 @@ public sealed class EtcdWalReaderTests(ITestOutputHelper output)
         log.Entry(++index, 1, [1, 2, 3]).Entry(++index, 1);
         KeyValuePair<string, byte[]> file = log.Files.Single();
         file.Value.AsSpan(at, 8).Clear();
-        Assert.Contains("a record has no length", Assert.Throws<WalDamagedException>(() => Read([file])).Message, StringComparison.Ordinal);
+        Assert.Contains("a record has no length", Assert.Throws<WalCorruptedException>(() => Read([file])).Message, StringComparison.Ordinal);
     }
 
     /// <summary>Whatever happens to the files, what is read was written: everything, everything up to some moment, or nothing.</summary>
@@ -105,7 +105,7 @@ public sealed class EtcdWalReaderTests(ITestOutputHelper output)
                     Assert.Contains(read, moments);
                     (shortened, whole) = read == last ? (shortened, whole + 1) : (shortened + 1, whole);
                 }
-                catch (Exception error) when (error is WalDamagedException or DataDirectoryException)
+                catch (Exception error) when (error is WalCorruptedException or DataDirectoryException)
                 {
                     refused++;
                 }
@@ -137,7 +137,7 @@ public sealed class EtcdWalReaderTests(ITestOutputHelper output)
                         Assert.Contains(Read([.. files.Select(file => file.Key == name ? KeyValuePair.Create(name, wrong) : file)]), moments);
                         read++;
                     }
-                    catch (Exception error) when (error is WalDamagedException or DataDirectoryException)
+                    catch (Exception error) when (error is WalCorruptedException or DataDirectoryException)
                     {
                         refused++;
                     }

@@ -56,7 +56,7 @@ public sealed class DamagedReadTests(ITestOutputHelper output)
             if (offset is >= 100 << 12 and < 110 << 12)
                 throw new IOException($"{path} cannot be read at offset {offset}: Input/output error (planted)");
         };
-        BackendDamagedException first = Assert.Throws<BackendDamagedException>(() => ReadAll(backend));
+        BackendCorruptedException first = Assert.Throws<BackendCorruptedException>(() => ReadAll(backend));
         Assert.Contains("Input/output error", first.Message, StringComparison.Ordinal);
         Assert.Contains(Directory + "/log.0000000", first.Message, StringComparison.Ordinal);
         Assert.InRange(CountDamaged(backend, "while the disk fails"), 1, 30);
@@ -82,7 +82,7 @@ public sealed class DamagedReadTests(ITestOutputHelper output)
             {
             }
         });
-        Assert.True(stopped is StoreDamagedException or BackendDamagedException, stopped.ToString());
+        Assert.True(stopped is StoreCorruptedException or BackendCorruptedException, stopped.ToString());
         disk.BeforeRead = null;
         Assert.InRange(CountDamaged(backend, how), 0, 4);
     }
@@ -99,7 +99,7 @@ public sealed class DamagedReadTests(ITestOutputHelper output)
             {
                 Read(backend, main, when);
             }
-            catch (BackendDamagedException)
+            catch (BackendCorruptedException)
             {
                 damaged++;
             }

@@ -135,7 +135,7 @@ public sealed class LogFaultTests
         using (Wal wal = Wal.Create(disk, Directory, s_metadata, s_options))
             wal.Save(null, [EntryOf(1)]);
         disk.Put(Mark, other.Bytes(Mark));
-        WalDamagedException refused = Assert.Throws<WalDamagedException>(() => Wal.Read(disk, Directory));
+        WalCorruptedException refused = Assert.Throws<WalCorruptedException>(() => Wal.Read(disk, Directory));
         Assert.Contains(Mark, refused.Message, StringComparison.Ordinal);
     }
 
@@ -171,7 +171,7 @@ public sealed class LogFaultTests
         };
         DataDirectoryException refused = Assert.Throws<DataDirectoryException>(() => Wal.Open(disk, Directory, 1, s_options));
         Assert.Contains(".log cannot be read at offset 0", refused.Message, StringComparison.Ordinal);
-        Assert.Contains(DamageAdvice.Text, refused.Message, StringComparison.Ordinal);
+        Assert.Contains(RecoveryHints.Text, refused.Message, StringComparison.Ordinal);
     }
 
     private static Entry EntryOf(ulong index)

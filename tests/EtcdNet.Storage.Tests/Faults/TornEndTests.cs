@@ -27,7 +27,7 @@ public sealed class TornEndTests
         }
         using var window = new WalSegmentWindow();
         window.Attach(file, Capacity);
-        Assert.Equal(0, window.FindSyncedBehind(4096, Seed, out long garbageEnd));
+        Assert.Equal(0, window.FindSyncedAfter(4096, Seed, out long garbageEnd));
         Assert.InRange(garbageEnd, (4 << 20) - 8, 4 << 20);
         Assert.True(file.Reads < 100, $"{file.Reads} reads of a file of {Capacity >> 20} MiB");
     }
@@ -44,8 +44,8 @@ public sealed class TornEndTests
         file.Bytes[40960 + WalFrame.HeaderBytes + 50]++; // not right
         using var window = new WalSegmentWindow();
         window.Attach(file, Capacity);
-        Assert.Equal(20000, window.FindSyncedBehind(4096, Seed, out _));
-        Assert.Equal(0, window.FindSyncedBehind(24576, Seed, out _));
+        Assert.Equal(20000, window.FindSyncedAfter(4096, Seed, out _));
+        Assert.Equal(0, window.FindSyncedAfter(24576, Seed, out _));
     }
 
     private static void Put(CountingFile file, int at, uint syncedBefore)

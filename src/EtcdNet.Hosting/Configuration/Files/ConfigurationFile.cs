@@ -41,7 +41,7 @@ public static class ConfigurationFile
     {
         foreach ((FileKey key, FileKey by) in section.Keys.Replaced)
             settings.Log.With(("key", prefix + key.Name), ("line", key.Line), ("line-in-force", by.Line)).Warning("repeated key in the configuration file is ignored");
-        foreach (FileKey key in section.Keys.InForce)
+        foreach (FileKey key in section.Keys.EffectiveKeys)
         {
             string path = prefix + key.Name;
             Flag? flag = FlagTable.ByYamlPath.GetValueOrDefault(path);
@@ -50,7 +50,7 @@ public static class ConfigurationFile
             else if (flag is null && IsSection(path))
                 WalkInner(path, key.Value, settings);
             else
-                WarnOfUnknown(flag, path, key.Line, settings);
+                WarnAboutUnknown(flag, path, key.Line, settings);
         }
     }
 
@@ -65,12 +65,12 @@ public static class ConfigurationFile
     private static bool IsSection(string path) =>
         FlagTable.ByYamlPath.Keys.Any(known => known.StartsWith(path + ".", StringComparison.OrdinalIgnoreCase));
 
-    private static void WarnOfUnknown(Flag? removed, string path, long line, FileSettings settings)
+    private static void WarnAboutUnknown(Flag? removed, string path, long line, FileSettings settings)
     {
         ILogger log = settings.Log;
         if (removed is not null)
             log = log.With(("reason", removed.Help));
-        else if (KeyHint.Find(path) is { } hint)
+        else if (KeySuggestion.Find(path) is { } hint)
             log = log.With(("did-you-mean", hint));
         log.With(("key", path), ("line", line)).Warning("unrecognized key in the configuration file is ignored");
     }

@@ -22,7 +22,7 @@ internal sealed class FileKeys
     /// <summary>
     /// The keys to apply, in file order. Spellings of the same name are ordered so that the winner is last.
     /// </summary>
-    public IEnumerable<FileKey> InForce => Names.SelectMany(static spellings => spellings);
+    public IEnumerable<FileKey> EffectiveKeys => Names.SelectMany(static spellings => spellings);
 
     /// <summary>The explicit keys that are overridden, each with the key that overrides it.</summary>
     public IEnumerable<(FileKey Key, FileKey By)> Replaced =>

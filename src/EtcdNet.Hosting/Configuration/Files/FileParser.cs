@@ -39,13 +39,13 @@ internal sealed class FileParser
         }
         catch (YamlException error)
         {
-            throw FileFault.Explain(text, path, error.Start.Line, file.scanner.CurrentPosition.Line, error.Message);
+            throw YamlErrorExplainer.Explain(text, path, error.Start.Line, file.scanner.CurrentPosition.Line, error.Message);
         }
         catch (InvalidOperationException)
         {
             // YamlDotNet throws this for an unclosed flow sequence.
             long line = file.scanner.CurrentPosition.Line;
-            throw FileFault.Explain(text, path, line, line, "A bracket is not closed.");
+            throw YamlErrorExplainer.Explain(text, path, line, line, "A bracket is not closed.");
         }
     }
 

@@ -13,7 +13,7 @@ namespace EtcdNet.Hosting.Configuration.Files;
 internal sealed class FileSettings(string path, FlagValues values, ILogger log)
 {
     // A smaller number almost certainly lacks its unit.
-    private const int NanosecondsMeant = 1_000_000;
+    private const int PlausibleNanosecondsMin = 1_000_000;
 
     private static readonly SearchValues<char> Typography = SearchValues.Create("“”„‟‘’‚«»\u00A0\u2007\u200B\u202F");
 
@@ -38,14 +38,14 @@ internal sealed class FileSettings(string path, FlagValues values, ILogger log)
         // As in etcd, 0 in a file means unset.
         if (flag.Name == "self-signed-cert-validity" && text == "0")
             return;
-        WarnOfUnit(flag, key, node);
+        WarnAboutUnit(flag, key, node);
         if (FlagCheck.Error(flag, text) is { } error)
             throw Error(node, $"{key}: invalid value \"{(node as FileScalar)?.Text ?? text}\": {error}{(flag.Kind == FlagKind.Choice ? "" : $"; {FileValue.Instead(flag)}")}");
-        WarnOfTypography(key, text, node);
+        WarnAboutTypography(key, text, node);
         values.Set(flag, text, new ValueOrigin(ValueSource.File, path, node.Line) { HasUnusualCase = key != flag.YamlPath });
     }
 
-    private void WarnOfTypography(string key, string text, FileNode node)
+    private void WarnAboutTypography(string key, string text, FileNode node)
     {
         if (text.Length > 0 && (Typography.Contains(text[0]) || Typography.Contains(text[^1])))
             Log.With(("key", key), ("line", node.Line)).Warning(
@@ -53,9 +53,9 @@ internal sealed class FileSettings(string path, FlagValues values, ILogger log)
                 + "treats as part of the value");
     }
 
-    private void WarnOfUnit(Flag flag, string key, FileNode node)
+    private void WarnAboutUnit(Flag flag, string key, FileNode node)
     {
-        if (!FileValue.IsNanoseconds(flag, node, out Int128 value) || value <= 0 || value >= NanosecondsMeant)
+        if (!FileValue.IsNanoseconds(flag, node, out Int128 value) || value <= 0 || value >= PlausibleNanosecondsMin)
             return;
         Log.With(("key", key), ("line", node.Line), ("value", $"{value}ns"), ("instead", $"{value}s"))
             .Warning("duration without a unit in the configuration file is read as nanoseconds");

@@ -23,7 +23,7 @@ internal static class FileValue
     public static bool IsNanoseconds(Flag flag, FileNode node, out Int128 nanoseconds)
     {
         nanoseconds = 0;
-        return flag.Kind == FlagKind.Duration && node is FileScalar scalar && GoValue.TryParseInteger(Whole(scalar.Text), out nanoseconds);
+        return flag.Kind == FlagKind.Duration && node is FileScalar scalar && GoValue.TryParseInteger(AsInteger(scalar.Text), out nanoseconds);
     }
 
     /// <summary>Returns advice on how to write a valid value.</summary>
@@ -40,8 +40,8 @@ internal static class FileValue
 
     private static string Text(FlagKind kind, string text) => kind switch
     {
-        FlagKind.Int or FlagKind.UInt or FlagKind.UInt32 => Whole(text),
-        FlagKind.Duration when GoValue.TryParseInteger(Whole(text), out Int128 nanoseconds) => string.Create(CultureInfo.InvariantCulture, $"{nanoseconds}ns"),
+        FlagKind.Int or FlagKind.UInt or FlagKind.UInt32 => AsInteger(text),
+        FlagKind.Duration when GoValue.TryParseInteger(AsInteger(text), out Int128 nanoseconds) => string.Create(CultureInfo.InvariantCulture, $"{nanoseconds}ns"),
         FlagKind.Bool => text.ToLowerInvariant() switch
         {
             "yes" or "on" or "y" => "true",
@@ -54,7 +54,7 @@ internal static class FileValue
     /// <summary>
     /// Rewrites an integer that has a decimal point or an exponent as plain digits. Other text is unchanged.
     /// </summary>
-    private static string Whole(string text) =>
+    private static string AsInteger(string text) =>
         !GoValue.TryParseInteger(text, out _) && decimal.TryParse(text, NumberStyles.Float, CultureInfo.InvariantCulture, out decimal number)
             && decimal.Truncate(number) == number
             ? number.ToString("0", CultureInfo.InvariantCulture)

@@ -28,7 +28,7 @@ public static class ArgumentParser
             var equals = body.IndexOf('=');
             var name = (equals < 0 ? body : body[..equals]).ToString();
             if (name is "help" or "h" && equals < 0) return true;
-            var flag = values.Find(name) ?? throw Usage($"flag provided but not defined: -{name}{NearestName.Hint(name, FlagTable.ByName.Keys, "--")}");
+            var flag = values.Find(name) ?? throw Usage($"flag provided but not defined: -{name}{DidYouMean.Hint(name, FlagTable.ByName.Keys, "--")}");
             string text;
             if (equals >= 0) text = body[(equals + 1)..].ToString();
             else if (flag.IsSwitch) text = "true";
@@ -43,7 +43,7 @@ public static class ArgumentParser
     {
         if (FlagCheck.Error(flag, text) is { } error)
         {
-            throw Usage(ShownValue.Of(flag.Kind == FlagKind.Bool
+            throw Usage(Redactor.Of(flag.Kind == FlagKind.Bool
                 ? $"invalid boolean value \"{text}\" for -{flag.Name}: {error}"
                 : $"invalid value \"{text}\" for flag -{flag.Name}: {error}"));
         }

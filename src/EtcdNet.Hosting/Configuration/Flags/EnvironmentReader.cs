@@ -48,9 +48,9 @@ public static class EnvironmentReader
     private static void Set(Flag flag, string variable, string text, FlagValues values, ILogger log)
     {
         if (FlagCheck.Error(flag, text) is { } error)
-            throw new ConfigurationException(ShownValue.Of($"invalid value \"{text}\" for {variable}: {error}"));
+            throw new ConfigurationException(Redactor.Of($"invalid value \"{text}\" for {variable}: {error}"));
         values.Set(flag, text, new ValueOrigin(ValueSource.Variable, variable));
-        log.With(("variable-name", variable), ("variable-value", ShownValue.Of(flag, text))).Information("recognized and used environment variable");
+        log.With(("variable-name", variable), ("variable-value", Redactor.Of(flag, text))).Information("recognized and used environment variable");
     }
 
     private static ConfigurationException Conflict(string variable) =>

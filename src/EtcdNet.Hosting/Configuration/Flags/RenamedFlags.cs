@@ -31,9 +31,9 @@ internal static class RenamedFlags
                 continue;
             }
             log.With(
-                    ("used", $"{newName}={ShownValue.Of(current, values.Text(newName))}"),
+                    ("used", $"{newName}={Redactor.Of(current, values.Text(newName))}"),
                     ("used-from", values.Origin(newName).ToString()),
-                    ("ignored", $"{name}={ShownValue.Of(old, text)}"),
+                    ("ignored", $"{name}={Redactor.Of(old, text)}"),
                     ("ignored-from", origin.ToString()))
                 .Warning("flag is set under both its old and its new name; using the value of the new name");
         }

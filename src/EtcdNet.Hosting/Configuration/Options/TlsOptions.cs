@@ -43,5 +43,5 @@ public sealed record TlsOptions
     public bool IsEmpty => CertFile.Length == 0 && KeyFile.Length == 0;
 
     /// <summary>Whether client certificates are required. As in etcd, setting a trusted CA file is enough.</summary>
-    public bool DemandsCertificate => ClientCertAuth || TrustedCaFile.Length > 0;
+    public bool RequiresCertificate => ClientCertAuth || TrustedCaFile.Length > 0;
 }

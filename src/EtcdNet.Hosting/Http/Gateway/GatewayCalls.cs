@@ -13,7 +13,7 @@ internal static class GatewayCalls
     {
         IMessage request = JsonMessageParser.Parse((await body.ReadAsync(exchange.Aborted).ConfigureAwait(false)).Span, method.Request);
         await using GrpcLoopbackCall call = start(request);
-        await response.SendUnaryAsync(call, JsonShape.Of(method.Response)).ConfigureAwait(false);
+        await response.SendUnaryAsync(call, JsonMessageSchema.Of(method.Response)).ConfigureAwait(false);
     }
 
     /// <summary>Runs a server-streaming call, and writes one line per response.</summary>
@@ -23,7 +23,7 @@ internal static class GatewayCalls
     {
         IMessage request = JsonMessageParser.Parse((await body.ReadAsync(exchange.Aborted).ConfigureAwait(false)).Span, method.Request);
         await using GrpcLoopbackCall call = start(request);
-        await response.SendLinesAsync(call, JsonShape.Of(method.Response)).ConfigureAwait(false);
+        await response.SendLinesAsync(call, JsonMessageSchema.Of(method.Response)).ConfigureAwait(false);
     }
 
     /// <summary>
@@ -38,7 +38,7 @@ internal static class GatewayCalls
         Task requests = SendAllAsync(method, body, call, ended.Token);
         try
         {
-            await response.SendLinesAsync(call, JsonShape.Of(method.Response)).ConfigureAwait(false);
+            await response.SendLinesAsync(call, JsonMessageSchema.Of(method.Response)).ConfigureAwait(false);
         }
         finally
         {

@@ -28,7 +28,7 @@ internal sealed class GatewayResponse(GatewayExchange exchange, long unsplitByte
     private bool _isInsideMessage;
 
     /// <summary>Sends the result of a unary call.</summary>
-    public async Task SendUnaryAsync(GrpcLoopbackCall call, JsonShape shape)
+    public async Task SendUnaryAsync(GrpcLoopbackCall call, JsonMessageSchema shape)
     {
         using var json = new PooledBuffer();
         bool isComplete = await call.NextMessageAsync().ConfigureAwait(false) is { } size
@@ -40,7 +40,7 @@ internal sealed class GatewayResponse(GatewayExchange exchange, long unsplitByte
     }
 
     /// <summary>Sends one line for each message of a stream, and a final error line if the call fails.</summary>
-    public async Task SendLinesAsync(GrpcLoopbackCall call, JsonShape shape)
+    public async Task SendLinesAsync(GrpcLoopbackCall call, JsonMessageSchema shape)
     {
         _isStream = true;
         bool isComplete = true;

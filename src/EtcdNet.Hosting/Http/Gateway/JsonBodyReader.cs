@@ -72,7 +72,7 @@ internal sealed class JsonBodyReader(PipeReader body, int bytesMax) : IDisposabl
         ReadOnlySequence<byte> bytes = read.Buffer;
         try
         {
-            MakeRoom(bytes.Length);
+            EnsureCapacity(bytes.Length);
             bytes.CopyTo(_buffer.AsSpan(_end));
             _end += (int)bytes.Length;
         }
@@ -83,7 +83,7 @@ internal sealed class JsonBodyReader(PipeReader body, int bytesMax) : IDisposabl
         _bodyEnded = read.IsCompleted;
     }
 
-    private void MakeRoom(long more)
+    private void EnsureCapacity(long more)
     {
         int kept = _end - _start;
         if (kept + more > bytesMax)

@@ -37,7 +37,7 @@ internal sealed class JsonGateway(IEnumerable<GrpcMethod> methods, ILogger log)
             path = Root + path[OldRoot.Length..];
         if (path == "/v3")
         {
-            HttpAnswer.MovedTo(context, Root);
+            HttpResponseWriter.MovedTo(context, Root);
             return true;
         }
         if (!path.StartsWith(Root, StringComparison.Ordinal))

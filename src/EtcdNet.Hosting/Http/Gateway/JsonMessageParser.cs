@@ -41,7 +41,7 @@ internal ref struct JsonMessageParser
         JsonToken open = _tokens.Read();
         if (open.Kind != JsonTokenKind.ObjectOpen)
             throw Unexpected(open);
-        JsonShape shape = JsonShape.Of(message.Descriptor);
+        JsonMessageSchema shape = JsonMessageSchema.Of(message.Descriptor);
         var seen = new BitArray(shape.Fields.Length);
         for (JsonToken name = _tokens.Read(); name.Kind != JsonTokenKind.ObjectClose; name = _tokens.Read())
         {

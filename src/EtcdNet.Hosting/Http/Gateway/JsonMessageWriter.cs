@@ -23,7 +23,7 @@ internal readonly ref struct JsonMessageWriter(PooledBuffer output, bool escapeH
     private const int NumberBytesMax = 20;
 
     /// <summary>Writes a message that this server encoded. Only repeated fields may occur more than once.</summary>
-    public void Write(ReadOnlySpan<byte> message, JsonShape shape)
+    public void Write(ReadOnlySpan<byte> message, JsonMessageSchema shape)
     {
         Raw("{"u8);
         bool isFirst = true;

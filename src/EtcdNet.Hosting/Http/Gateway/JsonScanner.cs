@@ -277,7 +277,7 @@ internal sealed class JsonScanner
     /// <summary>Ends a string or a literal at its last byte.</summary>
     private void EndScalar() => _state = State.End;
 
-    private static GatewayRequestException Error(byte c, string context) => new($"invalid character {GoText.QuoteByte(c)} {context}");
+    private static GatewayRequestException Error(byte c, string context) => new($"invalid character {GoFormat.QuoteByte(c)} {context}");
 
     private enum Inside
     {

@@ -157,7 +157,7 @@ internal ref struct JsonTokenReader(ReadOnlySpan<byte> json)
             throw new GatewayRequestException("proto: unexpected EOF");
         ReadOnlySpan<byte> next = _json.Slice(_position, 6);
         if (next[0] != '\\' || next[1] != 'u' || Hex(next[2..]) is not { } second || !char.IsSurrogatePair(first, second))
-            throw SyntaxError(start, $"invalid escape code {GoText.Quote(next)} in string");
+            throw SyntaxError(start, $"invalid escape code {GoFormat.Quote(next)} in string");
         text.Append(first).Append(second);
         _position += 6;
     }

@@ -17,7 +17,7 @@ namespace EtcdNet.Hosting.Http.Gateway;
 /// <param name="shape">The type of the message.</param>
 /// <param name="size">The encoded size of the message.</param>
 /// <param name="escapeHtml">See <see cref="JsonMessageWriter"/>.</param>
-internal sealed class JsonTranscoder(PooledBuffer output, JsonShape shape, long size, bool escapeHtml)
+internal sealed class JsonTranscoder(PooledBuffer output, JsonMessageSchema shape, long size, bool escapeHtml)
 {
     /// <summary>Messages up to this size are converted in one step; larger ones field by field.</summary>
     public const int SmallMessageBytesMax = 32 << 10;
@@ -93,7 +93,7 @@ internal sealed class JsonTranscoder(PooledBuffer output, JsonShape shape, long 
         return fieldBytes;
     }
 
-    private OpenMessage Open(JsonShape type, long end)
+    private OpenMessage Open(JsonMessageSchema type, long end)
     {
         output.Append("{"u8);
         return new OpenMessage(type, end, _current);
@@ -126,9 +126,9 @@ internal sealed class JsonTranscoder(PooledBuffer output, JsonShape shape, long 
     }
 
     /// <summary>A message whose closing brace has not been written yet.</summary>
-    private sealed class OpenMessage(JsonShape shape, long end, OpenMessage? parent)
+    private sealed class OpenMessage(JsonMessageSchema shape, long end, OpenMessage? parent)
     {
-        public JsonShape Shape => shape;
+        public JsonMessageSchema Shape => shape;
 
         /// <summary>The offset in the outermost message at which this one ends.</summary>
         public long End => end;

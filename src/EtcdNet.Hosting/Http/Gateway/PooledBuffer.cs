@@ -17,13 +17,13 @@ internal sealed class PooledBuffer : IBufferWriter<byte>, IDisposable
 
     public Memory<byte> GetMemory(int sizeHint = 0)
     {
-        MakeRoom(Math.Max(sizeHint, 1));
+        EnsureCapacity(Math.Max(sizeHint, 1));
         return _bytes.AsMemory(_length);
     }
 
     public Span<byte> GetSpan(int sizeHint = 0)
     {
-        MakeRoom(Math.Max(sizeHint, 1));
+        EnsureCapacity(Math.Max(sizeHint, 1));
         return _bytes.AsSpan(_length);
     }
 
@@ -45,7 +45,7 @@ internal sealed class PooledBuffer : IBufferWriter<byte>, IDisposable
             ArrayPool<byte>.Shared.Return(bytes);
     }
 
-    private void MakeRoom(int more)
+    private void EnsureCapacity(int more)
     {
         if (_bytes.Length - _length >= more)
             return;

@@ -132,7 +132,7 @@ internal sealed class WebSocketExchange : GatewayExchange
             request.Headers.Authorization = $"{BearerProtocol} {token}";
             protocol = scheme;
         }
-        if (request.Cookies[TokenCookie] is { Length: > 0 } cookie && IsFromHere(request))
+        if (request.Cookies[TokenCookie] is { Length: > 0 } cookie && IsSameOrigin(request))
             request.Headers.Authorization = $"{BearerProtocol} {cookie}";
         return protocol;
     }
@@ -141,7 +141,7 @@ internal sealed class WebSocketExchange : GatewayExchange
     /// Checks for a same-origin request. Browsers send cookies whichever page opens the socket, so other origins must
     /// not use the token cookie. etcd has no such check.
     /// </summary>
-    private static bool IsFromHere(HttpRequest request) =>
+    private static bool IsSameOrigin(HttpRequest request) =>
         request.Headers.Origin.Count == 0
         || (Uri.TryCreate(request.Headers.Origin.ToString(), UriKind.Absolute, out Uri? page) && page.Authority.Equals(request.Host.Value, StringComparison.OrdinalIgnoreCase));
 

@@ -30,14 +30,14 @@ internal sealed class Applier
     private const int QuietBytesMax = 128 << 10;
 
     // Housekeeping runs only on the applier's thread, so that thread is woken after this many inline runs.
-    private const int StandInTurnsMax = 32;
+    private const int InlineRunsMax = 32;
 
     private const int CalmBatchesMin = 32;
 
     private readonly Mailbox<ApplierWork> _inbox = new();
     private readonly List<Message> _messages = [];
-    private readonly List<Settled> _settled = [];
-    private readonly AnswerBatches _answers = new();
+    private readonly List<AppliedProposal> _settled = [];
+    private readonly CompletionDispatcher _answers = new();
     private List<ApplierWork> _batch = [];
     private ConfState _configuration;
     private readonly ulong _catchUpTo;
@@ -46,12 +46,12 @@ internal sealed class Applier
     private bool _isBatchPublished;
     private volatile bool _isAbandoned;
     private TimeSpan _requestTime;
-    private readonly Func<List<ApplierWork>, bool> _isStandIns;
+    private readonly Func<List<ApplierWork>, bool> _isInlineEntry;
     private readonly Func<Urgency> _turn;
-    private StandIn? _standIn;
-    private int _turnsStoodIn;
+    private InlineWritePath? _standIn;
+    private int _inlineRuns;
     private long _calmBatches; // consecutive single-entry batches
-    private Settled? _settledByStandIn;
+    private AppliedProposal? _appliedInline;
     private PendingProposal? _applying; // no longer pending, but not yet completed
 
     public Applier(
@@ -67,17 +67,17 @@ internal sealed class Applier
         _configuration = state.Configuration;
         _time = time;
         _log = log.ForContext<Applier>();
-        _isStandIns = waiting => waiting is [{ Message.Entries: [var entry] }] && _standIn!.Carries(entry);
-        _turn = WorkForStandIn;
+        _isInlineEntry = waiting => waiting is [{ Message.Entries: [var entry] }] && _standIn!.Carries(entry);
+        _turn = RunInline;
     }
 
     /// <summary>Sets the inline write path, which may apply its own entry. Set before anything is applied.</summary>
-    public StandIn StandIn
+    public InlineWritePath InlineWritePath
     {
         set
         {
             _standIn = value;
-            _inbox.StandIn = value.Thread;
+            _inbox.InlineWritePath = value.Thread;
         }
     }
 
@@ -109,7 +109,7 @@ internal sealed class Applier
     public ConfState Configuration => _configuration;
 
     /// <summary>Whether the recent batches had one entry each. Read only on the applier's thread.</summary>
-    public bool IsCalm => _calmBatches >= CalmBatchesMin;
+    public bool IsLightlyLoaded => _calmBatches >= CalmBatchesMin;
 
     /// <summary>Queues committed entries.</summary>
     public void Apply(Message work) => _inbox.Post(new ApplierWork(work, null, null));
@@ -154,7 +154,7 @@ internal sealed class Applier
         EtcdException stopped = EtcdError.Stopped.ToException();
         _applying?.Fail(stopped);
         _applying = null;
-        foreach (Settled untold in _settled)
+        foreach (AppliedProposal untold in _settled)
         {
             // Once the batch is visible to readers, its writes have succeeded.
             if (_isBatchPublished)
@@ -171,11 +171,11 @@ internal sealed class Applier
     /// <param name="settled">
     /// The proposal to complete once the caller owns no stage; null if its client has left.
     /// </param>
-    public StandInTurn TryStandIn(out Settled? settled)
+    public InlineRunResult TryRunInline(out AppliedProposal? settled)
     {
-        _settledByStandIn = null;
-        StandInTurn turn = _inbox.TryStandIn(ref _batch, _isStandIns, _turn);
-        settled = _settledByStandIn;
+        _appliedInline = null;
+        InlineRunResult turn = _inbox.TryRunInline(ref _batch, _isInlineEntry, _turn);
+        settled = _appliedInline;
         return turn;
     }
 
@@ -204,14 +204,14 @@ internal sealed class Applier
         return _housekeeping.Step() || worked;
     }
 
-    private Urgency WorkForStandIn()
+    private Urgency RunInline()
     {
         _messages.Add(_batch[0].Message!);
         ApplyBatch(settles: false);
         if (_settled.Count != 0)
-            _settledByStandIn = _settled[0];
+            _appliedInline = _settled[0];
         _settled.Clear();
-        return ++_turnsStoodIn % StandInTurnsMax == 0 ? Urgency.Lazy : Urgency.Soon;
+        return ++_inlineRuns % InlineRunsMax == 0 ? Urgency.Lazy : Urgency.Soon;
     }
 
     private void ApplyBatch(bool settles = true)
@@ -313,7 +313,7 @@ internal sealed class Applier
         if (pending is null)
             return;
         pending.Client?.Applied(started, took);
-        _settled.Add(new Settled(pending, result));
+        _settled.Add(new AppliedProposal(pending, result));
         _applying = null;
     }
 
@@ -327,7 +327,7 @@ internal sealed class Applier
         change.Apply(_machine);
         _loop.ConfChangeApplied(change.ForRaft);
         if (change.Single is { Id: not 0 } single && (_applying = _pending.Remove(single.Id, entry.Data.Span)) is { } pending)
-            _settled.Add(new Settled(pending, new ApplyResult(single, change.Refusal?.ToException())));
+            _settled.Add(new AppliedProposal(pending, new ApplyResult(single, change.Refusal?.ToException())));
         _applying = null;
     }
 

@@ -6,7 +6,7 @@ namespace EtcdNet.Server.Consensus.Apply;
 /// Limits the entries that a follower has stored but not applied. They stay in memory, and a leader that sends a long
 /// gap from its WAL is often faster than the follower's applier. Thread-safe.
 /// </summary>
-internal sealed class ApplyBacklog(EntryLog entries, ConsensusState state, long bytesMax)
+internal sealed class ApplyBacklog(RaftEntryLog entries, ConsensusState state, long bytesMax)
 {
     // The memory of an entry in addition to its data.
     private const long EntryBytes = 64;

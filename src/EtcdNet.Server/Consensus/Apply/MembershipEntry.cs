@@ -15,18 +15,18 @@ internal sealed class MembershipEntry
     private readonly Entry _entry;
     private readonly IReadOnlyList<Protocol.Raftpb.ConfChange> _several = [];
 
-    private MembershipEntry(in Entry entry, Protocol.Raftpb.ConfChange change, MemberStore members, ConfState configuration)
+    private MembershipEntry(in Entry entry, Protocol.Raftpb.ConfChange change, MembershipStore members, ConfState configuration)
     {
-        (_entry, Single, Refusal) = (entry, change, members.Judge(change));
+        (_entry, Single, Refusal) = (entry, change, members.Validate(change));
         ulong subject = Refusal is null ? change.NodeId : 0;
         ForRaft = (ConfChangeCodec.Decode(entry.Data) with { NodeId = subject }).AsV2();
         After = ConfStateChange.After(configuration, ForRaft);
     }
 
-    private MembershipEntry(in Entry entry, ConfChangeV2 change, MemberStore members, ConfState configuration)
+    private MembershipEntry(in Entry entry, ConfChangeV2 change, MembershipStore members, ConfState configuration)
     {
-        (_entry, _several) = (entry, MemberChanges.Of(change));
-        Refusal = members.Judge(_several);
+        (_entry, _several) = (entry, ConfChangeSplitter.Of(change));
+        Refusal = members.Validate(_several);
         ForRaft = Refusal is null ? change : new ConfChangeV2 { Changes = [new ConfChangeSingle(ConfChangeType.UpdateNode, 0)] };
         After = ConfStateChange.After(configuration, ForRaft);
     }
@@ -50,7 +50,7 @@ internal sealed class MembershipEntry
     /// </param>
     /// <param name="members">The membership before the change.</param>
     /// <param name="configuration">The configuration before the change.</param>
-    public static MembershipEntry Read(in Entry entry, MemberStore members, ConfState configuration) => entry.Type == EntryType.ConfChangeV2
+    public static MembershipEntry Read(in Entry entry, MembershipStore members, ConfState configuration) => entry.Type == EntryType.ConfChangeV2
         ? new MembershipEntry(entry, ConfChangeCodec.DecodeV2(entry.Data), members, configuration)
         : new MembershipEntry(entry, Protocol.Raftpb.ConfChange.Parser.ParseFrom(entry.Data.Span), members, configuration);
 

@@ -14,22 +14,22 @@ internal static class EntryEncoder
     public const byte ValueTag = (PutRequest.ValueFieldNumber << 3) | 2;
 
     /// <summary>The most bytes that precede the value, excluding the key: three tags and three lengths.</summary>
-    public const int RoomBefore = 3 * (1 + 5);
+    public const int HeadroomBytes = 3 * (1 + 5);
 
     /// <summary>
     /// The bytes reserved after the value, normally enough for the put's other fields and a header with a user name.
     /// </summary>
-    public const int RoomBehind = 192;
+    public const int TailroomBytes = 192;
 
     [ThreadStatic]
-    private static EntryMemory? s_memory;
+    private static EntryArena? s_memory;
 
     /// <summary>Serializes a request.</summary>
     /// <param name="request">The request, including its header.</param>
     /// <param name="size">Its serialized size.</param>
     public static ReadOnlyMemory<byte> Encode(InternalRaftRequest request, int size)
     {
-        if (request.Put is { } put && RoomOf(put) is { } value && TryEnclose(request, put, value, size, out ReadOnlyMemory<byte> entry))
+        if (request.Put is { } put && PaddedBufferOf(put) is { } value && TryEnclose(request, put, value, size, out ReadOnlyMemory<byte> entry))
             return entry;
         Memory<byte> data = Allocate(size);
         request.WriteTo(data.Span);
@@ -37,13 +37,13 @@ internal static class EntryEncoder
     }
 
     /// <summary>Allocates uninitialized memory for an entry.</summary>
-    public static Memory<byte> Allocate(int size) => (s_memory ??= new EntryMemory()).Take(size);
+    public static Memory<byte> Allocate(int size) => (s_memory ??= new EntryArena()).Take(size);
 
     /// <summary>Returns the padded buffer that holds the put's value, or null if there is none.</summary>
-    public static ValueWithRoom? RoomOf(PutRequest put) =>
-        MemoryMarshal.TryGetMemoryManager(put.Value.Memory, out ValueWithRoom? value, out int start, out int length) && start == 0 && length == value.Memory.Length ? value : null;
+    public static PaddedValueBuffer? PaddedBufferOf(PutRequest put) =>
+        MemoryMarshal.TryGetMemoryManager(put.Value.Memory, out PaddedValueBuffer? value, out int start, out int length) && start == 0 && length == value.Memory.Length ? value : null;
 
-    private static bool TryEnclose(InternalRaftRequest request, PutRequest put, ValueWithRoom value, int size, out ReadOnlyMemory<byte> entry)
+    private static bool TryEnclose(InternalRaftRequest request, PutRequest put, PaddedValueBuffer value, int size, out ReadOnlyMemory<byte> entry)
     {
         entry = default;
         byte[] putRest = new PutRequest { Lease = put.Lease, PrevKv = put.PrevKv, IgnoreValue = put.IgnoreValue, IgnoreLease = put.IgnoreLease }.ToByteArray();
@@ -58,7 +58,7 @@ internal static class EntryEncoder
     {
         int key = put.Key.Length, value = put.Value.Length;
         int putBytes = 1 + CodedOutputStream.ComputeLengthSize(key) + key + 1 + CodedOutputStream.ComputeLengthSize(value) + value + restBytes;
-        byte[] bytes = new byte[RoomBefore + key];
+        byte[] bytes = new byte[HeadroomBytes + key];
         using var output = new CodedOutputStream(bytes);
         output.WriteRawTag(PutTag);
         output.WriteLength(putBytes);

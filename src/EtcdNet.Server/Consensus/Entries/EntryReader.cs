@@ -23,7 +23,7 @@ internal static class EntryReader
 
     private static readonly MessageReader s_reader = new(InternalRaftRequest.Descriptor, LevelsMax);
     private static readonly MessageReader s_v2Reader = new(Request.Descriptor, levelsMax: 10);
-    private static readonly MessageShape s_shape = MessageShape.Of(InternalRaftRequest.Descriptor);
+    private static readonly MessageSchema s_shape = MessageSchema.Of(InternalRaftRequest.Descriptor);
 
     /// <summary>
     /// Parses an entry. A v2 API request is returned in <see cref="InternalRaftRequest.V2"/>, whichever encoding it
@@ -43,5 +43,5 @@ internal static class EntryReader
     /// <param name="written">The request that was serialized.</param>
     /// <param name="entry">The serialized request.</param>
     public static InternalRaftRequest AsRead(InternalRaftRequest written, ReadOnlySpan<byte> entry) =>
-        ExactForm.IsProven(entry, s_shape) ? written : Read(entry);
+        RoundTripCheck.IsLossless(entry, s_shape) ? written : Read(entry);
 }

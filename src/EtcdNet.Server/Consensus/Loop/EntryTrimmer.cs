@@ -10,7 +10,7 @@ namespace EtcdNet.Server.Consensus.Loop;
 /// almost nothing, because a new member needs a snapshot anyway. Runs on the applier's thread.
 /// </summary>
 internal sealed class EntryTrimmer(
-    EntryLog entries, ConsensusState state, ulong catchUpEntries, ulong slack, long catchUpBytes = long.MaxValue)
+    RaftEntryLog entries, ConsensusState state, ulong catchUpEntries, ulong slack, long catchUpBytes = long.MaxValue)
 {
     // The GC runs less often when more objects survive. Under load, keeping this much saves up to a sixth of a put's
     // cost.
@@ -26,7 +26,7 @@ internal sealed class EntryTrimmer(
             : catchUpBytes;
 
     /// <summary>Drops old entries if a limit is exceeded.</summary>
-    /// <param name="isCalm">Whether entries arrive one at a time (<see cref="Applier.IsCalm"/>).</param>
+    /// <param name="isCalm">Whether entries arrive one at a time (<see cref="Applier.IsLightlyLoaded"/>).</param>
     public void Trim(bool isCalm = false)
     {
         ulong entriesMax = catchUpEntries + slack;

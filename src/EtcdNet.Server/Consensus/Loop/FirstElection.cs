@@ -17,7 +17,7 @@ namespace EtcdNet.Server.Consensus.Loop;
 internal sealed class FirstElection(ConsensusState state, Func<IPeerClient?> client, Action<int> advance, int electionTicks, TimeProvider time, ILogger log)
 {
     private static readonly TimeSpan s_interval = TimeSpan.FromMilliseconds(50);
-    private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan s_connectTimeout = TimeSpan.FromSeconds(5);
     private readonly ILogger _log = log.ForContext<FirstElection>();
 
     /// <summary>
@@ -26,7 +26,7 @@ internal sealed class FirstElection(ConsensusState state, Func<IPeerClient?> cli
     public async Task RunAsync(CancellationToken cancellation)
     {
         long started = time.GetTimestamp();
-        while (state.Leader == 0 && time.GetElapsedTime(started) < s_patience)
+        while (state.Leader == 0 && time.GetElapsedTime(started) < s_connectTimeout)
         {
             if (IsConnected())
             {

@@ -23,7 +23,7 @@ namespace EtcdNet.Server.Consensus.Loop;
 /// <param name="time">The clock.</param>
 /// <param name="log">The process log.</param>
 internal sealed class FollowerCatchUps(
-    Wal wal, EntryLog memory, ConsensusState state, Action<Action<RaftNode>> runOnLoop, CoreSettings settings,
+    Wal wal, RaftEntryLog memory, ConsensusState state, Action<Action<RaftNode>> runOnLoop, CoreSettings settings,
     TimeProvider time, ILogger log) : IRetainedLog, IDisposable
 {
     // A read may fail for a transient reason, such as a lack of file descriptors.

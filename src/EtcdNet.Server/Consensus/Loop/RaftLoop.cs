@@ -11,10 +11,10 @@ namespace EtcdNet.Server.Consensus.Loop;
 
 /// <summary>
 /// Owns and drives the <see cref="RaftNode"/>. Each iteration feeds it all queued input (proposals, messages, reads,
-/// storage responses and ticks) and routes its output: writes to the <see cref="LogWriter"/>, committed entries to the
+/// storage responses and ticks) and routes its output: writes to the <see cref="WalWriter"/>, committed entries to the
 /// <see cref="Applier"/>, and messages to peers. The loop does no I/O, so a slow disk never delays heartbeats. A thread
 /// drives it with <see cref="Run"/> and a simulator with <see cref="RunOnce"/>. While the thread sleeps, the
-/// <see cref="StandIn"/> may run an iteration.
+/// <see cref="InlineWritePath"/> may run an iteration.
 /// </summary>
 public sealed class RaftLoop
 {
@@ -24,12 +24,12 @@ public sealed class RaftLoop
     private readonly ILogger _log;
     private readonly TimeSpan _tickInterval;
     // More items than this indicate several clients, which justifies waking the loop's thread.
-    private const int StandInItemsMax = 8;
+    private const int InlineItemsMax = 8;
     private const int ReadContextBytes = 3 * sizeof(ulong);
 
     private readonly Mailbox<RaftInput> _inbox = new();
     private readonly Func<List<RaftInput>, bool> _isRoutine;
-    private readonly Func<List<RaftInput>, bool> _isLittle;
+    private readonly Func<List<RaftInput>, bool> _canRunInline;
     private readonly Func<Urgency> _turn;
     private readonly ProposalQueue _proposals;
     private readonly List<Message> _heldMessages = [];
@@ -39,7 +39,7 @@ public sealed class RaftLoop
     private bool _hasTicked;
     private int _writes;
     private bool _campaignWhenAlone;
-    private bool _snapshotUnderJudgement;
+    private bool _snapshotPending;
 
     internal RaftLoop(
         RaftNode node, ConsensusState state, PendingProposals pending, TimeSpan tickInterval, TimeProvider time, ILogger log)
@@ -53,7 +53,7 @@ public sealed class RaftLoop
         _lastTick = time.GetTimestamp();
         Predicate<RaftInput> isRoutine = IsRoutine;
         _isRoutine = waiting => waiting.TrueForAll(isRoutine);
-        _isLittle = waiting => waiting.Count <= StandInItemsMax && waiting.TrueForAll(isRoutine);
+        _canRunInline = waiting => waiting.Count <= InlineItemsMax && waiting.TrueForAll(isRoutine);
         _turn = () =>
         {
             Work(ticked: false);
@@ -62,9 +62,9 @@ public sealed class RaftLoop
     }
 
     /// <summary>Sets the thread that may run this stage inline. Set before the loop runs.</summary>
-    internal StandInThread? StandIn
+    internal InlineThread? InlineWritePath
     {
-        set => _inbox.StandIn = value;
+        set => _inbox.InlineWritePath = value;
     }
 
     /// <summary>Receives the node's WAL writes. Set before the loop runs.</summary>
@@ -110,31 +110,31 @@ public sealed class RaftLoop
     /// Queues a batch of proposals and runs the loop inline if it is asleep. The caller must not hold a lock or own a
     /// stage. Returns false if the loop has stopped.
     /// </summary>
-    internal bool ProposeHere(List<RaftInput> proposals)
+    internal bool ProposeInline(List<RaftInput> proposals)
     {
-        bool isTaken = _inbox.PostQuietly(proposals, Urgency.Soon, out bool wouldWake);
+        bool isTaken = _inbox.PostWithoutWake(proposals, Urgency.Soon, out bool wouldWake);
         if (wouldWake)
-            StandInWhenDue();
+            RunInlineWhenDue();
         return isTaken;
     }
 
     /// <summary>
     /// Queues a message like <see cref="Step"/>, but without waking the loop. The caller must call
-    /// <see cref="StandInWhenDue"/> if needed.
+    /// <see cref="RunInlineWhenDue"/> if needed.
     /// </summary>
-    internal bool StepQuietly(Message message, out bool wouldWake) => _inbox.PostQuietly(RaftInput.Message(message), Urgency.Now, out wouldWake);
+    internal bool StepWithoutWake(Message message, out bool wouldWake) => _inbox.PostWithoutWake(RaftInput.Message(message), Urgency.Now, out wouldWake);
 
     /// <summary>
     /// Runs the loop inline if it is asleep and has work. The caller must not hold a lock or own a stage.
     /// </summary>
-    internal void StandInWhenDue() => _inbox.TryStandIn(ref _batch, _isRoutine, _turn);
+    internal void RunInlineWhenDue() => _inbox.TryRunInline(ref _batch, _isRoutine, _turn);
 
     /// <summary>
     /// Queues a proposal like <see cref="Propose(ulong, ReadOnlyMemory{byte})"/>, but only reports whether the loop
     /// needs waking.
     /// </summary>
-    internal bool ProposeQuietly(ulong id, ReadOnlyMemory<byte> data, out bool wouldWake) =>
-        _inbox.PostQuietly(RaftInput.Proposal(id, data), Urgency.Soon, out wouldWake);
+    internal bool ProposeWithoutWake(ulong id, ReadOnlyMemory<byte> data, out bool wouldWake) =>
+        _inbox.PostWithoutWake(RaftInput.Proposal(id, data), Urgency.Soon, out wouldWake);
 
     /// <summary>
     /// Queues a proposal that fails with NotLeader unless this member leads in the given term. Returns false if the
@@ -201,13 +201,13 @@ public sealed class RaftLoop
     /// <summary>
     /// Runs one iteration inline if the loop is asleep and has little work. Only the loop's own thread ticks.
     /// </summary>
-    internal StandInTurn TryStandIn() => _inbox.TryStandIn(ref _batch, _isLittle, _turn);
+    internal InlineRunResult TryRunInline() => _inbox.TryRunInline(ref _batch, _canRunInline, _turn);
 
     /// <summary>
     /// Like <see cref="Wake"/>, but runs one iteration inline if the loop is asleep. The WAL writer calls this when it
     /// is idle, which saves two wake-ups. Non-routine work, such as an election, stays on the loop's thread.
     /// </summary>
-    internal void WakeOrStandIn() => _inbox.TryStandIn(ref _batch, _isRoutine, _turn, Urgency.Now);
+    internal void WakeOrRunInline() => _inbox.TryRunInline(ref _batch, _isRoutine, _turn, Urgency.Now);
 
     /// <summary>Wakes the loop if the inline write path has left work for it.</summary>
     internal bool WakeWhenDue() => _inbox.WakeWhenDue();
@@ -258,9 +258,9 @@ public sealed class RaftLoop
     /// wakes the loop, so they need no wake-up and can share the next write. With other voters, proposals are sent
     /// immediately, because those voters write in parallel.
     /// </summary>
-    private bool WritesAlone => _writes > 0 && _state.IsOnlyVoter;
+    private bool IsWritingAsSoleVoter => _writes > 0 && _state.IsOnlyVoter;
 
-    private Urgency WakesAt => WritesAlone ? Urgency.Now : Urgency.Soon;
+    private Urgency WakesAt => IsWritingAsSoleVoter ? Urgency.Now : Urgency.Soon;
 
     private TimeSpan UntilNextTick()
     {
@@ -279,7 +279,7 @@ public sealed class RaftLoop
         // Do not make up for missed ticks. They could trigger an election while the messages that would prevent it are
         // still in the inbox.
         _lastTick = _time.GetTimestamp();
-        if (elapsed > _tickInterval * 2 && _state.IsLeader && !_state.LeadsAlone)
+        if (elapsed > _tickInterval * 2 && _state.IsLeader && !_state.IsSoleLeader)
             LateHeartbeats++;
         // A delay before the first tick is only startup time.
         if (elapsed > _tickInterval * 5 && _hasTicked)
@@ -305,8 +305,8 @@ public sealed class RaftLoop
                 var message = (Message)input.Subject!;
                 if (message.Type == MessageType.StorageAppendResp)
                     _writes--;
-                _snapshotUnderJudgement |= message.Type == MessageType.Snap;
-                if (message.Type == MessageType.Prop && IsHandingOver)
+                _snapshotPending |= message.Type == MessageType.Snap;
+                if (message.Type == MessageType.Prop && IsTransferringLeadership)
                     _heldMessages.Add(message);
                 else
                     _node.Step(message);
@@ -317,7 +317,7 @@ public sealed class RaftLoop
             case RaftInputKind.ConfChangeApplied:
                 ConfState configuration = _node.ApplyConfChange((ConfChangeV2)input.Subject!);
                 _state.PublishConfiguration(configuration);
-                CampaignWhenAlone();
+                CampaignIfSoleVoter();
                 break;
             case RaftInputKind.ConfChange:
                 _proposals.AddConfChange(input.Number, (EntryType)input.Subject!, input.Data);
@@ -339,7 +339,7 @@ public sealed class RaftLoop
                 break;
             case RaftInputKind.CaughtUp:
                 _campaignWhenAlone = true;
-                CampaignWhenAlone();
+                CampaignIfSoleVoter();
                 break;
             default:
                 throw new InvalidOperationException($"unknown input {input.Kind}");
@@ -349,7 +349,7 @@ public sealed class RaftLoop
     /// <summary>
     /// Campaigns at once if this member is the only voter, because no other member can become leader.
     /// </summary>
-    private void CampaignWhenAlone()
+    private void CampaignIfSoleVoter()
     {
         if (_campaignWhenAlone && _node.Leader == 0 && _state.IsOnlyVoter)
             _node.Campaign();
@@ -359,7 +359,7 @@ public sealed class RaftLoop
     {
         // As in etcd, proposals wait for a leader until they time out. They also wait during a leadership transfer,
         // when the leader would drop them.
-        if (_node.Leader == 0 || IsHandingOver)
+        if (_node.Leader == 0 || IsTransferringLeadership)
         {
             _proposals.Hold(dropAbandoned: ticked);
             return;
@@ -373,7 +373,7 @@ public sealed class RaftLoop
     /// <summary>
     /// Whether this leader is transferring leadership and must not append entries (Raft thesis §3.10).
     /// </summary>
-    private bool IsHandingOver => _node.LeadTransferee != 0 && _node.Role == RaftRole.Leader;
+    private bool IsTransferringLeadership => _node.LeadTransferee != 0 && _node.Role == RaftRole.Leader;
 
     private void ProcessReady(Ready ready)
     {
@@ -390,7 +390,7 @@ public sealed class RaftLoop
         IReadOnlyList<Message> messages = ready.Messages;
         for (int i = 0; i < messages.Count; i++)
         {
-            if (!MessageMerge.IsSuperseded(messages, i))
+            if (!MessageCoalescer.IsSuperseded(messages, i))
                 Route(messages[i]);
         }
     }
@@ -445,10 +445,10 @@ public sealed class RaftLoop
     /// </summary>
     private void DropUnwantedSnapshot()
     {
-        if (!_snapshotUnderJudgement || _node.HoldsSnapshot)
+        if (!_snapshotPending || _node.HoldsSnapshot)
             return;
-        _snapshotUnderJudgement = false;
-        if (Incoming.Judged() is { } unwanted)
+        _snapshotPending = false;
+        if (Incoming.TakeRejected() is { } unwanted)
             _log.Information("ignored a snapshot at index {Index}: this member already has that state", unwanted.Index);
     }
 

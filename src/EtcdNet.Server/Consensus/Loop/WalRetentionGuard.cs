@@ -14,7 +14,7 @@ internal sealed class WalRetentionGuard : IDisposable
     public static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
 
     private readonly Wal _wal;
-    private readonly LogWriter _writer;
+    private readonly WalWriter _writer;
     private readonly Func<DiskShortage?> _findLowSpace;
     private readonly ILogger _log;
     private readonly ITimer _timer;
@@ -28,7 +28,7 @@ internal sealed class WalRetentionGuard : IDisposable
     /// <param name="time">The clock.</param>
     /// <param name="log">The process log.</param>
     public WalRetentionGuard(
-        Wal wal, LogWriter writer, Func<DiskShortage?> findLowSpace, TimeProvider time, ILogger log)
+        Wal wal, WalWriter writer, Func<DiskShortage?> findLowSpace, TimeProvider time, ILogger log)
     {
         (_wal, _writer, _findLowSpace) = (wal, writer, findLowSpace);
         _log = log.ForContext<WalRetentionGuard>();

@@ -10,12 +10,12 @@ internal sealed class PeerInbox : IThreadPoolWorkItem
 {
     private readonly ConsensusState _state;
     private readonly RaftLoop _loop;
-    private readonly MemberStore _members;
+    private readonly MembershipStore _members;
     private readonly IncomingSnapshots _snapshots;
     private readonly IStateStore _states;
     private int _isTurnPosted;
 
-    public PeerInbox(ConsensusState state, RaftLoop loop, MemberStore members, IncomingSnapshots snapshots, IStateStore states)
+    public PeerInbox(ConsensusState state, RaftLoop loop, MembershipStore members, IncomingSnapshots snapshots, IStateStore states)
     {
         (_state, _loop, _members, _snapshots, _states) = (state, loop, members, snapshots, states);
     }
@@ -48,12 +48,12 @@ internal sealed class PeerInbox : IThreadPoolWorkItem
         // Raft treats this as a lost message: the leader sends the entries again after a heartbeat.
         if (message is { Type: MessageType.App, Entries.Count: > 0 } && IsApplyBacklogFull())
             return ReceiveResult.Taken;
-        if (!_loop.StepQuietly(message, out bool wouldWake))
+        if (!_loop.StepWithoutWake(message, out bool wouldWake))
             return ReceiveResult.Stopped;
         if (!wouldWake)
             return ReceiveResult.Taken;
         if (post is null)
-            _loop.StandInWhenDue();
+            _loop.RunInlineWhenDue();
         else if (Interlocked.Exchange(ref _isTurnPosted, 1) == 0)
             PostTurn(post);
         return ReceiveResult.Taken;
@@ -77,7 +77,7 @@ internal sealed class PeerInbox : IThreadPoolWorkItem
     public void Execute()
     {
         Volatile.Write(ref _isTurnPosted, 0);
-        _loop.StandInWhenDue();
+        _loop.RunInlineWhenDue();
     }
 
     /// <summary>
@@ -109,7 +109,7 @@ internal sealed class PeerInbox : IThreadPoolWorkItem
         _snapshots.Offer(received);
         if (_loop.Step(message))
             return ReceiveResult.Taken;
-        _snapshots.Judged();
+        _snapshots.TakeRejected();
         return ReceiveResult.Stopped;
     }
 

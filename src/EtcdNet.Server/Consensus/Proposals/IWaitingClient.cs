@@ -15,7 +15,7 @@ public interface IWaitingClient
     /// Schedules work on the thread that writes this client's response, so that responses are batched. Slow work is
     /// executed again concurrently. If null, the thread pool is used.
     /// </summary>
-    Action<IThreadPoolWorkItem>? PostAnswer => null;
+    Action<IThreadPoolWorkItem>? PostCompletion => null;
 
     /// <summary>
     /// Schedules work to run soon, after the batch of requests that arrived with this one has been read. Null if the

@@ -23,7 +23,7 @@ internal sealed class PendingProposal : IValueTaskSource<IMessage>
         (Id, Data, Deadline, IsClientDeadline, Client) = (id, data, deadline, isClientDeadline, client);
         Request = request;
         if (Request is { Put: not null } or { Txn: not null } or { DeleteRange: not null })
-            PostAnswer = client?.PostAnswer;
+            PostCompletion = client?.PostCompletion;
     }
 
     /// <summary>Request id in the entry's header.</summary>
@@ -42,9 +42,9 @@ internal sealed class PendingProposal : IValueTaskSource<IMessage>
     public IProposalClient? Client { get; }
 
     /// <summary>
-    /// Schedules a batched completion (<see cref="AnswerBatches"/>); null if the proposal is completed individually.
+    /// Schedules a batched completion (<see cref="CompletionDispatcher"/>); null if the proposal is completed individually.
     /// </summary>
-    public Action<IThreadPoolWorkItem>? PostAnswer { get; }
+    public Action<IThreadPoolWorkItem>? PostCompletion { get; }
 
     /// <summary>The clock timestamp at which the wait times out.</summary>
     public long Deadline { get; }
@@ -56,7 +56,7 @@ internal sealed class PendingProposal : IValueTaskSource<IMessage>
     /// Whether completion runs the client's continuation inline; false by default. Set it only on a thread that holds
     /// no lock and owns no stage.
     /// </summary>
-    public bool ContinuesHere
+    public bool ContinuesInline
     {
         set => _core.RunContinuationsAsynchronously = !value;
     }

@@ -8,7 +8,7 @@ internal sealed class PendingProposals
 {
     private readonly Lock _gate = new();
     private readonly Dictionary<ulong, PendingProposal> _byId = [];
-    private readonly GivenUpProposals _givenUp = new();
+    private readonly AbandonedProposals _abandoned = new();
     private Exception? _closedBy;
     private long _bytes;
 
@@ -58,7 +58,7 @@ internal sealed class PendingProposals
     {
         lock (_gate)
         {
-            _bytes -= _givenUp.Remove(id);
+            _bytes -= _abandoned.Remove(id);
             return Take(id);
         }
     }
@@ -70,7 +70,7 @@ internal sealed class PendingProposals
     public PendingProposal? GiveUp(ulong id)
     {
         lock (_gate)
-            return TakeGivenUp(id);
+            return TakeAbandoned(id);
     }
 
     /// <summary>
@@ -84,8 +84,8 @@ internal sealed class PendingProposals
         {
             if (_byId.TryGetValue(id, out PendingProposal? pending) && pending.Data.Span.SequenceEqual(entry))
                 return Take(id);
-            if (!_givenUp.IsEmpty)
-                _bytes -= _givenUp.Remove(id);
+            if (!_abandoned.IsEmpty)
+                _bytes -= _abandoned.Remove(id);
             return null;
         }
     }
@@ -101,11 +101,11 @@ internal sealed class PendingProposals
     /// <param name="now">The current clock timestamp.</param>
     /// <param name="error">Creates the error for a proposal with the given deadline.</param>
     public int Expire(long now, Func<long, Exception> error) =>
-        FailAll(pending => !pending.IsClientDeadline && pending.Deadline <= now, TakeGivenUp, pending => error(pending.Deadline));
+        FailAll(pending => !pending.IsClientDeadline && pending.Deadline <= now, TakeAbandoned, pending => error(pending.Deadline));
 
     /// <summary>Fails the proposals whose client deadline has passed. Any thread.</summary>
     public int ExpireClients(long now) =>
-        FailAll(pending => pending.IsClientDeadline && pending.Deadline <= now, TakeGivenUp, static _ => EtcdError.DeadlineExceeded.ToException());
+        FailAll(pending => pending.IsClientDeadline && pending.Deadline <= now, TakeAbandoned, static _ => EtcdError.DeadlineExceeded.ToException());
 
     /// <summary>Returns the earliest client deadline, or <see cref="long.MaxValue"/> if there is none.</summary>
     public long EarliestClientDeadline()
@@ -126,17 +126,17 @@ internal sealed class PendingProposals
     public int FailUpTo(ulong id, Exception error)
     {
         lock (_gate)
-            _bytes -= _givenUp.RemoveUpTo(id);
+            _bytes -= _abandoned.RemoveUpTo(id);
         return FailAll(pending => pending.Id <= id, Take, _ => error);
     }
 
     /// <summary>
-    /// Stops counting abandoned proposals that can no longer be applied (<see cref="GivenUpProposals.RemoveLost"/>).
+    /// Stops counting abandoned proposals that can no longer be applied (<see cref="AbandonedProposals.RemoveLost"/>).
     /// </summary>
     public void ForgetLost(long now, long timeLimit, ulong lastIndex, ulong appliedIndex)
     {
         lock (_gate)
-            _bytes -= _givenUp.RemoveLost(now, timeLimit, lastIndex, appliedIndex);
+            _bytes -= _abandoned.RemoveLost(now, timeLimit, lastIndex, appliedIndex);
     }
 
     /// <summary>Fails all current and future proposals with the given error.</summary>
@@ -148,7 +148,7 @@ internal sealed class PendingProposals
             _closedBy = error;
             all = [.. _byId.Values];
             _byId.Clear();
-            _givenUp.Clear();
+            _abandoned.Clear();
             _bytes = 0;
         }
         foreach (PendingProposal pending in all)
@@ -193,10 +193,10 @@ internal sealed class PendingProposals
         return pending;
     }
 
-    private PendingProposal? TakeGivenUp(ulong id)
+    private PendingProposal? TakeAbandoned(ulong id)
     {
         if (_byId.Remove(id, out PendingProposal? pending))
-            _givenUp.Add(id, pending.Data.Length);
+            _abandoned.Add(id, pending.Data.Length);
         return pending;
     }
 }

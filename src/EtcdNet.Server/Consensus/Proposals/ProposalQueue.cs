@@ -54,7 +54,7 @@ internal sealed class ProposalQueue(RaftNode node, PendingProposals pending)
     public void Hold(bool dropAbandoned)
     {
         if (_requiredTerms.Count != 0)
-            RefuseOutdated(LedTerm);
+            RejectOutdated(LedTerm);
         _wasHeld = true;
         if (dropAbandoned)
             DropAbandoned();
@@ -64,7 +64,7 @@ internal sealed class ProposalQueue(RaftNode node, PendingProposals pending)
     public void Propose()
     {
         if (_requiredTerms.Count != 0)
-            RefuseOutdated(LedTerm);
+            RejectOutdated(LedTerm);
         if (_wasHeld)
             DropAbandoned();
         _wasHeld = false;
@@ -92,7 +92,7 @@ internal sealed class ProposalQueue(RaftNode node, PendingProposals pending)
     /// Fails requests that are bound to a term in which this member does not lead. They must never reach another
     /// leader.
     /// </summary>
-    private void RefuseOutdated(ulong led)
+    private void RejectOutdated(ulong led)
     {
         RemoveWhere(id =>
         {

@@ -38,7 +38,7 @@ internal sealed class Proposer : IProposer, IDisposable
     private readonly PendingProposals _pending;
     private readonly RequestIdGenerator _ids;
     private readonly RaftLoop _loop;
-    private readonly StandIn? _standIn;
+    private readonly InlineWritePath? _standIn;
     private readonly ProposalBatch _batch;
     private readonly TimeProvider _time;
     private readonly ProposerLimits _limits;
@@ -47,7 +47,7 @@ internal sealed class Proposer : IProposer, IDisposable
     private long _expired;
 
     public Proposer(
-        ConsensusState state, PendingProposals pending, RequestIdGenerator ids, RaftLoop loop, StandIn? standIn, ProposerLimits limits, TimeProvider time)
+        ConsensusState state, PendingProposals pending, RequestIdGenerator ids, RaftLoop loop, InlineWritePath? standIn, ProposerLimits limits, TimeProvider time)
     {
         _state = state;
         _pending = pending;

@@ -7,7 +7,7 @@ namespace EtcdNet.Server.Consensus.Reads;
 /// A read that is waiting for confirmation. The thread that removes it from its <see cref="ReadRound"/> must complete
 /// it.
 /// </summary>
-internal sealed class PendingRead(IWaitingClient client) : IValueTaskSource, IAnswer
+internal sealed class PendingRead(IWaitingClient client) : IValueTaskSource, ICompletion
 {
     // Continuations run inline, so the completing thread must not hold a lock or own a stage.
     private ManualResetValueTaskSourceCore<bool> _core;
@@ -21,7 +21,7 @@ internal sealed class PendingRead(IWaitingClient client) : IValueTaskSource, IAn
     public ValueTask Task => new(this, _core.Version);
 
     /// <inheritdoc/>
-    public void TellHere()
+    public void CompleteInline()
     {
         // A round whose completion failed is completed again when the member stops.
         if (Interlocked.Exchange(ref _isCompleted, true))

@@ -20,7 +20,7 @@ internal sealed class ReadIndexGate : IReadIndexGate
 
     // Every round until its reads have been notified, so that none is lost if a thread fails in between.
     private readonly List<ReadRound> _open = [];
-    private readonly StartOfNext _startOfNext;
+    private readonly NextRoundWorkItem _startOfNext;
     private ReadRound? _next;
     private ReadRound? _running;
     private ulong _lastRound;
@@ -41,7 +41,7 @@ internal sealed class ReadIndexGate : IReadIndexGate
         _startRound = startRound;
         _requestTimeout = requestTimeout;
         _time = time;
-        _startOfNext = new StartOfNext(this);
+        _startOfNext = new NextRoundWorkItem(this);
     }
 
     /// <summary>The number of failed rounds (etcd_server_read_indexes_failed_total).</summary>
@@ -55,7 +55,7 @@ internal sealed class ReadIndexGate : IReadIndexGate
     {
         // A sole voter's state is always current. KvService reads it after this check, and a second voter cannot count
         // toward a quorum before the flag is cleared.
-        if (_state.LeadsAlone)
+        if (_state.IsSoleLeader)
             return ValueTask.CompletedTask;
         Task done;
         lock (_gate)
@@ -71,9 +71,9 @@ internal sealed class ReadIndexGate : IReadIndexGate
     /// <inheritdoc/>
     public ValueTask WaitAsync(IWaitingClient client)
     {
-        if (_state.LeadsAlone)
+        if (_state.IsSoleLeader)
             return ValueTask.CompletedTask;
-        if (client is not { PostAnswer: { } answer, PostBatch: { } batch })
+        if (client is not { PostCompletion: { } answer, PostBatch: { } batch })
             return WaitAsync(client.Cancellation);
         bool isFirst;
         ValueTask done;
@@ -175,7 +175,7 @@ internal sealed class ReadIndexGate : IReadIndexGate
         unapplied.ForEach(static round => round.End(EtcdError.TimeoutWaitAppliedIndex.ToException()));
         unconfirmed?.End(EtcdError.Timeout.ToException());
         foreach (PendingRead read in cancelled)
-            read.Client.PostAnswer!(new AnswerBatch<PendingRead>([read]));
+            read.Client.PostCompletion!(new CompletionBatch<PendingRead>([read]));
     }
 
     /// <summary>Fails all current and future reads with the given error.</summary>
@@ -223,7 +223,7 @@ internal sealed class ReadIndexGate : IReadIndexGate
     }
 
     /// <summary>Starts the next round after the current batch of requests has been read.</summary>
-    private sealed class StartOfNext(ReadIndexGate gate) : IThreadPoolWorkItem
+    private sealed class NextRoundWorkItem(ReadIndexGate gate) : IThreadPoolWorkItem
     {
         public void Execute()
         {

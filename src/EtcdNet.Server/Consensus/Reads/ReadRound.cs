@@ -72,7 +72,7 @@ internal sealed class ReadRound(ulong number)
                 continue;
             foreach (PendingRead read in reads)
                 read.Error = error;
-            var batch = new AnswerBatch<PendingRead>([.. reads]);
+            var batch = new CompletionBatch<PendingRead>([.. reads]);
             if (usesThreadPool)
                 ThreadPool.UnsafeQueueUserWorkItem(batch, preferLocal: false);
             else

@@ -8,7 +8,7 @@ namespace EtcdNet.Server.Consensus.Snapshots;
 /// </summary>
 public sealed class EtcdSnapshot : IDisposable
 {
-    private const int PieceBytes = 1 << 20;
+    private const int ChunkBytes = 1 << 20;
     private readonly BoltFile _file;
 
     /// <summary>Reads the entire state once to compute the file size, which may take seconds.</summary>
@@ -22,7 +22,7 @@ public sealed class EtcdSnapshot : IDisposable
         {
             do
                 cancellation.ThrowIfCancellationRequested();
-            while (_file.MeasureNext(PieceBytes));
+            while (_file.MeasureNext(ChunkBytes));
         }
         catch
         {
@@ -38,7 +38,7 @@ public sealed class EtcdSnapshot : IDisposable
     public void WriteTo(Stream stream)
     {
         ArgumentNullException.ThrowIfNull(stream);
-        for (ReadOnlyMemory<byte> piece = _file.WriteNext(PieceBytes); !piece.IsEmpty; piece = _file.WriteNext(PieceBytes))
+        for (ReadOnlyMemory<byte> piece = _file.WriteNext(ChunkBytes); !piece.IsEmpty; piece = _file.WriteNext(ChunkBytes))
             stream.Write(piece.Span);
     }
 

@@ -77,7 +77,7 @@ internal sealed class IncomingSnapshots
     /// Discards the offered snapshot unless Raft accepted it. Called by the Raft loop after Raft has seen the message.
     /// </summary>
     /// <returns>The log position of the discarded snapshot, or null if it was accepted.</returns>
-    public EntryId? Judged()
+    public EntryId? TakeRejected()
     {
         IReceivedState? unwanted = null;
         lock (_gate)

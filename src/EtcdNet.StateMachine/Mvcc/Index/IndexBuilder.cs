@@ -33,14 +33,14 @@ internal sealed class IndexBuilder(long currentRevision, long finishedCompactRev
     {
         RecordFields fields = Read(revision, info, keyValue);
         if (revision.Main > currentRevision)
-            throw new StateDamagedException($"record {revision} is newer than the checkpoint's revision {currentRevision}");
+            throw new StateCorruptedException($"record {revision} is newer than the checkpoint's revision {currentRevision}");
         int number = KeyNumber(fields.Key);
         var packed = default(PackedVersion);
         KeyVersion version = info.Tombstone
             ? new KeyVersion(revision.Main, revision.Sub, 0, 0, false)
             : new KeyVersion(revision.Main, revision.Sub, fields.CreateRevision, fields.Version, fields.Lease != 0, keyValue.Length);
         if (!PackedVersion.CanHold(version))
-            throw new BackendDamagedException(revision, "its revision, create revision or version is out of range");
+            throw new BackendCorruptedException(revision, "its revision, create revision or version is out of range");
         packed.SetRest(version);
         packed.MainAndSize = PackedVersion.PackMain(version);
         if (fields.Lease != 0)
@@ -56,10 +56,10 @@ internal sealed class IndexBuilder(long currentRevision, long finishedCompactRev
         if (keyValue.IsEmpty && !info.Tombstone)
             return new RecordFields { CreateRevision = revision.Main, ModRevision = revision.Main, Version = 1 };
         if (!RecordCodec.TryDecode(keyValue, out RecordFields fields) || fields.Key.IsEmpty)
-            throw new BackendDamagedException(revision, "it is not a valid KeyValue");
+            throw new BackendCorruptedException(revision, "it is not a valid KeyValue");
         return info.Tombstone || (fields.ModRevision == revision.Main && fields.Version > 0 && fields.CreateRevision > 0)
             ? fields
-            : throw new BackendDamagedException(revision, "its revision or version fields are inconsistent");
+            : throw new BackendCorruptedException(revision, "its revision or version fields are inconsistent");
     }
 
     /// <summary>Loads the store's index, attaches keys to their leases and fills the prune queue.</summary>
@@ -178,7 +178,7 @@ internal sealed class IndexBuilder(long currentRevision, long finishedCompactRev
         }
         catch (EtcdException)
         {
-            throw new StateDamagedException($"a key is attached to lease {lease:x16}, which does not exist");
+            throw new StateCorruptedException($"a key is attached to lease {lease:x16}, which does not exist");
         }
     }
 

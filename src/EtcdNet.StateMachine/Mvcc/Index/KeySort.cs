@@ -13,15 +13,15 @@ internal static class KeySort
     private const int CompareBelow = 16;
 
     /// <summary>The maximum number of passes over a run that has not shrunk by half.</summary>
-    private const int LooksMax = 8;
+    private const int PassesMax = 8;
 
     /// <summary>Sorts the histories in the byte order of their keys.</summary>
-    public static void Sort(Span<KeyHistory> keys) => Sort(keys, depth: 0, looks: 0);
+    public static void Sort(Span<KeyHistory> keys) => Sort(keys, depth: 0, passes: 0);
 
     /// <summary>Sorts a run of keys that share their first <c>depth</c> bytes.</summary>
-    private static void Sort(Span<KeyHistory> run, int depth, int looks)
+    private static void Sort(Span<KeyHistory> run, int depth, int passes)
     {
-        if (run.Length < CompareBelow || looks == LooksMax)
+        if (run.Length < CompareBelow || passes == PassesMax)
         {
             run.Sort(new ByRest(depth));
             return;
@@ -37,7 +37,7 @@ internal static class KeySort
             while (to < run.Length && words[to] == words[from])
                 to++;
             if (to - from > 1)
-                SortEqual(run[from..to], depth, to - from <= run.Length / 2 ? 0 : looks + 1);
+                SortEqual(run[from..to], depth, to - from <= run.Length / 2 ? 0 : passes + 1);
             from = to;
         }
     }
@@ -46,7 +46,7 @@ internal static class KeySort
     /// Sorts keys whose next eight bytes are equal. Trailing zero bytes cannot be distinguished from padding, so the
     /// run is sorted by comparison if any key ends within these bytes.
     /// </summary>
-    private static void SortEqual(Span<KeyHistory> run, int depth, int looks)
+    private static void SortEqual(Span<KeyHistory> run, int depth, int passes)
     {
         foreach (KeyHistory item in run)
         {
@@ -56,7 +56,7 @@ internal static class KeySort
                 return;
             }
         }
-        Sort(run, depth + 8, looks);
+        Sort(run, depth + 8, passes);
     }
 
     private static int CommonLength(Span<KeyHistory> run, int depth)

@@ -1,0 +1,84 @@
+using System.Net;
+using System.Net.Sockets;
+using EtcdNet.Storage.Disk;
+
+namespace EtcdNet.Embedded.Running;
+
+/// <summary>
+/// Reserves a free port for a member, also while the member is not running. The socket is bound but never listens, so
+/// the system does not assign the port again and clients cannot connect.
+/// </summary>
+/// <remarks>
+/// Linux lets the member bind the port a second time. On other systems the reservation is lifted while the member runs.
+/// </remarks>
+internal sealed class ReservedPort : IDisposable
+{
+    private readonly bool _isShareable = LinuxCalls.AreEnabled;
+    private readonly Lock _gate = new();
+    private readonly IPEndPoint _address;
+    private Socket? _socket;
+    private bool _isDisposed;
+
+    /// <exception cref="SocketException">The address is not local, or it has no free port.</exception>
+    public ReservedPort(IPAddress address)
+    {
+        _socket = Bind(new IPEndPoint(address, 0));
+        _address = (IPEndPoint)_socket.LocalEndPoint!;
+    }
+
+    /// <summary>The port number.</summary>
+    public int Number => _address.Port;
+
+    /// <summary>Lets the member bind the port.</summary>
+    public void Lend()
+    {
+        if (!_isShareable)
+            Close();
+    }
+
+    /// <summary>Reserves the port again after the member has stopped.</summary>
+    public void Reclaim()
+    {
+        try
+        {
+            lock (_gate)
+                _socket ??= _isDisposed ? null : Bind(_address);
+        }
+        catch (SocketException)
+        {
+            // If the port is still in use when the member restarts, the restart reports it.
+        }
+    }
+
+    /// <summary>Releases the port.</summary>
+    public void Dispose()
+    {
+        lock (_gate)
+            _isDisposed = true;
+        Close();
+    }
+
+    private static Socket Bind(IPEndPoint address)
+    {
+        var socket = new Socket(address.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
+        try
+        {
+            socket.Bind(address);
+            return socket;
+        }
+        catch
+        {
+            socket.Dispose();
+            throw;
+        }
+    }
+
+    private void Close()
+    {
+        lock (_gate)
+        {
+            _socket?.Dispose();
+            _socket = null;
+        }
+    }
+}

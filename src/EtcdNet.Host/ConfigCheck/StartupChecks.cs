@@ -1,0 +1,72 @@
+using EtcdNet.Hosting.Common;
+using EtcdNet.Hosting.Configuration.Options;
+using EtcdNet.Hosting.Logging;
+using EtcdNet.Hosting.Platform;
+using EtcdNet.Hosting.Tls;
+using EtcdNet.Storage;
+using EtcdNet.Storage.Disk;
+using Serilog;
+
+namespace EtcdNet.Host.ConfigCheck;
+
+/// <summary>
+/// Runs the server's own startup checks, except those that open a port, write a file or contact another machine.
+/// </summary>
+internal static class StartupChecks
+{
+    public static IEnumerable<Finding> Find(EtcdOptions options, ILogger log)
+    {
+        // Disable auto TLS, because it writes certificate files.
+        EtcdOptions withoutAuto = options with { ClientTls = options.ClientTls with { Auto = false }, PeerTls = options.PeerTls with { Auto = false } };
+        return
+        [
+            .. Try(() => CheckJournal(options)),
+            .. Try(() => MemberTls.Load(withoutAuto, TimeProvider.System, log)),
+            .. Try(() => TokenKeys.Watch(options.AuthToken, TimeProvider.System, log)),
+            .. Try(() => CheckDirectories(options)),
+            .. Try(() => CheckMembers(options)),
+        ];
+    }
+
+    private static void CheckJournal(EtcdOptions options)
+    {
+        if (options.LogOutputs.Contains(LogOutput.Journal) && JournalSink.Missing(JournalSink.SocketPath) is { } reason)
+            throw new ConfigurationException(reason);
+    }
+
+    private static void CheckDirectories(EtcdOptions options)
+    {
+        var disk = FileDisk.Create();
+        if (!DataDirectory.HasMember(disk, options.DataDir))
+            DataDirectory.RejectUnsuitable(disk, options.DataDir);
+        if (WriteAccess.DirectoryObstacle(options.DataDir) is { } data)
+            throw new DataDirectoryException($"data directory {Path.GetFullPath(options.DataDir)} cannot be used: {data}");
+        if (options.WalDir is { } log && WriteAccess.DirectoryObstacle(log) is { } obstacle)
+            throw new DataDirectoryException($"--wal-dir {Path.GetFullPath(log)} cannot be used: {obstacle}");
+    }
+
+    /// <summary>Checks the bootstrap flags, unless the member has data and therefore ignores them.</summary>
+    private static void CheckMembers(EtcdOptions options)
+    {
+        if (options is { Discovery: null, DiscoverySrv: "" }
+            && !DataDirectory.HasMember(FileDisk.Create(), options.DataDir))
+            options.InitialCluster.VerifyBootstrap(options.Name, options.InitialAdvertisePeerUrls);
+    }
+
+    private static IEnumerable<Finding> Try(Action check)
+    {
+        try
+        {
+            check();
+            return [];
+        }
+        catch (ConfigurationException error)
+        {
+            return [Finding.Of(error)];
+        }
+        catch (Exception error) when (error is DataDirectoryException or IOException or UnauthorizedAccessException)
+        {
+            return [Finding.Error(error.Message)];
+        }
+    }
+}

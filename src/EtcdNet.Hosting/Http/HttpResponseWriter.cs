@@ -1,0 +1,53 @@
+using System.Buffers;
+using System.Text;
+using Microsoft.AspNetCore.Http;
+
+namespace EtcdNet.Hosting.Http;
+
+/// <summary>Writes HTTP responses in the same format as Go's HTTP server.</summary>
+internal static class HttpResponseWriter
+{
+    private const string PlainText = "text/plain; charset=utf-8";
+
+    /// <summary>Writes plain text with content sniffing disabled.</summary>
+    public static void Text(HttpContext context, int status, string text)
+    {
+        context.Response.Headers.XContentTypeOptions = "nosniff";
+        Write(context, status, PlainText, text);
+    }
+
+    /// <summary>Writes a complete response with a Content-Length.</summary>
+    public static void Write(HttpContext context, int status, string contentType, string text)
+    {
+        var bytes = Encoding.UTF8.GetBytes(text);
+        context.Response.StatusCode = status;
+        context.Response.ContentType = contentType;
+        context.Response.ContentLength = bytes.Length;
+        if (!HttpMethods.IsHead(context.Request.Method)) context.Response.BodyWriter.Write(bytes);
+    }
+
+    /// <summary>Writes plain text without the nosniff header, as etcd does for /health.</summary>
+    public static void Plain(HttpContext context, int status, string text) => Write(context, status, PlainText, text);
+
+    /// <summary>Writes Go's 404 response.</summary>
+    public static void NotFound(HttpContext context) => Text(context, StatusCodes.Status404NotFound, "404 page not found\n");
+
+    /// <summary>Writes Go's permanent redirect.</summary>
+    public static void MovedTo(HttpContext context, string path)
+    {
+        context.Response.Headers.Location = path;
+        if (HttpMethods.IsGet(context.Request.Method) || HttpMethods.IsHead(context.Request.Method))
+            Write(context, StatusCodes.Status301MovedPermanently, "text/html; charset=utf-8", $"<a href=\"{path}\">Moved Permanently</a>.\n\n");
+        else
+            context.Response.StatusCode = StatusCodes.Status301MovedPermanently;
+    }
+
+    /// <summary>Returns true for GET, and responds with 405 to any other method.</summary>
+    public static bool AllowGet(HttpContext context)
+    {
+        if (HttpMethods.IsGet(context.Request.Method)) return true;
+        context.Response.Headers.Allow = "GET";
+        Text(context, StatusCodes.Status405MethodNotAllowed, "Method Not Allowed\n");
+        return false;
+    }
+}

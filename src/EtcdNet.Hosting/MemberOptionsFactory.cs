@@ -1,0 +1,65 @@
+using EtcdNet.Hosting.Backups;
+using EtcdNet.Hosting.Configuration;
+using EtcdNet.Hosting.Configuration.Options;
+using EtcdNet.Server.Consensus.Proposals;
+using EtcdNet.Server.Options;
+using EtcdNet.Storage.WriteAhead;
+using Serilog;
+
+namespace EtcdNet.Hosting;
+
+/// <summary>Builds the member's options from the server's configuration.</summary>
+internal static class MemberOptionsFactory
+{
+    /// <param name="options">The options.</param>
+    /// <param name="cluster">The initial members.</param>
+    /// <param name="joins">The member and cluster IDs when joining; null for a restart or a new cluster.</param>
+    /// <param name="log">The log of the process.</param>
+    public static MemberOptions From(
+        EtcdOptions options, InitialCluster cluster, WalMetadata? joins, ILogger log) => new()
+    {
+        Joins = joins,
+        InitialCluster = [.. cluster.Members.Values.Select(static urls => (IReadOnlyList<string>)[.. urls.Select(static url => url.Text)])],
+        ForceNewCluster = options.ForceNewCluster,
+        StrictReconfigurationCheck = options.StrictReconfigCheck,
+        InitialCorruptCheck = options.FeatureGates.Enabled["InitialCorruptCheck"],
+        CorruptCheckInterval = options.CorruptCheckTime,
+        CompactHashCheckInterval = options.FeatureGates.Enabled["CompactHashCheck"] ? options.CompactHashCheckTime : TimeSpan.Zero,
+        MaxLearners = checked((int)options.MaxLearners),
+        Name = options.Name,
+        DataDirectory = options.DataDir,
+        LogDirectory = options.WalDir,
+        PeerUrls = [.. options.InitialAdvertisePeerUrls.Select(url => url.Text)],
+        ClientUrls = [.. options.AdvertiseClientUrls.Select(url => url.Text)],
+        ClusterToken = options.InitialClusterToken,
+        HeartbeatInterval = options.HeartbeatInterval,
+        ElectionTimeout = options.ElectionTimeout,
+        ElectionTickAdvance = options.InitialElectionTickAdvance,
+        PreVote = options.PreVote,
+        DefragmentAtStartMegabytes = options.BootstrapDefragThresholdMegabytes,
+        QuotaBytes = options.QuotaBackendBytes,
+        MemoryQuotaBytes = options.MemoryQuotaBytes,
+        LeaseCheckpoints = options.FeatureGates.Enabled["LeaseCheckpoint"],
+        Backups = BackupTargets.Plan(options.Name, options.Backups, log),
+        AutoCompactionPeriod = options.AutoCompaction.Period,
+        AutoCompactionRevisions = options.AutoCompaction.Revisions,
+        CompactionBatch = checked((int)options.CompactionBatchLimit),
+        StopServingOnDefragmentation = options.FeatureGates.Enabled["StopGRPCServiceOnDefrag"],
+        TxnOpsMax = checked((int)options.MaxTxnOps),
+        Proposals = new ProposerLimits
+        {
+            RequestBytesMax = checked((int)options.MaxRequestBytes),
+            PriorityRequests = options.FeatureGates.Enabled["PriorityRequest"],
+            RequestTimeout = TimeSpan.FromSeconds(5) + (2 * options.ElectionTimeout),
+        },
+        AuthToken = options.AuthToken,
+        Root = options.Root,
+        BcryptCost = checked((int)options.BcryptCost),
+        SnapshotCount = options.SnapshotCount,
+        CatchUpEntries = options.SnapshotCatchUpEntries,
+        DowngradeCheckInterval = options.DowngradeCheckTime,
+        WatchProgressInterval = options.WatchProgressNotifyInterval,
+        SlowApply = options.WarningApplyDuration,
+        UnsafeNoSync = options.UnsafeNoFsync,
+    };
+}

@@ -1,0 +1,97 @@
+using System.Text.Json;
+using EtcdNet.Peer.Transport;
+using EtcdNet.StateMachine.Cluster;
+
+namespace EtcdNet.Peer.Bootstrap;
+
+/// <summary>The description of a running cluster, as one of its members reports it.</summary>
+/// <param name="ClusterId">The cluster ID.</param>
+/// <param name="Members">The members.</param>
+/// <param name="ServerVersion">The version of the responding member, or null if unknown.</param>
+/// <param name="ClusterVersion">The agreed cluster version, or null if there is none yet.</param>
+public sealed record RunningCluster(ulong ClusterId, IReadOnlyList<Member> Members, string? ServerVersion, string? ClusterVersion)
+{
+    /// <summary>The peer URL that responded.</summary>
+    public string Url { get; init; } = "";
+
+    /// <summary>The member that responded, or a placeholder if the list does not contain its URL.</summary>
+    public Member Answering => Members.FirstOrDefault(member => member.PeerUrls.Contains(Url)) ?? new Member { PeerUrls = [Url] };
+}
+
+/// <summary>Fetches the member list and versions from a cluster before this member joins it.</summary>
+public sealed class ClusterInfoClient : IDisposable
+{
+    private readonly HttpClient _http;
+
+    /// <param name="timeout">The timeout for each request.</param>
+    /// <param name="handler">Opens the connections, with TLS if needed; null for plain HTTP.</param>
+    public ClusterInfoClient(TimeSpan timeout, SocketsHttpHandler? handler = null) =>
+        _http = new HttpClient(handler ?? BoundDialer.NewHandler(null)) { Timeout = timeout };
+
+    /// <summary>
+    /// Queries all URLs concurrently and returns the valid responses. It waits for all of them, because a member that
+    /// lags or has just started knows less than the others.
+    /// </summary>
+    /// <param name="urls">The peer URLs.</param>
+    /// <param name="refused">Receives the URL and the reason of each failure.</param>
+    /// <param name="cancellation">Cancels the requests.</param>
+    public async Task<IReadOnlyList<RunningCluster>> AskAsync(IEnumerable<string> urls, Action<string, string> refused, CancellationToken cancellation)
+    {
+        var answers = await Task.WhenAll(urls.Select(url => AskOneAsync(url, refused, cancellation))).ConfigureAwait(false);
+        return [.. answers.OfType<RunningCluster>().Where(static cluster => cluster.Members.Count > 0)];
+    }
+
+    /// <inheritdoc/>
+    public void Dispose() => _http.Dispose();
+
+    private async Task<RunningCluster?> AskOneAsync(string url, Action<string, string> refused, CancellationToken cancellation)
+    {
+        RunningCluster? members = await AskPartAsync(AskMembersAsync).ConfigureAwait(false);
+        // Keep the member list even without a version, because it may prevent a member from voting twice.
+        return members is not null && await AskPartAsync(AskVersionAsync).ConfigureAwait(false) is { } versions
+            ? members with { ServerVersion = versions.Server, ClusterVersion = versions.Cluster }
+            : members;
+
+        async Task<T?> AskPartAsync<T>(Func<string, CancellationToken, Task<T>> ask)
+            where T : class
+        {
+            try
+            {
+                return await ask(url, cancellation).ConfigureAwait(false);
+            }
+            catch (Exception e) when (e is HttpRequestException or JsonException or InvalidOperationException or FormatException)
+            {
+                refused(url, PeerLink.Root(e));
+                return null;
+            }
+            catch (OperationCanceledException) when (!cancellation.IsCancellationRequested)
+            {
+                refused(url, "request timed out");
+                return null;
+            }
+        }
+    }
+
+    private async Task<RunningCluster> AskMembersAsync(string url, CancellationToken cancellation)
+    {
+        using var answer = await _http.GetAsync(new Uri(PeerUri.ParseUsable(url), "/members"), cancellation).ConfigureAwait(false);
+        answer.EnsureSuccessStatusCode();
+        var id = answer.Headers.TryGetValues(PeerHeaders.ClusterId, out var values) ? values.FirstOrDefault() : null;
+        if (!PeerHeaders.TryParseId(id, out var clusterId))
+            throw new JsonException($"the response has no {PeerHeaders.ClusterId}");
+        using var json = JsonDocument.Parse(await answer.Content.ReadAsByteArrayAsync(cancellation).ConfigureAwait(false));
+        return new RunningCluster(clusterId, [.. json.RootElement.EnumerateArray().Select(MemberJson.Read)], null, null) { Url = url };
+    }
+
+    private async Task<Versions> AskVersionAsync(string url, CancellationToken cancellation)
+    {
+        using var answer = await _http.GetAsync(new Uri(PeerUri.ParseUsable(url), "/version"), cancellation).ConfigureAwait(false);
+        answer.EnsureSuccessStatusCode();
+        using var json = JsonDocument.Parse(await answer.Content.ReadAsByteArrayAsync(cancellation).ConfigureAwait(false));
+        return new Versions(Text("etcdserver"), Text("etcdcluster"));
+
+        string? Text(string name) => json.RootElement.TryGetProperty(name, out var value) ? value.GetString() : null;
+    }
+
+    private sealed record Versions(string? Server, string? Cluster);
+}

@@ -1,0 +1,247 @@
+using EtcdNet.Raft;
+using EtcdNet.Server.Consensus.Snapshots;
+using EtcdNet.Server.Threading;
+using EtcdNet.Storage.WriteAhead;
+
+namespace EtcdNet.Server.Consensus.Loop;
+
+/// <summary>
+/// Writes the WAL with group commit: it appends all queued writes, syncs them with one fdatasync, and only then
+/// releases the responses that promise durability. The leader may replicate entries while it writes them (Raft thesis
+/// §10.2.1). A failed write or sync is fatal and never retried, because the disk's contents are then unknown.
+/// </summary>
+internal sealed class WalWriter
+{
+    // Growth is reported after this many bytes, a small fraction of the smallest disk reserve.
+    private const long UnreportedBytesMax = 1 << 20;
+
+    // Limits for an inline run, enough for one small write from one client.
+    private const int InlineItemsMax = 4;
+    private const int InlineBytesMax = 64 << 10;
+
+    private readonly Wal _wal;
+    private readonly RaftEntryLog _entries;
+    private readonly IncomingSnapshots _snapshots;
+    private readonly Action<Message> _respond;
+    private readonly Action _responded;
+    private readonly Mailbox<LogWork> _inbox = new();
+    private readonly List<Entry> _toWrite = [];
+    private readonly List<Message> _responses = [];
+    private readonly TimeProvider _time;
+    private List<LogWork> _batch = [];
+    private long _writingSince;
+    private long _reportedBytes;
+    private int _releases;
+    private (ulong Term, ulong Vote) _promised;
+    private readonly Func<Urgency> _turn;
+
+    /// <param name="wal">The WAL to write.</param>
+    /// <param name="entries">The in-memory log that Raft reads. It receives entries once they are durable.</param>
+    /// <param name="snapshots">Holds the state of an accepted snapshot.</param>
+    /// <param name="respond">Receives each response once its write is durable.</param>
+    /// <param name="responded">Called after all responses of a batch, so that they share one wake-up.</param>
+    /// <param name="time">The clock.</param>
+    public WalWriter(Wal wal, RaftEntryLog entries, IncomingSnapshots snapshots, Action<Message> respond, Action responded, TimeProvider time)
+    {
+        _time = time;
+        _responded = RespondedLast = responded;
+        _wal = wal;
+        _promised = (wal.HardState.Term, wal.HardState.Vote);
+        _entries = entries;
+        _snapshots = snapshots;
+        _respond = respond;
+        _turn = () =>
+        {
+            Work();
+            _responded();
+            return Urgency.Soon;
+        };
+    }
+
+    /// <summary>Sets the thread that may run this stage inline. Set before anything is appended.</summary>
+    public InlineThread? InlineWritePath
+    {
+        set => _inbox.InlineWritePath = value;
+    }
+
+    /// <summary>Receives a snapshot's state once the WAL refers to it. Set before anything is appended.</summary>
+    public Action<IReceivedState> Install { get; set; } = static _ => throw new InvalidOperationException("no applier");
+
+    /// <summary>
+    /// Replaces the constructor's <c>responded</c> callback when the writer's own thread has no more work. Set before
+    /// anything is appended.
+    /// </summary>
+    public Action RespondedLast { get; set; }
+
+    /// <summary>Called as the WAL grows, regardless of how far the applier lags.</summary>
+    public Action Grew { get; set; } = static () => { };
+
+    /// <summary>The timestamp at which the current write began, or 0 if there is none. Any thread.</summary>
+    public long WritingSince => Volatile.Read(ref _writingSince);
+
+    /// <summary>Queues a write requested by the Raft core. Called by the Raft loop.</summary>
+    public void Append(Message work) => _inbox.Post(new LogWork(work, 0), MovesOnlyCommit(work) ? Urgency.Lazy : Urgency.Now);
+
+    /// <summary>Segments are being removed, or are about to be. Any thread.</summary>
+    public bool IsReleasing => Volatile.Read(ref _releases) > 0 || _wal.IsReleasing;
+
+    /// <summary>Queues the removal of segments that no kept checkpoint needs.</summary>
+    public void ReleaseBefore(ulong index)
+    {
+        Interlocked.Increment(ref _releases);
+        _inbox.Post(new LogWork(null, index));
+    }
+
+    /// <summary>Queues the removal of segments that were only kept for holds that have moved on or ended.</summary>
+    public void ReleaseUnheld() => ReleaseBefore(0);
+
+    /// <summary>Runs the writer until <see cref="Stop"/> is called.</summary>
+    public void Run()
+    {
+        while (_inbox.Wait(Timeout.InfiniteTimeSpan))
+            RunOnce();
+    }
+
+    /// <summary>Makes <see cref="Run"/> return after it has processed the queue.</summary>
+    public void Stop() => _inbox.Close();
+
+    /// <summary>
+    /// Writes the queued work on the calling thread if it is small and the writer is asleep. Blocks until it is
+    /// durable.
+    /// </summary>
+    public InlineRunResult TryRunInline() => _inbox.TryRunInline(ref _batch, static waiting => CanRunInline(waiting), _turn);
+
+    /// <summary>Wakes the writer if the inline write path has left work for it.</summary>
+    public bool WakeWhenDue() => _inbox.WakeWhenDue();
+
+    /// <summary>Writes all queued work. Returns false if there was none.</summary>
+    public bool RunOnce()
+    {
+        if (!_inbox.TryTakeAll(ref _batch))
+            return false;
+        Work();
+        if (_inbox.IsEmpty)
+            RespondedLast();
+        else
+            _responded();
+        return true;
+    }
+
+    private static bool CanRunInline(List<LogWork> waiting)
+    {
+        int entries = 0, bytes = 0;
+        foreach (LogWork work in waiting)
+        {
+            if (work.Append is not { Snapshot: null } message || (entries += message.Entries.Count) > InlineItemsMax)
+                return false;
+            for (int i = 0; i < message.Entries.Count; i++)
+                bytes += message.Entries[i].Data.Length;
+        }
+        return waiting.Count <= InlineItemsMax && bytes <= InlineBytesMax;
+    }
+
+    private void Work()
+    {
+        Volatile.Write(ref _writingSince, _time.GetTimestamp());
+        int begin = 0;
+        for (int i = 0; i < _batch.Count; i++)
+        {
+            if (_batch[i].Append?.Snapshot is not { IsEmpty: false })
+                continue;
+            Write(begin, i);
+            WriteSnapshot(_batch[i].Append!);
+            begin = i + 1;
+        }
+        Write(begin, _batch.Count);
+        Volatile.Write(ref _writingSince, 0);
+    }
+
+    /// <summary>
+    /// Returns whether only the commit index changed. Nothing waits for that, so it is written with the next entries
+    /// and needs no wake-up.
+    /// </summary>
+    private bool MovesOnlyCommit(Message work)
+    {
+        (ulong, ulong) before = _promised;
+        if (work.HardState is { IsEmpty: false } state)
+            _promised = (state.Term, state.Vote);
+        return work is { Entries.Count: 0, Responses.Count: 0, Snapshot: null } && _promised == before;
+    }
+
+    /// <summary>
+    /// Saves part of the batch with one write and one fdatasync, or with no I/O if only the commit index changed.
+    /// </summary>
+    private void Write(int begin, int end)
+    {
+        if (begin == end)
+            return;
+        HardState? state = null;
+        for (int i = begin; i < end; i++)
+        {
+            if (_batch[i].Append is not { } message)
+                continue;
+            if (message.HardState is { IsEmpty: false } changed)
+                state = changed;
+            _toWrite.AddRange(message.Entries);
+        }
+        _wal.Save(state, _toWrite);
+        _toWrite.Clear();
+        for (int i = begin; i < end; i++)
+            Finish(_batch[i]);
+        Respond();
+        ReportGrowth();
+    }
+
+    private void ReportGrowth()
+    {
+        if (_wal.WrittenBytes - _reportedBytes < UnreportedBytesMax)
+            return;
+        _reportedBytes = _wal.WrittenBytes;
+        Grew();
+    }
+
+    /// <summary>
+    /// Writes the snapshot's state, then the WAL marker that activates it, then the following entries. The marker is
+    /// always synced, because the response promises that the state is durable (Raft paper §7).
+    /// </summary>
+    private void WriteSnapshot(Message message)
+    {
+        SnapshotMetadata snapshot = message.Snapshot!.Metadata;
+        IReceivedState state = _snapshots.Take(snapshot);
+        state.MakeDurable();
+        HardState hardState = message.HardState is { IsEmpty: false } changed ? changed : _wal.HardState;
+        // The commit index on the disk must not be ahead of the entries there.
+        _wal.SaveSnapshot(new WalSnapshotMark(snapshot.Index, snapshot.Term), hardState with { Commit = snapshot.Index });
+        _wal.Save(hardState with { Commit = Math.Max(hardState.Commit, snapshot.Index) }, message.Entries);
+        _entries.Reset(new EntryId(snapshot.Term, snapshot.Index));
+        // Queue the install before responding: the entries that Raft then commits must be applied after it.
+        Install(state);
+        Finish(new LogWork(message, 0));
+        Respond();
+    }
+
+    private void Respond()
+    {
+        for (int i = 0; i < _responses.Count; i++)
+        {
+            if (!MessageCoalescer.IsSuperseded(_responses, i))
+                _respond(_responses[i]);
+        }
+        _responses.Clear();
+    }
+
+    private void Finish(in LogWork work)
+    {
+        if (work.Append is not { } message)
+        {
+            _wal.ReleaseBefore(work.ReleaseBefore);
+            Interlocked.Decrement(ref _releases);
+            return;
+        }
+        if (message.Entries.Count > 0)
+            _entries.Append(message.Entries);
+        _responses.AddRange(message.Responses);
+    }
+
+    private readonly record struct LogWork(Message? Append, ulong ReleaseBefore);
+}

@@ -1,0 +1,190 @@
+using EtcdNet.Server.Auth;
+using EtcdNet.Server.Backups;
+using EtcdNet.Server.Capacity;
+using EtcdNet.Server.Compaction;
+using EtcdNet.Server.Consensus;
+using EtcdNet.Server.Consensus.Loop;
+using EtcdNet.Server.Consensus.Peers;
+using EtcdNet.Server.Corruption;
+using EtcdNet.Server.Leases;
+using EtcdNet.Server.Locks;
+using EtcdNet.Server.Membership;
+using EtcdNet.Server.Options;
+using EtcdNet.Server.Persistence;
+using EtcdNet.Server.Services;
+using EtcdNet.Server.Watch;
+using EtcdNet.StateMachine.Auth;
+using EtcdNet.StateMachine.Cluster;
+using Serilog;
+
+namespace EtcdNet.Server;
+
+/// <summary>
+/// Wires up the components around a member's consensus core: watches, leases, auth, membership, quotas and the API
+/// services.
+/// </summary>
+internal sealed class MemberComponents : IDisposable
+{
+    private readonly LeaderMonitor _leaderMonitor;
+    private readonly ITokenProvider _tokens;
+    private readonly Passwords _passwords;
+    private readonly LeaseRouter _leaseRouter;
+    private readonly MembershipChanges _changes;
+    private readonly LocalKvHasher _ownHash;
+    private readonly AutoCompactor? _autoCompactor;
+    private bool _isStopped;
+
+    /// <param name="options">The member's settings.</param>
+    /// <param name="storage">The recovered storage.</param>
+    /// <param name="core">The consensus components.</param>
+    /// <param name="removed">Called when a peer reports that this member was removed.</param>
+    /// <param name="time">The clock.</param>
+    /// <param name="log">The process log.</param>
+    /// <param name="stopping">Cancelled at shutdown to close client streams.</param>
+    public MemberComponents(MemberOptions options, MemberStorage storage, MemberCore core, Action removed, TimeProvider time, ILogger log, CancellationToken stopping)
+    {
+        StateMachine.StateMachine machine = storage.Machine;
+        MembershipStore members = machine.Members;
+        Housekeeping = (Housekeeping)core.Housekeeping;
+        Housekeeping.Compactions.Stopped = core.Stopped;
+        Headers = new HeaderSource(core.State);
+        var alarm = new NoSpaceAlarm(storage.MemberId, machine.Alarms, core.Proposer, log, stopping);
+        WalRetention = new WalRetentionGuard(storage.Log, core.Writer, storage.Space.FindLowWalSpace, time, log);
+        // Segments may have been retained before the restart. Holds that are added by this constructor still apply.
+        core.Writer.ReleaseBefore(storage.Checkpointer.LowestNeededIndex);
+        var size = new StoreQuota(machine, options.QuotaBytes);
+        var memory = new MemoryQuota(() => machine.Store.Footprint, options.MemoryQuotaBytes, log);
+        memory.WarnWhenNearlyFull();
+        Quota = new QuotaGuard(size, memory, storage.Space, () => core.Pending.Bytes, alarm.Raise, time)
+        {
+            // Once the alarm is raised, writes are rejected anyway, so they must not wait.
+            IsCompacting = () => !machine.Alarms.HasNoSpace && machine.Compactor.IsPending,
+            IsReclaimPending = () => !machine.Alarms.HasNoSpace && (WalRetention.Reclaim() || Housekeeping.IsReclaimingSpace),
+        };
+        Housekeeping.UsedQuota = () => Quota.UsedFraction(0);
+        // The applier may lag far behind the WAL, so the disk could fill up before it notices the growth.
+        core.Writer.Grew = () => CheckGrowth(storage.Entries.BytesAfter(core.State.AppliedIndex));
+        Housekeeping.StoreGrew = () => CheckGrowth(0);
+        WatchHub = new WatchHub(machine.Store, options.ForWatches());
+        machine.Store.WatchSink = WatchHub;
+        WatchHub.SubscribeToAuthChanges(machine.Auth);
+        machine.Store.ResponseBytesMax = options.ResponseBytesMax;
+        _leaderMonitor = new LeaderMonitor(core.State, time, options.ElectionTimeout);
+        _tokens = options.AuthToken.Make(core.Reads, () => core.State.AppliedIndex, storage.Entries.LastIndex, time);
+        if (_tokens is SimpleTokens simple && storage.Tokens is { } kept)
+            simple.Remember(new TokenPersistence(kept, machine.ConsistentIndex, () => machine.Auth.View.Revision));
+        machine.Auth.Observer = _tokens as IAuthObserver;
+        Guard = new AuthGuard(machine.Auth, machine.Leases, _tokens);
+        _passwords = new Passwords(options.BcryptCost);
+        if (options.Root is { } root)
+            RootUserBootstrap = new RootUserBootstrap(root, machine, core.Proposer, core.Reads, _passwords, time, log);
+        var own = new RootProposer(core.Proposer, machine.Auth);
+        Leases = new LeaseExpirer(machine.Leases, own, core.Reads, core.State, time, new LeaseExpirerOptions { Checkpoints = options.LeaseCheckpoints }, log);
+        var leaseOptions = new LeaseServiceOptions { RequestTimeout = options.Proposals.RequestTimeout, ElectionTimeout = options.ElectionTimeout };
+        _leaseRouter = new LeaseRouter(Leases, core.Reads, core.State, () => core.Client, time, leaseOptions);
+        var check = new ReconfigurationCheck(storage.MemberId, members, () => core.Client, time);
+        _changes = new MembershipChanges(core, members, options.StrictReconfigurationCheck ? check : null, () => core.Client, options.Proposals, time);
+        Leadership = new Leadership(core, members, options, time, log);
+        Versions = new ClusterVersionMonitor(members, core.State, core.Proposer, () => core.Client, time, log) { DowngradeInterval = options.DowngradeCheckInterval };
+        _ownHash = new LocalKvHasher(machine, log);
+        Corruption = new CorruptionCheck(machine, _ownHash, storage.MemberId, core.Reads, core.State, core.Proposer, () => core.Client, time, log);
+        _autoCompactor = AutoCompactor.For(options, machine.Store, core.State, core.Proposer, time, log);
+        Snapshots = new DatabaseSnapshots(machine, core.Applier.Run, time, log, core.Stopped);
+        Backups = new MemberBackups(options, storage, Snapshots, core.State, time, log);
+        Services = MakeServices(options, machine, core, time, log, stopping);
+        Receiver = new PeerReceiver(
+            core.Inbox, removed, _leaseRouter, Services.Cluster.PromoteForwardedAsync, machine, _ownHash,
+            core.Applier.Run, () => storage.Capture(core.Applier.Configuration), core.Stopped);
+    }
+
+    public Housekeeping Housekeeping { get; }
+
+    public HeaderSource Headers { get; }
+
+    public QuotaGuard Quota { get; }
+
+    public WalRetentionGuard WalRetention { get; }
+
+    public WatchHub WatchHub { get; }
+
+    public AuthGuard Guard { get; }
+
+    /// <summary>Creates the root user of a new cluster; null if none is configured.</summary>
+    public RootUserBootstrap? RootUserBootstrap { get; }
+
+    public LeaseExpirer Leases { get; }
+
+    public Leadership Leadership { get; }
+
+    public ClusterVersionMonitor Versions { get; }
+
+    public CorruptionCheck Corruption { get; }
+
+    public DatabaseSnapshots Snapshots { get; }
+
+    public MemberBackups Backups { get; }
+
+    public IPeerReceiver Receiver { get; }
+
+    public MemberServices Services { get; }
+
+    /// <summary>Stops the background components. Call before the consensus threads stop.</summary>
+    public void Stop()
+    {
+        if (_isStopped)
+            return;
+        _isStopped = true;
+        _autoCompactor?.Dispose();
+        WalRetention.Dispose();
+        Leases.Dispose();
+        _leaderMonitor.Dispose();
+    }
+
+    /// <summary>
+    /// Stops the token provider. Call after the applier has stopped and before the storage is closed.
+    /// </summary>
+    public void StopTokens() => (_tokens as IDisposable)?.Dispose();
+
+    /// <summary>Releases the remaining resources. Call after the threads have stopped.</summary>
+    public void Dispose()
+    {
+        _passwords.Dispose();
+        Versions.Dispose();
+        _ownHash.Dispose();
+        Backups.Dispose();
+    }
+
+    // Retained WAL segments are freed before a lack of space raises the alarm.
+    private void CheckGrowth(long unappliedBytes)
+    {
+        if (!WalRetention.Reclaim())
+            Quota.CheckGrowth(unappliedBytes);
+    }
+
+    private MemberServices MakeServices(
+        MemberOptions options, StateMachine.StateMachine machine, MemberCore core, TimeProvider time, ILogger log, CancellationToken stopping)
+    {
+        var audit = new AuditLog(log);
+        var kv = new KvService(machine, core.Proposer, core.Reads, Guard, Headers, Quota, Housekeeping.Compactions, options.TxnOpsMax, time);
+        var watch = new WatchService(WatchHub, machine.Store, Headers, _leaderMonitor, time, Guard, stopping);
+        var lease = new LeaseService(core.Proposer, core.Reads, Leases, _leaseRouter, machine.Store, Headers, _leaderMonitor, Guard, stopping)
+        {
+            CheckQuota = Quota.CheckLeaseGrantAsync,
+            TtlMin = options.LeaseTtlMin,
+        };
+        var queue = new LockQueue(kv, watch, lease, Guard);
+        var health = new HealthService(options.StopServingOnDefragmentation, log);
+        return new MemberServices(
+            kv,
+            watch,
+            lease,
+            new ClusterService(machine.Members, core.Reads, Guard, Headers, _changes, audit),
+            new MaintenanceService(
+                machine, machine.Backend, core.State, core.Proposer, core.Reads, Guard, Headers, Quota,
+                core.Applier.Run, Housekeeping.DefragmentAsync, Leadership, health, Snapshots, audit, core.Stopped),
+            new AuthService(machine.Auth, core.Proposer, core.Reads, Headers, Guard, _tokens, _passwords, audit, log),
+            new LockService(kv, Headers, queue),
+            new ElectionService(Headers, queue),
+            health);
+    }
+}

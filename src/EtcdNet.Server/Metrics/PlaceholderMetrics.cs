@@ -1,0 +1,49 @@
+using Prometheus;
+
+namespace EtcdNet.Server.Metrics;
+
+/// <summary>
+/// Metrics for etcd components that EtcdNet lacks: the v2 store, the gRPC proxy and the phases of a bbolt commit. They
+/// are always zero and exist so that dashboards find the names.
+/// </summary>
+public static class PlaceholderMetrics
+{
+    /// <summary>Registers the metrics.</summary>
+    public static void Define(IMetricFactory factory)
+    {
+        factory.CreateHistogram("etcd_debugging_disk_backend_commit_rebalance_duration_seconds",
+            "The latency distributions of commit.rebalance called by bboltdb backend.", Buckets.Disk);
+        factory.CreateHistogram("etcd_debugging_disk_backend_commit_spill_duration_seconds",
+            "The latency distributions of commit.spill called by bboltdb backend.", Buckets.Disk);
+        factory.CreateHistogram("etcd_debugging_disk_backend_commit_write_duration_seconds",
+            "The latency distributions of commit.write called by bboltdb backend.", Buckets.Disk);
+        factory.CreateHistogram("etcd_debugging_snap_save_marshalling_duration_seconds",
+            "The marshalling cost distributions of save called by snapshot.", Buckets.Disk);
+        DefineStore(factory);
+        DefineProxy(factory);
+    }
+
+    private static void DefineStore(IMetricFactory factory)
+    {
+        factory.CreateCounter("etcd_debugging_store_expires_total", "Total number of expired keys.");
+        Counter reads = factory.CreateCounter("etcd_debugging_store_reads_total",
+            "Total number of reads action by (get/getRecursive), local to this member.", ["action"]);
+        reads.WithLabels("get");
+        reads.WithLabels("getRecursive");
+        factory.CreateCounter("etcd_debugging_store_watch_requests_total", "Total number of incoming watch requests (new or reestablished).");
+        factory.CreateGauge("etcd_debugging_store_watchers", "Count of currently active watchers.");
+        Counter writes = factory.CreateCounter("etcd_debugging_store_writes_total",
+            "Total number of writes (e.g. set/compareAndDelete) seen by this member.", ["action"]);
+        writes.WithLabels("create");
+        writes.WithLabels("set");
+    }
+
+    private static void DefineProxy(IMetricFactory factory)
+    {
+        factory.CreateGauge("etcd_grpc_proxy_cache_hits_total", "Total number of cache hits");
+        factory.CreateGauge("etcd_grpc_proxy_cache_keys_total", "Total number of keys/ranges cached");
+        factory.CreateGauge("etcd_grpc_proxy_cache_misses_total", "Total number of cache misses");
+        factory.CreateCounter("etcd_grpc_proxy_events_coalescing_total", "Total number of events coalescing");
+        factory.CreateGauge("etcd_grpc_proxy_watchers_coalescing_total", "Total number of current watchers coalescing");
+    }
+}

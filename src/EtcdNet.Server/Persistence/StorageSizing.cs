@@ -1,0 +1,146 @@
+using System.Numerics;
+using EtcdNet.Server.Capacity;
+using EtcdNet.Server.Options;
+using EtcdNet.Storage;
+using EtcdNet.Storage.Disk;
+using EtcdNet.Storage.Faster;
+using Serilog;
+
+namespace EtcdNet.Server.Persistence;
+
+/// <summary>
+/// Scales files, buffers and reserves to the size of a member's volumes. Volumes of 4 GiB or more use the defaults.
+/// Smaller ones use smaller sizes, leaving most of the space for data. Existing files of other sizes remain usable.
+/// </summary>
+internal static class StorageSizing
+{
+    /// <summary>The minimum free space for a new member: its reserve, its WAL and some data.</summary>
+    internal const long VolumeBytesMin = 64L << 20;
+
+    /// <summary>The minimum free space for a new WAL on a separate volume (<c>--wal-dir</c>).</summary>
+    internal const long LogVolumeBytesMin = 32L << 20;
+
+    // A WAL or store file takes at most 1/64 of its volume.
+    private const int FileShare = 64;
+    private const long FileBytesMin = 4L << 20;
+    private const long FileBytesMax = 64L << 20;
+    private const int MemoryBitsMin = 24;
+
+    // With smaller pages, 1 MiB values would leave half the space empty, and collection would endlessly treat it as
+    // dead.
+    private const int PageBitsMin = 22;
+
+    /// <summary>Returns the options adjusted to the current volume sizes.</summary>
+    /// <exception cref="DataDirectoryException">There is too little free space for a new member.</exception>
+    public static MemberOptions Fit(MemberOptions options, IDisk disk)
+    {
+        long storeFile = FileBytesOn(UsableBytes(disk, options.DataDirectory, "member", "--data-dir", VolumeBytesMin));
+        long logFile = SeparateLog(options) is { } separate ? FileBytesOn(UsableBytes(disk, separate, "wal", "--wal-dir", LogVolumeBytesMin)) : storeFile;
+        return options with
+        {
+            LogSegmentBytes = (int)Math.Min(options.LogSegmentBytes, logFile),
+            // A checkpoint releases both WAL and store files.
+            CheckpointAfterBytes = Math.Min(options.CheckpointAfterBytes, Math.Min(logFile, storeFile)),
+            Store = Fit(options.Store, BitOperations.Log2((ulong)storeFile)),
+        };
+    }
+
+    /// <summary>
+    /// Returns the space to keep free on each volume, starting with the data directory. Its reserve covers unflushed
+    /// data, what a checkpoint and a collection write before they release space, and WAL growth until the next
+    /// checkpoint.
+    /// </summary>
+    public static IReadOnlyList<DiskReserve> Reserves(MemberOptions options)
+    {
+        var store = new DiskReserve(options.DataDirectory, (1L << options.Store.MemoryBits) + (3L << options.Store.SegmentBits));
+        return SeparateLog(options) is { } separate ? [store, new DiskReserve(separate, 3L * options.LogSegmentBytes)] : [store];
+    }
+
+    /// <summary>Logs a warning if disk space, rather than the quota, will limit the store.</summary>
+    public static void Report(MemberStorage storage, MemberOptions options, ILogger log)
+    {
+        if (storage.Space.FindShortage(0) is { } shortage)
+        {
+            log.Warning(
+                "disk space is low: {Shortage:l}. Writes will be rejected until some is freed", shortage.ToString());
+            return;
+        }
+
+        long quota = StoreQuota.Effective(options.QuotaBytes);
+        DiskReserve reserve = Reserves(options)[0];
+        long room = storage.Space.FreeBytes(reserve) - reserve.Bytes + storage.Backend.SizeInBytes;
+        if (quota > room)
+        {
+            log.Warning(
+                "the disk is smaller than --quota-backend-bytes: {Directory} has room for about {Room} bytes of "
+                + "data, the quota is {Quota}. Writes will be rejected when less than {Reserve} bytes are free",
+                reserve.Directory, room, quota, reserve.Bytes);
+        }
+    }
+
+    // --wal-dir may name the default location inside the data directory.
+    private static string? SeparateLog(MemberOptions options) =>
+        options.LogDirectory is { } path && Path.TrimEndingDirectorySeparator(Path.GetFullPath(path)) != Path.Combine(Path.GetFullPath(options.DataDirectory), "member", "wal")
+            ? path : null;
+
+    private static FasterOptions Fit(FasterOptions options, int fileBits)
+    {
+        int memoryBits = Math.Min(options.MemoryBits, Math.Max(fileBits + 1, MemoryBitsMin));
+        int pageBits = Math.Min(options.PageBits, Math.Max(memoryBits - 3, PageBitsMin));
+        return options with { MemoryBits = memoryBits, PageBits = pageBits, SegmentBits = Math.Min(options.SegmentBits, Math.Max(fileBits, pageBits)) };
+    }
+
+    private static long FileBytesOn(long volume) =>
+        Math.Clamp(1L << BitOperations.Log2((ulong)Math.Max(1, volume / FileShare)), FileBytesMin, FileBytesMax);
+
+    /// <summary>
+    /// Returns the free space plus the size of the member's own subdirectory. Other subdirectories are skipped, because
+    /// they may be unreadable. Errors are ignored here and reported when the directory is opened.
+    /// </summary>
+    private static long UsableBytes(IDisk disk, string directory, string ownDirectory, string flag, long needed)
+    {
+        long free, own;
+        try
+        {
+            directory = Path.GetFullPath(directory);
+            ownDirectory = Path.Combine(directory, ownDirectory);
+            free = disk.FreeBytes(NearestExisting(disk, directory));
+            own = disk.DirectoryExists(ownDirectory) ? BytesIn(disk, ownDirectory) : 0;
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            return long.MaxValue;
+        }
+
+        if (own == 0 && free < needed)
+            throw new DataDirectoryException($"{directory} has {free} bytes free, but a new member needs {needed}: free some space or choose another directory ({flag})");
+        return free > long.MaxValue - own ? long.MaxValue : free + own;
+    }
+
+    private static string NearestExisting(IDisk disk, string path)
+    {
+        while (!disk.DirectoryExists(path) && Path.GetDirectoryName(path) is { } parent)
+            path = parent;
+        return path;
+    }
+
+    private static long BytesIn(IDisk disk, string directory)
+    {
+        long bytes = 0;
+        foreach (string name in disk.List(directory))
+        {
+            string path = Path.Combine(directory, name);
+            if (disk.DirectoryExists(path))
+            {
+                bytes += BytesIn(disk, path);
+            }
+            else if (disk.FileExists(path))
+            {
+                using IDiskFile file = disk.Open(path, DiskOpenMode.Read);
+                bytes += file.Length;
+            }
+        }
+
+        return bytes;
+    }
+}

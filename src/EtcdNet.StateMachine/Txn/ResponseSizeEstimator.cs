@@ -1,0 +1,141 @@
+using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.StateMachine.Mvcc;
+using EtcdNet.StateMachine.Mvcc.Index;
+using Found = EtcdNet.StateMachine.Mvcc.RangeReader.Found;
+using SortTarget = EtcdNet.Protocol.Etcdserverpb.RangeRequest.Types.SortTarget;
+
+namespace EtcdNet.StateMachine.Txn;
+
+/// <summary>
+/// Estimates the response size of a write transaction before it is proposed. For the same state, the estimate is never
+/// below the actual size. Most sizes come from the index, so it reads few records and retains none.
+/// </summary>
+internal sealed class ResponseSizeEstimator(RangeReader ranges, ReadView view, ResponseBudget budget)
+{
+    private readonly RangeReader _ranges = ranges;
+    private readonly ResponseBudget _budget = budget;
+    private static readonly Comparer<PendingPut> s_order = Comparer<PendingPut>.Create(static (left, right) => left.Key.Span.SequenceCompareTo(right.Key.Span));
+
+    /// <summary>The puts of the transaction so far.</summary>
+    private readonly SortedSet<PendingPut> _puts = new(s_order);
+
+    /// <summary>
+    /// The keys that the transaction has put or deleted so far. Their earlier values no longer count.
+    /// </summary>
+    private readonly KeyRangeSet _changed = new();
+
+    /// <summary>
+    /// Charges everything that the transaction would return to the budget, until the budget is exceeded.
+    /// </summary>
+    public void Add(TxnRequest request, Queue<bool> path)
+    {
+        foreach (RequestOp op in path.Dequeue() ? request.Success : request.Failure)
+        {
+            switch (op.RequestCase)
+            {
+                case RequestOp.RequestOneofCase.RequestRange:
+                    AddRange(op.RequestRange);
+                    break;
+                case RequestOp.RequestOneofCase.RequestPut:
+                    AddPut(op.RequestPut);
+                    break;
+                case RequestOp.RequestOneofCase.RequestDeleteRange:
+                    AddDelete(op.RequestDeleteRange);
+                    break;
+                case RequestOp.RequestOneofCase.RequestTxn:
+                    Add(op.RequestTxn, path);
+                    break;
+            }
+        }
+    }
+
+    private void AddRange(RangeRequest request)
+    {
+        if (request.CountOnly || _budget.IsExceeded)
+            return;
+        KeyRange range = KeyRange.Of(request.Key.Memory, request.RangeEnd.Memory);
+        // A read at an explicit revision does not see the transaction's writes. The revision is validated at apply
+        // time.
+        bool isPast = request.Revision > 0;
+        long revision = isPast ? Math.Min(request.Revision, view.CurrentRevision) : view.CurrentRevision;
+        var pairs = new Pairs(this, request, revision, isPast);
+        // Sorting by value requires reading every pair in the range.
+        if (request.SortTarget == SortTarget.Value || RangeReader.IsInKeyOrder(request))
+            IndexReader.Visit(view.Root, range, ref pairs);
+        else
+            _ = RangeReader.Order(request, view.Root, range, revision).TrueForAll(entry => pairs.Take(entry));
+        if (!isPast)
+            AddOwn(range, pairs.IsKeysOnly, RangeReader.IsInKeyOrder(request) ? pairs.Limit : long.MaxValue);
+    }
+
+    private void AddPut(PutRequest request)
+    {
+        var own = new PendingPut(request.Key.Memory, request.Value.Length);
+        if ((request.PrevKv || request.IgnoreValue) && !_budget.IsExceeded)
+        {
+            int before = SizeNow(request.Key.Memory);
+            if (request.PrevKv && before > 0)
+                _budget.TryTake(before);
+            if (request.IgnoreValue)
+                own = own with { ValueBytes = before };
+        }
+        _puts.Remove(own);
+        _puts.Add(own);
+        _changed.Add(request.Key.Memory);
+    }
+
+    private void AddDelete(DeleteRangeRequest request)
+    {
+        KeyRange range = KeyRange.Of(request.Key.Memory, request.RangeEnd.Memory);
+        if (request.PrevKv)
+            AddRange(new RangeRequest { Key = request.Key, RangeEnd = request.RangeEnd });
+        foreach (PendingPut own in OwnIn(range).ToArray())
+            _puts.Remove(own);
+        _changed.Add(range);
+    }
+
+    private void AddOwn(in KeyRange range, bool isKeysOnly, long limit)
+    {
+        foreach (PendingPut own in OwnIn(range))
+        {
+            if (limit-- == 0 || !_budget.TryTake(own.Key.Length + (isKeysOnly ? 0 : own.ValueBytes)))
+                return;
+        }
+    }
+
+    private int SizeNow(ReadOnlyMemory<byte> key)
+    {
+        if (_puts.TryGetValue(new PendingPut(key, 0), out PendingPut own))
+            return own.Key.Length + own.ValueBytes;
+        return !_changed.Contains(key) && RangeReader.TryFind(view, key.Span, view.CurrentRevision, out Found found) ? _ranges.SizeOf(found) : 0;
+    }
+
+    private IEnumerable<PendingPut> OwnIn(KeyRange range)
+    {
+        if (_puts.Count == 0 || range.Start.Span.SequenceCompareTo(_puts.Max.Key.Span) > 0)
+            return [];
+        return _puts.GetViewBetween(new PendingPut(range.Start, 0), _puts.Max).TakeWhile(own => range.Contains(own.Key.Span));
+    }
+
+    private readonly record struct PendingPut(ReadOnlyMemory<byte> Key, int ValueBytes);
+
+    /// <summary>Visits the key-value pairs in a range that the transaction has not changed.</summary>
+    private struct Pairs(ResponseSizeEstimator estimate, RangeRequest request, long revision, bool isPast) : IKeyVisitor
+    {
+        private long _count;
+
+        public bool IsKeysOnly { get; } = request.KeysOnly && request.SortTarget != SortTarget.Value;
+
+        public long Limit { get; } = request.Limit > 0 && request.SortTarget != SortTarget.Value ? request.Limit : long.MaxValue;
+
+        public bool Visit(KeyHistory item) =>
+            !item.TryGet(revision, out KeyVersion version) || version.IsTombstone || Take(new Found(item, version));
+
+        public bool Take(in Found found)
+        {
+            if (!isPast && estimate._changed.Contains(found.Item.Key))
+                return true;
+            return estimate._budget.TryTake(IsKeysOnly ? found.Item.Key.Length : estimate._ranges.SizeOf(found)) && ++_count < Limit;
+        }
+    }
+}

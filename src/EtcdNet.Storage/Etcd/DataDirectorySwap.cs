@@ -1,0 +1,301 @@
+using EtcdNet.Storage.Disk;
+
+namespace EtcdNet.Storage.Etcd;
+
+/// <summary>
+/// Replaces an etcd member with an EtcdNet member in the same directories. The new member is built in a staging
+/// directory and then renamed into place:
+/// <code>
+/// data-dir/unfinished-import/member   the new member; with --wal-dir, its WAL is in wal-dir/unfinished-import
+/// data-dir/unfinished-import/.whole   the new member is durable, and only renames remain
+/// </code>
+/// etcd's files are kept until the operator removes them (see <see cref="DirectoryLayout"/>). An import that was
+/// interrupted before the first rename starts over, because etcd may have run since. After that point it resumes.
+/// </summary>
+public sealed class DataDirectorySwap : IDisposable
+{
+    internal const string StagingName = "unfinished-import";
+    private const string WholeName = ".whole";
+    private static readonly string[] s_ownLogNames = ["wal", "owner"];
+
+    private readonly IDisk _disk;
+    private readonly string _root;
+    private readonly string _stagingName;
+    private readonly IDisposable _lock;
+
+    private DataDirectorySwap(IDisk disk, string root, string? logDirectory, string stagingName, IDisposable @lock)
+    {
+        (_disk, _root, _stagingName, _lock) = (disk, root, stagingName, @lock);
+        Member = Path.Combine(root, "member");
+        Staging = Path.Combine(root, stagingName);
+        string inside = Path.Combine(Member, "wal");
+        LogDirectory = logDirectory is null ? null : Path.GetFullPath(logDirectory);
+        if (LogDirectory is not null && Paths.AreEqual(Path.TrimEndingDirectorySeparator(LogDirectory), inside))
+            LogDirectory = null;
+        // With --wal-dir, etcd looks only there. An etcd that ran without the flag has its WAL in the data directory.
+        EtcdLog = LogDirectory is { } separate && HasLog(disk, separate) ? separate : inside;
+    }
+
+    /// <summary>The path of etcd's <c>member</c> directory.</summary>
+    public string Member { get; }
+
+    /// <summary>The directory of etcd's WAL.</summary>
+    public string EtcdLog { get; }
+
+    /// <summary>The staging data directory in which the new member is built.</summary>
+    public string Staging { get; }
+
+    /// <summary>The staging WAL directory, or null if the WAL is in the data directory.</summary>
+    public string? StagingLog => LogDirectory is { } directory ? Path.Combine(directory, _stagingName) : null;
+
+    private string? LogDirectory { get; }
+
+    private string Whole => Path.Combine(Staging, WholeName);
+
+    /// <summary>
+    /// Returns whether the directory holds etcd data to import, or an import to finish. Does not lock or modify
+    /// anything.
+    /// </summary>
+    public static bool IsDue(IDisk disk, string dataDirectory)
+    {
+        string root = Path.GetFullPath(dataDirectory);
+        return IsOfEtcd(disk, Path.Combine(root, "member"))
+            || disk.FileExists(Path.Combine(root, StagingName, WholeName))
+            || disk.FileExists(Path.Combine(root, LegacyLayout.ImportName, WholeName));
+    }
+
+    /// <summary>Returns whether a <c>member</c> directory belongs to etcd rather than EtcdNet.</summary>
+    private static bool IsOfEtcd(IDisk disk, string member) =>
+        disk.DirectoryExists(Path.Combine(member, "snap")) || HasLog(disk, Path.Combine(member, "wal"));
+
+    /// <summary>Prepares an import, or finishes and cleans up an interrupted one.</summary>
+    /// <param name="disk">The file system.</param>
+    /// <param name="dataDirectory">The value of --data-dir.</param>
+    /// <param name="logDirectory">The value of --wal-dir, or null if the WAL is in the data directory.</param>
+    /// <returns>Null if nothing is left to import.</returns>
+    /// <exception cref="DataDirectoryException">
+    /// The directories hold foreign files, or another process is using them.
+    /// </exception>
+    public static DataDirectorySwap? Begin(IDisk disk, string dataDirectory, string? logDirectory)
+    {
+        string root = Path.GetFullPath(dataDirectory);
+        if (disk.DirectoryExists(Path.Combine(root, LegacyLayout.ImportName)))
+            ResolveLegacy(disk, root, logDirectory);
+        if (!IsDue(disk, root) && !disk.DirectoryExists(Path.Combine(root, StagingName)))
+            return null;
+        DataDirectory.RejectForeignEntries(disk, root);
+        DataDirectorySwap handover = Lock(disk, root, logDirectory, StagingName);
+        try
+        {
+            if (handover.Resume())
+                return handover;
+            handover.Dispose();
+            return null;
+        }
+        catch
+        {
+            handover.Dispose();
+            throw;
+        }
+    }
+
+    /// <summary>Whether an older release was interrupted after it had completely imported a member.</summary>
+    internal static bool HasCompleteLegacyImport(IDisk disk, string root) =>
+        disk.FileExists(Path.Combine(root, LegacyLayout.ImportName, WholeName))
+        && disk.DirectoryExists(Path.Combine(root, LegacyLayout.ImportName, "member"));
+
+    /// <summary>Removes an older release's unfinished import from a directory that no longer has a member.</summary>
+    /// <exception cref="DataDirectoryException">The import is still running.</exception>
+    internal static void DiscardLegacy(IDisk disk, string root)
+    {
+        if (!disk.DirectoryExists(Path.Combine(root, LegacyLayout.ImportName)))
+            return;
+        using DataDirectorySwap legacy = Lock(disk, root, null, LegacyLayout.ImportName);
+        legacy.Clear();
+        disk.RemoveTree(legacy.Staging);
+    }
+
+    /// <summary>Finishes an older release's import if only renames remain, and discards it otherwise.</summary>
+    private static void ResolveLegacy(IDisk disk, string root, string? logDirectory)
+    {
+        DataDirectory.RejectForeignEntries(disk, root);
+        using DataDirectorySwap legacy = Lock(disk, root, logDirectory, LegacyLayout.ImportName);
+        if (!legacy.Resume())
+            return;
+        // The files are still etcd's. If the new import is rejected, etcd must be able to start on them.
+        LegacyLayout.RemoveGuards(disk, root);
+        if (legacy.LogDirectory is { } log && disk.DirectoryExists(log))
+            LegacyLayout.RemoveGuards(disk, log);
+        legacy.Abandon();
+    }
+
+    private static DataDirectorySwap Lock(IDisk disk, string root, string? logDirectory, string stagingName)
+    {
+        string staging = Path.Combine(root, stagingName);
+        disk.CreateDirectory(staging);
+        IDisposable @lock = disk.TryLock(Path.Combine(staging, ".lock")) ?? throw new DataDirectoryException(
+            $"data directory {root} is in use: another process is importing etcd's files");
+        return new DataDirectorySwap(disk, root, logDirectory, stagingName, @lock);
+    }
+
+    /// <summary>
+    /// Replaces etcd's member with the staged one. The staged files and directory entries must be durable.
+    /// </summary>
+    /// <returns>The new location of etcd's files.</returns>
+    public string Complete()
+    {
+        if (LogDirectory is { } log)
+            WalLocation.Move(_disk, Path.Combine(Staging, "member"), log);
+        // Tokens of a member that used the directory earlier must not be valid for this one.
+        LegacyLayout.RemoveTokens(_disk, _root);
+        string kept = DirectoryLayout.PrepareKeptMember(_disk, _root);
+        // An etcd that is started between the two renames would bootstrap an empty store.
+        EtcdGuard.Block(_disk, _root);
+        _disk.Replace(Whole, "This member is complete and is about to replace etcd's.\n"u8);
+        _disk.RenameDurably(Member, kept);
+        Finish();
+        return kept;
+    }
+
+    /// <summary>Removes the staged member.</summary>
+    public void Abandon()
+    {
+        Clear();
+        EtcdGuard.Unblock(_disk, _root);
+        _disk.RemoveTree(Staging);
+    }
+
+    /// <inheritdoc/>
+    public void Dispose() => _lock.Dispose();
+
+    /// <summary>
+    /// Resolves any earlier attempt. Returns true if etcd's files are in place and a new import can start.
+    /// </summary>
+    private bool Resume()
+    {
+        // Check under the lock, because another process may have changed the directory.
+        bool isOfEtcd = IsOfEtcd(_disk, Member);
+        if (!isOfEtcd && _disk.FileExists(Whole))
+        {
+            Finish();
+            return false;
+        }
+        if (!isOfEtcd)
+        {
+            Abandon();
+            return false;
+        }
+        try
+        {
+            RejectLinksAndMounts();
+            RejectForeignWalEntries();
+        }
+        catch (DataDirectoryException)
+        {
+            Abandon();
+            throw;
+        }
+        Clear();
+        return true;
+    }
+
+    /// <summary>
+    /// Rejects links and mount points, whose contents would survive the renames or reappear after a reboot.
+    /// </summary>
+    private void RejectLinksAndMounts()
+    {
+        string[] directories = LogDirectory is null ? [Member, Path.Combine(Member, "snap"), EtcdLog] : [Member, Path.Combine(Member, "snap")];
+        string fixtures = Path.Combine(_root, DirectoryLayout.FixturesName);
+        if (_disk.DirectoryExists(fixtures) && _disk.IsLinkOrMountPoint(fixtures))
+        {
+            throw new DataDirectoryException($"{fixtures} is a link or a mount point, so etcd's files cannot be moved "
+                + "into it: replace it with a plain directory. Nothing was changed");
+        }
+        foreach (string directory in directories.Where(directory => _disk.DirectoryExists(directory) && _disk.IsLinkOrMountPoint(directory)))
+        {
+            throw new DataDirectoryException($"{directory} is a link or a mount point, which cannot be taken over: "
+                + (directory == EtcdLog ? "keep the log outside of the data directory, and give that place with --wal-dir" : "let --data-dir name the directory that really holds member")
+                + ". Nothing was changed");
+        }
+    }
+
+    /// <summary>Rejects foreign files in the WAL directory, because the import would move them.</summary>
+    private void RejectForeignWalEntries()
+    {
+        if (LogDirectory is not { } log || !_disk.DirectoryExists(log))
+            return;
+        foreach (string name in _disk.List(log).Where(static name => !StaysInLog(name)))
+        {
+            if (s_ownLogNames.Contains(name))
+                throw new DataDirectoryException(
+                    $"--wal-dir {log} holds an EtcdNet WAL, but {_root} holds etcd's files. Nothing was changed");
+            if (!IsOfLog(name))
+                throw new DataDirectoryException(
+                    $"--wal-dir {log} holds {name}, which is not part of a log; give it a directory of its own. "
+                    + "Nothing was changed");
+        }
+    }
+
+    /// <summary>
+    /// Returns whether a name is an etcd WAL file (including preallocated and broken ones) or a leftover lock file.
+    /// </summary>
+    private static bool IsOfLog(string name) =>
+        EtcdWalReader.IsFile(name) || name.EndsWith(".tmp", StringComparison.Ordinal)
+        || name.EndsWith(".broken", StringComparison.Ordinal) || name is "lock";
+
+    /// <summary>Whether an entry of the WAL directory belongs to neither etcd's WAL nor the new one.</summary>
+    private static bool StaysInLog(string name) =>
+        name[0] == '.' || name is "lost+found" or StagingName || EtcdGuard.IsFile(name, EtcdGuard.WalFileName)
+        || name.StartsWith(DirectoryLayout.KeptWalName, StringComparison.Ordinal);
+
+    /// <summary>Removes the staged files of an earlier attempt, but keeps the lock.</summary>
+    private void Clear()
+    {
+        _disk.Delete(Whole);
+        _disk.SyncDirectory(Staging);
+        if (StagingLog is { } log)
+            _disk.RemoveTree(log);
+        _disk.RemoveTree(Path.Combine(Staging, "member"));
+    }
+
+    /// <summary>Performs the remaining renames and cleans up. Every step is idempotent.</summary>
+    private void Finish()
+    {
+        string made = Path.Combine(Staging, "member");
+        if (_disk.DirectoryExists(made))
+        {
+            EtcdGuard.ProtectMember(_disk, made);
+            _disk.Rename(made, Member);
+            _disk.SyncDirectory(_root);
+        }
+        if (WalLocation.Of(_disk, Member) is { } log)
+            FinishLog(log);
+        EtcdGuard.Unblock(_disk, _root);
+        _disk.Delete(Whole);
+        _disk.SyncDirectory(Staging);
+        _disk.RemoveTree(Staging);
+    }
+
+    private void FinishLog(string log)
+    {
+        string staging = Path.Combine(log, _stagingName);
+        if (!_disk.DirectoryExists(staging))
+            return;
+        EtcdGuard.ProtectWal(_disk, log);
+        LegacyLayout.MigrateWalDirectory(_disk, log);
+        string kept = Path.Combine(log, DirectoryLayout.KeptWalName);
+        foreach (string name in _disk.List(log).Except(s_ownLogNames).Where(static name => !StaysInLog(name)))
+        {
+            _disk.CreateDirectory(kept);
+            _disk.Rename(Path.Combine(log, name), DirectoryLayout.UnusedPath(_disk, kept, name));
+        }
+        foreach (string name in _disk.List(staging).Intersect(s_ownLogNames))
+            _disk.Rename(Path.Combine(staging, name), Path.Combine(log, name));
+        if (_disk.DirectoryExists(kept))
+            _disk.SyncDirectory(kept);
+        _disk.SyncDirectory(log);
+        _disk.RemoveTree(staging);
+    }
+
+    private static bool HasLog(IDisk disk, string directory) => disk.DirectoryExists(directory) && disk.List(directory).Any(EtcdWalReader.IsFile);
+}

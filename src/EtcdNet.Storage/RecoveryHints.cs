@@ -1,0 +1,31 @@
+namespace EtcdNet.Storage;
+
+/// <summary>
+/// The recovery advice in error messages. Each text covers both a cluster and a single member: damaged files cannot be
+/// trusted to say which one applies, and following the single-member advice in a cluster can lose acknowledged writes.
+/// </summary>
+public static class RecoveryHints
+{
+    /// <summary>How to replace a member of a cluster.</summary>
+    public const string ReplaceMember =
+        "run 'etcdctl member remove' and 'etcdctl member add' for this member, then start it with "
+        + "--initial-cluster-state=existing and an empty data directory (and --wal-dir, if any)";
+
+    /// <summary>For a member that cannot start because its data is damaged.</summary>
+    public const string Text =
+        "No data was removed. Check the disk and keep the damaged files until the cluster is healthy. "
+        + $"If the cluster has other members: {ReplaceMember}. This needs a quorum of the other members; if that is "
+        + "permanently lost, first run 'etcdnet recover' on an intact member. Never start a member of a cluster on an "
+        + "older copy of its data directory or on a restored snapshot: acknowledged writes can be lost. "
+        + "If this is the only member, or no member is intact: run 'etcdnet snapshot restore' with the newest snapshot "
+        + "and a new --data-dir; writes after that snapshot are lost";
+
+    /// <summary>For damage that is found while the member runs.</summary>
+    public const string WhileRunning =
+        "Check the disk. If the cluster has other members: restart this member, and it fetches their state. "
+        + "If this is the only member: first copy the keys that are still readable ('etcdctl get'), because "
+        + "'snapshot save' fails on damaged data and the member may not start again; then restore the newest snapshot";
+
+    /// <summary>For files of another release.</summary>
+    public const string OtherVersion = "Use the release that wrote it";
+}

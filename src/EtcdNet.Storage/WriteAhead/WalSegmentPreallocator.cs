@@ -1,0 +1,105 @@
+using EtcdNet.Storage.Disk;
+
+namespace EtcdNet.Storage.WriteAhead;
+
+/// <summary>
+/// Preallocates segment files in the background. Reserving 64 MiB takes tens of milliseconds, which must not delay a
+/// commit. Syncing a fixed-size file also avoids a size update, which halves the device writes.
+/// </summary>
+/// <remarks>
+/// On a nearly full disk, segments are created on demand and are smaller, because the deletes and compactions that free
+/// space must still be logged. The WAL fails only if the smallest segment does not fit.
+/// </remarks>
+internal sealed class WalSegmentPreallocator(IDisk disk, string directory, WalOptions options) : IDisposable
+{
+    // Smaller segments would cost more in extra syncs than they save.
+    private const int ScarceBytesMin = 1 << 20;
+
+    private Task<(IDiskFile File, string Path)?>? _next;
+    private int _made;
+
+    /// <summary>
+    /// Starts preallocating the next file, unless that has already begun or the disk lacks space. A later call tries
+    /// again.
+    /// </summary>
+    internal void Prepare()
+    {
+        bool isMissing = _next is null or { IsCompletedSuccessfully: true, Result: null };
+        if (options.PrepareAhead && isMissing && HasRoomFor(options.SegmentBytes) && disk.FreeFiles(directory) > 1)
+            _next = Task.Factory.StartNew(() => TryMake(options.SegmentBytes), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+    }
+
+    /// <summary>
+    /// Returns the next file, which is allocated and synced but still has a temporary name. It normally has the
+    /// configured size, but may be smaller on a nearly full disk.
+    /// </summary>
+    /// <param name="bytesMin">The minimum size, which may exceed the configured size.</param>
+    /// <exception cref="DiskFailedException">The disk is full.</exception>
+    internal (IDiskFile File, string Path) Take(int bytesMin)
+    {
+        (IDiskFile File, string Path)? next = _next?.GetAwaiter().GetResult();
+        _next = null;
+        if (next is { } ready)
+        {
+            if (ready.File.Length >= bytesMin || ready.File.TryAllocate(bytesMin))
+                return ready;
+            Remove(ready);
+        }
+
+        int usual = Math.Max(options.SegmentBytes, bytesMin);
+        int smallest = Math.Max(bytesMin, Math.Min(options.SegmentBytes, ScarceBytesMin));
+        for (int bytes = usual; bytes > smallest; bytes /= 2)
+        {
+            if (HasRoomFor(bytes) && TryMake(bytes) is { } made)
+                return made;
+        }
+
+        (IDiskFile File, string Path) last = Create();
+        last.File.Allocate(smallest);
+        last.File.Sync();
+        return last;
+    }
+
+    public void Dispose()
+    {
+        if (_next is null)
+            return;
+        try
+        {
+            if (_next.GetAwaiter().GetResult() is { } unused)
+                Remove(unused);
+        }
+        catch (DiskFailedException)
+        {
+            // The file held no data, and the next write will report the failure.
+        }
+    }
+
+    // Leaves half of the free space for the store.
+    private bool HasRoomFor(int bytes) => disk.FreeBytes(directory) / 2 >= bytes;
+
+    private (IDiskFile File, string Path)? TryMake(int bytes)
+    {
+        (IDiskFile File, string Path) made = Create();
+        if (!made.File.TryAllocate(bytes))
+        {
+            Remove(made);
+            return null;
+        }
+
+        made.File.Sync();
+        return made;
+    }
+
+    private (IDiskFile File, string Path) Create()
+    {
+        string path = Path.Combine(directory, $"next-{_made++}{DiskExtensions.TemporarySuffix}");
+        return (disk.Open(path, DiskOpenMode.Create), path);
+    }
+
+    private void Remove((IDiskFile File, string Path) made)
+    {
+        made.File.Dispose();
+        disk.Delete(made.Path);
+    }
+}

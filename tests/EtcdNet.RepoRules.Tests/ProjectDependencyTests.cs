@@ -1,0 +1,71 @@
+using System.Xml.Linq;
+
+namespace EtcdNet.RepoRules.Tests;
+
+/// <summary>Each project references only the projects and packages that are listed here.</summary>
+public sealed class ProjectDependencyTests
+{
+    public static TheoryData<string, string[], string[]> Projects => new()
+    {
+        { "EtcdNet.Protocol", [], ["Google.Protobuf", "Grpc.Tools"] },
+        { "EtcdNet.Raft", [], ["Microsoft.CodeAnalysis.BannedApiAnalyzers"] },
+        { "EtcdNet.StateMachine", ["EtcdNet.Protocol"], ["Microsoft.CodeAnalysis.BannedApiAnalyzers"] },
+        { "EtcdNet.Storage", ["EtcdNet.Raft", "EtcdNet.StateMachine"], ["Microsoft.FASTER.Core"] },
+        { "EtcdNet.Server", ["EtcdNet.StateMachine", "EtcdNet.Storage"], ["BCrypt.Net-Next", "Microsoft.Extensions.Http", "Microsoft.IdentityModel.JsonWebTokens", "Serilog", "prometheus-net"] },
+        { "EtcdNet.Http2", [], [] },
+        { "EtcdNet.Grpc", ["EtcdNet.Http2"], ["Google.Protobuf", "Grpc.AspNetCore"] },
+        { "EtcdNet.Peer", ["EtcdNet.Server"], [] },
+        {
+            "EtcdNet.Hosting", ["EtcdNet.Grpc", "EtcdNet.Peer", "EtcdNet.Server"],
+            [
+                "AWSSDK.S3", "AWSSDK.SSO", "AWSSDK.SSOOIDC", "AWSSDK.SecurityToken",
+                "DnsClient", "Grpc.AspNetCore.Server.Reflection", "Grpc.Net.Client", "Serilog", "YamlDotNet",
+                "prometheus-net.AspNetCore",
+            ]
+        },
+        { "EtcdNet.Host", ["EtcdNet.Hosting"], [] },
+        // The NuGet package contains all libraries, so it must list their dependencies.
+        {
+            "EtcdNet.Embedded", ["EtcdNet.Hosting"],
+            [
+                "AWSSDK.S3", "AWSSDK.SSO", "AWSSDK.SSOOIDC", "AWSSDK.SecurityToken",
+                "BCrypt.Net-Next", "DnsClient", "Google.Protobuf", "Grpc.AspNetCore",
+                "Grpc.AspNetCore.Server.Reflection", "Grpc.Net.Client", "Microsoft.FASTER.Core",
+                "Microsoft.IdentityModel.JsonWebTokens", "Serilog", "YamlDotNet", "prometheus-net",
+                "prometheus-net.AspNetCore",
+            ]
+        },
+    };
+
+    [Theory]
+    [MemberData(nameof(Projects))]
+    public void A_project_uses_only_what_it_may(string project, string[] projects, string[] packages)
+    {
+        XDocument file = XDocument.Load(Path.Combine(Repository.Root, "src", project, project + ".csproj"));
+        IEnumerable<string?> found = References(file, "ProjectReference").Select(Path.GetFileNameWithoutExtension);
+        Assert.Equal(projects, found.Order(StringComparer.Ordinal));
+        Assert.Empty(References(file, "PackageReference").Except(packages));
+    }
+
+    [Fact]
+    public void Every_project_is_listed()
+    {
+        IEnumerable<string?> folders =
+            Directory.GetDirectories(Path.Combine(Repository.Root, "src"), "EtcdNet.*").Select(Path.GetFileName);
+        IEnumerable<string?> planned = Projects.Select(static row => (string?)row[0]);
+        Assert.Equal(planned.Order(StringComparer.Ordinal), folders.Order(StringComparer.Ordinal));
+    }
+
+    [Fact]
+    public void Versions_stand_in_one_place()
+    {
+        foreach (string path in Directory.EnumerateFiles(Repository.Root, "*.csproj", SearchOption.AllDirectories))
+        {
+            XDocument file = XDocument.Load(path);
+            Assert.All(file.Descendants("PackageReference"), reference => Assert.Null(reference.Attribute("Version")));
+        }
+    }
+
+    private static IEnumerable<string> References(XDocument file, string kind) =>
+        file.Descendants(kind).Attributes("Include").Select(static name => name.Value);
+}

@@ -1,0 +1,155 @@
+using System.Collections.Concurrent;
+using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Server.Calls;
+using EtcdNet.Server.Consensus.Loop;
+using EtcdNet.Server.Tests.Cluster;
+using EtcdNet.StateMachine.Errors;
+using EtcdNet.Testing.Processes;
+using Google.Protobuf;
+
+namespace EtcdNet.Server.Tests.Consensus;
+
+/// <summary>Writes that one thread carries through log and store, while the others of the consensus sleep.</summary>
+public sealed class InlineWritePathTests
+{
+    private static readonly TimeSpan _limit = TimeSpan.FromMinutes(1);
+
+    [Fact]
+    public async Task The_writes_of_a_client_that_is_alone_wake_no_thread_of_the_consensus()
+    {
+        await using var world = new ClusterWorld(1);
+        await world.StartAllAsync();
+        var syncs = new ConcurrentQueue<string>();
+        world.DiskOf(1).BeforeChange = (operation, path) =>
+        {
+            if (IsLogSync(operation, path))
+                syncs.Enqueue(Thread.CurrentThread.Name!);
+        };
+        int written = 0;
+        await Testing.Processes.Deadline.UntilAsync(
+            async () =>
+            {
+                for (int i = 0; i < 100; i++)
+                    await ClusterWorld.PutAsync(world[1], "k", $"{++written}");
+                return syncs.Count(static thread => thread == InlineWritePath.ThreadName) > 50;
+            },
+            _limit);
+
+        Assert.Equal($"{written}", await ClusterWorld.GetAsync(world[1], "k"));
+        Assert.Equal(written, syncs.Count);
+        Assert.Equal(written + 1, world[1].Machine.Store.CurrentRevision);
+    }
+
+    [Fact]
+    public async Task A_client_hears_of_its_deadline_while_the_disk_stands_still_under_its_write()
+    {
+        await using var world = new ClusterWorld(1);
+        await world.StartAllAsync();
+        using var disk = new HeldDisk(world, 1);
+        Assert.Equal(EtcdError.DeadlineExceeded.Message, (await disk.HoldAWriteAsync())?.Message);
+    }
+
+    [Fact]
+    public async Task No_thread_of_the_pool_waits_for_the_disk()
+    {
+        await using var world = new ClusterWorld(3);
+        await world.StartAllAsync();
+        RunningMember leader = await world.LeaderAsync();
+        int syncs = 0, byPool = 0;
+        world.DiskOf(world.NumberOf(leader)).BeforeChange = (operation, path) =>
+        {
+            if (!IsLogSync(operation, path))
+                return;
+            Interlocked.Increment(ref syncs);
+            if (Thread.CurrentThread.IsThreadPoolThread)
+                Interlocked.Increment(ref byPool);
+        };
+        for (int i = 0; i < 500; i++)
+            await ClusterWorld.PutAsync(leader, "k", "v");
+
+        Assert.InRange(syncs, 1, int.MaxValue);
+        Assert.Equal(0, byPool);
+    }
+
+    [Fact]
+    public async Task The_loop_goes_on_while_the_disk_stands_still_under_a_write()
+    {
+        await using var world = new ClusterWorld(3);
+        await world.StartAllAsync();
+        RunningMember leader = await world.LeaderAsync();
+        using (var disk = new HeldDisk(world, world.NumberOf(leader)))
+        {
+            await disk.HoldAWriteAsync();
+            // It has noticed what the disk does, and has handed over.
+            await world.UntilAsync(() => leader.Status.Current is { IsLeader: false, Leader: not 0 }, "another leader");
+        }
+        await world.AgreeAsync();
+    }
+
+    [Fact]
+    public async Task A_member_ends_while_the_code_of_a_client_keeps_the_thread()
+    {
+        await using var world = new ClusterWorld(1);
+        await world.StartAllAsync();
+        using ThreadKeeper keeper = await ThreadKeeper.StartAsync(world[1]);
+        await world.StopAsync(1);
+        keeper.Dispose();
+
+        Assert.True(await keeper.Client, "the member has waited for its client, and its client for the member");
+    }
+
+    [Fact]
+    public async Task A_client_that_keeps_the_thread_does_not_keep_an_abandoned_member()
+    {
+        await using var world = new ClusterWorld(1);
+        await world.StartAllAsync();
+        using ThreadKeeper keeper = await ThreadKeeper.StartAsync(world[1]);
+
+        Assert.True(await world.AbandonAsync(1));
+    }
+
+    private static bool IsLogSync(string operation, string path) => operation == "fdatasync" && path.Contains("/wal/", StringComparison.Ordinal);
+
+    /// <summary>A member's disk that stands still as soon as a stand-in waits for it, until this is disposed.</summary>
+    private sealed class HeldDisk : IDisposable
+    {
+        private static readonly PutRequest _put = new() { Key = ByteString.CopyFromUtf8("k"), Value = ByteString.CopyFromUtf8("v") };
+        private readonly ManualResetEventSlim _released = new();
+        private readonly RunningMember _member;
+        private volatile bool _isHeld;
+
+        public HeldDisk(ClusterWorld world, int number)
+        {
+            _member = world[number];
+            world.DiskOf(number).BeforeChange = (operation, path) =>
+            {
+                if (!IsLogSync(operation, path) || Thread.CurrentThread.Name != InlineWritePath.ThreadName)
+                    return;
+                _isHeld = true;
+                _released.Wait(_limit);
+            };
+        }
+
+        /// <summary>Writes until the disk stands still under a write; gives what its client was told.</summary>
+        public async Task<EtcdException?> HoldAWriteAsync()
+        {
+            EtcdException? error = null;
+            while (!_isHeld)
+            {
+                error = null;
+                try
+                {
+                    var call = new CallContext { TimeLeft = TimeSpan.FromMilliseconds(200) };
+                    await _member.Services.Kv.PutAsync(_put, call).AsTask().WaitAsync(_limit);
+                }
+                catch (EtcdException late)
+                {
+                    error = late;
+                }
+            }
+            return error;
+        }
+
+        public void Dispose() => _released.Set();
+    }
+}
