@@ -17,7 +17,8 @@ public sealed class EtcdCluster : IAsyncDisposable
     private readonly SemaphoreSlim _changes = new(1);
     private bool _isDisposed;
 
-    private EtcdCluster(IReadOnlyList<ResolvedMemberOptions> plans, EtcdMember[] members) => (_plans, _members) = (plans, members);
+    private EtcdCluster(IReadOnlyList<ResolvedMemberOptions> plans, EtcdMember[] members) =>
+        (_plans, _members) = (plans, members);
 
     /// <summary>
     /// Gets the members in order of their numbers. A killed member stays in the list until it is restarted.

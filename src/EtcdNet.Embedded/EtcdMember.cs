@@ -76,7 +76,8 @@ public sealed class EtcdMember : IAsyncDisposable
     /// <summary>
     /// Starts a member from resolved options. If it owns them, it disposes of them when it is disposed.
     /// </summary>
-    internal static async Task<EtcdMember> StartAsync(ResolvedMemberOptions plan, bool ownsPlan, CancellationToken cancellation) =>
+    internal static async Task<EtcdMember> StartAsync(
+        ResolvedMemberOptions plan, bool ownsPlan, CancellationToken cancellation) =>
         new(plan, await MemberRun.StartAsync(plan, cancellation).ConfigureAwait(false), ownsPlan);
 
     /// <summary>Stops the member abruptly, like <c>kill -9</c>.</summary>

@@ -269,7 +269,8 @@ public sealed class GrpcCall : IServiceProvidersFeature, IServiceProvider
         // Never Canceled: Go clients of etcd retry every call that ends with it, even a write that was applied.
         if (_host.IsStopping && (Method.IsLongLived || error is OperationCanceledException))
             return new Status(StatusCode.Unavailable, _host.Options.ShutdownMessage, error);
-        return error is OperationCanceledException ? new Status(StatusCode.Cancelled, GrpcErrorMessages.Canceled, error) : null;
+        return error is OperationCanceledException
+            ? new Status(StatusCode.Cancelled, GrpcErrorMessages.Canceled, error) : null;
     }
 
     /// <summary>Returns the status of a request that Grpc.AspNetCore rejected before the handler ran.</summary>

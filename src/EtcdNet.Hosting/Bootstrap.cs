@@ -75,7 +75,8 @@ internal sealed class Bootstrap(EtcdOptions options, ILogger log, Func<SslClient
     private TimeSpan ConnectTimeout => _connect.Total(HasTlsPeers);
 
     /// <summary>A member cannot join without a response, so it waits at least etcd's 10 s.</summary>
-    private TimeSpan JoinQueryTimeout => new[] { TimeSpan.FromSeconds(10), ConnectTimeout + options.RaftReadTimeout }.Max();
+    private TimeSpan JoinQueryTimeout =>
+        new[] { TimeSpan.FromSeconds(10), ConnectTimeout + options.RaftReadTimeout }.Max();
 
     /// <summary>A slow connection must not hide an existing cluster from an initial member.</summary>
     private TimeSpan BootstrapQueryTimeout => ConnectTimeout + TimeSpan.FromSeconds(1);

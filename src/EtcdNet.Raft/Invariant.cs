@@ -16,7 +16,8 @@ internal static class Invariant
 {
     /// <summary>Throws <see cref="RaftInvariantException"/> unless <paramref name="holds"/>.</summary>
     public static void Holds(
-        [DoesNotReturnIf(false)] bool holds, [InterpolatedStringHandlerArgument(nameof(holds))] ref InvariantMessage rule)
+        [DoesNotReturnIf(false)] bool holds,
+            [InterpolatedStringHandlerArgument(nameof(holds))] ref InvariantMessage rule)
     {
         if (!holds)
             throw new RaftInvariantException(rule.Take());

@@ -42,7 +42,8 @@ internal sealed class MemberBackups : IDisposable
         BackupSchedule Schedule(BackupPlan plan, IBackupTarget destination)
         {
             var owner = new BackupOwner(plan.Member, storage.ClusterId);
-            var target = new CancellableTarget((destination as DirectoryTarget)?.Sparing(reserves) ?? destination, time);
+            var target =
+                new CancellableTarget((destination as DirectoryTarget)?.Sparing(reserves) ?? destination, time);
             LogArchive? archive = plan.WithLog ? new LogArchive(owner, target, storage.Log, status, time, log) : null;
             return new BackupSchedule(plan, owner, target, archive, time, log);
         }

@@ -59,7 +59,8 @@ internal sealed class MemberComponents : IDisposable
         {
             // Once the alarm is raised, writes are rejected anyway, so they must not wait.
             IsCompacting = () => !machine.Alarms.HasNoSpace && machine.Compactor.IsPending,
-            IsReclaimPending = () => !machine.Alarms.HasNoSpace && (WalRetention.Reclaim() || Housekeeping.IsReclaimingSpace),
+            IsReclaimPending = () =>
+                !machine.Alarms.HasNoSpace && (WalRetention.Reclaim() || Housekeeping.IsReclaimingSpace),
         };
         Housekeeping.UsedQuota = () => Quota.UsedFraction(0);
         // The applier may lag far behind the WAL, so the disk could fill up before it notices the growth.

@@ -53,7 +53,8 @@ public sealed class RunningMember : IAsyncDisposable
         _fatal = fatal;
         _time = time;
         _log = log.ForContext<RunningMember>();
-        var recovered = new RecoveredState(storage.Log, storage.Entries, storage.Machine, storage.Configuration, storage);
+        var recovered =
+            new RecoveredState(storage.Log, storage.Entries, storage.Machine, storage.Configuration, storage);
         _core = new MemberCore(
             recovered, options.ForCore(storage.MemberId, time, log), core => new Housekeeping(storage, options, core, result => Checkpointed?.Invoke(result), log), time, log);
         StorageSizing.Report(storage, options, _log);

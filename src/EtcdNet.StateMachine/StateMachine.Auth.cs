@@ -11,7 +11,8 @@ public sealed partial class StateMachine
 {
     private ApplyResult? DispatchAuth(ulong index, Caller caller, InternalRaftRequest request)
     {
-        IMessage? response = ApplyAuthRequest(index, request) ?? ApplyUserRequest(caller, request) ?? ApplyRoleRequest(caller, request);
+        IMessage? response = ApplyAuthRequest(index, request) ?? ApplyUserRequest(caller, request)
+            ?? ApplyRoleRequest(caller, request);
         return response is null ? null : ApplyResult.Of(response);
     }
 

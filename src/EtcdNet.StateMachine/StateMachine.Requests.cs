@@ -23,7 +23,8 @@ public sealed partial class StateMachine
     {
         if (!isAwaited && IsRead(request))
             return default;
-        Caller caller = request.Header is { } header ? new Caller(header.Username, header.AuthRevision) : Caller.Anonymous;
+        Caller caller = request.Header is { } header
+            ? new Caller(header.Username, header.AuthRevision) : Caller.Anonymous;
         if (RequestPermissions.NeedAdmin(request))
             Auth.View.CheckAdmin(caller);
         ThrowIfAlarmed(request);

@@ -150,7 +150,8 @@ public sealed partial class StateMachine
     }
 
     /// <summary>
-    /// Applies a configuration change. The caller first validates it with <see cref="MembershipStore.Validate"/> and passes a
+    /// Applies a configuration change. The caller first validates it with <see cref="MembershipStore.Validate"/> and
+    /// passes a
     /// rejected change to Raft with node ID 0. In both cases, <c>confState</c> is the configuration that Raft returned.
     /// </summary>
     public ApplyResult ApplyConfChange(ulong index, ulong term, ConfChange change, ReadOnlyMemory<byte> confState)

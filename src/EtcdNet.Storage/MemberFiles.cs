@@ -76,7 +76,8 @@ public sealed class MemberFiles : IDisposable
         try
         {
             if (options?.Founding is { } wanted && !directory.IsNew
-                && IncompleteBootstrap.Read(disk, directory.Checkpoint, directory.Wal) is { } unused && unused != wanted)
+                && IncompleteBootstrap.Read(disk, directory.Checkpoint, directory.Wal) is { } unused
+                    && unused != wanted)
                 directory.Reinitialize();
             return new MemberFiles(disk, directory, options ?? new MemberFilesOptions());
         }
@@ -135,7 +136,8 @@ public sealed class MemberFiles : IDisposable
     }
 
     /// <summary>
-    /// Releases <see cref="Contents"/>, so that the entries can be freed when the <see cref="RaftEntryLog"/> trims them.
+    /// Releases <see cref="Contents"/>, so that the entries can be freed when the <see cref="RaftEntryLog"/> trims
+    /// them.
     /// </summary>
     public void ForgetContents() => (_contents, _read) = (null, null);
 
@@ -252,7 +254,8 @@ public sealed class MemberFiles : IDisposable
     private string? ContradictionOf(StateImage image)
     {
         ulong committed = _checkpoints.Candidates.Where(static own => !own.IsInstall).Select(static own => own.Image.AppliedIndex).Append(Contents.HardState.Commit).Max();
-        return image.AppliedIndex <= committed || image.AppliedIndex + 1 < Contents.FirstIndex ? MismatchOf(image) : null;
+        return image.AppliedIndex <= committed || image.AppliedIndex + 1 < Contents.FirstIndex
+            ? MismatchOf(image) : null;
     }
 
     private void StartFromLogAlone(StateLoader load)

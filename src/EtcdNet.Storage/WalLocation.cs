@@ -166,8 +166,10 @@ internal sealed class WalLocation : IDisposable
             return;
         foreach (string name in disk.List(root))
         {
-            bool isKnown = name is OwnerName or OwnerName + DiskExtensions.TemporarySuffix or LockName or ArchiveFileName
-                || name is "lost+found" or DataDirectorySwap.StagingName || EtcdGuard.IsFile(name, EtcdGuard.WalFileName)
+            bool isKnown =
+                name is OwnerName or OwnerName + DiskExtensions.TemporarySuffix or LockName or ArchiveFileName
+                || name is "lost+found" or DataDirectorySwap.StagingName
+                    || EtcdGuard.IsFile(name, EtcdGuard.WalFileName)
                 || name.StartsWith(DirectoryLayout.KeptWalName, StringComparison.Ordinal);
             if (!isKnown && name[0] != '.')
                 throw new DataDirectoryException($"{Option} {root} holds {name}, which EtcdNet did not make; give it a directory of its own");

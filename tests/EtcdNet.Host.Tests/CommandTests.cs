@@ -146,7 +146,8 @@ public sealed class CommandTests
     [InlineData(24_576, "25 kB")]
     [InlineData(82_854_982, "83 MB")]
     [InlineData(5_368_709_120, "5.4 GB")]
-    public void Sizes_are_written_as_by_etcds_tools(long bytes, string text) => Assert.Equal(text, ByteSizeFormatter.Of(bytes));
+    public void Sizes_are_written_as_by_etcds_tools(long bytes, string text) =>
+        Assert.Equal(text, ByteSizeFormatter.Of(bytes));
 
     private static async Task<(int Code, string Output, string Error)> RunAsync(Dictionary<string, string> environment, params string[] arguments)
     {

@@ -22,12 +22,12 @@ public sealed class ExactRecordTests
                 CreateRevision = Number(), ModRevision = Number(), Version = Number(), Lease = Number() * random.Next(-1, 2),
             };
             byte[] record = pair.ToByteArray();
-            Assert.True(RecordCodec.IsExactly(record, pair.Key.Span, VersionOf(pair)));
+            Assert.True(KeyValueCodec.IsExactly(record, pair.Key.Span, VersionOf(pair)));
             if (random.Next(2) == 0)
                 record[random.Next(record.Length)] ^= (byte)(1 << random.Next(8));
             else
                 Array.Resize(ref record, random.Next(record.Length + 3));
-            if (!RecordCodec.IsExactly(record, pair.Key.Span, VersionOf(pair)))
+            if (!KeyValueCodec.IsExactly(record, pair.Key.Span, VersionOf(pair)))
                 continue;
             KeyValue read = KeyValue.Parser.ParseFrom(record);
             Assert.Equal((pair.Key, VersionOf(pair)), (read.Key, VersionOf(read)));
@@ -50,7 +50,7 @@ public sealed class ExactRecordTests
                 Key = pair.Key.Span, Value = pair.Value.Span, CreateRevision = pair.CreateRevision, ModRevision = pair.ModRevision, Version = pair.Version, Lease = pair.Lease,
             };
             var record = new ArrayBufferWriter<byte>();
-            RecordCodec.Encode(fields, record);
+            KeyValueCodec.Encode(fields, record);
             Assert.True(record.WrittenSpan.SequenceEqual(pair.ToByteArray()), $"round {round}");
         }
     }

@@ -17,7 +17,8 @@ public sealed class DiskSpaceGuardTests
     {
         var disk = new SimDisk { FreeIn = directory => directory == "/data" ? store : log };
         var guard = new DiskSpaceGuard(disk, [new DiskReserve("/data", 100), new DiskReserve("/wal", 20)], TimeProvider.System);
-        Assert.Equal((hasRoom, hasAmpleRoom, mayWork), (guard.HasRoom, guard.HasEnoughFreeSpace, guard.HasSpaceToCollect));
+        Assert.Equal(
+            (hasRoom, hasAmpleRoom, mayWork), (guard.HasRoom, guard.HasEnoughFreeSpace, guard.HasSpaceToCollect));
         Assert.True(guard.HasBytes(store));
         Assert.False(guard.HasBytes(store + 1));
     }

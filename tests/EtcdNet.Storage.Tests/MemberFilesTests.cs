@@ -136,7 +136,8 @@ public sealed class MemberFilesTests(ITestOutputHelper output)
         Assert.Throws<DiskFailedException>(() => new ToyMember(disk, Data, options));
         disk.BeforeChange = null;
         disk.Crash(new Random(1));
-        using var again = new ToyMember(disk, Data, ToyMember.SimOptions with { SnapshotSources = static (_, _) => [] });
+        using var again =
+            new ToyMember(disk, Data, ToyMember.SimOptions with { SnapshotSources = static (_, _) => [] });
         again.AssertComplete(700, BytesMax);
         Assert.Equal((700UL, new HardState(3, 0, 700)), (again.LastIndex, again.Store.Wal.HardState));
     }

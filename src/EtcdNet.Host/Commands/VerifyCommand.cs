@@ -27,7 +27,8 @@ internal static class VerifyCommand
         if (problems.Count > 0)
             return Task.FromResult(1);
         SnapshotStatus status = SnapshotStatus.Of(file.OpenDatabase());
-        call.Terminal.Output.WriteLine($"{path} is valid: revision {status.Revision}, {ByteSizeFormatter.Of(status.TotalSize)}");
+        call.Terminal.Output.WriteLine(
+            $"{path} is valid: revision {status.Revision}, {ByteSizeFormatter.Of(status.TotalSize)}");
         return Task.FromResult(0);
     }
 }

@@ -28,7 +28,8 @@ internal static class NetworkRisks
         urls.Where(static url => !url.IsTls && !IsLocal(url)).Select(url => Finding.Warning($"{url} serves {who} without TLS; use https, with {flags}"));
 
     private static IEnumerable<Finding> UnauthenticatedPeers(EtcdOptions options) =>
-        options.PeerTls.RequiresCertificate ? [] : options.ListenPeerUrls.Where(static url => url.IsTls && !IsLocal(url))
+        options.PeerTls.RequiresCertificate
+            ? [] : options.ListenPeerUrls.Where(static url => url.IsTls && !IsLocal(url))
             .Select(static url => Finding.Warning($"{url} accepts any host as a member; set --peer-client-cert-auth and --peer-trusted-ca-file"));
 
     private static IEnumerable<Finding> Unreachable(IReadOnlyList<EtcdUrl> advertised, IEnumerable<EtcdUrl> listening, string flag)

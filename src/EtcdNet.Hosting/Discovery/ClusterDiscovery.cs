@@ -34,7 +34,8 @@ internal sealed class ClusterDiscovery(EtcdOptions options, DiscoveryOptions ser
         var registry = new ClusterRegistry(new RegistryKeys(service.Token, id), self, _log);
         try
         {
-            IReadOnlyList<Registration> initialMembers = await TryAsync(registry, tls, cancellation).ConfigureAwait(false);
+            IReadOnlyList<Registration> initialMembers =
+                await TryAsync(registry, tls, cancellation).ConfigureAwait(false);
             InitialCluster found = Parse(initialMembers);
             _log.With(("cluster", found.ToString())).Information("discovery joined cluster successfully");
             return found;

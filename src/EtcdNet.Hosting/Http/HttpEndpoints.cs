@@ -76,7 +76,8 @@ public sealed class HttpEndpoints
     /// </summary>
     public async Task HandleMetricsAsync(HttpContext context)
     {
-        if (context.Request.Path.Value == "/version" || !await TryHandleAsync(context)) HttpResponseWriter.NotFound(context);
+        if (context.Request.Path.Value == "/version" || !await TryHandleAsync(context)) HttpResponseWriter.NotFound(
+            context);
     }
 
     /// <summary>Handles the metrics, health and version endpoints. Returns false for other paths.</summary>

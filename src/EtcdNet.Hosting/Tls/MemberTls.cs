@@ -23,7 +23,8 @@ internal sealed class MemberTls
         _domain = peers.Options.TrustedCaFile.Length == 0 ? options.DiscoverySrv.TrimEnd('.') : "";
         var resolver = new SystemResolver();
         var refusedClients = new RejectionLogger("rejected connection on client endpoint", time, log.ForContext<TlsListener>());
-        var refusedPeers = new RejectionLogger("rejected connection on peer endpoint", time, log.ForContext<TlsListener>());
+        var refusedPeers =
+            new RejectionLogger("rejected connection on peer endpoint", time, log.ForContext<TlsListener>());
         Clients = new TlsListener(clients, comparesAddress: false, refusedClients, resolver, time).Secure;
         Metrics = new TlsListener(clients, !clients.Options.SkipClientSanVerification, refusedClients, resolver, time).Secure;
         var listener = new TlsListener(peers, !peers.Options.SkipClientSanVerification, refusedPeers, resolver, time);

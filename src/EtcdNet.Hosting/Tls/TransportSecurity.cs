@@ -62,7 +62,8 @@ internal sealed class TransportSecurity
     public IEnumerable<ExpiringFile> ExpiringFiles(string prefix) =>
     [
         .. ExpiringFile.Of(
-            prefix + (_isSelfSigned ? "auto-tls" : "cert-file"), Options.CertFile, _identity, static own => own.Expiries),
+            prefix + (_isSelfSigned ? "auto-tls" : "cert-file"), Options.CertFile, _identity, static own =>
+                own.Expiries),
         .. ExpiringFile.Of(
             prefix + "client-cert-file", Options.ClientCertFile, _callerIdentity == _identity ? null : _callerIdentity,
             static own => own.Expiries),

@@ -76,7 +76,9 @@ internal sealed class FrameWriter
     /// </summary>
     public int ClosedStreams => _closedStreams;
 
-    /// <summary>Whether <see cref="WaitForReplyCapacityAsync"/> would complete immediately. Read without the lock.</summary>
+    /// <summary>
+    /// Whether <see cref="WaitForReplyCapacityAsync"/> would complete immediately. Read without the lock.
+    /// </summary>
     public bool HasReplyCapacity => _buffer.Count <= RepliesBytesMax;
 
     /// <summary>Writes a frame of a few bytes.</summary>
@@ -366,7 +368,8 @@ internal sealed class FrameWriter
         }
         while (send.Unsent > 0)
         {
-            int count = (int)Math.Min(Math.Min(send.Unsent, FrameHeader.PayloadBytesMax), Math.Min(send.Window, SendCapacity));
+            int count =
+                (int)Math.Min(Math.Min(send.Unsent, FrameHeader.PayloadBytesMax), Math.Min(send.Window, SendCapacity));
             if (count > 0)
                 WriteData(response, count, endsStream: send.IsEnded && count == send.Unsent && !hasTrailers);
             if (send.Unsent == 0 || (count > 0 && _queue.Count == 0))

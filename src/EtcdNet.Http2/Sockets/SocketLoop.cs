@@ -256,7 +256,8 @@ internal sealed class SocketLoop : IDisposable
         {
             bool watches = !_isWatched;
             _isWatched = true;
-            bool isWoken = Monitor.Wait(_gate, !watches ? Timeout.InfiniteTimeSpan : _isIdle ? s_idle : s_watchdogInterval);
+            bool isWoken =
+                Monitor.Wait(_gate, !watches ? Timeout.InfiniteTimeSpan : _isIdle ? s_idle : s_watchdogInterval);
             _isWatched &= !watches;
             // A thread that is woken constantly must still run the watchdog check.
             bool isTimeToLook = !isWoken || Stopwatch.GetElapsedTime(_lastCheckAt) > s_watchdogInterval;
@@ -277,7 +278,8 @@ internal sealed class SocketLoop : IDisposable
         || IsLate(_posted) || IsLate(_postedLast);
 
     private static bool IsLate(Queue<(IThreadPoolWorkItem Work, long At)> queue) =>
-        queue.TryPeek(out (IThreadPoolWorkItem Work, long At) next) && Stopwatch.GetElapsedTime(next.At) > s_watchdogInterval;
+        queue.TryPeek(out (IThreadPoolWorkItem Work, long At) next)
+            && Stopwatch.GetElapsedTime(next.At) > s_watchdogInterval;
 
     /// <summary>
     /// Relieves stalled threads. Returns true if one is stalled and no thread is waiting for sockets.

@@ -17,7 +17,8 @@ namespace EtcdNet.Peer.Endpoints;
 /// <param name="time">The clock for probe responses.</param>
 /// <param name="transport">The peer transport; null for a standalone member.</param>
 public sealed class PeerEndpoints(
-    MembershipStore members, ulong clusterId, Func<string> versionJson, TimeProvider time, PeerTransport? transport = null)
+    MembershipStore members, ulong clusterId, Func<string> versionJson, TimeProvider time,
+        PeerTransport? transport = null)
 {
     private readonly MemberRoutes? _routes = transport is null ? null : new MemberRoutes(transport);
 

@@ -79,7 +79,8 @@ internal sealed class RaftEndpoints(PeerTransport transport)
         context.Abort();
     }
 
-    private (int Status, string Refusal, RemotePeer? Peer) CheckStreamRequest(HttpContext context, StreamKind? kind, string sender)
+    private (int Status, string Refusal, RemotePeer? Peer) CheckStreamRequest(
+        HttpContext context, StreamKind? kind, string sender)
     {
         if (kind is null)
             return (StatusCodes.Status404NotFound, "invalid path", null);
@@ -268,8 +269,8 @@ internal sealed class RaftEndpoints(PeerTransport transport)
     private async Task<byte[]?> ReadBodyAsync(HttpContext context)
     {
         if (context.Features.Get<IHttpMaxRequestBodySizeFeature>() is { IsReadOnly: false } size)
-            size.MaxRequestBodySize = (long)FrameReader.MaxFrame;
-        if (context.Request.ContentLength > (long)FrameReader.MaxFrame)
+            size.MaxRequestBodySize = (long)PeerFrameReader.MaxFrame;
+        if (context.Request.ContentLength > (long)PeerFrameReader.MaxFrame)
             return null;
         using var body = new MemoryStream();
         using var watch = new IdleWatchdog(_options, context.RequestAborted);

@@ -115,7 +115,7 @@ internal sealed class IncomingStream(PeerLink link, StreamKind kind)
     {
         var body = await answer.Content.ReadAsStreamAsync(watch.Token).ConfigureAwait(false);
         watch.Expect(Timeout.InfiniteTimeSpan);
-        using var reader = new FrameReader(body, waits => watch.Expect(waits ? _options.ReadTimeout : Timeout.InfiniteTimeSpan));
+        using var reader = new PeerFrameReader(body, waits => watch.Expect(waits ? _options.ReadTimeout : Timeout.InfiniteTimeSpan));
         var decoder = StreamDecoder.For(kind, reader, link.Id, _options.MemberId);
         long counted = 0;
         while (await decoder.ReadAsync(watch.Token).ConfigureAwait(false) is { } message)

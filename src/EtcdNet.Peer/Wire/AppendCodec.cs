@@ -57,7 +57,7 @@ internal sealed class AppendEncoder(WireEncoding form) : StreamEncoder
 /// <param name="reader">The stream.</param>
 /// <param name="from">The sender's ID, which the short form omits.</param>
 /// <param name="to">The receiver's ID, which the short form omits.</param>
-internal sealed class AppendDecoder(FrameReader reader, ulong from, ulong to) : StreamDecoder(reader)
+internal sealed class AppendDecoder(PeerFrameReader reader, ulong from, ulong to) : StreamDecoder(reader)
 {
     private readonly EntryArena _memory = new();
     private EntryId _last;
@@ -93,8 +93,8 @@ internal sealed class AppendDecoder(FrameReader reader, ulong from, ulong to) : 
                 block = await Reader.ReadBlockAsync(cancellation).ConfigureAwait(false);
             entries[i] = MessageCodec.ReadEntry(block);
             bytes += (ulong)block.Length + sizeof(ulong);
-            if (bytes > FrameReader.MaxFrame)
-                throw new InvalidDataException($"an append of more than {FrameReader.MaxFrame} bytes");
+            if (bytes > PeerFrameReader.MaxFrame)
+                throw new InvalidDataException($"an append of more than {PeerFrameReader.MaxFrame} bytes");
         }
 
         var commit = await Reader.ReadUInt64Async(cancellation).ConfigureAwait(false);

@@ -24,11 +24,11 @@ internal abstract class StreamEncoder
 }
 
 /// <summary>Decodes the messages of a stream. It is stateful, so each connection needs its own instance.</summary>
-internal abstract class StreamDecoder(FrameReader reader)
+internal abstract class StreamDecoder(PeerFrameReader reader)
 {
-    protected FrameReader Reader { get; } = reader;
+    protected PeerFrameReader Reader { get; } = reader;
 
-    public static StreamDecoder For(StreamKind kind, FrameReader reader, ulong from, ulong to) =>
+    public static StreamDecoder For(StreamKind kind, PeerFrameReader reader, ulong from, ulong to) =>
         kind == StreamKind.Append ? new AppendDecoder(reader, from, to) : new MessageDecoder(reader);
 
     /// <summary>
@@ -56,7 +56,7 @@ internal sealed class MessageEncoder(WireEncoding form) : StreamEncoder
 }
 
 /// <summary>See <see cref="MessageEncoder"/>.</summary>
-internal sealed class MessageDecoder(FrameReader reader) : StreamDecoder(reader)
+internal sealed class MessageDecoder(PeerFrameReader reader) : StreamDecoder(reader)
 {
     protected override async ValueTask<Message> NextAsync(CancellationToken cancellation) =>
         MessageCodec.Read(await Reader.ReadBlockAsync(cancellation).ConfigureAwait(false));

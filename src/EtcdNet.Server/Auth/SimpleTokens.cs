@@ -8,8 +8,8 @@ namespace EtcdNet.Server.Auth;
 
 /// <summary>
 /// Implements etcd's simple tokens: 16 letters, a dot, and the index of the entry before the login entry. Each member
-/// keeps a token in memory until it has been unused on that member for its lifetime. With a <see cref="TokenPersistence"/>,
-/// tokens survive restarts.
+/// keeps a token in memory until it has been unused on that member for its lifetime. With a
+/// <see cref="TokenPersistence"/>, tokens survive restarts.
 /// </summary>
 /// <param name="lifetime">How long an unused token stays valid (<c>--auth-token-ttl</c>).</param>
 /// <param name="reads">Waits for this member to catch up if a token's entry is not applied yet.</param>

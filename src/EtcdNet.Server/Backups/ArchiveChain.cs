@@ -22,7 +22,8 @@ internal sealed record ArchiveChain(BackupName Backup, ulong Next, ulong HeldFro
     public const int FileBytesMax = 8 << 20;
 
     /// <summary>A chain without files.</summary>
-    public static ArchiveChain StartAt(BackupName backup, EntryId last) => new(backup, last.Index + 1, HeldFrom: 0, last);
+    public static ArchiveChain StartAt(BackupName backup, EntryId last) =>
+        new(backup, last.Index + 1, HeldFrom: 0, last);
 
     /// <summary>The position after an archived file, or null if the WAL does not continue that file.</summary>
     /// <exception cref="IOException">The WAL cannot be read.</exception>

@@ -188,7 +188,8 @@ internal sealed class LogArchive : IDisposable
         if (_isResumed)
             return;
         IReadOnlyList<BackupName> backups = _owner.BackupsIn(files);
-        IReadOnlyList<ArchiveFileName> pieces = backups is [.., var newest] ? ArchiveFileName.Behind(newest, files) : [];
+        IReadOnlyList<ArchiveFileName> pieces = backups is [.., var newest]
+            ? ArchiveFileName.Behind(newest, files) : [];
         ArchiveChain? chain = await FindPositionAsync(pieces, cancellation).ConfigureAwait(false);
         lock (_gate)
         {
@@ -210,7 +211,8 @@ internal sealed class LogArchive : IDisposable
     /// <summary>
     /// Finds the position after the last intact file. A crash can leave later files that are damaged.
     /// </summary>
-    private async Task<ArchiveChain?> FindPositionAsync(IReadOnlyList<ArchiveFileName> pieces, CancellationToken cancellation)
+    private async Task<ArchiveChain?> FindPositionAsync(
+        IReadOnlyList<ArchiveFileName> pieces, CancellationToken cancellation)
     {
         IOException? failure = null;
         ArchiveChain? chain = null;

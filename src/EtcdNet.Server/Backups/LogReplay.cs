@@ -100,7 +100,8 @@ internal sealed class LogReplay(StateMachine.StateMachine machine)
         return machine.Store.CurrentRevision == revision;
     }
 
-    private static void RejectForeignLog(BackupName backup, ulong index, IReadOnlyList<ArchiveFileName> pieces, string[] files)
+    private static void RejectForeignLog(
+        BackupName backup, ulong index, IReadOnlyList<ArchiveFileName> pieces, string[] files)
     {
         if (pieces.FirstOrDefault(piece => !piece.IsOf(backup, index)) is { } older)
         {
@@ -124,7 +125,8 @@ internal sealed class LogReplay(StateMachine.StateMachine machine)
     {
         (ulong Last, InvalidDataException? Error) damaged = default;
         ulong last = index;
-        foreach (ArchiveFileName piece in pieces.Where(piece => piece.Last >= index).OrderBy(static piece => piece.First))
+        foreach (ArchiveFileName piece in pieces.Where(piece => piece.Last >= index).OrderBy(
+            static piece => piece.First))
         {
             if (piece.First > last + 1 && damaged.Last > last)
                 break;

@@ -131,7 +131,8 @@ internal sealed class CorruptionCheck(
 
     /// <summary>Compares the hashes of one compaction.</summary>
     /// <returns>True if older compactions can be skipped, because all members agree or the alarm was raised.</returns>
-    private async Task<bool> CompareCompactionAsync(KvHashResult here, PeerHash[] others, CancellationToken cancellation)
+    private async Task<bool> CompareCompactionAsync(
+        KvHashResult here, PeerHash[] others, CancellationToken cancellation)
     {
         PeerHash[] comparable = [.. others.Where(other => other.Hash?.CompactRevision == here.CompactRevision)];
         bool all = comparable.Length == others.Length;

@@ -32,7 +32,8 @@ public static class EtcdExport
         member.ApplyUpTo(member.Committed);
         RejectJointChanges(member);
         using PinnedState state = member.Machine.Pin();
-        EtcdDataDirectoryWriter.Make(FileDisk.Create(), Path.Combine(made.Staging, "member"), state, LogOf(member, state));
+        EtcdDataDirectoryWriter.Make(
+            FileDisk.Create(), Path.Combine(made.Staging, "member"), state, LogOf(member, state));
         made.Complete();
         return new ExportedMember(member.Id, member.Files.Wal.Metadata.ClusterId, member.Machine.Store.CurrentRevision, state.ClusterVersion, state.Members.Count);
     }

@@ -50,7 +50,8 @@ public sealed class EtcdImporter
     /// <exception cref="WalCorruptedException">etcd's WAL is corrupt. Nothing was changed.</exception>
     public static void RunIfDue(MemberOptions options, Func<IDisk> newDisk, TimeProvider time, ILogger log, CancellationToken cancellation)
     {
-        using DataDirectorySwap? handover = DataDirectorySwap.Begin(newDisk(), options.DataDirectory, options.LogDirectory);
+        using DataDirectorySwap? handover =
+            DataDirectorySwap.Begin(newDisk(), options.DataDirectory, options.LogDirectory);
         if (handover is null)
             return;
         IDisk disk = newDisk();

@@ -100,7 +100,8 @@ internal sealed class MemberStorage : IStateStore, IDisposable
             CatchUpBytes = options.CatchUpBytes,
             LogDirectory = options.LogDirectory,
             Founding = options.IsFirstStart ? MemberIdentity.Of(options) : null,
-            SnapshotSources = options.States is { } others ? new PeerStateRecovery(others, options, disk, time, log).SnapshotSources : null,
+            SnapshotSources = options.States is { } others
+                ? new PeerStateRecovery(others, options, disk, time, log).SnapshotSources : null,
             Faster = options.Store,
             Wal = new WalOptions { SegmentBytes = options.LogSegmentBytes, UnsafeNoSync = options.UnsafeNoSync, Observer = walObserver },
         };
@@ -111,7 +112,8 @@ internal sealed class MemberStorage : IStateStore, IDisposable
             StateMachine.StateMachine machine = Recover(store, options, time, log);
             RaftEntryLog entries = OpenLog(store, machine, options, log);
             var space = new DiskSpaceGuard(
-                disk, StorageSizing.Reserves(options), time, () => store.Wal.WrittenBytes + store.Backend.AppendedBytes);
+                disk, StorageSizing.Reserves(options), time, () =>
+                    store.Wal.WrittenBytes + store.Backend.AppendedBytes);
             var storage = new MemberStorage(store, entries, machine, space, options, disk as FileDisk) { Tokens = disk is FileDisk ? OpenTokens(store, options, isNew, lastSign) : null };
             long keptBytes = EntryTrimmer.BytesMax(storage.Configuration, options.CatchUpBytes) / 2;
             entries.Trim(machine.AppliedIndex, ulong.MaxValue, keptBytes);
@@ -290,7 +292,8 @@ internal sealed class MemberStorage : IStateStore, IDisposable
         if (NeedsBootstrap(store, machine, options))
             return Bootstrap(store.Wal, options);
         bool force = options.ForceNewCluster && options.Joins is null && store.Wal.LastIndex > 0;
-        return force ? SingleMemberReset.Make(store, machine, configuration, options, log) : store.NewEntryLog(configuration);
+        return force
+            ? SingleMemberReset.Make(store, machine, configuration, options, log) : store.NewEntryLog(configuration);
     }
 
     // The commit index is written after the bootstrap entries, in the same batch. If it is missing, a power loss tore

@@ -22,7 +22,8 @@ namespace EtcdNet.Server.Persistence;
 /// <param name="disk">The disk that holds the data directory.</param>
 /// <param name="time">The clock.</param>
 /// <param name="log">The process log.</param>
-internal sealed class PeerStateRecovery(IStateSource source, MemberOptions options, IDisk disk, TimeProvider time, ILogger log)
+internal sealed class PeerStateRecovery(
+    IStateSource source, MemberOptions options, IDisk disk, TimeProvider time, ILogger log)
 {
     private const long FreeBytesMin = 8L << 20;
 

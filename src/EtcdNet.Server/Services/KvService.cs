@@ -91,8 +91,8 @@ public sealed class KvService
 
     /// <summary>
     /// Like <see cref="RangeAsync"/>, for transports that can send a response while it is encoded. A large range is
-    /// returned as an <see cref="IEncodedResponse"/> and is never held in memory. Small ranges and ranges sorted by value
-    /// are returned as messages.
+    /// returned as an <see cref="IEncodedResponse"/> and is never held in memory. Small ranges and ranges sorted by
+    /// value are returned as messages.
     /// </summary>
     /// <exception cref="EtcdException">As <see cref="RangeAsync"/>.</exception>
     public ValueTask<(RangeResponse? Message, IEncodedResponse? Encoded)> RespondToRangeAsync(RangeRequest request, CallContext call)

@@ -74,7 +74,8 @@ internal sealed class RangeStreamer
     public static async Task RunAsync(PinnedRange range, HeaderSource headers, TimeProvider time, IResponseStream<RangeStreamResponse> responses, CallContext call)
     {
         using ITimer pinTimer = time.CreateTimer(
-            static state => ((PinnedRange)state!).Unpin(), range, EncodedRangeResponse.PinLimit, Timeout.InfiniteTimeSpan);
+            static state =>
+                ((PinnedRange)state!).Unpin(), range, EncodedRangeResponse.PinLimit, Timeout.InfiniteTimeSpan);
         await new RangeStreamer(range, headers.Header(range.CurrentRevision), responses).SendAllAsync(call.Cancellation).ConfigureAwait(false);
     }
 

@@ -1,6 +1,8 @@
 namespace EtcdNet.Server.Threading;
 
-/// <summary>Identifies the thread that is currently running a member's stages inline (<c>InlineWritePath</c>).</summary>
+/// <summary>
+/// Identifies the thread that is currently running a member's stages inline (<c>InlineWritePath</c>).
+/// </summary>
 internal sealed class InlineThread
 {
     private volatile int _id;

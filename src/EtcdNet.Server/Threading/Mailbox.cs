@@ -10,7 +10,8 @@ namespace EtcdNet.Server.Threading;
 /// <remarks>
 /// The mailbox also ensures that only one thread runs the consumer's stage at a time. The consumer owns the stage from
 /// the return of <see cref="Wait"/> until it calls that method again. While it sleeps and no wake-up is pending,
-/// another thread may run the stage inline (<see cref="TryRunInline"/>). Ownership changes under the lock, so each owner
+/// another thread may run the stage inline (<see cref="TryRunInline"/>). Ownership changes under the lock, so each
+/// owner
 /// sees the previous owner's writes. No wake-up is lost: at the end of an inline run, the consumer is woken if items
 /// posted during the run require it, or if it woke up during the run.
 /// </remarks>

@@ -187,5 +187,6 @@ internal sealed class WatchSession(
 
     private WatchResponse Progress(long revision) => NewResponse(NoWatcher, revision);
 
-    private WatchResponse NewResponse(long id, long revision) => new() { Header = headers.Header(revision), WatchId = id };
+    private WatchResponse NewResponse(long id, long revision) =>
+        new() { Header = headers.Header(revision), WatchId = id };
 }

@@ -18,7 +18,7 @@ public sealed partial class MvccStore
         return Contains(KeyOf(keyValue), revision);
     }
 
-    /// <summary>Returns the key of a record. <see cref="RecordCodec"/> always writes it as the first field.</summary>
+    /// <summary>Returns the key of a record. <see cref="KeyValueCodec"/> always writes it as the first field.</summary>
     private static ReadOnlySpan<byte> KeyOf(ReadOnlySpan<byte> keyValue)
     {
         var reader = new FieldReader(keyValue);

@@ -270,7 +270,8 @@ public sealed class PinnedRange : IDisposable
     }
 
     /// <summary>Copies records directly from the store into the response.</summary>
-    private sealed class RecordCopier(List<RangeReader.Found> found, int place, IBufferWriter<byte> destination) : IRecordVisitor
+    private sealed class RecordCopier(
+        List<RangeReader.Found> found, int place, IBufferWriter<byte> destination) : IRecordVisitor
     {
         public long Bytes { get; private set; }
 

@@ -83,20 +83,21 @@ internal sealed class RecordReader(IBackend backend)
     public void Verify(KeyHistory item, in KeyVersion version, RecordBuffer buffer) => ReadFields(item, version, buffer);
 
     /// <summary>
-    /// Passes several put records to a visitor, which checks each with <see cref="MatchesIndex"/>. Use <see cref="Verify"/>
-    /// for a definitive check of a record that the visitor rejects.
+    /// Passes several put records to a visitor, which checks each with <see cref="MatchesIndex"/>. Use
+    /// <see cref="Verify"/> for a definitive check of a record that the visitor rejects.
     /// </summary>
     /// <returns>The number of records that the visitor accepted.</returns>
     public int ReadMany(ReadOnlySpan<Revision> revisions, IRecordVisitor taker) => backend.ReadMany(revisions, taker);
 
     /// <summary>Returns true if a stored record is the put that the index refers to.</summary>
-    public static bool MatchesIndex(KeyHistory item, in KeyVersion version, bool isTombstone, ReadOnlySpan<byte> record) =>
-        !isTombstone && RecordCodec.IsExactly(record, item.Key, version);
+    public static bool MatchesIndex(
+        KeyHistory item, in KeyVersion version, bool isTombstone, ReadOnlySpan<byte> record) =>
+        !isTombstone && KeyValueCodec.IsExactly(record, item.Key, version);
 
     private RecordFields ReadFields(KeyHistory item, in KeyVersion version, RecordBuffer buffer)
     {
         ReadBytes(version.Revision, tombstone: false, buffer);
-        if (!RecordCodec.TryDecode(buffer.WrittenSpan, out RecordFields fields))
+        if (!KeyValueCodec.TryDecode(buffer.WrittenSpan, out RecordFields fields))
             throw new BackendCorruptedException(version.Revision, "it is not a valid KeyValue");
         // Also accept the empty record that bumps the revision after a restore; see IndexBuilder.
         bool matches = Matches(item, version, fields) || (item.Key.Length == 0 && buffer.WrittenSpan.IsEmpty);

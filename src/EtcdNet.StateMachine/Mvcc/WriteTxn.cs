@@ -160,7 +160,7 @@ internal sealed class WriteTxn(MvccStore store, IBackend backend)
     private int WriteRecord(in KeyVersion version, in RecordFields fields)
     {
         _record.ResetWrittenCount();
-        RecordCodec.Encode(fields, _record);
+        KeyValueCodec.Encode(fields, _record);
         uint crc = backend.Put(version.Revision, version.IsTombstone, _record.WrittenSpan);
         store.RecordCount++;
         store.RecordCrcSum += crc;

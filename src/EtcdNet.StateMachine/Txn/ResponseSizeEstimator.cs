@@ -114,7 +114,8 @@ internal sealed class ResponseSizeEstimator(RangeReader ranges, ReadView view, R
     {
         if (_puts.Count == 0 || range.Start.Span.SequenceCompareTo(_puts.Max.Key.Span) > 0)
             return [];
-        return _puts.GetViewBetween(new PendingPut(range.Start, 0), _puts.Max).TakeWhile(own => range.Contains(own.Key.Span));
+        return _puts.GetViewBetween(new PendingPut(range.Start, 0), _puts.Max).TakeWhile(
+            own => range.Contains(own.Key.Span));
     }
 
     private readonly record struct PendingPut(ReadOnlyMemory<byte> Key, int ValueBytes);

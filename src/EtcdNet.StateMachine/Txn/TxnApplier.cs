@@ -11,8 +11,8 @@ namespace EtcdNet.StateMachine.Txn;
 /// Executes key-value requests. It first evaluates all comparisons, including nested ones, on the state before the
 /// transaction. It then runs every check that can reject the request, and only then writes.
 /// <para>
-/// Response data is read only if a client is waiting. A write without an <see cref="ResponseBudget"/> reads only what the
-/// write needs, and its response omits ranges and previous values.
+/// Response data is read only if a client is waiting. A write without an <see cref="ResponseBudget"/> reads only what
+/// the write needs, and its response omits ranges and previous values.
 /// </para>
 /// </summary>
 public sealed class TxnApplier
@@ -81,8 +81,8 @@ public sealed class TxnApplier
         RequestChecks.ReturnedPairs(request) is not { } pairs || pairs * pairBytesMax > _store.ResponseBytesMax;
 
     /// <summary>
-    /// Rejects a write whose response would exceed <see cref="MvccStore.ResponseBytesMax"/> on the current state. Call it
-    /// before proposing, because an error at apply time cannot undo the write. Thread-safe.
+    /// Rejects a write whose response would exceed <see cref="MvccStore.ResponseBytesMax"/> on the current state. Call
+    /// it before proposing, because an error at apply time cannot undo the write. Thread-safe.
     /// </summary>
     /// <exception cref="EtcdException">ResourceExhausted.</exception>
     public void CheckResponseSize(TxnRequest request)
@@ -123,7 +123,8 @@ public sealed class TxnApplier
             TxnChecks.RequireKey(request, _store.WorkingView());
         WriteTxn txn = _store.BeginTxn();
         // No limit is needed, because a single pair is no larger than a request.
-        PutResponse response = Put(txn, request, isAwaited && request.PrevKv ? new ResponseBudget(long.MaxValue) : null);
+        PutResponse response =
+            Put(txn, request, isAwaited && request.PrevKv ? new ResponseBudget(long.MaxValue) : null);
         txn.End();
         return response;
     }

@@ -18,7 +18,8 @@ public sealed partial class FasterBackend
         FasterKV<RevisionKey, SpanByte> store = Build(options, device, new NoCheckpointManager());
         device.StartAt(0);
         return new FasterBackend(
-            directory, options, device, Task.FromResult(store), new RecordIndex(), new HybridLogTotals(), recovered: null)
+            directory, options, device, Task.FromResult(store), new RecordIndex(), new HybridLogTotals(),
+                recovered: null)
         {
             _verifier = new StoreVerifier(device, options.PageBits, 0),
         };

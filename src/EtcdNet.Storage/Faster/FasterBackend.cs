@@ -222,7 +222,8 @@ public sealed partial class FasterBackend : IBackend, IRecordSource, IDisposable
             throw Mismatch(revision);
     }
 
-    private static BackendCorruptedException Mismatch(Revision revision) => new(revision, "its checksum does not match");
+    private static BackendCorruptedException Mismatch(Revision revision) =>
+        new(revision, "its checksum does not match");
 
     private StoreReader NewReader() => new(Store, Options.PageBits, _index, _device);
 

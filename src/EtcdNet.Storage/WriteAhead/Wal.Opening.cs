@@ -69,7 +69,8 @@ public sealed partial class Wal
 
     // Header, metadata and hard state are synced before the file gets its final name.
     private static (WalSegment Segment, string Name) Begin(
-        IDisk disk, string directory, WalSegmentPreallocator maker, int bytesMin, WalMetadata metadata, HardState hardState,
+        IDisk disk, string directory, WalSegmentPreallocator maker, int bytesMin, WalMetadata metadata,
+            HardState hardState,
         ulong sequence, ulong firstIndex, WalSegment? previous)
     {
         int metadataEnd = WalSegmentHeader.Bytes + WalFrame.SizeOf(WalRecord.MetadataBytes);

@@ -134,7 +134,8 @@ public sealed class JsonTests
     private static string Write(IMessage message, bool escapeHtml)
     {
         using var buffer = new PooledBuffer();
-        new JsonMessageWriter(buffer, escapeHtml).Write(message.ToByteArray(), JsonMessageSchema.Of(message.Descriptor));
+        new JsonMessageWriter(buffer, escapeHtml).Write(
+            message.ToByteArray(), JsonMessageSchema.Of(message.Descriptor));
         return Encoding.UTF8.GetString(buffer.Written.Span);
     }
 

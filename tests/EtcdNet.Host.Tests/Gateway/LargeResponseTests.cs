@@ -195,7 +195,8 @@ public sealed class LargeResponseTests
     private static string Json(IMessage message)
     {
         using var buffer = new PooledBuffer();
-        new JsonMessageWriter(buffer, escapeHtml: false).Write(message.ToByteArray(), JsonMessageSchema.Of(message.Descriptor));
+        new JsonMessageWriter(buffer, escapeHtml: false).Write(
+            message.ToByteArray(), JsonMessageSchema.Of(message.Descriptor));
         string json = Encoding.UTF8.GetString(buffer.Written.Span);
         return message is WatchResponse ? $"{{\"result\":{json}}}\n" : json;
     }

@@ -64,7 +64,7 @@ internal sealed class StreamTap(Uri url, ulong self, ulong other, ulong cluster,
 
     private async Task ReadAsync(StreamKind kind, Stream stream, List<Message> into)
     {
-        using var reader = new FrameReader(stream);
+        using var reader = new PeerFrameReader(stream);
         var decoder = StreamDecoder.For(kind, reader, other, self);
         try
         {

@@ -101,7 +101,7 @@ public sealed class StreamCodecTests
 
     internal static async Task<List<Message>> ReadAllAsync(StreamKind kind, Stream stream)
     {
-        using var reader = new FrameReader(stream);
+        using var reader = new PeerFrameReader(stream);
         var decoder = StreamDecoder.For(kind, reader, 7, 9);
         var messages = new List<Message>();
         while (await decoder.ReadAsync(CancellationToken.None) is { } message)

@@ -86,7 +86,8 @@ public sealed class BcryptTests
         Assert.Throws<EtcdException>(() => passwords.RejectExpensiveHash(bytes));
         using var same = new Passwords(cost);
         same.RejectExpensiveHash(bytes);
-        passwords.RejectExpensiveHash(Encoding.ASCII.GetBytes("$2a$16$CCCCCCCCCCCCCCCCCCCCC.7uG0VCzI2bS7j6ymqJi9CdcdxiRTWNy"));
+        passwords.RejectExpensiveHash(
+            Encoding.ASCII.GetBytes("$2a$16$CCCCCCCCCCCCCCCCCCCCC.7uG0VCzI2bS7j6ymqJi9CdcdxiRTWNy"));
         passwords.RejectExpensiveHash("no hash"u8);
     }
 

@@ -47,7 +47,8 @@ public sealed class CompletionDispatcherTests
 
     private Task<IMessage> Write(List<AppliedProposal> settled, Place place) => Propose(settled, new InternalRaftRequest { Put = new PutRequest() }, place, settled.Count);
 
-    private Task<IMessage> Propose(List<AppliedProposal> settled, InternalRaftRequest request, Place? place, int revision)
+    private Task<IMessage> Propose(
+        List<AppliedProposal> settled, InternalRaftRequest request, Place? place, int revision)
     {
         PendingProposal pending = _pending.Add(++_id, request, new byte[1], long.MaxValue, client: place);
         Task<IMessage> answer = pending.Task.AsTask();

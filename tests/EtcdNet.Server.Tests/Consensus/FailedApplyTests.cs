@@ -48,7 +48,8 @@ public sealed class FailedApplyTests
         static async Task WriteUntilItFailsAsync(RunningMember member)
         {
             while (true)
-                await PutAsync(member, new FailingCall(static () => Thread.CurrentThread.Name == InlineWritePath.ThreadName));
+                await PutAsync(
+                    member, new FailingCall(static () => Thread.CurrentThread.Name == InlineWritePath.ThreadName));
         }
     }
 

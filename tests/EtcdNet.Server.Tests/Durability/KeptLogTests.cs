@@ -73,7 +73,8 @@ public sealed class KeptLogTests
         made.Clear();
 
         world.DiskOf(away).Free = TightBytes;
-        await Deadline.UntilAsync(() => !made.IsEmpty || member.Housekeeping.IsReclaimingSpace, "a checkpoint to be due");
+        await Deadline.UntilAsync(
+            () => !made.IsEmpty || member.Housekeeping.IsReclaimingSpace, "a checkpoint to be due");
         // Housekeeping follows the first turn.
         await TakeTurnAsync(member);
         await TakeTurnAsync(member);

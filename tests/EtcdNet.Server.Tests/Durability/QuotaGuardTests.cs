@@ -256,7 +256,8 @@ public sealed class QuotaGuardTests
 
         public bool TryRead(Revision revision, IBufferWriter<byte> destination, out RecordInfo info) => throw new NotSupportedException();
 
-        public int ReadMany(ReadOnlySpan<Revision> revisions, IRecordVisitor taker) => throw new NotSupportedException();
+        public int ReadMany(ReadOnlySpan<Revision> revisions, IRecordVisitor taker) =>
+            throw new NotSupportedException();
 
         public uint Release(Revision revision) => throw new NotSupportedException();
     }

@@ -39,7 +39,8 @@ internal sealed class FileParser
         }
         catch (YamlException error)
         {
-            throw YamlErrorExplainer.Explain(text, path, error.Start.Line, file.scanner.CurrentPosition.Line, error.Message);
+            throw YamlErrorExplainer.Explain(
+                text, path, error.Start.Line, file.scanner.CurrentPosition.Line, error.Message);
         }
         catch (InvalidOperationException)
         {

@@ -15,7 +15,8 @@ namespace EtcdNet.Server.Consensus.Loop;
 /// <remarks>
 /// <para>
 /// The thread owns one stage at a time, so the Raft loop can run during the disk write, and owns none while a client
-/// continuation runs. Its posts do not wake other threads (<see cref="Mailbox{T}.InlineWritePath"/>); at the end it wakes the
+/// continuation runs. Its posts do not wake other threads (<see cref="Mailbox{T}.InlineWritePath"/>); at the end it
+/// wakes the
 /// stages that have work left. If it finds other work in a stage, it wakes that stage's thread and pauses. Under load
 /// the path is therefore unused and does not reduce batching.
 /// </para>

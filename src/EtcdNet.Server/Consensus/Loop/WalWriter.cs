@@ -109,7 +109,8 @@ internal sealed class WalWriter
     /// Writes the queued work on the calling thread if it is small and the writer is asleep. Blocks until it is
     /// durable.
     /// </summary>
-    public InlineRunResult TryRunInline() => _inbox.TryRunInline(ref _batch, static waiting => CanRunInline(waiting), _turn);
+    public InlineRunResult TryRunInline() =>
+        _inbox.TryRunInline(ref _batch, static waiting => CanRunInline(waiting), _turn);
 
     /// <summary>Wakes the writer if the inline write path has left work for it.</summary>
     public bool WakeWhenDue() => _inbox.WakeWhenDue();

@@ -4,7 +4,8 @@ namespace EtcdNet.Server.Consensus.Proposals;
 
 /// <summary>
 /// Completes applied proposals. Key-value writes are completed in batches on the thread that writes their responses
-/// (<see cref="IWaitingClient.PostCompletion"/>), because a thread pool work item for each would cost more than the work
+/// (<see cref="IWaitingClient.PostCompletion"/>), because a thread pool work item for each would cost more than the
+/// work
 /// itself. Other requests may have longer continuations, so each gets its own work item. Used only by the apply stage.
 /// </summary>
 internal sealed class CompletionDispatcher

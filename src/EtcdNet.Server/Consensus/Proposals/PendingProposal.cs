@@ -42,7 +42,8 @@ internal sealed class PendingProposal : IValueTaskSource<IMessage>
     public IProposalClient? Client { get; }
 
     /// <summary>
-    /// Schedules a batched completion (<see cref="CompletionDispatcher"/>); null if the proposal is completed individually.
+    /// Schedules a batched completion (<see cref="CompletionDispatcher"/>); null if the proposal is completed
+    /// individually.
     /// </summary>
     public Action<IThreadPoolWorkItem>? PostCompletion { get; }
 

@@ -11,7 +11,8 @@ namespace EtcdNet.Server.Consensus.Proposals;
 /// <param name="loop">Receives batches.</param>
 /// <param name="standIn">Receives single proposals; may be null.</param>
 /// <param name="pending">The registered proposals.</param>
-internal sealed class ProposalBatch(RaftLoop loop, InlineWritePath? standIn, PendingProposals pending) : IThreadPoolWorkItem
+internal sealed class ProposalBatch(
+    RaftLoop loop, InlineWritePath? standIn, PendingProposals pending) : IThreadPoolWorkItem
 {
     /// <summary>
     /// A batch of this size is submitted at once, so that the disk works while more requests are read.

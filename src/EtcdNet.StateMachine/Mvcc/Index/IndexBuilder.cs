@@ -55,7 +55,7 @@ internal sealed class IndexBuilder(long currentRevision, long finishedCompactRev
         // the empty key, which no client can request.
         if (keyValue.IsEmpty && !info.Tombstone)
             return new RecordFields { CreateRevision = revision.Main, ModRevision = revision.Main, Version = 1 };
-        if (!RecordCodec.TryDecode(keyValue, out RecordFields fields) || fields.Key.IsEmpty)
+        if (!KeyValueCodec.TryDecode(keyValue, out RecordFields fields) || fields.Key.IsEmpty)
             throw new BackendCorruptedException(revision, "it is not a valid KeyValue");
         return info.Tombstone || (fields.ModRevision == revision.Main && fields.Version > 0 && fields.CreateRevision > 0)
             ? fields

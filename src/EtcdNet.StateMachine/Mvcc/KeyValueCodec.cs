@@ -21,7 +21,7 @@ internal ref struct RecordFields
 /// Reads and writes a serialized mvccpb.KeyValue without creating a message object. This avoids copying the key, which
 /// is already in the index, and copies the value only once.
 /// </summary>
-internal static class RecordCodec
+internal static class KeyValueCodec
 {
     // Six tags, each followed by a length or a number.
     private const int NumbersBytesMax = 6 * (1 + FieldReader.VarintBytesMax);

@@ -10,7 +10,7 @@ namespace EtcdNet.Peer.Wire;
 /// </summary>
 /// <param name="stream">The source stream.</param>
 /// <param name="waiting">Called with true before waiting for data and with false after, to run a timeout.</param>
-internal sealed class FrameReader(Stream stream, Action<bool>? waiting = null) : IDisposable
+internal sealed class PeerFrameReader(Stream stream, Action<bool>? waiting = null) : IDisposable
 {
     /// <summary>etcd's limit for one message: 512 MiB.</summary>
     public const ulong MaxFrame = 512ul << 20;
