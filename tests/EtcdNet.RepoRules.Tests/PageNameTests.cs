@@ -5,9 +5,11 @@ namespace EtcdNet.RepoRules.Tests;
 /// <summary>The flags, variables and identifiers that a page names in backticks exist in the repository.</summary>
 public sealed partial class PageNameTests
 {
-    /// <summary>Names that belong to other programs, or that the code composes at run time.</summary>
+    /// <summary>Names that belong to Windows, systemd and AWS.</summary>
     private static readonly string[] s_foreign =
     [
+        "FlushFileBuffers", "kill-whom", "ListBucket", "PutObject", "GetObject", "DeleteObject", "GenerateDataKey",
+        "AbortIncompleteMultipartUpload",
     ];
 
     [Fact]

@@ -3,7 +3,7 @@ using EtcdNet.Hosting.Observability;
 namespace EtcdNet.Host.Tests;
 
 /// <summary>Log files that somebody else rotates, as logrotate does, while the server writes.</summary>
-public sealed class ArchiveFilesTests : IDisposable
+public sealed class LogFilesTests : IDisposable
 {
     private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("etcdnet-logs-");
 
