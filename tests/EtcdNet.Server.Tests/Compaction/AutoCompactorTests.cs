@@ -1,7 +1,7 @@
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Server.Compaction;
 using EtcdNet.Server.Consensus.Proposals;
-using EtcdNet.Server.Tests.Watching;
+using EtcdNet.Server.Tests.Watch;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.Testing;
 using Google.Protobuf;

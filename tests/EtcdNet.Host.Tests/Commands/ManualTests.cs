@@ -1,0 +1,67 @@
+using System.Diagnostics;
+using EtcdNet.Host.Commands;
+using EtcdNet.Hosting.Configuration.Flags;
+
+namespace EtcdNet.Host.Tests.Commands;
+
+/// <summary>Completion scripts and the manual page: complete, and read without a complaint by those that they are for.</summary>
+[Trait("needs", "tools")]
+public sealed class ManualTests
+{
+    [Theory]
+    [InlineData("snapshot", "etcdnet", "snap")]
+    [InlineData("save status verify restore", "etcdnet", "snapshot", "")]
+    [InlineData("simple json table fields", "etcdnet", "snapshot", "status", "f", "-w", "")]
+    [InlineData("json", "etcdnet", "health", "--write-out", "=", "j")]
+    [InlineData("--members", "etcdnet", "local-cluster", "--mem")]
+    [InlineData("bash zsh fish", "etcdnet", "completion", "")]
+    [InlineData("--quota-backend-bytes", "etcdnet", "--name", "a", "--quota-backend-b")]
+    [InlineData("--show-defaults", "etcdnet", "config", "check", "--show")]
+    [InlineData("", "etcdnet", "--data-dir", "")]
+    public async Task Bash_completes(string expected, params string[] words)
+    {
+        string script = $"{ShellCompletion.For("bash")}\nCOMP_WORDS=(\"$@\"); COMP_CWORD=$(($# - 1)); _etcdnet; echo \"${{COMPREPLY[*]}}\"";
+        (string output, string error) = await RunAsync("bash", ["-c", script, "bash", .. words], "");
+        Assert.Equal((expected + "\n", ""), (output, error));
+    }
+
+    [Fact]
+    public void Every_shell_is_told_of_every_command_and_flag()
+    {
+        Assert.All(ShellCompletion.Shells, static shell =>
+        {
+            string script = ShellCompletion.For(shell);
+            string dashes = shell == "fish" ? "-l " : "--";
+            Assert.All(CommandTable.All, command =>
+            {
+                Assert.Contains(command.Name, script, StringComparison.Ordinal);
+                Assert.All(command.Flags, flag => Assert.Contains(dashes + flag.Name, script, StringComparison.Ordinal));
+            });
+            Assert.All(FlagTable.All.Where(static flag => flag.Status != FlagStatus.Removed), flag => Assert.Contains(dashes + flag.Name, script, StringComparison.Ordinal));
+        });
+    }
+
+    [Fact]
+    public async Task The_manual_page_has_every_flag_and_roff_no_complaint()
+    {
+        (string page, string error) = await RunAsync("groff", ["-man", "-Tutf8", "-ww", "-P-cbou"], ManualPage.Text());
+        Assert.Equal("", error);
+        page = string.Join(' ', page.Split((char[]?)null, StringSplitOptions.RemoveEmptyEntries));
+        Assert.All(CommandTable.All, command => Assert.Contains($"etcdnet {command.Name}", page, StringComparison.Ordinal));
+        Assert.All(FlagTable.All.Where(static flag => flag.Status != FlagStatus.Removed), flag => Assert.Contains($"--{flag.Name} '", page, StringComparison.Ordinal));
+    }
+
+    private static async Task<(string Output, string Error)> RunAsync(string program, string[] arguments, string input)
+    {
+        using Process process = Process.Start(new ProcessStartInfo(program, arguments)
+        {
+            RedirectStandardInput = true, RedirectStandardOutput = true, RedirectStandardError = true,
+        })!;
+        Task<string> output = process.StandardOutput.ReadToEndAsync();
+        Task<string> error = process.StandardError.ReadToEndAsync();
+        await process.StandardInput.WriteAsync(input);
+        process.StandardInput.Close();
+        await process.WaitForExitAsync();
+        return (await output, await error);
+    }
+}

@@ -1,0 +1,39 @@
+using EtcdNet.Hosting.Configuration.Options;
+using EtcdNet.Server.Backups;
+
+namespace EtcdNet.Host.Tests.Configuration;
+
+public sealed class BackupOptionsTests
+{
+    [Theory]
+    [InlineData("24", 24, 0)]
+    [InlineData("0", 0, 0)]
+    [InlineData("168h", 0, 168)]
+    public void Retention_is_a_number_or_a_duration(string text, int count, int hours) =>
+        Assert.Equal(new BackupRetention(count, TimeSpan.FromHours(hours)), Run("--backup-retention", text).Options.Backups.Retention);
+
+    [Theory]
+    [InlineData("b", "b", "")]
+    [InlineData("b/prod/etcd", "b", "prod/etcd/")]
+    [InlineData("s3://b/prod/", "b", "prod/")]
+    public void A_bucket_may_have_a_prefix(string text, string bucket, string prefix) =>
+        Assert.Equal(new S3Options(bucket, prefix, "", ""), Run("--backup-s3-bucket", text).Options.Backups.S3);
+
+    [Theory]
+    [InlineData("--backup-interval requires a destination: --backup-dir or --backup-s3-bucket", "--backup-interval", "1h")]
+    [InlineData("--backup-interval must be at least 1s (set to 5ms)", "--backup-interval", "5ms", "--backup-dir", "b")]
+    [InlineData("--backup-retention must be a number of backups or a duration like 168h (set to \\\"a week\\\")", "--backup-retention", "a week")]
+    [InlineData("--backup-s3-endpoint must be a URL like https://minio.example.com:9000 (set to \\\"minio:9000\\\")", "--backup-s3-bucket", "b", "--backup-s3-endpoint", "minio:9000")]
+    public void What_cannot_work_is_refused(string message, params string[] args)
+    {
+        Starter start = Run(args);
+        Assert.Null(start.Result.Options);
+        Assert.Contains(message, start.Error, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void A_place_without_an_interval_is_warned_of() =>
+        Assert.Contains("backups are disabled", Run("--backup-dir", "b").Error, StringComparison.Ordinal);
+
+    private static Starter Run(params string[] args) => Starter.Run(args);
+}

@@ -1,0 +1,97 @@
+using System.Net;
+using System.Net.WebSockets;
+using System.Security.Cryptography.X509Certificates;
+using EtcdNet.Grpc;
+using EtcdNet.Hosting.Http.Gateway;
+using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Testing.Certificates;
+using Microsoft.AspNetCore.Server.Kestrel.Https;
+using Serilog;
+
+namespace EtcdNet.Host.Tests.Http.Gateway;
+
+/// <summary>The gateway on loopback ports, in front of a Range and a Watch whose output the test writes.</summary>
+internal sealed class GatewayServer : IAsyncDisposable
+{
+    public const int UnsplitBytesMax = 1 << 20;
+
+    private readonly TestCertificates _authority = new();
+    private readonly X509Certificate2 _certificate;
+    private readonly GrpcHost _host;
+    private readonly HttpClient _client;
+
+    private GatewayServer(Func<GrpcCall, Task> respond, ILogger log, GrpcTransport transport)
+    {
+        GrpcMethod[] methods =
+        [
+            GrpcMethod.LargeUnary<RangeRequest, RangeResponse>(
+                "/etcdserverpb.KV/Range", RangeRequest.Parser, async (_, call) =>
+                {
+                    await respond(call);
+                    return null;
+                }),
+            GrpcMethod.Duplex<WatchRequest, WatchResponse>(
+                "/etcdserverpb.Watch/Watch", WatchRequest.Parser, (_, call) => respond(call)),
+        ];
+        var gateway = new JsonGateway(methods, log) { UnsplitBytesMax = UnsplitBytesMax };
+        (string certificateFile, string keyFile) = _authority.Issue("server");
+        _certificate = X509Certificate2.CreateFromPemFile(certificateFile, keyFile);
+        var tls = new HttpsConnectionAdapterOptions { ServerCertificate = _certificate };
+        _host = new GrpcHost(
+            new GrpcServerOptions { Transport = transport, ShutdownGrace = TimeSpan.Zero },
+            [
+                new GrpcEndpoint { Address = new IPEndPoint(IPAddress.Loopback, 0) },
+                new GrpcEndpoint { Address = new IPEndPoint(IPAddress.Loopback, 0), Tls = tls },
+            ],
+            methods, async http => await gateway.TryHandleAsync(http));
+        var handler = new SocketsHttpHandler { UseProxy = false };
+        handler.SslOptions.RemoteCertificateValidationCallback = (_, shown, _, _) => _certificate.Equals(shown);
+        _client = new HttpClient(handler);
+    }
+
+    public IPEndPoint Cleartext => (IPEndPoint)_host.BoundEndPoints[0];
+
+    public static async Task<GatewayServer> StartAsync(
+        Func<GrpcCall, Task> respond, ILogger? log = null, GrpcTransport? transport = null)
+    {
+        var server = new GatewayServer(respond, log ?? Serilog.Core.Logger.None, transport ?? TestTransport.Current);
+        await server._host.StartAsync();
+        return server;
+    }
+
+    /// <summary>Posts an empty request and returns once the response headers have arrived.</summary>
+    public async Task<HttpResponseMessage> PostAsync(string path, string version)
+    {
+        // The gateway serves HTTP/2 only over TLS.
+        string origin = version == "2.0" ? $"https://{_host.BoundEndPoints[1]}" : $"http://{Cleartext}";
+        using var request = new HttpRequestMessage(HttpMethod.Post, origin + path)
+        {
+            Content = new StringContent("{}"),
+            Version = Version.Parse(version),
+            VersionPolicy = HttpVersionPolicy.RequestVersionExact,
+        };
+        return await _client.SendAsync(request, HttpCompletionOption.ResponseHeadersRead);
+    }
+
+    /// <summary>Opens a WebSocket and sends an empty request.</summary>
+    public async Task<ClientWebSocket> ConnectAsync(string path, bool isHttp2 = false)
+    {
+        var socket = new ClientWebSocket();
+        socket.Options.HttpVersion = isHttp2 ? HttpVersion.Version20 : HttpVersion.Version11;
+        socket.Options.HttpVersionPolicy = HttpVersionPolicy.RequestVersionExact;
+        string origin = isHttp2 ? $"wss://{_host.BoundEndPoints[1]}" : $"ws://{Cleartext}";
+        await socket.ConnectAsync(new Uri(origin + path), _client, CancellationToken.None);
+        await socket.SendAsync("{}"u8.ToArray(), WebSocketMessageType.Text, true, CancellationToken.None);
+        return socket;
+    }
+
+    public Task StopAsync() => _host.StopAsync();
+
+    public async ValueTask DisposeAsync()
+    {
+        _client.Dispose();
+        await _host.DisposeAsync();
+        _certificate.Dispose();
+        _authority.Dispose();
+    }
+}

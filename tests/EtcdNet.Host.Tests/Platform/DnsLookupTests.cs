@@ -1,0 +1,158 @@
+using System.Net;
+using System.Net.Sockets;
+using EtcdNet.Hosting.Platform;
+using EtcdNet.Testing;
+
+namespace EtcdNet.Host.Tests.Platform;
+
+/// <summary>resolv.conf and queries to a mock name server.</summary>
+public sealed class DnsLookupTests : IDisposable
+{
+    private const string Service = "_s._tcp.example.test";
+
+    private readonly MockNameServer _server = new();
+
+    public void Dispose() => _server.Dispose();
+
+    [Theory]
+    [InlineData("", "host", "a.b", "a.b.")]
+    [InlineData("", "host.corp.test", "a.b", "a.b. a.b.corp.test.")]
+    [InlineData("search x y.", "host.corp.test", "a.b", "a.b. a.b.x. a.b.y.")]
+    [InlineData("search x y\noptions ndots:2", "host", "a.b", "a.b.x. a.b.y. a.b.")]
+    [InlineData("search x\noptions ndots:0", "host", "a", "a. a.x.")]
+    [InlineData("search x\noptions ndots:5", "host", "a.b.", "a.b.")]
+    [InlineData("search x y\ndomain z", "host", "a", "a.z. a.")]
+    [InlineData("domain z\r\n\tsearch  x # y\r\n;search w", "host", "a", "a.x. a.")]
+    [InlineData("search .", "host.corp.test", "a", "a.")]
+    public void Search_domains_and_ndots_decide_the_order(string file, string host, string name, string expected) =>
+        Assert.Equal(expected.Split(' '), ResolverConfiguration.Parse(file.Split('\n'), host).Candidates(name));
+
+    [Fact]
+    public void Servers_and_options_are_read()
+    {
+        string[] lines =
+        [
+            "nameserver name.test", "nameserver 127.0.0.2", "nameserver ::1", "nameserver 0.0.0.0",
+            "nameserver 127.0.0.4", "options edns0 timeout:2 attempts:3 ndots:99", "options use-vc",
+        ];
+        var read = ResolverConfiguration.Parse(lines, "host");
+        Assert.Equal("127.0.0.2:53 [::1]:53 127.0.0.1:53", string.Join(' ', read.Servers));
+        Assert.Equal((2, 3, 15, true), (read.Timeout.TotalSeconds, read.Attempts, read.Dots, read.UsesTcp));
+    }
+
+    [Fact]
+    public void Any_file_gives_usable_settings()
+    {
+        string[] words =
+        [
+            "nameserver", "search", "domain", "options", "\n", "\n", "#", ".", "x", "::", "127.0.0.1", "ndots:-1",
+            "ndots:", "timeout:0", "timeout:99999999999", "attempts:-4", "attempts:1:2",
+        ];
+        int seed = TestSeed.Next();
+        var random = new Random(seed);
+        for (int round = 0; round < 2000; round++)
+        {
+            string file = string.Join(' ', random.GetItems(words, random.Next(30)));
+            var read = ResolverConfiguration.Parse(file.Split('\n'), "host.");
+            bool isUsable = read is { Servers.Count: >= 1 and <= 3, Attempts: >= 1, Timeout.TotalSeconds: >= 1 };
+            Assert.True(isUsable && read.Candidates("a").Count(name => name == "a.") == 1, $"seed {seed}: {file}");
+        }
+    }
+
+    [Fact]
+    public async Task The_search_ends_at_the_first_name_with_records_which_are_sorted_by_priority()
+    {
+        _server.AddService(Service, "m2.example.test", 2, priority: 2);
+        _server.AddService(Service, "xn--mller-kva.example.test", 1, priority: 1);
+        var configuration = _server.Configuration with { Search = ["other", "test", "last"], Dots = 5 };
+        Assert.Equal(
+            [new ServiceRecord("xn--mller-kva.example.test", 1), new ServiceRecord("m2.example.test", 2)],
+            await LookUpAsync(configuration, "_s._tcp.example"));
+        Assert.Equal(["_s._tcp.example.other", Service], _server.Queries);
+    }
+
+    [Fact]
+    public async Task A_truncated_response_is_fetched_over_tcp()
+    {
+        for (int i = 0; i < 60; i++)
+            _server.AddService(Service, $"member{i}.example.test", 2380);
+        Assert.Equal(60, (await LookUpAsync(_server.Configuration)).Count);
+    }
+
+    [Fact]
+    public async Task A_failing_server_is_skipped_and_named_if_no_other_responds()
+    {
+        using var failing = new MockNameServer();
+        failing.Alter = static response => [.. response[..3], 0x82, .. response[4..]];
+        _server.AddService(Service, "m.example.test", 1);
+        Assert.Single(await LookUpAsync(_server.Configuration with { Servers = [failing.Address, _server.Address] }));
+        var error = await Assert.ThrowsAsync<IOException>(() => LookUpAsync(failing.Configuration));
+        Assert.Equal($"lookup {Service}. on {failing.Address}: Server Failure", error.Message);
+        Assert.Equal(1 + failing.Configuration.Attempts, failing.Queries.Count);
+    }
+
+    [Fact]
+    public async Task A_silent_server_times_out_and_a_lookup_can_be_cancelled()
+    {
+        using var silent = new UdpClient(new IPEndPoint(IPAddress.Loopback, 0));
+        var configuration = _server.Configuration with { Servers = [(IPEndPoint)silent.Client.LocalEndPoint!] };
+        using var cancellation = new CancellationTokenSource();
+        Task lookup = new DnsLookup(configuration).ServicesAsync(Service, cancellation.Token);
+        await silent.ReceiveAsync();
+        await cancellation.CancelAsync();
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => lookup);
+
+        var error = await Assert.ThrowsAsync<IOException>(
+            () => LookUpAsync(configuration with { Timeout = TimeSpan.FromMilliseconds(20) }));
+        Assert.EndsWith("no response", error.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task An_invalid_name_is_an_error() =>
+        await Assert.ThrowsAsync<IOException>(() => LookUpAsync(_server.Configuration, new string('a', 64)));
+
+    [Fact]
+    public async Task A_damaged_response_gives_records_or_an_error_and_never_hangs()
+    {
+        _server.AddService(Service, "m1.example.test", 1);
+        _server.AddService(Service, "m2.example.test", 2);
+        var configuration = _server.Configuration with { Attempts = 1 };
+        // The name in the question points at itself.
+        _server.Alter = static response => [.. response[..12], 0xC0, 12, .. response[14..]];
+        await Assert.ThrowsAsync<IOException>(() => LookUpAsync(configuration));
+        _server.Alter = static response => response[..^5];
+        await Assert.ThrowsAsync<IOException>(() => LookUpAsync(configuration));
+
+        int seed = TestSeed.Next();
+        var random = new Random(seed);
+        _server.Alter = response =>
+        {
+            for (int i = random.Next(1, 6); i > 0; i--)
+                response[random.Next(response.Length)] = (byte)random.Next(256);
+            return response;
+        };
+        for (int round = 0; round < 300; round++)
+        {
+            Exception? error = await Record.ExceptionAsync(() => LookUpAsync(configuration));
+            Assert.True(error is null or IOException, $"seed {seed} round {round}: {error}");
+        }
+    }
+
+    [Theory]
+    [InlineData("10.0.0.7", "7.0.0.10.in-addr.arpa")]
+    [InlineData("2001:db8::567:89ab", "b.a.9.8.7.6.5.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.8.b.d.0.1.0.0.2.ip6.arpa")]
+    public async Task All_names_of_an_address_are_returned(string address, string name)
+    {
+        _server.AddPointer(name, "first.other.test");
+        _server.AddPointer(name, "second.example.test");
+        var dns = new DnsLookup(_server.Configuration with { Search = ["unused"], Dots = 15 });
+        Assert.Equal(
+            ["first.other.test", "second.example.test"],
+            await dns.NamesAsync(IPAddress.Parse(address), CancellationToken.None));
+        Assert.Equal([name], _server.Queries);
+    }
+
+    private static Task<IReadOnlyList<ServiceRecord>> LookUpAsync(
+        ResolverConfiguration settings, string name = Service) =>
+        new DnsLookup(settings).ServicesAsync(name, CancellationToken.None).WaitAsync(TimeSpan.FromSeconds(60));
+}

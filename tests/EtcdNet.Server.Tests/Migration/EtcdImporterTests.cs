@@ -1,0 +1,150 @@
+using EtcdNet.Protocol.Etcdnetpb;
+using EtcdNet.Protocol.Raftpb;
+using EtcdNet.Server.Migration;
+using EtcdNet.Server.Options;
+using EtcdNet.Storage;
+using EtcdNet.Storage.Faster;
+using EtcdNet.Storage.WriteAhead;
+using Google.Protobuf;
+using Serilog;
+using Entry = EtcdNet.Raft.Entry;
+using HardState = EtcdNet.Raft.HardState;
+
+namespace EtcdNet.Server.Tests.Migration;
+
+/// <summary>What a member knows after it took the place of an etcd, for logs and databases that a real etcd leaves only now and then.</summary>
+public sealed class EtcdImporterTests
+{
+    private static readonly MemberOptions s_options = new()
+    {
+        Name = "m", DataDirectory = EtcdOnDisk.Root, ClientUrls = [], PeerUrls = ["http://7:2380"],
+        Store = new FasterOptions { PageBits = 21, MemoryBits = 23, SegmentBits = 21 },
+    };
+
+    [Fact]
+    public void It_keeps_term_vote_and_entries_that_are_not_committed_but_none_that_were_replaced()
+    {
+        EtcdOnDisk etcd = NewEtcd(7, 8, 11);
+        etcd.Log.Entry(6, 2, Put("gone")).Entry(7, 2, Put("gone")).State(2, 8, 5).Entry(6, 4, Put("a")).Entry(7, 4, Put("b")).State(5, 11, 6);
+        (HardState state, IReadOnlyList<Entry> entries, _) = TakeOver(etcd);
+        Assert.Equal(new HardState(5, 11, 6), state);
+        Assert.Equal([(6ul, 4ul, "a"), (7ul, 4ul, "b")], entries.Select(static entry => (entry.Index, entry.Term, Key(entry))));
+    }
+
+    /// <summary>Entry 6 sets a v2 key and entry 7 deletes it.</summary>
+    [Theory]
+    [InlineData(5, true, true)]
+    [InlineData(6, true, false)]
+    [InlineData(7, true, true)]
+    [InlineData(5, false, false)]
+    public void A_v2_key_blocks_the_import_if_the_cluster_may_keep_it(ulong committed, bool isDeleted, bool isImported)
+    {
+        EtcdOnDisk etcd = NewEtcd(7, 8, 11);
+        etcd.Log.Entry(6, 2, V2("PUT")).Entry(7, 2, V2(isDeleted ? "DELETE" : "QGET")).State(2, 8, committed);
+        Exception? error = Record.Exception(() => TakeOver(etcd));
+        if (isImported)
+        {
+            Assert.Null(error);
+            return;
+        }
+        Assert.Contains("v2 API (1: /app/key)", error?.Message, StringComparison.Ordinal);
+        Assert.Equal(["member"], etcd.Disk.List(EtcdOnDisk.Root));
+        Assert.Equal(["snap", "wal"], etcd.Disk.List("/data/member"));
+
+        static byte[] V2(string method) =>
+            new Protocol.Etcdserverpb.Request { ID = 1, Method = method, Path = "/1/app/key" }.ToByteArray();
+    }
+
+    /// <summary>The write ended between an entry and the term that it came with.</summary>
+    [Fact]
+    public void A_term_that_only_an_entry_tells_counts_and_has_no_vote()
+    {
+        EtcdOnDisk etcd = NewEtcd(7, 8, 11);
+        etcd.Log.State(2, 8, 5).Entry(6, 3, Put("a"));
+        Assert.Equal(new HardState(3, 0, 5), TakeOver(etcd).State);
+    }
+
+    /// <summary>A <c>snapshot restore</c> of etcd 3.5 leaves the former voters in a database of 3.6, one of 3.4 also the members.</summary>
+    [Fact]
+    public void Members_and_voters_are_those_of_the_log_and_not_of_another_cluster()
+    {
+        var etcd = new EtcdOnDisk(7);
+        etcd.StoreDatabase(EtcdOnDisk.NewState(term: 6, keys: 0, 100, 101));
+        etcd.Log.Entry(1, 1, EtcdOnDisk.Addition(7).ToByteArray(), EntryType.EntryConfChange).Entry(2, 1, EtcdOnDisk.Addition(8).ToByteArray(), EntryType.EntryConfChange).State(1, 7, 2);
+        etcd.StoreSnapshot(EtcdOnDisk.NewState(term: 1, keys: 0, 7, 8));
+        SmallState known = TakeOver(etcd).Known;
+        Assert.Equal([7ul, 8ul], known.Members.Select(static member => member.ID));
+        Assert.Equal([7ul, 8ul], ConfState.Parser.ParseFrom(known.ConfState).Voters);
+    }
+
+    [Fact]
+    public void The_log_of_another_cluster_is_refused()
+    {
+        EtcdOnDisk etcd = NewEtcd(7);
+        etcd.StoreDatabase(EtcdOnDisk.NewState(term: 2, keys: 5, 100));
+        etcd.Log.Entry(6, 2, Put("a")).State(2, 7, 6);
+        Assert.Contains("belong to different clusters", Assert.Throws<DataDirectoryException>(() => TakeOver(etcd)).Message, StringComparison.Ordinal);
+        Assert.Equal(["/data/member/snap/0000000000000002-0000000000000005.snap", "/data/member/snap/db", "/data/member/wal/0000000000000000-0000000000000000.wal"], etcd.Disk.Files());
+    }
+
+    /// <summary>etcd 3.4 on a restored snapshot of a later release: the term in its database stays that of the former cluster.</summary>
+    [Theory]
+    [InlineData("3.4.0", true)]
+    [InlineData("3.5.0", false)]
+    public void A_term_that_the_release_does_not_write_is_no_proof(string clusterVersion, bool isTaken)
+    {
+        var etcd = new EtcdOnDisk(7);
+        StateMachine.StateMachine state = EtcdOnDisk.NewState(term: 6, keys: 4, 7);
+        Assert.Null(state.Apply(6, 6, new() { ClusterVersionSet = new() { Ver = clusterVersion } }).Error);
+        etcd.StoreDatabase(state);
+        for (ulong index = 1; index <= 6; index++)
+            etcd.Log.Entry(index, 2);
+        etcd.Log.State(2, 7, 6);
+        etcd.StoreSnapshot(state, term: 2);
+        Exception? refusal = Record.Exception(() => TakeOver(etcd));
+        Assert.Equal(isTaken ? null : typeof(DataDirectoryException), refusal?.GetType());
+    }
+
+    /// <summary>An etcd that is started meanwhile waits for its database, and would go on with it as soon as it gets it.</summary>
+    [Fact]
+    public void The_database_is_locked_until_it_has_another_name()
+    {
+        EtcdOnDisk etcd = NewEtcd(7);
+        bool? isLocked = null;
+        etcd.Disk.BeforeChange = (operation, path) =>
+        {
+            if (path != "/data/member" || !operation.StartsWith("rename", StringComparison.Ordinal))
+                return;
+            using IDisposable? taken = etcd.Disk.TryLock("/data/member/snap/db");
+            isLocked = taken is null;
+        };
+        TakeOver(etcd);
+        Assert.True(isLocked);
+    }
+
+    /// <summary>Three keys, and a snapshot file at the last of them.</summary>
+    private static EtcdOnDisk NewEtcd(params ulong[] voters)
+    {
+        var etcd = new EtcdOnDisk(voters[0]);
+        StateMachine.StateMachine state = EtcdOnDisk.NewState(term: 2, keys: 5 - voters.Length, voters);
+        etcd.StoreDatabase(state);
+        for (ulong index = 1; index <= 5; index++)
+            etcd.Log.Entry(index, 2);
+        etcd.Log.State(2, voters[0], 5);
+        etcd.StoreSnapshot(state);
+        return etcd;
+    }
+
+    private static byte[] Put(string key) => EtcdOnDisk.Put(key).ToByteArray();
+
+    private static string Key(Entry entry) => Protocol.Etcdserverpb.InternalRaftRequest.Parser.ParseFrom(entry.Data.Span).Put.Key.ToStringUtf8();
+
+    private static (HardState State, IReadOnlyList<Entry> Entries, SmallState Known) TakeOver(EtcdOnDisk etcd)
+    {
+        etcd.Log.Store(etcd.Disk, "/data/member/wal");
+        EtcdImporter.RunIfDue(s_options, () => etcd.Disk, TimeProvider.System, new LoggerConfiguration().CreateLogger(), CancellationToken.None);
+        using MemberFiles files = MemberFiles.Open(etcd.Disk, EtcdOnDisk.Root, new MemberFilesOptions { Faster = s_options.Store });
+        files.Start(new WalMetadata(7, 9), static (_, _) => { });
+        return (files.Contents.HardState, files.Contents.Entries, SmallState.Parser.ParseFrom(files.Recovered!.Image.SmallState.Span));
+    }
+}

@@ -1,0 +1,85 @@
+using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Protocol.Raftpb;
+using EtcdNet.StateMachine;
+using EtcdNet.StateMachine.Cluster;
+using EtcdNet.Storage.Bolt;
+using EtcdNet.Storage.Records;
+using EtcdNet.Testing;
+using EtcdNet.Testing.Etcd;
+using Google.Protobuf;
+using Member = EtcdNet.StateMachine.Cluster.Member;
+
+namespace EtcdNet.Server.Tests.Migration;
+
+/// <summary>The data directory of an etcd on a simulated disk: what it applied, what its log says, and the members that a snapshot file names.</summary>
+internal sealed class EtcdOnDisk
+{
+    public const string Root = "/data";
+    private const string Snap = "/data/member/snap";
+
+    public EtcdOnDisk(ulong memberId)
+    {
+        Log = new EtcdLogScript(memberId, 9);
+        foreach (string directory in new[] { Root, "/data/member", Snap, "/data/member/wal" })
+            Disk.CreateDirectory(directory);
+    }
+
+    public SimDisk Disk { get; } = new();
+
+    public EtcdLogScript Log { get; }
+
+    /// <summary>A state with voters and one key for each entry behind them.</summary>
+    public static StateMachine.StateMachine NewState(ulong term, int keys, params ulong[] voters)
+    {
+        var machine = new StateMachine.StateMachine(new MemoryBackend(), minLeaseTtl: 1);
+        ulong index = 0;
+        foreach (ulong id in voters)
+        {
+            var configuration = new ConfState { Voters = { voters[..(int)(index + 1)] }, AutoLeave = false };
+            Assert.Null(machine.ApplyConfChange(++index, term, Addition(id), configuration.ToByteArray()).Error);
+        }
+        for (int i = 1; i <= keys; i++)
+            Assert.Null(machine.Apply(++index, term, Put($"k{i}")).Error);
+        return machine;
+    }
+
+    public static ConfChange Addition(ulong id) => new()
+    {
+        Type = ConfChangeType.ConfChangeAddNode,
+        NodeId = id,
+        Context = ByteString.CopyFrom(MemberJson.WriteContext(new Member { Id = id, PeerUrls = [$"http://{id}:2380"] })),
+    };
+
+    public static InternalRaftRequest Put(string key) => new() { Put = new PutRequest { Key = ByteString.CopyFromUtf8(key) } };
+
+    /// <summary>Stores a state as the database.</summary>
+    public void StoreDatabase(StateMachine.StateMachine machine)
+    {
+        using PinnedState state = machine.Pin();
+        using BoltFile file = EtcdDatabase.Of(state);
+        while (file.MeasureNext(1 << 20))
+        {
+        }
+        var bytes = new MemoryStream();
+        while (file.WriteNext(1 << 20) is { IsEmpty: false } piece)
+            bytes.Write(piece.Span);
+        Disk.Put($"{Snap}/db", bytes.ToArray());
+    }
+
+    /// <summary>Stores the members of a state, and says in the log that it is there.</summary>
+    /// <param name="machine">The state.</param>
+    /// <param name="term">Its term when the log has another one.</param>
+    public void StoreSnapshot(StateMachine.StateMachine machine, ulong? term = null)
+    {
+        using PinnedState state = machine.Pin();
+        ulong termThere = term ?? state.AppliedTerm;
+        var snapshot = new Snapshot
+        {
+            Data = UnsafeByteOperations.UnsafeWrap(EtcdV2Store.Of(state)),
+            Metadata = new SnapshotMetadata { Index = state.AppliedIndex, Term = termThere, ConfState = ConfState.Parser.ParseFrom(state.ConfState.Span) },
+        };
+        ByteString data = snapshot.ToByteString();
+        Disk.Put($"{Snap}/{termThere:x16}-{state.AppliedIndex:x16}.snap", new Protocol.Snappb.Snapshot { Crc = Crc32C.Compute(data.Span), Data = data }.ToByteArray());
+        Log.Snapshot(state.AppliedIndex, termThere);
+    }
+}
