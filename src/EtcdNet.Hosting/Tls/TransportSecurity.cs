@@ -82,25 +82,25 @@ internal sealed class TransportSecurity
     /// </param>
     public SslServerAuthenticationOptions ForCaller(
         List<SslApplicationProtocol> protocols, Action<Refusal?> judged) => new()
-    {
-        ServerCertificateContext = _identity!.Current.Context,
-        ApplicationProtocols = protocols,
-        EnabledSslProtocols = _versions,
-        CipherSuitesPolicy = _cipherSuites,
-        AllowRenegotiation = false,
-        // A resumed session could outlive its CA or a revocation, and it lacks the client's intermediate certificates.
-        AllowTlsResume = !Options.RequiresCertificate,
-        ClientCertificateRequired = Options.RequiresCertificate,
-        CertificateChainPolicy = OfflineChainPolicy.Create(),
-        RemoteCertificateValidationCallback = !Options.RequiresCertificate ? null : (_, certificate, chain, _) =>
         {
-            Refusal? refusal = certificate is X509Certificate2 shown
-                ? Judge(shown, chain, CertificateChain.ClientPurpose)
-                : new Refusal("tls: client didn't provide a certificate", null);
-            judged(refusal);
-            return refusal is null;
-        },
-    };
+            ServerCertificateContext = _identity!.Current.Context,
+            ApplicationProtocols = protocols,
+            EnabledSslProtocols = _versions,
+            CipherSuitesPolicy = _cipherSuites,
+            AllowRenegotiation = false,
+            // A resumed session could outlive its CA or a revocation, and it lacks the client's intermediate certificates.
+            AllowTlsResume = !Options.RequiresCertificate,
+            ClientCertificateRequired = Options.RequiresCertificate,
+            CertificateChainPolicy = OfflineChainPolicy.Create(),
+            RemoteCertificateValidationCallback = !Options.RequiresCertificate ? null : (_, certificate, chain, _) =>
+            {
+                Refusal? refusal = certificate is X509Certificate2 shown
+                    ? Judge(shown, chain, CertificateChain.ClientPurpose)
+                    : new Refusal("tls: client didn't provide a certificate", null);
+                judged(refusal);
+                return refusal is null;
+            },
+        };
 
     /// <summary>Creates the settings for an outgoing connection, with the current certificate.</summary>
     /// <param name="otherName">A name to accept in addition to the dialled host; empty for none.</param>

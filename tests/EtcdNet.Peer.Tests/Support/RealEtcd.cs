@@ -43,7 +43,8 @@ internal sealed class RealEtcd : IAsyncDisposable
                 "--name", "etcd", "--data-dir", _files.At("data"), "--listen-client-urls", _clientUrl, "--advertise-client-urls", _clientUrl,
                 "--listen-peer-urls", PeerUrl, "--initial-advertise-peer-urls", PeerUrl, "--initial-cluster-token", Token,
                 "--initial-cluster", $"etcd={PeerUrl},ours={otherUrl}", "--log-level", "error",
-            ]) { RedirectStandardOutput = true, RedirectStandardError = true };
+            ])
+        { RedirectStandardOutput = true, RedirectStandardError = true };
         InheritedSettings.RemoveFrom(start);
         _process = Process.Start(start)!;
         _process.BeginOutputReadLine();

@@ -103,7 +103,8 @@ public sealed class AuthClusterTests
         {
             var other = new AuthUserChangePasswordRequest { Name = "bob", Password = "new" };
             services.Auth.UserChangePasswordAsync(other, As(token)).AsTask().Wait(Deadline.Limit);
-        }) { Token = token };
+        })
+        { Token = token };
         for (int way = 0; way < 4; way++)
             Assert.Equal("v", await ReadAsync(world[1], Interrupted(), way));
         await services.Lease.LeaseLeasesAsync(new LeaseLeasesRequest(), Interrupted());
@@ -112,7 +113,8 @@ public sealed class AuthClusterTests
         // But not for ever: a script that changes users all the time must not hold a reader's thread all the time.
         revision = world[1].Machine.Auth.View.Revision;
         CallContext restless = new InterruptedCall(
-            () => services.Auth.UserChangePasswordAsync(new AuthUserChangePasswordRequest { Name = "bob", Password = "new" }, As(token)).AsTask().Wait(Deadline.Limit), always: true) { Token = token };
+            () => services.Auth.UserChangePasswordAsync(new AuthUserChangePasswordRequest { Name = "bob", Password = "new" }, As(token)).AsTask().Wait(Deadline.Limit), always: true)
+        { Token = token };
         await DeniedAsync(EtcdError.AuthOldRevision, async () => await ReadAsync(world[1], restless, 0));
         Assert.InRange(world[1].Machine.Auth.View.Revision, revision + 2, revision + 20);
 

@@ -17,7 +17,9 @@ public sealed class DefragmentationTests
     // Whatever waits for the next look at what there is to do waits for ever.
     private static readonly MemberOptions s_options = MemberYard.Options with
     {
-        HousekeepingInterval = Timeout.InfiniteTimeSpan, CheckpointAfterBytes = 1L << 40, CollectDeadBytesMin = 1L << 40,
+        HousekeepingInterval = Timeout.InfiniteTimeSpan,
+        CheckpointAfterBytes = 1L << 40,
+        CollectDeadBytesMin = 1L << 40,
     };
 
     [Fact]

@@ -8,12 +8,12 @@ internal static class Messages
     public static Message Copy(
         Message message, ulong? term = null, ulong? vote = null, ulong? commit = null, ulong? index = null, ulong? logTerm = null,
         IReadOnlyList<Message>? responses = null) => new()
-    {
-        Type = message.Type, To = message.To, From = message.From, Term = term ?? message.Term, LogTerm = logTerm ?? message.LogTerm,
-        Index = index ?? message.Index, Entries = message.Entries, Commit = commit ?? message.Commit, Vote = vote ?? message.Vote,
-        Snapshot = message.Snapshot, Reject = message.Reject, RejectHint = message.RejectHint, Context = message.Context,
-        Responses = responses ?? message.Responses,
-    };
+        {
+            Type = message.Type, To = message.To, From = message.From, Term = term ?? message.Term, LogTerm = logTerm ?? message.LogTerm,
+            Index = index ?? message.Index, Entries = message.Entries, Commit = commit ?? message.Commit, Vote = vote ?? message.Vote,
+            Snapshot = message.Snapshot, Reject = message.Reject, RejectHint = message.RejectHint, Context = message.Context,
+            Responses = responses ?? message.Responses,
+        };
 
     /// <summary>Gives the member its own answers of a type at once instead of after the write.</summary>
     public static Message AnswerEarly(SimMember member, Message message, MessageType type)
