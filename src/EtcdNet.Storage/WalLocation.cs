@@ -21,7 +21,7 @@ internal sealed class WalLocation : IDisposable
     internal const string RecordName = "log-directory";
     private const string OwnerName = "owner";
     private const string LockName = "lock";
-    private const string ArchiveFileName = "wal";
+    private const string WalName = "wal";
     private const string Option = "--wal-dir";
 
     private readonly IDisk _disk;
@@ -34,8 +34,8 @@ internal sealed class WalLocation : IDisposable
     {
         (_disk, _root, _lock) = (disk, root, @lock);
         _record = Path.Combine(member, RecordName);
-        _inside = Path.Combine(member, ArchiveFileName);
-        Directory = root is null ? _inside : Path.Combine(root, ArchiveFileName);
+        _inside = Path.Combine(member, WalName);
+        Directory = root is null ? _inside : Path.Combine(root, WalName);
     }
 
     /// <summary>The directory of the segment files.</summary>
@@ -51,7 +51,7 @@ internal sealed class WalLocation : IDisposable
     internal static WalLocation Open(IDisk disk, string member, string? path)
     {
         string? root = path is null ? null : Path.TrimEndingDirectorySeparator(Path.GetFullPath(path));
-        if (root is null || Paths.AreEqual(root, Path.Combine(member, ArchiveFileName)))
+        if (root is null || Paths.AreEqual(root, Path.Combine(member, WalName)))
             return new WalLocation(disk, member, null, null);
         string data = Path.GetDirectoryName(member)!;
         if (Paths.IsWithin(root, data))
@@ -167,7 +167,7 @@ internal sealed class WalLocation : IDisposable
         foreach (string name in disk.List(root))
         {
             bool isKnown =
-                name is OwnerName or OwnerName + DiskExtensions.TemporarySuffix or LockName or ArchiveFileName
+                name is OwnerName or OwnerName + DiskExtensions.TemporarySuffix or LockName or WalName
                 || name is "lost+found" or DataDirectorySwap.StagingName
                     || EtcdGuard.IsFile(name, EtcdGuard.WalFileName)
                 || name.StartsWith(DirectoryLayout.KeptWalName, StringComparison.Ordinal);

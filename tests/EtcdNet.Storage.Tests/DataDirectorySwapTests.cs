@@ -13,7 +13,7 @@ public sealed class DataDirectorySwapTests(ITestOutputHelper output)
 {
     private const string Root = "/data";
     private const string KeptMember = "/data/fixtures/etcdnet/etcd-member";
-    private const string ArchiveFileName = "0000000000000000-0000000000000000.wal";
+    private const string WalName = "0000000000000000-0000000000000000.wal";
 
     [Theory]
     [InlineData(null, false)]
@@ -144,7 +144,7 @@ public sealed class DataDirectorySwapTests(ITestOutputHelper output)
     /// <summary>How many of the two files of the etcd are where they are kept.</summary>
     private static int Kept(SimDisk disk, string? logDirectory) => disk.Files().Count(path =>
         path == $"{KeptMember}/snap/db"
-        || path == (logDirectory is null ? $"{KeptMember}/wal/" : $"{logDirectory}/etcd-wal/") + ArchiveFileName);
+        || path == (logDirectory is null ? $"{KeptMember}/wal/" : $"{logDirectory}/etcd-wal/") + WalName);
 
     private static SimDisk NewEtcd(string? logDirectory)
     {
@@ -153,7 +153,7 @@ public sealed class DataDirectorySwapTests(ITestOutputHelper output)
         foreach (string directory in new[] { Root, "/data/member", "/data/member/snap", log })
             disk.CreateDirectory(directory);
         disk.Put("/data/member/snap/db", [1]);
-        disk.Put($"{log}/{ArchiveFileName}", [2]);
+        disk.Put($"{log}/{WalName}", [2]);
         return disk;
     }
 }

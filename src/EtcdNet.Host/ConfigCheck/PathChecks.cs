@@ -41,7 +41,7 @@ internal static class PathChecks
     {
         if (options.LogRotation is null)
             yield break;
-        foreach (string file in ArchiveFiles(options))
+        foreach (string file in LogFiles(options))
         {
             if (WriteAccess.DirectoryObstacle(ParentOf(FullPath(file))) is { } obstacle)
                 yield return Finding.Warning($"the log file {file} cannot be rotated: {obstacle}");
@@ -55,7 +55,7 @@ internal static class PathChecks
         bool IsInside(string path) =>
             Path.GetRelativePath(options.DataDir, FullPath(path)) is [not '.', ..] inner && !Path.IsPathRooted(inner);
 
-        foreach (string path in ArchiveFiles(options).Concat(SocketUrls(options).Select(static url => url.UnixPath)))
+        foreach (string path in LogFiles(options).Concat(SocketUrls(options).Select(static url => url.UnixPath)))
         {
             if (IsInside(path))
                 yield return Finding.Error($"{path} {Problem}");
@@ -73,7 +73,7 @@ internal static class PathChecks
     private static bool UsesBackupDirectory(EtcdOptions options) =>
         options.Backups.Interval != TimeSpan.Zero && options.Backups.Directory.Length > 0;
 
-    private static IEnumerable<string> ArchiveFiles(EtcdOptions options) =>
+    private static IEnumerable<string> LogFiles(EtcdOptions options) =>
         options.LogOutputs.Where(static output => !LogOutput.IsStream(output));
 
     private static IEnumerable<EtcdUrl> SocketUrls(EtcdOptions options) =>

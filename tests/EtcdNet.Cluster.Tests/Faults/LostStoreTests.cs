@@ -22,7 +22,7 @@ public sealed class LostStoreTests
         using var client = new EtcdClient(leader.Server.ClientUrl);
         // So much that the log does not reach back to its beginning any more.
         await PutAsync(client, 110, LargeValue);
-        await Deadline.UntilAsync(() => Task.FromResult(!ArchiveFiles(member).Any(static name => name.Contains("0000000000000000-", StringComparison.Ordinal))), TimeSpan.FromSeconds(60));
+        await Deadline.UntilAsync(() => Task.FromResult(!WalFiles(member).Any(static name => name.Contains("0000000000000000-", StringComparison.Ordinal))), TimeSpan.FromSeconds(60));
         ulong id = (await member.StatusAsync())!.Header.MemberId;
         await member.Server.KillAsync();
         Damage(member);
@@ -49,7 +49,7 @@ public sealed class LostStoreTests
         ClusterMember member = cluster.Members.First(other => other != leader);
         using (var client = new EtcdClient(leader.Server.ClientUrl))
             await PutAsync(client, 110, LargeValue);
-        await Deadline.UntilAsync(() => Task.FromResult(!ArchiveFiles(member).Any(static name => name.Contains("0000000000000000-", StringComparison.Ordinal))), TimeSpan.FromSeconds(60));
+        await Deadline.UntilAsync(() => Task.FromResult(!WalFiles(member).Any(static name => name.Contains("0000000000000000-", StringComparison.Ordinal))), TimeSpan.FromSeconds(60));
         foreach (ClusterMember each in cluster.Members)
             await each.Server.KillAsync();
         Damage(member);
@@ -74,7 +74,7 @@ public sealed class LostStoreTests
             Assert.Equal(GrpcStatus.OK, (await client.PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8($"k{i}"), Value = ByteString.CopyFrom(new byte[bytes]) })).Status);
     }
 
-    private static IEnumerable<string> ArchiveFiles(ClusterMember member) =>
+    private static IEnumerable<string> WalFiles(ClusterMember member) =>
         Directory.EnumerateFiles(Path.Combine(member.Server.DataDirectory, "member", "wal")).Select(static path => Path.GetFileName(path));
 
     /// <summary>Ones where there were others, every mebibyte.</summary>
