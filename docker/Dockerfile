@@ -1,6 +1,6 @@
 # syntax=docker/dockerfile:1
-# EtcdNet as an image. Build it from the top of the repository:  docker build -f docker/Dockerfile -t etcdnet:0.1.0 .
-# With "--target server" it has the daemon alone: no shell, no etcdctl. An image for arm64 is built on a machine with such a processor.
+# The EtcdNet image. Build it from the repository root:  docker build -f docker/Dockerfile -t etcdnet:0.1.0 .
+# "--target server" builds only the daemon, without a shell or etcdctl. Build the arm64 image on an arm64 machine.
 ARG DOTNET_VERSION=10.0
 
 FROM mcr.microsoft.com/dotnet/sdk:${DOTNET_VERSION} AS build
@@ -25,16 +25,16 @@ ENV PATH=/usr/local/bin:/usr/bin:/bin \
     ETCDNET_DEFAULT_DATA_DIR=/var/lib/etcd \
     ETCDNET_DEFAULT_LISTEN_CLIENT_URLS=http://0.0.0.0:2379 \
     ETCDNET_DEFAULT_ADVERTISE_CLIENT_URLS=http://localhost:2379
-# Never root.
+# Run as a non-root user.
 USER 1654
 WORKDIR /var/lib/etcd
 VOLUME /var/lib/etcd
 EXPOSE 2379 2380
-# SIGTERM makes a checkpoint and hands the leadership over; give it the time (docker stop --time 30).
+# On SIGTERM the server writes a checkpoint and transfers leadership. Allow time for that (docker stop --time 30).
 STOPSIGNAL SIGTERM
 HEALTHCHECK --interval=5s --timeout=5s --start-period=60s --retries=6 CMD ["etcdnet", "health", "--endpoints=127.0.0.1:2379", "--command-timeout=4s"]
 CMD ["/usr/local/bin/etcdnet"]
 
-# The same with etcdctl, for whoever has to look inside, the shell that health checks in compose files may need, and the time zones for TZ.
+# The default image adds etcdctl, a shell for health checks in compose files, and the time zones for TZ.
 FROM server
 COPY --from=build /image/tools/ /

@@ -1,4 +1,4 @@
-# What an operator has to know. The names of the series are etcd's own, so rules written for etcd work beside these.
+# Prometheus alerts. The metric names are etcd's, so rules written for etcd work alongside these.
 groups:
   - name: etcd
     rules:
@@ -9,7 +9,7 @@ groups:
         annotations:
           summary: "member {{ $labels.instance }} does not answer"
       - alert: EtcdQuorumAtRisk
-        # Of one member or two each is needed, always: that is no news.
+        # A cluster of one or two members never has a spare member, so alert only if a member is down.
         expr: sum(up{job="etcd"}) < count(up{job="etcd"}) and sum(up{job="etcd"}) <= floor(count(up{job="etcd"}) / 2) + 1
         for: 1m
         labels: { severity: critical }

@@ -1,10 +1,10 @@
 #!/bin/sh
-# Makes the files for TLS in tls/ beside this script, with openssl:
-#   ca.crt, ca.key            the authority; whoever has ca.key can make certificates
-#   members/                  for ETCD_TLS_DIR: what the containers see
-#   client.crt, client.key    for clients, where certificates are demanded
-# Run again, it makes new certificates of the same authority, which members take up without a restart.
-# Usage: sh certificates.sh [NAME_OR_ADDRESS…]    by which clients reach this machine, beside localhost and 127.0.0.1
+# Generates TLS files with openssl, in tls/ next to this script:
+#   ca.crt, ca.key            the CA; anyone who has ca.key can issue certificates
+#   members/                  for ETCD_TLS_DIR; mounted into the containers
+#   client.crt, client.key    for clients, if client certificates are required
+# Another run issues new certificates from the same CA. Members load them without a restart.
+# Usage: sh certificates.sh [NAME_OR_ADDRESS…]    names that clients use, in addition to localhost and 127.0.0.1
 set -eu
 cd "$(dirname "$0")"
 umask 077
@@ -21,7 +21,7 @@ for name in "$@"; do
   esac
 done
 
-# What openssl says is wanted only when it fails.
+# Runs a command and shows its output only if it fails.
 quietly() { said=$("$@" 2>&1) || { printf '%s\n' "$said" >&2; exit 1; }; }
 
 # issue COMMON_NAME EXTENSIONS FILE

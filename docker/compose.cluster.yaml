@@ -1,5 +1,5 @@
-# Three members, HAProxy in front of them, Prometheus beside them. Members are reached by their names on a network that nothing
-# outside can enter; the world sees HAProxy (2379, statistics on 18404) and Prometheus (9090), on this machine only.
+# Three members behind HAProxy, with Prometheus. Members reach each other by name on an internal network.
+# Only HAProxy (2379, statistics on 18404) and Prometheus (9090) are published, and only on localhost.
 name: etcdnet-cluster
 x-etcd: &etcd
   image: etcdnet:${ETCD_VERSION:-0.1.0}
@@ -38,7 +38,7 @@ x-etcd-environment: &environment
   ETCD_DATA_DIR: /var/lib/etcd
   ETCD_LISTEN_CLIENT_URLS: http${ETCD_TLS_DIR:+s}://0.0.0.0:2379
   ETCD_LISTEN_PEER_URLS: http${ETCD_TLS_DIR:+s}://0.0.0.0:2380
-  # Metrics and health alone, for Prometheus and HAProxy, which need no certificates for it.
+  # Serves only metrics and health, so that Prometheus and HAProxy need no certificates.
   ETCD_LISTEN_METRICS_URLS: http://0.0.0.0:2381
   ETCD_INITIAL_CLUSTER: etcd1=http${ETCD_TLS_DIR:+s}://etcd1:2380,etcd2=http${ETCD_TLS_DIR:+s}://etcd2:2380,etcd3=http${ETCD_TLS_DIR:+s}://etcd3:2380
   ETCD_INITIAL_CLUSTER_STATE: new
@@ -51,17 +51,17 @@ x-etcd-environment: &environment
   ETCD_ELECTION_TIMEOUT: ${ETCD_ELECTION_TIMEOUT:-1000}
   ETCD_ROOT_USER: ${ETCD_ROOT_USER:-root}
   ETCD_ROOT_PASSWORD: ${ETCD_ROOT_PASSWORD:-}
-  # TLS towards clients and members, when ETCD_TLS_DIR names a folder. Without it these are empty, which is the same as absent.
+  # Client and peer TLS, enabled by ETCD_TLS_DIR. Without it these variables are empty and have no effect.
   ETCD_CERT_FILE: ${ETCD_TLS_DIR:+/tls/server.crt}
   ETCD_KEY_FILE: ${ETCD_TLS_DIR:+/tls/server.key}
   ETCD_TRUSTED_CA_FILE: ${ETCD_TRUSTED_CA_FILE:-}
   ETCD_PEER_CERT_FILE: ${ETCD_TLS_DIR:+/tls/server.crt}
   ETCD_PEER_KEY_FILE: ${ETCD_TLS_DIR:+/tls/server.key}
   ETCD_PEER_TRUSTED_CA_FILE: ${ETCD_TLS_DIR:+/tls/ca.crt}
-  # Members are known by this common name: clients have certificates of the same authority, and addresses here change.
+  # Peers are identified by common name, because clients share the CA and container addresses change.
   ETCD_PEER_CERT_ALLOWED_CN: ${ETCD_TLS_DIR:+etcd}
   ETCD_PEER_SKIP_CLIENT_SAN_VERIFICATION: ${ETCD_TLS_DIR:+true}
-  # For the health check and for operators inside; without a password it is no user.
+  # For the health check and for etcdctl in the container. Without a password, no user is sent.
   ETCDCTL_USER: "${ETCD_ROOT_USER:-root}:${ETCD_ROOT_PASSWORD:-}"
   ETCD_METRICS: ${ETCD_METRICS:-basic}
   ETCD_LOG_LEVEL: ${ETCD_LOG_LEVEL:-info}
@@ -143,7 +143,7 @@ services:
           cpus: "1"
           memory: 512M
 networks:
-  # Members talk here; no way in from outside and no way out.
+  # The peer network, which has no external connectivity.
   cluster:
     internal: true
   front:

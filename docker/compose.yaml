@@ -1,4 +1,4 @@
-# One member. Settings: .env beside this file (see .env.example and README.md).
+# A single member. Configure it in .env next to this file (see .env.example and README.md).
 name: etcdnet
 services:
   etcd:
@@ -10,7 +10,7 @@ services:
     hostname: etcd
     init: false
     ports:
-      # Only this machine, until you decide otherwise: a fresh store has no password unless ETCD_ROOT_PASSWORD is set.
+      # Published on localhost only, because a new store has no password unless ETCD_ROOT_PASSWORD is set.
       - "127.0.0.1:${ETCD_CLIENT_PORT_OVERRIDE:-2379}:2379"
       - "127.0.0.1:${ETCD_PEER_PORT_OVERRIDE:-2380}:2380"
     environment:
@@ -20,7 +20,7 @@ services:
       ETCD_LISTEN_CLIENT_URLS: ${ETCD_LISTEN_CLIENT_URLS:-http${ETCD_TLS_DIR:+s}://0.0.0.0:2379}
       ETCD_LISTEN_PEER_URLS: ${ETCD_LISTEN_PEER_URLS:-http${ETCD_TLS_DIR:+s}://0.0.0.0:2380}
       ETCD_ADVERTISE_CLIENT_URLS: ${ETCD_ADVERTISE_CLIENT_URLS:-http${ETCD_TLS_DIR:+s}://localhost:2379}
-      # Each of these two follows the other unless both are set.
+      # If only one of these two variables is set, the other is derived from it.
       ETCD_INITIAL_ADVERTISE_PEER_URLS: ${ETCD_INITIAL_ADVERTISE_PEER_URLS:-}
       ETCD_INITIAL_CLUSTER:
         ${ETCD_INITIAL_CLUSTER:-${ETCD_NAME:-etcd}=${ETCD_INITIAL_ADVERTISE_PEER_URLS:-http${ETCD_TLS_DIR:+s}://etcd:2380}}
@@ -35,17 +35,17 @@ services:
       ETCD_ELECTION_TIMEOUT: ${ETCD_ELECTION_TIMEOUT:-1000}
       ETCD_ROOT_USER: ${ETCD_ROOT_USER:-root}
       ETCD_ROOT_PASSWORD: ${ETCD_ROOT_PASSWORD:-}
-      # TLS towards clients and members, when ETCD_TLS_DIR names a folder. Without it these are empty, which is the same as absent.
+      # Client and peer TLS, enabled by ETCD_TLS_DIR. Without it these variables are empty and have no effect.
       ETCD_CERT_FILE: ${ETCD_TLS_DIR:+/tls/server.crt}
       ETCD_KEY_FILE: ${ETCD_TLS_DIR:+/tls/server.key}
       ETCD_TRUSTED_CA_FILE: ${ETCD_TRUSTED_CA_FILE:-}
       ETCD_PEER_CERT_FILE: ${ETCD_TLS_DIR:+/tls/server.crt}
       ETCD_PEER_KEY_FILE: ${ETCD_TLS_DIR:+/tls/server.key}
       ETCD_PEER_TRUSTED_CA_FILE: ${ETCD_TLS_DIR:+/tls/ca.crt}
-      # Members are known by this common name: clients have certificates of the same authority, and addresses here change.
+      # Peers are identified by common name, because clients share the CA and container addresses change.
       ETCD_PEER_CERT_ALLOWED_CN: ${ETCD_TLS_DIR:+etcd}
       ETCD_PEER_SKIP_CLIENT_SAN_VERIFICATION: ${ETCD_TLS_DIR:+true}
-      # For the health check and for operators inside; without a password it is no user.
+      # For the health check and for etcdctl in the container. Without a password, no user is sent.
       ETCDCTL_USER: "${ETCD_ROOT_USER:-root}:${ETCD_ROOT_PASSWORD:-}"
       ETCD_METRICS: ${ETCD_METRICS:-basic}
       ETCD_LOG_LEVEL: ${ETCD_LOG_LEVEL:-info}

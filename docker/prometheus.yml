@@ -8,7 +8,7 @@ scrape_configs:
     static_configs:
       - targets: ["etcd1:2381", "etcd2:2381", "etcd3:2381"]
     relabel_configs:
-      # Series are named after the port that clients know.
+      # Label each instance with its client port.
       - source_labels: [__address__]
         regex: (.*):2381
         replacement: $1:2379

@@ -1,8 +1,8 @@
 # shellcheck shell=bash
-# Debian's unstable suite, without a change to the system.
+# Gives access to Debian unstable without changing the system.
 
-# Sets the array apt to an apt-get that knows only that suite, takes nothing for installed, and keeps its lists in the given folder.
-# Fails where apt has no source. Further arguments are kinds of lists besides deb.
+# Sets the array apt to an apt-get command that uses only unstable, ignores installed packages, and keeps its lists
+# in the given folder. Further arguments are list types in addition to deb. Fails if apt has no source.
 open_sid() {
   local work=$1 uri key kind
   shift

@@ -1,32 +1,32 @@
-# Configuration of the member that the service etcdnet runs. Check it before a restart:
+# Configuration of the etcdnet service. Check it before a restart:
 #     etcdnet config check --config-file /etc/etcdnet/etcdnet.yml
-# All settings are in etcdnet(8): a key is a flag without its dashes.
+# See etcdnet(8) for all settings. Each key is a flag name without the leading dashes.
 
 # Name of this member; unique in its cluster.
 name: etcd1
 
-# The data; only the user etcdnet may read it.
+# Data directory. Only the etcdnet user may read it.
 data-dir: /var/lib/etcdnet
 
-# Clients: where this member listens, and the addresses that clients are told. Others than this machine can connect with
-# http://0.0.0.0:2379 and http://ADDRESS:2379. Enable authentication or TLS first: without them everybody may read and write everything.
+# Client URLs to listen on and to advertise. For remote clients, use http://0.0.0.0:2379 and http://ADDRESS:2379.
+# Enable authentication or TLS first: without them, any client can read and write all keys.
 listen-client-urls: http://localhost:2379
 advertise-client-urls: http://localhost:2379
 
-# Other members. For a cluster, set them on each member before its first start, with addresses that the others can reach.
+# Peer URLs. In a cluster, set them on each member before it first starts, to addresses that its peers can reach.
 listen-peer-urls: http://localhost:2380
 initial-advertise-peer-urls: http://localhost:2380
 
-# The founders of the cluster, each as NAME=PEER-URL. Read only while there is no data.
+# The initial members, each as NAME=PEER-URL. Ignored once the member has data.
 initial-cluster: etcd1=http://localhost:2380
 initial-cluster-token: etcd-cluster
-# "existing" for a member that joins a running cluster; "etcdctl member add" comes first.
+# Use "existing" to join a running cluster, after running "etcdctl member add".
 initial-cluster-state: new
 
-# Size of the store, in bytes, beyond which writes are refused (0: 2 GiB).
+# Store size in bytes above which writes are rejected (0 means 2 GiB).
 #quota-backend-bytes: 8589934592
 
-# Removes old revisions: here those older than a day. Without it the history grows until the quota is reached.
+# Removes revisions older than a day. Without compaction, the history grows until it reaches the quota.
 #auto-compaction-mode: periodic
 #auto-compaction-retention: 24h
 
@@ -35,10 +35,10 @@ initial-cluster-state: new
 #backup-retention: 168h
 #backup-dir: /var/backups/etcdnet
 
-# Log lines with their level, for "journalctl -u etcdnet -p warning".
+# Logs to the journal with priorities, for "journalctl -u etcdnet -p warning".
 #log-outputs: systemd/journal
 
-# TLS for clients. With client-cert-auth they need a certificate, too. The URLs above then begin with https.
+# TLS for clients. Change the URLs above to https. With client-cert-auth, clients need a certificate too.
 #client-transport-security:
 #  cert-file: /etc/etcdnet/server.crt
 #  key-file: /etc/etcdnet/server.key

@@ -157,7 +157,7 @@ public abstract class EtcdMemberTests
             await Assert.ThrowsAnyAsync<OperationCanceledException>(() => EtcdMember.StartAsync(options, giveUp.Token));
             await Remains.AssertNoThreadsAsync();
         }
-        // The directory is free, and whole.
+        // The data directory is unlocked and intact.
         await using EtcdMember member = await EtcdMember.StartAsync(new EtcdMemberOptions { DataDirectory = data });
     }
 
@@ -166,7 +166,7 @@ public abstract class EtcdMemberTests
     {
         using var giveUp = new CancellationTokenSource();
         Task<EtcdMember> start = EtcdMember.StartAsync(cancellationToken: giveUp.Token);
-        // Whoever registered last is told first: the start does not hear of it before it has succeeded.
+        // Cancellation callbacks run in reverse order, so this one delays the cancellation until startup has succeeded.
         await using (giveUp.Token.Register(() => ((IAsyncResult)start).AsyncWaitHandle.WaitOne(TimeSpan.FromSeconds(30))))
         {
             Task given = giveUp.CancelAsync();
@@ -186,7 +186,7 @@ public abstract class EtcdMemberTests
         await client.PutAsync("greeting", new string('x', 100_000));
         long revision = (await client.PutAsync("greeting", "hello")).Header.Revision;
         await client.CompactAsync(new Etcdserverpb.CompactionRequest { Revision = revision, Physical = true });
-        // There is something to take back, which begins with a checkpoint; and that has no place to go.
+        // Defragmentation begins with a checkpoint, which fails without its directory.
         Directory.Delete(Path.Combine(member.DataDirectory, "member", "checkpoint"), recursive: true);
         await Assert.ThrowsAsync<RpcException>(() => client.DefragmentAsync(new Etcdserverpb.DefragmentRequest()));
 
@@ -196,7 +196,7 @@ public abstract class EtcdMemberTests
         Assert.Contains(log.All, static line => line.Level == LogLevel.Critical && line.Text.Contains("the member cannot continue", StringComparison.Ordinal));
         await Remains.AssertNoThreadsAsync();
         await member.DisposeAsync();
-        // Its log is whole.
+        // The WAL is intact.
         Directory.CreateDirectory(Path.Combine(member.DataDirectory, "member", "checkpoint"));
         await using EtcdMember next = await EtcdMember.StartAsync(new EtcdMemberOptions { DataDirectory = member.DataDirectory });
         using var nextClient = new EtcdClient(next.ClientUrl);

@@ -95,7 +95,9 @@ public abstract class HostedMemberTests
         return builder;
     }
 
-    /// <summary>Wants the member in its constructor, which hosts call before they start anything.</summary>
+    /// <summary>
+    /// A service that takes the member in its constructor, which the host calls before it starts any service.
+    /// </summary>
     private sealed class Worker(EtcdMember member, ILogger<Worker> log) : IHostedService
     {
         public async Task StartAsync(CancellationToken cancellationToken)

@@ -8,10 +8,10 @@ internal sealed class LogLines : ILoggerFactory, ILoggerProvider
 {
     private readonly ConcurrentQueue<LogLine> _lines = new();
 
-    /// <summary>What was logged.</summary>
+    /// <summary>The lines logged so far.</summary>
     public IReadOnlyCollection<LogLine> All => [.. _lines];
 
-    /// <summary>Called with each line, by whoever logs it.</summary>
+    /// <summary>Called for each line, on the logging thread.</summary>
     public Action<LogLine> Added { get; set; } = static _ => { };
 
     public ILogger CreateLogger(string categoryName) => new Logger(this, categoryName);
@@ -20,7 +20,7 @@ internal sealed class LogLines : ILoggerFactory, ILoggerProvider
 
     public void Dispose()
     {
-        // The lines stay to be read.
+        // The lines remain readable after disposal.
     }
 
     private sealed class Logger(LogLines lines, string category) : ILogger

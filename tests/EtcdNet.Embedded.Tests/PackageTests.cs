@@ -7,7 +7,7 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Embedded.Tests;
 
-/// <summary>The package as others get it: in projects of their own, outside of the repository, whose code is that of its README.</summary>
+/// <summary>Builds the README examples against the NuGet package, in projects outside the repository.</summary>
 public sealed partial class PackageTests : IDisposable
 {
     private const string Project = "src/EtcdNet.Embedded";
@@ -53,7 +53,7 @@ public sealed partial class PackageTests : IDisposable
         Assert.DoesNotContain("ready to serve", output, StringComparison.Ordinal);
     }
 
-    /// <summary>The application, with the packages of the test project that it needs; it serves and ends by a signal.</summary>
+    /// <summary>Builds and runs the web application example, and stops it with a signal.</summary>
     private async Task RunApplicationAsync()
     {
         string folder = Directory.CreateDirectory(_folder.At("App")).FullName;
@@ -98,7 +98,9 @@ public sealed partial class PackageTests : IDisposable
         return Assert.Single(Directory.GetFiles(feed, "EtcdNet.*.nupkg"));
     }
 
-    /// <summary>One assembly to compile against, portable ones to run, and dependencies for whatever else they need.</summary>
+    /// <summary>
+    /// Checks that the package has one reference assembly, portable runtime assemblies and all dependencies.
+    /// </summary>
     private static void AssertContents(string package)
     {
         using ZipArchive files = ZipFile.OpenRead(package);
@@ -136,7 +138,9 @@ public sealed partial class PackageTests : IDisposable
         string[] Names(string folder) => [.. files.Entries.Select(static file => file.FullName).Where(name => name.StartsWith(folder, StringComparison.Ordinal)).Order(StringComparer.Ordinal)];
     }
 
-    /// <summary>What the projects below the package refer to, but for tools of the build and what ASP.NET Core has.</summary>
+    /// <summary>
+    /// Returns the package references of the source projects, except build tools and ASP.NET Core's own.
+    /// </summary>
     private static IEnumerable<string> PackagesOfTheSource() => Directory.GetFiles(Path.Combine(Root, "src"), "*.csproj", SearchOption.AllDirectories)
         .SelectMany(static path => XDocument.Load(path).Descendants("PackageReference"))
         .Where(static reference => reference.Attribute("Include") is not null && reference.Attribute("PrivateAssets") is null)
@@ -146,14 +150,14 @@ public sealed partial class PackageTests : IDisposable
     private static IEnumerable<string> Blocks(string language) =>
         Block().Matches(File.ReadAllText(Path.Combine(Root, Project, "README.md"))).Where(block => block.Groups[1].Value == language).Select(static block => block.Groups[2].Value);
 
-    /// <summary>Runs the SDK; what this test run has told its own processes is not for that one.</summary>
+    /// <summary>Runs <c>dotnet</c> without the MSBuild and NuGet variables of this test run.</summary>
     private static async Task<string> DotnetAsync(string folder, params string[] arguments)
     {
         var start = new ProcessStartInfo("dotnet", arguments) { WorkingDirectory = folder, RedirectStandardOutput = true, RedirectStandardError = true };
         foreach (string name in start.Environment.Keys.Where(static name => name.StartsWith("MSBuild", StringComparison.OrdinalIgnoreCase) || name == "NUGET_PACKAGES").ToArray())
             start.Environment.Remove(name);
         start.Environment["MSBUILDDISABLENODEREUSE"] = "1";
-        // The feeds are asked for what is missing, and not for vulnerabilities.
+        // Skip the vulnerability audit during restore.
         start.Environment["NuGetAudit"] = "false";
         using Process process = Process.Start(start)!;
         string[] output = await Task.WhenAll(process.StandardOutput.ReadToEndAsync(), process.StandardError.ReadToEndAsync()).WaitAsync(TimeSpan.FromMinutes(5));

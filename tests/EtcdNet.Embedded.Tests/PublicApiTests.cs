@@ -2,7 +2,7 @@ using PublicApiGenerator;
 
 namespace EtcdNet.Embedded.Tests;
 
-/// <summary>The public API of the package is a promise to those who use it.</summary>
+/// <summary>Compares the public API of the package with the recorded one.</summary>
 public sealed class PublicApiTests
 {
     private const string Recorded = "tests/EtcdNet.Embedded.Tests/PublicApi.txt";

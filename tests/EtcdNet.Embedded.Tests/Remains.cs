@@ -6,21 +6,25 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Embedded.Tests;
 
-/// <summary>What a member may leave behind in the process. Tests run one by one, so that it is nobody else's.</summary>
+/// <summary>
+/// Checks for threads and ports that a member has leaked. Tests run one at a time, so no other test owns them.
+/// </summary>
 internal static class Remains
 {
     private static readonly string[] s_threads = ["raft-loop", "log-writer", "applier", "stand-in"];
 
-    /// <summary>Fails unless all members' threads are gone; the kernel may list one a moment longer than it lives.</summary>
+    /// <summary>
+    /// Waits until all member threads have exited. The kernel may list a thread briefly after it exits.
+    /// </summary>
     public static Task AssertNoThreadsAsync() => AssertThreadsAsync(0);
 
-    /// <summary>The same, but for so many members that run.</summary>
+    /// <summary>Waits until only the threads of the given number of members remain.</summary>
     public static Task AssertThreadsAsync(int members) =>
         Deadline.UntilAsync(() => Task.FromResult(MemberThreads() == members * s_threads.Length), TimeSpan.FromSeconds(5));
 
     private static int MemberThreads() => Directory.GetDirectories("/proc/self/task").Count(static task => s_threads.Contains(NameOf(task)));
 
-    /// <summary>Fails when somebody has the port of a URL.</summary>
+    /// <summary>Fails if the port of the URL is in use.</summary>
     public static void AssertFree(string url)
     {
         using var socket = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
@@ -36,7 +40,7 @@ internal static class Remains
         }
         catch (IOException)
         {
-            return ""; // It has just ended.
+            return ""; // The thread has just exited.
         }
     }
 }

@@ -3,7 +3,9 @@ using Microsoft.AspNetCore.Server.Kestrel.Https;
 
 namespace EtcdNet.Grpc.Tests;
 
-/// <summary>Old clients put URLs and paths into :authority, and header blocks come in pieces of any size.</summary>
+/// <summary>
+/// Tests URLs and paths in :authority, which old clients send, with header blocks split at any point.
+/// </summary>
 public sealed class AuthorityTests
 {
     private const string Url = "http://127.0.0.1:2379";
@@ -36,7 +38,7 @@ public sealed class AuthorityTests
         Assert.Equal(1, (await client.ReadRangeAsync(1)).Header.Revision);
         if (representation != 0x41)
             return;
-        // The literal went into the dynamic table: entry 62 must stand for it now.
+        // The literal was added to the dynamic table, so index 62 must now refer to it.
         byte[] again = [0x83, 0x86, 0x04, .. RawHttp2.PlainString(EchoHost.Range), 0xbe, 0x0f, 0x10, .. RawHttp2.PlainString("application/grpc")];
         await client.SendAsync(Headers(again, 3), Data(3));
         Assert.Equal(1, (await client.ReadRangeAsync(3)).Header.Revision);

@@ -4,7 +4,10 @@ using Microsoft.AspNetCore.Connections;
 
 namespace EtcdNet.Grpc.Tests;
 
-/// <summary>The blocks that connections read into: large ones up to a number, Kestrel's beyond it, and never one block for two.</summary>
+/// <summary>
+/// Tests the pool of read buffers: it has a limited number of large blocks, then falls back to Kestrel's, and never
+/// rents a block twice.
+/// </summary>
 public sealed class ConnectionMemoryTests
 {
     [Fact]
@@ -21,7 +24,7 @@ public sealed class ConnectionMemoryTests
         large[3].Dispose();
         using IMemoryOwner<byte> again = pool.Rent();
         Assert.Equal(third, again.Memory);
-        // Neither used nor given back by who had it before.
+        // The previous owner can neither use nor return the block.
         Assert.Throws<ObjectDisposedException>(() => large[3].Memory);
         Assert.Throws<InvalidOperationException>(large[3].Dispose);
     }

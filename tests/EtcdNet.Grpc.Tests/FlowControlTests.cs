@@ -2,12 +2,14 @@ using System.Buffers.Binary;
 
 namespace EtcdNet.Grpc.Tests;
 
-/// <summary>A client that has filled its window before the call is looked at.</summary>
+/// <summary>Tests flow control when a client fills its window or reads no responses.</summary>
 public sealed class FlowControlTests
 {
     private const int FrameBytes = 16 * 1024;
 
-    /// <summary>What is refused while it is on its way must not cost the client its connection, and with it all its other calls.</summary>
+    /// <summary>
+    /// Rejecting a message in flight must not close the connection, which carries the client's other calls.
+    /// </summary>
     [Fact]
     public async Task A_connection_outlives_a_message_that_is_too_large()
     {
@@ -16,7 +18,7 @@ public sealed class FlowControlTests
         using RawHttp2 client = await RawHttp2.ConnectAsync(host.Port);
         byte[] settings = (await client.ReadAsync(Frame.Settings))!.Payload;
         int window = BinaryPrimitives.ReadInt32BigEndian(settings.Chunk(6).Single(static one => one[1] == 4).AsSpan(2));
-        // A lone call would be run before the next frame is read.
+        // Open another stream first, because a connection's only call would run before the next frame is read.
         await client.SendAsync(new Frame(Frame.Headers, Frame.EndHeaders, 1, RawHttp2.HeaderBlock(EchoHost.Watch, "localhost", huffman: false)));
         Assert.Equal(1, (await client.ReadAsync(Frame.Headers))?.Stream);
         byte[] first = new byte[FrameBytes];
@@ -24,7 +26,7 @@ public sealed class FlowControlTests
         await client.SendAsync(new Frame(Frame.Headers, Frame.EndHeaders, 3, RawHttp2.HeaderBlock(EchoHost.Range, "localhost", huffman: false)));
         await client.SendAsync([new Frame(Frame.Data, 0, 3, first),
             .. Enumerable.Repeat(new Frame(Frame.Data, 0, 3, new byte[FrameBytes]), (window / FrameBytes) - 1)]);
-        // Frames are taken in order.
+        // Frames are processed in order, so the ping acts as a barrier.
         await PingAsync(client);
         gate.Open();
         Frame? answer = await client.ReadAsync(Frame.Headers, Frame.GoAway);
@@ -33,7 +35,9 @@ public sealed class FlowControlTests
         await PingAsync(client);
     }
 
-    /// <summary>What handlers write ahead of a client that takes nothing is in memory: 64 KiB for a few, less for each of many.</summary>
+    /// <summary>
+    /// Unread responses are buffered: 64 KiB per stream with few streams, and less per stream with many.
+    /// </summary>
     [Theory]
     [InlineData(2, 128 << 10)]
     [InlineData(100, 1 << 20)]
@@ -50,7 +54,7 @@ public sealed class FlowControlTests
                 new Frame(Frame.Data, Frame.EndStream, (2 * i) + 1, GrpcClient.Frame([])));
         }
         await Eventually.TrueAsync(() => host.SnapshotsHeldUp == streams, "all handlers wait for the client");
-        // The connection's own window is the client's.
+        // The client may also have received up to one connection window.
         Assert.InRange((long)host.SnapshotsWritten * Size, 1, bytesMax + (64 << 10));
     }
 
@@ -68,7 +72,7 @@ public sealed class FlowControlTests
         while ((answer!.Flags & Frame.Ack) == 0);
     }
 
-    /// <summary>Holds a call up before its request is read.</summary>
+    /// <summary>Blocks a call before its request is read.</summary>
     private sealed class Gate : IGrpcObserver, IDisposable
     {
         private readonly ManualResetEventSlim _open = new();

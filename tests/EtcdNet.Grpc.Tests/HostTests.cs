@@ -7,7 +7,7 @@ using Microsoft.AspNetCore.Server.Kestrel.Https;
 
 namespace EtcdNet.Grpc.Tests;
 
-/// <summary>Listeners, TLS, start and stop.</summary>
+/// <summary>Tests listeners, TLS, startup and shutdown.</summary>
 public sealed class HostTests
 {
     private static readonly RangeRequest Any = new() { Key = ByteString.CopyFromUtf8("a") };
@@ -65,7 +65,7 @@ public sealed class HostTests
             taken.Listen();
             var error = Assert.Throws<GrpcBindException>(() => ListenSocket.Bind(address));
             Assert.Equal($"listen tcp {address}: bind: address already in use", error.Message);
-            // It waits in the kernel's queue.
+            // The connection waits in the listen backlog.
             using var waiting = new TcpClient();
             await waiting.ConnectAsync(address);
             await using (var host = await EchoHost.StartAsync(null, new GrpcEndpoint { Address = address, Socket = taken }))
@@ -98,7 +98,7 @@ public sealed class HostTests
         Assert.Equal(0, host.OpenWaits);
     }
 
-    // 1,000 messages: the handler waits in a flush. 7: it is over, and the last of it waits for the client.
+    // With 1,000 messages the handler blocks in a flush. With 7 it has finished, but output is still buffered.
     [Theory]
     [InlineData("1000")]
     [InlineData("7")]

@@ -4,7 +4,7 @@ using System.Text;
 
 namespace EtcdNet.Grpc.Tests;
 
-/// <summary>Calls that are over before a busy server looks at their requests.</summary>
+/// <summary>Tests calls that are cancelled or expire before a busy server reads their requests.</summary>
 public sealed class LateCallTests
 {
     [Fact]
@@ -23,7 +23,7 @@ public sealed class LateCallTests
     [Fact]
     public async Task One_whose_deadline_has_passed_is_answered()
     {
-        // Whoever reads is told of it a moment after the token.
+        // The request reader learns of the deadline shortly after the token is cancelled.
         long toldAt = 0;
         var observer = new Late(call => call.Cancellation.IsCancellationRequested
             && Stopwatch.GetElapsedTime(toldAt = toldAt == 0 ? Stopwatch.GetTimestamp() : toldAt) > TimeSpan.FromMilliseconds(200));
@@ -55,12 +55,12 @@ public sealed class LateCallTests
         Assert.All(observer.Ends, static end => Assert.Matches(" (Canceled|DeadlineExceeded)$", end));
     }
 
-    /// <summary>The headers of a request whose message follows, or never comes.</summary>
+    /// <summary>Builds the HEADERS frame of a request, without its message.</summary>
     private static Frame Begin(string path, int stream, params string[] field) => new(
         Frame.Headers, Frame.EndHeaders, stream,
         [.. RawHttp2.HeaderBlock(path, "localhost", huffman: false), .. field.Length == 0 ? [] : (byte[])[0], .. field.SelectMany(RawHttp2.PlainString)]);
 
-    /// <summary>Holds up the beginning of each call.</summary>
+    /// <summary>Blocks each call at its start until a condition holds.</summary>
     private sealed class Late(Func<GrpcCall, bool> isOver) : IGrpcObserver
     {
         private volatile bool _isHoldingUp;
@@ -74,7 +74,7 @@ public sealed class LateCallTests
 
         public void CallStarted(GrpcCall call)
         {
-            _ = call.Cancellation; // what is asked for later may say that the client has left before the request does
+            _ = call.Cancellation; // a token first requested later may report the disconnect before the request does
             _isHoldingUp = true;
             Interlocked.Increment(ref _started);
             Assert.True(SpinWait.SpinUntil(() => isOver(call), TimeSpan.FromSeconds(30)));

@@ -6,7 +6,7 @@ using Google.Protobuf;
 
 namespace EtcdNet.Grpc.Tests;
 
-/// <summary>Every way a call can be refused or fail, with the code and the text that grpc-go gives.</summary>
+/// <summary>Checks that rejected and failed calls get the same status code and message as in grpc-go.</summary>
 public sealed class StatusTests : IAsyncLifetime, IDisposable
 {
     private EchoHost _host = null!;
@@ -179,7 +179,7 @@ public sealed class StatusTests : IAsyncLifetime, IDisposable
     [Fact]
     public async Task No_deadline_is_early()
     {
-        // One timer that wakes the others up is what makes them early.
+        // Deadlines can fire early when one timer wakes the others, so run many at once.
         for (int round = 0; round < 20; round++)
             Assert.InRange((await Task.WhenAll(Enumerable.Range(1, 40).Select(LatenessAsync)).InTimeAsync()).Min(), TimeSpan.Zero, TimeSpan.MaxValue);
 
@@ -201,7 +201,7 @@ public sealed class StatusTests : IAsyncLifetime, IDisposable
             using GrpcStream call = await _client.OpenAsync(EchoHost.Range, ("grpc-timeout", "5m")).InTimeAsync();
             GrpcResult<object> status = call.Status();
             Assert.Equal((4, "context deadline exceeded"), (status.Code, status.Text));
-            // The next call has the connection's objects of this one.
+            // The next call reuses the pooled objects of this call.
             Assert.Equal(0, (await _client.UnaryAsync(EchoHost.Range, Key("a"), RangeResponse.Parser).InTimeAsync()).Code);
         }
     }
@@ -231,7 +231,7 @@ public sealed class StatusTests : IAsyncLifetime, IDisposable
     {
         for (int i = 0; i < 30; i++)
         {
-            // One that names an encoding takes the package's endpoint.
+            // A call with grpc-encoding is handled by the Grpc.AspNetCore endpoint.
             (string, string)[] headers = i % 4 < 2 ? [("token", $"t{i}"), ("grpc-encoding", "identity")] : [("token", $"t{i}")];
             var result = await _client.UnaryAsync(EchoHost.Inspect, Key("a"), RangeResponse.Parser, headers);
             Assert.Equal((0, $"t{i}"), (result.Code, result.Message?.Kvs[0].Key.ToStringUtf8()));
@@ -246,7 +246,7 @@ public sealed class StatusTests : IAsyncLifetime, IDisposable
         var texts = result.Message!.Kvs.Select(kv => kv.Key.ToStringUtf8()).ToArray();
         Assert.Equal(("abc.1", "deadline", EchoHost.Inspect, "none"), (texts[0], texts[2], texts[3], texts[4]));
         Assert.StartsWith("127.0.0.1:", texts[1]);
-        // The next call on the connection must see nothing of this one.
+        // The next call on the connection must not see this call's metadata.
         result = await _client.UnaryAsync(EchoHost.Inspect, Key("a"), RangeResponse.Parser);
         texts = [.. result.Message!.Kvs.Select(kv => kv.Key.ToStringUtf8())];
         Assert.Equal(("none", "none"), (texts[0], texts[2]));

@@ -8,14 +8,16 @@ using Microsoft.AspNetCore.Http.Features;
 
 namespace EtcdNet.Grpc.Tests;
 
-/// <summary>Streams both ways, at their ends and after them.</summary>
+/// <summary>Tests bidirectional streams at and after their end.</summary>
 public sealed class StreamEndTests
 {
     private const string Path = "/test.Stream/Run";
 
     private static WatchRequest Watch(long id) => new() { CreateRequest = new WatchCreateRequest { WatchId = id } };
 
-    /// <summary>More than the window of the connection, and each in the place of the last one.</summary>
+    /// <summary>
+    /// The rejected messages exceed the connection window in total, and each call reuses the previous stream object.
+    /// </summary>
     [Fact]
     public async Task Refused_messages_leave_room_for_the_streams_after_them()
     {
@@ -55,7 +57,7 @@ public sealed class StreamEndTests
         Assert.Equal([$"{EchoHost.Watch} Canceled", $"{EchoHost.Range} OK"], ends.Lines);
     }
 
-    /// <summary>With the headers, so that there is nothing to wait for.</summary>
+    /// <summary>The requests arrive together with the headers, so the handler never waits.</summary>
     [Fact]
     public async Task Requests_that_come_whole_are_answered_in_order()
     {
@@ -90,7 +92,7 @@ public sealed class StreamEndTests
         Assert.Equal([$"{EchoHost.Watch} DeadlineExceeded"], ends.Lines);
     }
 
-    /// <summary>Its place on the connection is that of the next call.</summary>
+    /// <summary>The next call on the connection reuses the stream object.</summary>
     [Fact]
     public async Task Whoever_reads_on_after_the_end_gets_nothing_of_the_next_call()
     {
@@ -118,7 +120,7 @@ public sealed class StreamEndTests
         Assert.Equal(0, second.Status().Code);
     }
 
-    /// <summary>As above.</summary>
+    /// <summary>The next call on the connection reuses the stream object.</summary>
     [Fact]
     public async Task Whoever_writes_on_after_the_end_adds_nothing_to_the_next_call()
     {
@@ -173,7 +175,7 @@ public sealed class StreamEndTests
         Assert.Equal((14, "no leader"), (stream.Status().Code, stream.Status().Text));
     }
 
-    /// <summary>Whether the requests came whole makes no difference.</summary>
+    /// <summary>The result is the same whether or not the requests arrived complete.</summary>
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
@@ -187,7 +189,7 @@ public sealed class StreamEndTests
         Assert.IsAssignableFrom<OperationCanceledException>(await seen.Task.InTimeAsync());
     }
 
-    /// <summary>It is for the handler to say what a message means that is none.</summary>
+    /// <summary>The handler decides how to treat a malformed message.</summary>
     [Fact]
     public async Task A_handler_may_read_on_after_a_message_that_is_none()
     {
@@ -206,7 +208,7 @@ public sealed class StreamEndTests
         Assert.Equal(0, stream.Status().Code);
     }
 
-    /// <summary>Behind them is a message that is none, one that is too large, or a torn one.</summary>
+    /// <summary>The valid messages are followed by a malformed, oversized or truncated message.</summary>
     [Theory]
     [InlineData(new byte[] { 0, 0, 0, 0, 2, 0x0a, 0x05 }, 13)]
     [InlineData(new byte[] { 0, 0xff, 0xff, 0xff, 0xff }, 8)]

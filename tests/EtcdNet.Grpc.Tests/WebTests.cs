@@ -9,7 +9,9 @@ using Microsoft.AspNetCore.Server.Kestrel.Https;
 
 namespace EtcdNet.Grpc.Tests;
 
-/// <summary>Requests over HTTP/2 that are no calls, as a fallback answers them: what its author knows of Kestrel holds.</summary>
+/// <summary>
+/// Checks that a fallback handler for non-gRPC HTTP/2 requests sees the same behaviour as on Kestrel.
+/// </summary>
 public sealed class WebTests
 {
     [Theory]
@@ -40,7 +42,9 @@ public sealed class WebTests
         Assert.Equal(Encoding.ASCII.GetString(text), Encoding.ASCII.GetString(body.WrittenSpan));
     }
 
-    /// <summary>A handler may leave while something of its own still reads: that must not get the next request's body.</summary>
+    /// <summary>
+    /// A read that is still pending when its handler returns must not receive the next request's body.
+    /// </summary>
     [Fact]
     public async Task A_read_that_was_left_behind_gets_nothing_of_the_next_request()
     {
@@ -115,7 +119,7 @@ public sealed class WebTests
             Assert.Equal("", await answer.Content.ReadAsStringAsync());
     }
 
-    /// <summary>In reverse order, whatever the handler and the others do, as Kestrel has it.</summary>
+    /// <summary>As in Kestrel, callbacks run in reverse order, even if the handler or another callback fails.</summary>
     [Theory]
     [InlineData("/", "starting 2, starting 1, completed 2, completed 1")]
     [InlineData("/fails", "completed 2, completed 1")]
@@ -153,7 +157,9 @@ public sealed class WebTests
         }
     }
 
-    /// <summary>Both ends of a stream are counted, in whatever order they come; a connection with one left would not end.</summary>
+    /// <summary>
+    /// The response and the handler may finish in either order. If one is not counted, the connection never closes.
+    /// </summary>
     [Fact]
     public async Task A_handler_may_go_on_after_its_answer()
     {
@@ -174,7 +180,7 @@ public sealed class WebTests
         await host.DisposeAsync().AsTask().WaitAsync(TimeSpan.FromSeconds(30));
     }
 
-    /// <summary>What a listener throws is for the log, not for the process.</summary>
+    /// <summary>An exception from a cancellation callback is logged and does not crash the process.</summary>
     [Fact]
     public async Task A_client_that_leaves_ends_the_request_and_nothing_else()
     {
@@ -197,7 +203,7 @@ public sealed class WebTests
         Assert.Equal(3, (await client.ReadAsync(Frame.Headers))?.Stream);
     }
 
-    /// <summary>The reading side is told to stop while it waits for the rest of a request.</summary>
+    /// <summary>Shutdown begins while the reader waits for the rest of a request.</summary>
     [Fact]
     public async Task A_stopping_host_takes_the_rest_of_a_request()
     {

@@ -11,7 +11,7 @@ using Serilog.Core;
 
 namespace EtcdNet.Host.Tests;
 
-/// <summary>What a member without data does when another one answers for its cluster.</summary>
+/// <summary>Tests how a member without data bootstraps when a peer of its cluster responds.</summary>
 public sealed class BootstrapTests : IDisposable
 {
     private const string Own = "http://127.0.0.1:1";
@@ -37,11 +37,11 @@ public sealed class BootstrapTests : IDisposable
     [Fact]
     public async Task With_the_gate_a_member_that_cannot_ask_from_the_advertised_address_does_not_start()
     {
-        // TEST-NET-1: no machine has it, so that nothing can leave from it.
+        // This TEST-NET-1 address is not local, so binding to it fails and nothing is sent.
         const string advertised = "http://192.0.2.1:1";
         _members = $$"""[{"id":77,"peerURLs":["{{advertised}}"]},{"id":2,"peerURLs":["{{_otherUrl}}"],"name":"other","clientURLs":["http://c"]}]""";
         Assert.NotNull((await PrepareAsync("existing", advertised)).Joins);
-        // A founder too: nobody would tell it that its cluster knows it already.
+        // A new member must fail too, or it could not learn that it has already been bootstrapped.
         foreach (string state in new[] { "existing", "new" })
         {
             SocketException refused = await Assert.ThrowsAsync<SocketException>(
@@ -78,7 +78,7 @@ public sealed class BootstrapTests : IDisposable
         _members = $$"""[{"id":77,"peerURLs":["{{Own}}"]},{"id":171,"peerURLs":["{{_otherUrl}}"],"name":"other","clientURLs":["http://c"]}]""";
         _version = """{"etcdserver":"3.4.23","etcdcluster":"3.4.0"}""";
         Assert.Equal($"member ab ({_otherUrl}) runs etcd 3.4.23; EtcdNet needs 3.5.0 or later on every member: upgrade it first", await RefusedAsync(state));
-        // One that has been upgraded answers for another that has not.
+        // The responding member is upgraded, but another member is not.
         _version = """{"etcdserver":"3.5.30","etcdcluster":"3.4.0"}""";
         Assert.Contains("the version of the cluster is 3.4.0", await RefusedAsync(state), StringComparison.Ordinal);
     }
@@ -92,7 +92,10 @@ public sealed class BootstrapTests : IDisposable
         Assert.Contains($"member {self:x} has already been bootstrapped", await RefusedAsync("existing"), StringComparison.Ordinal);
     }
 
-    /// <summary>Releases that kept the scheme in capitals made other ids of it. Two such founders without data would found a second cluster.</summary>
+    /// <summary>
+    /// Older builds derived different IDs from an upper-case scheme. Two such members without data would bootstrap a
+    /// second cluster.
+    /// </summary>
     [Fact]
     public async Task Nor_does_one_whose_id_was_made_of_another_spelling()
     {
@@ -100,7 +103,7 @@ public sealed class BootstrapTests : IDisposable
         ulong self = MemberIds.OfMember([capitals], "etcd-cluster");
         _members = $$"""[{"id":{{self}},"peerURLs":["{{capitals}}"],"name":"me","clientURLs":["http://c"]},{"id":2,"peerURLs":["{{_otherUrl}}"]}]""";
         Assert.Contains($"member {self:x} has already been bootstrapped", await RefusedAsync("new"), StringComparison.Ordinal);
-        // Another token makes another cluster of the same machines.
+        // A different token defines a different cluster on the same machines.
         Assert.Null((await PrepareAsync("new", Own, "--initial-cluster-token=second")).Joins);
     }
 

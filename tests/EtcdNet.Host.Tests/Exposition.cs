@@ -21,7 +21,7 @@ internal sealed partial class Exposition
     public static string TextOf(CollectorRegistry registry)
     {
         var buffer = new ArrayBufferWriter<byte>();
-        // Nothing waits: the text is made in memory.
+        // The read completes synchronously, because it writes to memory.
         Task reading = new RegistryReader(registry).ReadAsync(family => family.WriteTo(buffer));
         Assert.True(reading.IsCompletedSuccessfully);
         return Encoding.UTF8.GetString(buffer.WrittenSpan);

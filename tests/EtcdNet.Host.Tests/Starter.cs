@@ -3,7 +3,7 @@ using EtcdNet.Hosting.Configuration.Options;
 
 namespace EtcdNet.Host.Tests;
 
-/// <summary>Runs the command line and keeps what it wrote.</summary>
+/// <summary>Runs the command line and captures its output.</summary>
 internal sealed record Starter(CommandLineResult Result, string Out, string Error)
 {
     public EtcdOptions Options => Result.Options ?? throw new InvalidOperationException($"exit {Result.ExitCode}: {Error}");

@@ -9,7 +9,9 @@ using Microsoft.AspNetCore.Http;
 
 namespace EtcdNet.Grpc.Tests;
 
-/// <summary>A host with one method of each kind over a dictionary, and an HTTP fallback that says what it got.</summary>
+/// <summary>
+/// A test host with one method of each kind, backed by a dictionary, and an HTTP fallback that echoes requests.
+/// </summary>
 internal sealed class EchoHost : IAsyncDisposable
 {
     public const string Range = "/etcdserverpb.KV/Range";
@@ -39,12 +41,12 @@ internal sealed class EchoHost : IAsyncDisposable
 
     public GrpcHost Host { get; }
 
-    /// <summary>Lets the calls of <see cref="Wait"/> and <see cref="Block"/> go.</summary>
+    /// <summary>Releases the calls of <see cref="Wait"/> and <see cref="Block"/>.</summary>
     public TaskCompletionSource Gate { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     public int SnapshotsWritten => Volatile.Read(ref _snapshots);
 
-    /// <summary>Snapshots that wait for their clients.</summary>
+    /// <summary>The number of snapshot handlers that are blocked on their clients.</summary>
     public int SnapshotsHeldUp => Volatile.Read(ref _heldUp);
 
     /// <summary>Distinct peers seen by watches.</summary>
@@ -111,7 +113,7 @@ internal sealed class EchoHost : IAsyncDisposable
         return new PutResponse { Header = new ResponseHeader { Revision = 1 } };
     }
 
-    /// <summary>The key names the error: a code number, a colon, the text; or nothing: a plain exception.</summary>
+    /// <summary>Throws the status that the key specifies as <c>code:message</c>, or else a plain exception.</summary>
     private static ValueTask<RangeResponse> ThrowAsync(RangeRequest request, GrpcCall call)
     {
         string key = request.Key.ToStringUtf8();
@@ -121,7 +123,7 @@ internal sealed class EchoHost : IAsyncDisposable
             : new RpcException(new Status((StatusCode)int.Parse(key[..colon]), key[(colon + 1)..]));
     }
 
-    /// <summary>Answers with the request, at once or from another thread.</summary>
+    /// <summary>Echoes the request, synchronously or from another thread.</summary>
     private static async ValueTask<KeyValue> RepeatAsync(KeyValue request, GrpcCall call)
     {
         if (request.Version % 2 == 1)
@@ -143,10 +145,10 @@ internal sealed class EchoHost : IAsyncDisposable
         }
     }
 
-    /// <summary>As <see cref="WaitAsync"/>, and keeps the thread.</summary>
+    /// <summary>Waits like <see cref="WaitAsync"/>, but blocks the thread.</summary>
     private ValueTask<RangeResponse> BlockAsync(RangeRequest request, GrpcCall call) => ValueTask.FromResult(WaitAsync(request, call).AsTask().GetAwaiter().GetResult());
 
-    /// <summary>Answers with what the call shows of itself.</summary>
+    /// <summary>Returns the properties of the call.</summary>
     private static ValueTask<RangeResponse> InspectAsync(RangeRequest request, GrpcCall call)
     {
         var response = new RangeResponse();
@@ -162,7 +164,7 @@ internal sealed class EchoHost : IAsyncDisposable
         return ValueTask.FromResult(response);
     }
 
-    /// <summary>As many responses as the header key "count" says, each with a blob of "size" bytes.</summary>
+    /// <summary>Streams the number of responses in the "count" header, each with a blob of "size" bytes.</summary>
     private async Task SnapshotAsync(SnapshotRequest request, GrpcCall call)
     {
         int count = int.Parse(call.Metadata("count") ?? "3");
@@ -192,7 +194,7 @@ internal sealed class EchoHost : IAsyncDisposable
         Interlocked.Decrement(ref _heldUp);
     }
 
-    /// <summary>Sends a message in ten parts; "torn" ends after half of them, "mixed" begins another message there.</summary>
+    /// <summary>Sends a message in ten parts. Halfway, "torn" stops and "mixed" begins another message.</summary>
     private static async Task WriteInPartsAsync(GrpcCall call, SnapshotResponse message, string how)
     {
         byte[] bytes = message.ToByteArray();

@@ -4,7 +4,7 @@ namespace EtcdNet.Grpc.Tests;
 
 internal static class Eventually
 {
-    /// <summary>Waits until a condition holds; fails with its name when it does not within half a minute.</summary>
+    /// <summary>Waits until a condition holds, and fails with its description after 30 seconds.</summary>
     public static async Task TrueAsync(Func<bool> condition, string what)
     {
         var watch = Stopwatch.StartNew();
@@ -16,6 +16,6 @@ internal static class Eventually
         }
     }
 
-    /// <summary>A deadline for a task that should end soon.</summary>
+    /// <summary>Waits at most 30 seconds for a task.</summary>
     public static Task<T> InTimeAsync<T>(this Task<T> task) => task.WaitAsync(TimeSpan.FromSeconds(30));
 }

@@ -7,7 +7,7 @@ using Google.Protobuf;
 
 namespace EtcdNet.Grpc.Tests;
 
-/// <summary>How a call ended, as the wire showed it.</summary>
+/// <summary>The result of a call, as received on the wire.</summary>
 internal sealed record GrpcResult<T>(T? Message, int Code, string Text, bool TrailersOnly, HttpResponseMessage Response)
     where T : class;
 
@@ -89,7 +89,7 @@ internal sealed class GrpcClient : IDisposable
         return new GrpcResult<T>(message, code, text, inHeaders, response);
     }
 
-    /// <summary>Opens a stream whose requests are written by hand.</summary>
+    /// <summary>Opens a streaming call whose requests the test writes.</summary>
     public async Task<GrpcStream> OpenAsync(string path, params (string Name, string Value)[] headers)
     {
         var content = new PushContent();
@@ -133,7 +133,7 @@ internal sealed class PushContent : HttpContent
     }
 }
 
-/// <summary>An open call with streams.</summary>
+/// <summary>An open streaming call.</summary>
 internal sealed class GrpcStream(PushContent content, HttpResponseMessage response, Stream body) : IDisposable
 {
     public HttpResponseMessage Response => response;
@@ -144,7 +144,7 @@ internal sealed class GrpcStream(PushContent content, HttpResponseMessage respon
 
     public void End() => content.End();
 
-    /// <summary>The next message, or null at the end, when the status is there.</summary>
+    /// <summary>Reads the next message. Returns null at the end of the stream, when the status is available.</summary>
     public async Task<T?> ReadAsync<T>(MessageParser<T> parser)
         where T : class, IMessage<T>
     {
@@ -160,7 +160,7 @@ internal sealed class GrpcStream(PushContent content, HttpResponseMessage respon
 
     public GrpcResult<object> Status() => GrpcClient.Result<object>(response, null);
 
-    /// <summary>RST_STREAM.</summary>
+    /// <summary>Cancels the call with RST_STREAM.</summary>
     public void Cancel()
     {
         response.Dispose();

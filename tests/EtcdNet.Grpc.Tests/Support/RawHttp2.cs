@@ -27,7 +27,7 @@ internal sealed record Frame(byte Type, byte Flags, int Stream, byte[] Payload)
     }
 }
 
-/// <summary>An HTTP/2 client that sends exactly the bytes it is told to.</summary>
+/// <summary>An HTTP/2 client that sends exactly the given bytes.</summary>
 internal sealed class RawHttp2 : IDisposable
 {
     private readonly TcpClient _tcp;
@@ -41,7 +41,7 @@ internal sealed class RawHttp2 : IDisposable
 
     public static byte[] Preface => [.. "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8, .. new Frame(Frame.Settings, 0, 0, []).Encode()];
 
-    /// <summary>Whether a read gets something at once. Without TLS.</summary>
+    /// <summary>Whether a read would return data immediately. Valid only without TLS.</summary>
     public bool HasData => _tcp.Available > 0;
 
     public static async Task<RawHttp2> ConnectAsync(int port, bool tls = false, bool preface = true)
@@ -87,7 +87,9 @@ internal sealed class RawHttp2 : IDisposable
         return [(byte)(0x80 | coded.Length), .. coded];
     }
 
-    /// <summary>The code is canonical: codes of one length are given out in the order of their symbols, and each longer one begins behind them.</summary>
+    /// <summary>
+    /// Huffman-encodes a string. The code is canonical: codes are assigned by length, and then in symbol order.
+    /// </summary>
     public static byte[] Huffman(string text)
     {
         string bits = string.Concat(text.Select(static c => CodeOf((byte)c)));
@@ -138,7 +140,7 @@ internal sealed class RawHttp2 : IDisposable
         }
     }
 
-    /// <summary>The answer of a unary call on a stream; fails on a reset.</summary>
+    /// <summary>Reads the response of a unary call, and fails if the stream is reset.</summary>
     public async Task<RangeResponse> ReadRangeAsync(int stream)
     {
         using var body = new MemoryStream();

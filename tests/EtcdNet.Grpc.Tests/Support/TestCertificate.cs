@@ -3,14 +3,14 @@ using System.Security.Cryptography.X509Certificates;
 
 namespace EtcdNet.Grpc.Tests;
 
-/// <summary>Certificates made on the spot.</summary>
+/// <summary>Certificates generated at run time.</summary>
 internal static class TestCertificate
 {
     public static X509Certificate2 Server { get; } = Make("CN=localhost");
 
     public static X509Certificate2 Client { get; } = Make("CN=alice");
 
-    /// <summary>Whether it is the very certificate of the test server.</summary>
+    /// <summary>Returns whether the certificate is the test server's.</summary>
     public static bool IsServer(X509Certificate? certificate) => Server.Equals(certificate);
 
     private static X509Certificate2 Make(string subject)

@@ -16,7 +16,7 @@ using Microsoft.Extensions.Logging;
 
 namespace EtcdNet.Host.Tests.Backups;
 
-/// <summary>As much of Amazon S3's protocol as backups need, with one bucket in memory.</summary>
+/// <summary>A mock S3 server with one in-memory bucket and the operations that backups need.</summary>
 internal sealed class S3Store : IAsyncDisposable
 {
     private static readonly XNamespace s_space = "http://s3.amazonaws.com/doc/2006-03-01/";
@@ -42,7 +42,7 @@ internal sealed class S3Store : IAsyncDisposable
         _application.Run(HandleAsync);
     }
 
-    /// <summary>What is in the bucket, by key.</summary>
+    /// <summary>The objects in the bucket, by key.</summary>
     public ConcurrentDictionary<string, byte[]> Objects { get; } = new();
 
     /// <summary>The keys of the uploads that were neither completed nor aborted, in order.</summary>
@@ -51,15 +51,15 @@ internal sealed class S3Store : IAsyncDisposable
     /// <summary>Rejects parts without a checksum, as Amazon S3 does for a bucket with Object Lock.</summary>
     public bool HasObjectLock { get; set; }
 
-    /// <summary>Answers with this code instead, when it is not 0.</summary>
+    /// <summary>If not 0, the HTTP status with which requests are rejected.</summary>
     public int Refusal { get; set; }
 
-    /// <summary>Answers before all else; false: it has nothing to say to this request.</summary>
+    /// <summary>Intercepts each request. Returns false to let the store handle it.</summary>
     public Func<HttpContext, Task<bool>>? Before { get; set; }
 
     public string Url => _application.Services.GetRequiredService<IServer>().Features.Get<IServerAddressesFeature>()!.Addresses.First();
 
-    /// <summary>Starts a store, by TLS if it has a certificate.</summary>
+    /// <summary>Starts a store, with TLS if a certificate is given.</summary>
     public static async Task<S3Store> StartAsync(X509Certificate2? certificate = null)
     {
         var store = new S3Store(certificate);
@@ -170,7 +170,7 @@ internal sealed class S3Store : IAsyncDisposable
     private Task ListAsync(HttpContext context)
     {
         string prefix = context.Request.Query["prefix"].ToString();
-        // Two at a time, so that going on is tested too.
+        // Return two keys per page, to exercise paging.
         string after = context.Request.Query["continuation-token"].ToString();
         string[] keys = [.. Objects.Keys.Where(key => key.StartsWith(prefix, StringComparison.Ordinal) && string.CompareOrdinal(key, after) > 0).Order(StringComparer.Ordinal)];
         var list = new XElement(s_space + "ListBucketResult", new XElement(s_space + "IsTruncated", keys.Length > 2 ? "true" : "false"));

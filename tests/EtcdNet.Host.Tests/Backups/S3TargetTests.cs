@@ -5,7 +5,7 @@ using Microsoft.AspNetCore.Http.Features;
 
 namespace EtcdNet.Host.Tests.Backups;
 
-/// <summary>Against a small store on the loopback interface.</summary>
+/// <summary>Tests the S3 backup target against a mock store on loopback.</summary>
 public sealed class S3TargetTests
 {
     [Fact]

@@ -10,7 +10,7 @@ using Microsoft.Extensions.Logging;
 
 namespace EtcdNet.Host.Tests.Client;
 
-/// <summary>What the health command makes of a member's answers.</summary>
+/// <summary>Tests how the health command interprets a member's responses.</summary>
 public sealed class HealthCheckTests
 {
     [Fact]
@@ -31,7 +31,9 @@ public sealed class HealthCheckTests
         Assert.Equal(1, reads);
     }
 
-    /// <summary>The first reads fail with that message; every other call has an empty answer.</summary>
+    /// <summary>
+    /// Checks a mock member whose first reads fail with the message. Other calls get an empty response.
+    /// </summary>
     private static async Task<(MemberHealth Health, int Reads)> AskAsync(string message, int failures)
     {
         int reads = 0;

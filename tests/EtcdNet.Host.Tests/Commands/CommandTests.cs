@@ -7,7 +7,7 @@ using EtcdNet.Hosting.Configuration;
 
 namespace EtcdNet.Host.Tests.Commands;
 
-/// <summary>The commands beside the daemon, as far as they can be told without files and servers.</summary>
+/// <summary>Tests the subcommands, as far as that is possible without files and servers.</summary>
 public sealed class CommandTests
 {
     [Theory]
@@ -97,7 +97,7 @@ public sealed class CommandTests
         Assert.Equal((1, "", false, "no response within 100ms"), (code, error, json.RootElement[0].GetProperty("health").GetBoolean(), json.RootElement[0].GetProperty("error").GetString()));
     }
 
-    /// <summary>The path of a socket is no name of a host, and none may end the command.</summary>
+    /// <summary>A socket path need not be a valid host name, and must not crash the command.</summary>
     [Theory]
     [InlineData("my socket")]
     [InlineData(".sock")]

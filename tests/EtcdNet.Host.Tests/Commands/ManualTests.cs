@@ -4,7 +4,10 @@ using EtcdNet.Hosting.Configuration.Flags;
 
 namespace EtcdNet.Host.Tests.Commands;
 
-/// <summary>Completion scripts and the manual page: complete, and read without a complaint by those that they are for.</summary>
+/// <summary>
+/// Checks that the completion scripts and the man page are complete, and that the tools that read them report no
+/// errors.
+/// </summary>
 [Trait("needs", "tools")]
 public sealed class ManualTests
 {

@@ -350,7 +350,7 @@ public sealed class ConfigCheckTests : IDisposable
         Assert.DoesNotContain(Secret, output + error, StringComparison.Ordinal);
     }
 
-    /// <summary>Value and origin of a setting; null when it is not shown.</summary>
+    /// <summary>Returns the value and origin of a setting, or null if it is not shown.</summary>
     private static string? Row(string output, string name) =>
         output.Split('\n').FirstOrDefault(line => line.StartsWith(name + "  ", StringComparison.Ordinal)) is { } line
             ? string.Join(' ', line[name.Length..].Split(' ', StringSplitOptions.RemoveEmptyEntries)) : null;

@@ -3,7 +3,7 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Host.Tests.Configuration;
 
-/// <summary>Files that run with etcd 3.5.30, and one that it refuses: EtcdNet gives the same answer.</summary>
+/// <summary>Checks that EtcdNet accepts and rejects the same configuration files as etcd 3.5.30.</summary>
 public sealed class BroughtFileTests
 {
     [Fact]

@@ -8,11 +8,14 @@ using Serilog.Events;
 
 namespace EtcdNet.Host.Tests.Configuration;
 
-/// <summary>Flags of etcd 3.4 and 3.5 as their users have them: empty, in other letters, under old names. What etcd does was seen at etcd 3.5.30.</summary>
+/// <summary>
+/// Tests etcd 3.4 and 3.5 flags with empty values, different case and old names. The expected behaviour was observed on
+/// etcd 3.5.30.
+/// </summary>
 [Trait("needs", "tools")]
 public sealed partial class EtcdFlagTests
 {
-    /// <summary>What etcd's help shows as defaults and etcd itself refuses.</summary>
+    /// <summary>Flags whose default in etcd's help is a value that etcd rejects.</summary>
     private static readonly HashSet<string> s_misprints = ["backend-batch-interval", "max-concurrent-streams"];
 
     [Fact]

@@ -3,7 +3,10 @@ using EtcdNet.Hosting.Configuration.Flags;
 
 namespace EtcdNet.Host.Tests.Configuration;
 
-/// <summary>Answers of etcd 3.5.30 to the forms that YAML has for the same thing. Where it refuses what can mean one thing only, EtcdNet reads that.</summary>
+/// <summary>
+/// Checks that equivalent YAML forms are read as in etcd 3.5.30. EtcdNet also accepts unambiguous forms that etcd
+/// rejects.
+/// </summary>
 public sealed class FileReadingTests
 {
     [Theory]

@@ -14,7 +14,7 @@ public sealed class FlagTableTests
     public void Table_holds_the_flags_old_names_and_ignored_names_of_etcd()
     {
         var own = FlagTable.All.Where(flag => flag.Versions == "EtcdNet").ToArray();
-        // A name of ours must never be in the way of one of etcd's.
+        // The prefixes keep EtcdNet's flags from colliding with etcd's.
         Assert.All(own, flag => Assert.Matches("^(etcdnet|backup)-", flag.Name));
         Assert.Equal(127 + 24 + 15, FlagTable.All.Count - own.Length);
         Assert.Equal(FlagTable.All.Count, FlagTable.ByName.Count);

@@ -9,12 +9,12 @@ using Serilog.Events;
 
 namespace EtcdNet.Host.Tests.Configuration;
 
-/// <summary>What came of reading one configuration file.</summary>
-/// <param name="Values">What it gives.</param>
-/// <param name="Log">Lines that were written meanwhile.</param>
+/// <summary>The result of reading one configuration file.</summary>
+/// <param name="Values">The flag values in the file.</param>
+/// <param name="Log">The lines logged while reading it.</param>
 internal sealed record ReadFile(FlagValues Values, string Log)
 {
-    /// <summary>The values by flag, in one spelling each, so that two files can be compared.</summary>
+    /// <summary>The canonical value of each flag, for comparing two files.</summary>
     public SortedDictionary<string, string> Settings => new(Values.Given.ToDictionary(static name => name, Canonical), StringComparer.Ordinal);
 
     public static ReadFile Of(string text) => Of(Encoding.UTF8.GetBytes(text));
@@ -31,7 +31,7 @@ internal sealed record ReadFile(FlagValues Values, string Log)
         return new ReadFile(values, lines.ToString());
     }
 
-    /// <summary>Why a file is refused, without its path.</summary>
+    /// <summary>Returns the error message for an invalid file, without the path.</summary>
     public static string Refusal(string text) => Refusal(Encoding.UTF8.GetBytes(text));
 
     /// <inheritdoc cref="Refusal(string)"/>
@@ -41,7 +41,7 @@ internal sealed record ReadFile(FlagValues Values, string Log)
         return message[(message.IndexOf("etcd.yml: ", StringComparison.Ordinal) + "etcd.yml: ".Length)..];
     }
 
-    /// <summary>One of the files beside the tests.</summary>
+    /// <summary>Reads a sample file from <c>Configuration/Files</c>.</summary>
     public static string Text(string name) => File.ReadAllText(PathOf(name));
 
     public static string PathOf(string name) => Path.Combine(AppContext.BaseDirectory, "Configuration", "Files", name);

@@ -3,7 +3,9 @@ using System.Text.RegularExpressions;
 
 namespace EtcdNet.Host.Tests.Configuration;
 
-/// <summary>Files of the usual kinds, saved again as people, editors and Windows do: each reads as before.</summary>
+/// <summary>
+/// Checks that typical configuration files keep their meaning when editors or Windows tools reformat them.
+/// </summary>
 public sealed partial class SampleTests
 {
     private static readonly UTF8Encoding Marked = new(encoderShouldEmitUTF8Identifier: true);

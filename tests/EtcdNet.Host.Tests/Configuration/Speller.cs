@@ -5,7 +5,10 @@ using EtcdNet.Hosting.Configuration.Flags;
 
 namespace EtcdNet.Host.Tests.Configuration;
 
-/// <summary>Writes a configuration file with as much variety as YAML allows: order, letter case, quotes, numbers, sections, encoding, line breaks.</summary>
+/// <summary>
+/// Writes a configuration file with random key order, case, quoting, number formats, sections, encoding and line
+/// breaks.
+/// </summary>
 internal sealed class Speller(Random random)
 {
     private static readonly Encoding[] Encodings = [new UTF8Encoding(false), new UTF8Encoding(true), Encoding.Unicode, Encoding.BigEndianUnicode];
@@ -46,7 +49,10 @@ internal sealed class Speller(Random random)
         return text.ToString();
     }
 
-    /// <summary>With quotes around every key it is JSON, but for the values. Only where the whole file is such may tabs begin a line.</summary>
+    /// <summary>
+    /// Writes a section in flow style with quoted keys, like JSON. Tabs may indent a line only if the entire file has
+    /// this style.
+    /// </summary>
     private string Flow(Section section, string indentation, string step)
     {
         string between = Chance(2) ? " " : $"\n{indentation}{step}";
@@ -88,7 +94,7 @@ internal sealed class Speller(Random random)
 
     private sealed class Section
     {
-        /// <summary>Texts and sections.</summary>
+        /// <summary>Maps each key to a string or a nested section.</summary>
         public Dictionary<string, object> Keys { get; } = new(StringComparer.Ordinal);
 
         public void Add(ReadOnlySpan<string> path, string value)

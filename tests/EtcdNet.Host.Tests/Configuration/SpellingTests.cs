@@ -8,7 +8,7 @@ using Xunit.Abstractions;
 
 namespace EtcdNet.Host.Tests.Configuration;
 
-/// <summary>Any configuration, in any of the spellings that YAML has for it, reads as the plain one.</summary>
+/// <summary>Checks that all YAML representations of a random configuration yield the same settings.</summary>
 public sealed class SpellingTests(ITestOutputHelper output)
 {
     private const int Rounds = 300;

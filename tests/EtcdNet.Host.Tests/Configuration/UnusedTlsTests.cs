@@ -5,7 +5,9 @@ using Serilog;
 
 namespace EtcdNet.Host.Tests.Configuration;
 
-/// <summary>Settings of TLS that no listener uses: etcd 3.5.30 starts with each of them, and so does EtcdNet, with a warning.</summary>
+/// <summary>
+/// Tests TLS settings that no listener uses. Like etcd 3.5.30, EtcdNet starts with them; it also logs a warning.
+/// </summary>
 public sealed class UnusedTlsTests : IDisposable
 {
     private readonly TempDirectory _directory = new();

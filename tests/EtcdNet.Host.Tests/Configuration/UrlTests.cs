@@ -14,7 +14,7 @@ using Serilog.Events;
 
 namespace EtcdNet.Host.Tests.Configuration;
 
-/// <summary>URLs of members and clients, and how the members of a new cluster are told by them.</summary>
+/// <summary>Tests peer and client URLs, and how they identify the members of a new cluster.</summary>
 public sealed class UrlTests
 {
     [Theory]
@@ -165,12 +165,12 @@ public sealed class UrlTests
         MemberOptions settings = await new Bootstrap(options, Logger.None, comparison: comparison).PrepareAsync(CancellationToken.None);
         Assert.Equal(["http://db1:1"], settings.PeerUrls);
         Assert.Equal(settings.PeerUrls, Assert.Single(settings.InitialCluster));
-        // With data it is known already; what it advertises is for the others.
+        // A member with data already has an ID, so its advertised URLs matter only to its peers.
         var converted = MemberOptionsFactory.From(options, options.InitialCluster, null, Serilog.Core.Logger.None);
         Assert.Equal(["http://10.0.0.1:1"], converted.PeerUrls);
     }
 
-    /// <summary>Some releases made the ids of URLs with their scheme in capitals.</summary>
+    /// <summary>Some older builds derived IDs from URLs with an upper-case scheme.</summary>
     [Theory]
     [InlineData("http://127.0.0.1:1", false)]
     [InlineData("http://127.0.0.1:2", true)]

@@ -2,7 +2,7 @@ using System.Text;
 
 namespace EtcdNet.Host.Tests.Configuration;
 
-/// <summary>A refusal names the line, the key as it is written, the value as it was read, and what to write instead.</summary>
+/// <summary>Checks that an error names the line, the key as written, the parsed value and the fix.</summary>
 public sealed class YamlErrorExplainerTests
 {
     [Theory]

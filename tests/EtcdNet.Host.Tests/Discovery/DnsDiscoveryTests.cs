@@ -10,7 +10,7 @@ using Serilog.Events;
 
 namespace EtcdNet.Host.Tests.Discovery;
 
-/// <summary>Members of a new cluster from DNS.</summary>
+/// <summary>Tests discovery of the initial cluster through DNS.</summary>
 public sealed class DnsDiscoveryTests : IDisposable
 {
     private const string Plain = "_etcd-server._tcp.example.test";

@@ -2,7 +2,7 @@ using EtcdNet.Hosting.Http;
 
 namespace EtcdNet.Host.Tests.Http;
 
-/// <summary>Paths that Go's server does not serve as they are; recorded from etcd 3.5.30.</summary>
+/// <summary>Tests paths that Go's HTTP server cleans. The expected values were recorded from etcd 3.5.30.</summary>
 public sealed class PathCleanerTests
 {
     [Theory]

@@ -5,7 +5,7 @@ using EtcdNet.Hosting.Common;
 
 namespace EtcdNet.Host.Tests.LocalCluster;
 
-/// <summary>Which members a local cluster has, before any of them is started.</summary>
+/// <summary>Tests the member list of a local cluster, without starting the members.</summary>
 public sealed class LocalClusterTests : IDisposable
 {
     private readonly string _path = Path.Combine(Path.GetTempPath(), $"etcdnet-{Guid.NewGuid():N}");

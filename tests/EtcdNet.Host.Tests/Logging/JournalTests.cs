@@ -7,7 +7,7 @@ using Serilog;
 
 namespace EtcdNet.Host.Tests.Logging;
 
-/// <summary>Log lines as the systemd journal takes them.</summary>
+/// <summary>Tests log output in the systemd journal protocol.</summary>
 public sealed class JournalTests : IDisposable
 {
     private readonly string _directory = Directory.CreateTempSubdirectory("etcdnet-journal-").FullName;
@@ -95,7 +95,7 @@ public sealed class JournalTests : IDisposable
         var message = "";
         while (rest.Length > 0)
         {
-            // Either NAME=value and a line end, or the name, a line end, the length of the value, and a value that may hold anything.
+            // A field is either NAME=value and a newline, or the name, a newline, a length and a binary value.
             var end = rest.IndexOf((byte)'\n');
             var field = Encoding.UTF8.GetString(rest[..end]);
             rest = rest[(end + 1)..];

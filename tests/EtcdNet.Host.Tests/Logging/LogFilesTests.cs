@@ -2,7 +2,7 @@ using EtcdNet.Hosting.Observability;
 
 namespace EtcdNet.Host.Tests.Logging;
 
-/// <summary>Log files that somebody else rotates, as logrotate does, while the server writes.</summary>
+/// <summary>Tests external log rotation, as by logrotate, while the server writes.</summary>
 public sealed class LogFilesTests : IDisposable
 {
     private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("etcdnet-logs-");
@@ -61,7 +61,7 @@ public sealed class LogFilesTests : IDisposable
         Assert.Equal(expected, Messages(Path.Combine(folder + ".old", "etcd.log")));
     }
 
-    /// <summary>Whoever opens a pipe for writing waits for a reader, and every line of the server would wait with it.</summary>
+    /// <summary>Opening a pipe for writing blocks until it has a reader, which would block all logging.</summary>
     [Fact]
     public async Task A_pipe_that_nobody_reads_any_more_does_not_hold_up_the_server()
     {
@@ -77,7 +77,7 @@ public sealed class LogFilesTests : IDisposable
         }
         finally
         {
-            // Lets go of what waits.
+            // Unblock a pending open.
             await using FileStream late = OpenPipe();
             await reopening;
         }

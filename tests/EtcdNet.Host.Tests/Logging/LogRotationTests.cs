@@ -45,7 +45,7 @@ public sealed class LogRotationTests : IDisposable
         var files = Files();
         Assert.True(files.Length > 5);
         Assert.All(files, path => Assert.InRange(new FileInfo(path).Length, 1, 100));
-        // By name the old ones are in the order of their time, and the present one comes last.
+        // Sorted by name, the rotated files are in time order and the current file is last.
         var lines = files.SelectMany(File.ReadAllLines);
         Assert.Equal(Enumerable.Range(0, 30).Select(i => $"line {i:00} ..........."), lines);
     }

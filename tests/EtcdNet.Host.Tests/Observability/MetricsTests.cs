@@ -131,7 +131,7 @@ public sealed class MetricsTests
             Assert.True(golden.Types.TryGetValue(name, out var expected), name);
             Assert.Equal((name, expected, golden.Help[name]), (name, type, ours.Help[name]));
         }
-        // Buckets too, wherever etcd shows a histogram without labels.
+        // Also compare the buckets of etcd's histograms that have no labels.
         foreach (var bucket in golden.Samples.Keys.Where(key => key.Contains("_bucket{le=", StringComparison.Ordinal)))
         {
             if (ours.Types.ContainsKey(bucket[..bucket.IndexOf("_bucket", StringComparison.Ordinal)]))

@@ -15,7 +15,7 @@ public sealed class BackgroundGcKeepAliveTests
         long allocated = 0;
         bool[] due = [.. Enumerable.Range(0, 3).Select(_ => collections.IsDue(7, Heap, allocated += Busy))];
         Assert.Equal([false, false, true], due);
-        // It came, and the time begins again.
+        // A collection has happened, so the interval restarts.
         due = [.. Enumerable.Range(0, 3).Select(_ => collections.IsDue(8, Heap, allocated += Busy))];
         Assert.Equal([false, false, true], due);
     }

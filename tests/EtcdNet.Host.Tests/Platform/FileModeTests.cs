@@ -7,7 +7,7 @@ using Serilog.Events;
 
 namespace EtcdNet.Host.Tests.Platform;
 
-/// <summary>Who may read the files.</summary>
+/// <summary>Tests the permissions of files and directories.</summary>
 [SupportedOSPlatform("linux")]
 public sealed class FileModeTests : IDisposable
 {

@@ -6,7 +6,7 @@ using EtcdNet.Testing.Certificates;
 
 namespace EtcdNet.Host.Tests.Platform;
 
-/// <summary>An address may have several names, and each of them counts.</summary>
+/// <summary>Checks that all host names of an address are considered.</summary>
 public sealed class HostNamesTests
 {
     private static readonly IPAddress _address = IPAddress.Parse("10.0.0.7");

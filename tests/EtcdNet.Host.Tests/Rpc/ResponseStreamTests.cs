@@ -7,7 +7,7 @@ using Google.Protobuf;
 
 namespace EtcdNet.Host.Tests.Rpc;
 
-/// <summary>Messages of a stream that are handed to the connection as bytes.</summary>
+/// <summary>Tests stream messages that are written to the connection as encoded bytes.</summary>
 public sealed class ResponseStreamTests
 {
     private const string Path = "/etcdserverpb.Maintenance/Snapshot";

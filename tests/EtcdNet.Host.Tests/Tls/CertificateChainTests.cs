@@ -9,7 +9,7 @@ using EtcdNet.Testing.Certificates;
 
 namespace EtcdNet.Host.Tests.Tls;
 
-/// <summary>Whose certificates are accepted.</summary>
+/// <summary>Tests which certificate chains are accepted.</summary>
 public sealed class CertificateChainTests : IDisposable
 {
     private const string Unknown = "signed by unknown authority";
@@ -81,7 +81,7 @@ public sealed class CertificateChainTests : IDisposable
     [Fact]
     public void Whoever_sends_many_certificates_does_not_keep_the_member_busy()
     {
-        // Every one of them has the name of the caller's issuer, so each costs a signature check.
+        // Each CA has the same name as the client's issuer, so each costs a signature check.
         List<TestCertificates> all =
             [.. Enumerable.Range(0, ChainValidator.MaxCandidates).Select(static _ => new TestCertificates("middle"))];
         var wishes = new CertificateWishes { WithIntermediates = false };
@@ -105,7 +105,7 @@ public sealed class CertificateChainTests : IDisposable
         using RSA key = RSA.Create(2048);
         Accepted(Sign(X509SignatureGenerator.CreateForRSA(key, RSASignaturePadding.Pkcs1)), _root.At("rsa.pem"));
         Accepted(Sign(X509SignatureGenerator.CreateForRSA(key, RSASignaturePadding.Pss)), _root.At("rsa.pem"));
-        // The first is RSASSA-PSS by its defaults, which are SHA-1. The last one Go does not know.
+        // The first is RSASSA-PSS with its default hash, SHA-1. Go does not support the last algorithm.
         Refused(Weak, Sign(new Signer(key, HashAlgorithmName.SHA1, RSASignaturePadding.Pss, "300D06092A864886F70D01010A3000")), _root.At("rsa.pem"));
         Refused(Weak, Sign(new Signer(key, HashAlgorithmName.SHA1, RSASignaturePadding.Pkcs1, "300D06092A864886F70D0101050500")), _root.At("rsa.pem"));
         Refused(Weak, Sign(new Signer(key, HashAlgorithmName.SHA3_256, RSASignaturePadding.Pkcs1, "300D060960864801650304030E0500")), _root.At("rsa.pem"));
@@ -164,7 +164,7 @@ public sealed class CertificateChainTests : IDisposable
     {
         string old = _root.Issue("old", new CertificateWishes { From = DateTimeOffset.UnixEpoch, To = DateTimeOffset.UnixEpoch.AddDays(1) }).Certificate;
         CultureInfo before = CultureInfo.CurrentCulture;
-        // An application that has a member inside may have any.
+        // An application that embeds a member may use any culture.
         var own = (CultureInfo)CultureInfo.InvariantCulture.Clone();
         own.DateTimeFormat.TimeSeparator = ".";
         CultureInfo.CurrentCulture = own;
@@ -254,7 +254,7 @@ public sealed class CertificateChainTests : IDisposable
 
     private static X509Certificate2Collection Read(string file) => [.. PemFile.ReadCertificates(file)];
 
-    /// <summary>Signs as an authority that says so, with any hash.</summary>
+    /// <summary>Signs with any hash, and declares the given algorithm identifier.</summary>
     private sealed class Signer(RSA key, HashAlgorithmName hash, RSASignaturePadding padding, string algorithm) : X509SignatureGenerator
     {
         public override byte[] GetSignatureAlgorithmIdentifier(HashAlgorithmName hashAlgorithm) => Convert.FromHexString(algorithm);

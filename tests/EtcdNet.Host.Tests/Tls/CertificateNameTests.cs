@@ -4,7 +4,7 @@ using EtcdNet.Hosting.Tls;
 
 namespace EtcdNet.Host.Tests.Tls;
 
-/// <summary>Which user a client certificate stands for.</summary>
+/// <summary>Tests how a user name is derived from a client certificate.</summary>
 public sealed class CertificateNameTests
 {
     [Theory]

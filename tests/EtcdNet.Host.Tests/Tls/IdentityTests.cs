@@ -5,7 +5,7 @@ using EtcdNet.Testing.Certificates;
 
 namespace EtcdNet.Host.Tests.Tls;
 
-/// <summary>Files of certificates and keys in the forms that people have them in.</summary>
+/// <summary>Tests loading certificates and keys in the common file formats.</summary>
 public sealed class IdentityTests : IDisposable
 {
     private readonly TestCertificates _root = new();

@@ -10,7 +10,7 @@ using Serilog.Events;
 
 namespace EtcdNet.Host.Tests.Tls;
 
-/// <summary>Files that change under the running process, and the lines that tell of it.</summary>
+/// <summary>Tests reloading TLS files at run time, and the related log messages.</summary>
 public sealed class ReloadedFilesTests : IDisposable
 {
     private readonly TestCertificates _certificates = new();
@@ -131,7 +131,7 @@ public sealed class ReloadedFilesTests : IDisposable
             refusals.Write(new IPEndPoint(IPAddress.Loopback, 1000 + second), null, new Refusal("remote error: tls: bad certificate", null));
             time.Advance(TimeSpan.FromSeconds(1));
         }
-        // All of the first ten seconds, then one line in ten.
+        // Every rejection in the first ten seconds is logged, and then one in ten.
         Assert.Equal(10 + 5, Count("rejected connection"));
         Assert.Equal(4, Count("\"omitted\":9"));
         refusals.Write(new IPEndPoint(IPAddress.Loopback, 1), null, new Refusal("another reason", null));

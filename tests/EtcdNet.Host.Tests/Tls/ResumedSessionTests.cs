@@ -113,7 +113,7 @@ public sealed class ResumedSessionTests : IDisposable
         return host;
     }
 
-    /// <summary>Asks once, on a new connection that resumes the last one if it can.</summary>
+    /// <summary>Sends a request on a new connection, which resumes the previous session if possible.</summary>
     private async Task<string> AskAsync(GrpcHost host, SslProtocols version, TransportSecurity? caller = null)
     {
         caller ??= Security(new TlsOptions { CertFile = _caller, KeyFile = _callerKey, TrustedCaFile = _root.Authority });

@@ -2,7 +2,7 @@ using System.Security.Authentication;
 
 namespace EtcdNet.Host.Tests.Tls;
 
-/// <summary>Flags of TLS: refusals and warnings in etcd's words.</summary>
+/// <summary>Checks that errors and warnings for TLS flags use etcd's messages.</summary>
 public sealed class TlsOptionsTests
 {
     private const string Clients = "--listen-client-urls=https://127.0.0.1:1";

@@ -156,7 +156,9 @@ public sealed class JsonTests
         }
     }
 
-    /// <summary>By System.Text.Json, which looks at the bytes of strings only when asked for their value.</summary>
+    /// <summary>
+    /// Validates JSON with System.Text.Json, which checks the bytes of a string only when its value is read.
+    /// </summary>
     private static bool IsJson(ReadOnlySpan<byte> text)
     {
         var reader = new Utf8JsonReader(text, new JsonReaderOptions { MaxDepth = 1000 });
