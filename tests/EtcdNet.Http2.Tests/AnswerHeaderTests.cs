@@ -2,7 +2,7 @@ using EtcdNet.Http2.Protocol;
 
 namespace EtcdNet.Http2.Tests;
 
-/// <summary>The header blocks of answers, and the client's dynamic table.</summary>
+/// <summary>Tests response header blocks and their use of the client's dynamic table.</summary>
 public sealed class AnswerHeaderTests
 {
     private static readonly string[] Usual = [":status=200", "content-type=application/grpc", "grpc-status=0"];
@@ -24,7 +24,7 @@ public sealed class AnswerHeaderTests
         await using EchoHost host = await EchoHost.StartAsync();
         using RawHttp2 client = await RawHttp2.ConnectAsync(host.Port);
         var reader = new BlockReader(client);
-        // The status comes into the table before the content type does.
+        // The status is added to the table before the content type.
         Assert.Equal([Usual[0], "content-type=application/grpc+proto", Usual[2]], await reader.CallAsync(EchoHost.Range, "application/grpc+proto"));
         for (int round = 0; round < 3; round++)
         {
@@ -64,7 +64,9 @@ public sealed class AnswerHeaderTests
         Assert.Equal(0x88, reader.Bytes[0]);
     }
 
-    /// <summary>The smallest size counts, also when it is raised again at once.</summary>
+    /// <summary>
+    /// Lowers the table size and immediately raises it again. The encoder must honour the lower size.
+    /// </summary>
     private static Frame TableSize(int size) => new(Frame.Settings, 0, 0, [0, 1, 0, 0, (byte)(size >> 8), (byte)size, 0, 1, 0, 1, 0, 0]);
 
     private sealed class BlockReader(RawHttp2 client) : IHeaderReceiver
@@ -73,10 +75,10 @@ public sealed class AnswerHeaderTests
         private List<string> _fields = [];
         private int _stream = -1;
 
-        /// <summary>The blocks of the last answer.</summary>
+        /// <summary>The header blocks of the last response.</summary>
         public List<byte> Bytes { get; } = [];
 
-        /// <summary>The headers and trailers of the answer to one more call.</summary>
+        /// <summary>Makes a call and returns the response headers and trailers.</summary>
         public async Task<List<string>> CallAsync(string path, string contentType = "application/grpc")
         {
             _stream += 2;

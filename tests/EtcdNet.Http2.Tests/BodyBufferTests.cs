@@ -6,7 +6,7 @@ using EtcdNet.Testing;
 
 namespace EtcdNet.Http2.Tests;
 
-/// <summary>The bytes of an answer between its handler and the connection.</summary>
+/// <summary>Tests the buffer that holds response bytes between the handler and the connection.</summary>
 public sealed class BodyBufferTests
 {
     [Fact]
@@ -43,11 +43,11 @@ public sealed class BodyBufferTests
         GC.KeepAlive(body);
     }
 
-    /// <summary>Gives the array of the second of three blocks, which the pool does not keep.</summary>
+    /// <summary>Returns a weak reference to the second of three blocks, whose array is no longer in the pool.</summary>
     [MethodImpl(MethodImplOptions.NoInlining)]
     private static WeakReference WriteAndTakeMost(BodyBuffer body)
     {
-        // No other test has arrays of this size, and could still point to this one.
+        // No other test uses arrays of this size, so none can keep this array alive.
         const int Large = 16 << 20;
         body.GetMemory(1);
         body.Advance(1);
@@ -56,7 +56,7 @@ public sealed class BodyBufferTests
         body.GetMemory(1);
         body.Advance(1);
         body.Take(new byte[1 + second.Count]);
-        // What this thread has given back last is what it gets first.
+        // The pool first hands out the array that this thread returned last.
         Assert.Same(second.Array, ArrayPool<byte>.Shared.Rent(Large));
         return new WeakReference(second.Array);
     }

@@ -2,7 +2,7 @@ using System.Buffers;
 
 namespace EtcdNet.Http2.Tests;
 
-/// <summary>Knows how many of its blocks are in use. What is read from one after its return is no text.</summary>
+/// <summary>A pool that counts its rented blocks. A block holds garbage after it is returned.</summary>
 internal sealed class CountedMemory : MemoryPool<byte>
 {
     private int _rented;

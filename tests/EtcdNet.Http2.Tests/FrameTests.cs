@@ -6,7 +6,7 @@ using Google.Protobuf;
 
 namespace EtcdNet.Http2.Tests;
 
-/// <summary>What only frames can show: pings, garbage, resets, flow control.</summary>
+/// <summary>Tests pings, garbage, resets and flow control at the frame level.</summary>
 public sealed class FrameTests
 {
     private static readonly byte[] Ping = new Frame(Frame.Ping, 0, 0, new byte[8]).Encode();

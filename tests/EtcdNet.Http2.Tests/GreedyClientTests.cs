@@ -2,25 +2,28 @@ using System.Buffers.Binary;
 
 namespace EtcdNet.Http2.Tests;
 
-/// <summary>Clients that ask for much and take little: each is held up, or sent away, and costs no more than what it sends.</summary>
+/// <summary>
+/// Checks that clients that request much and read little are throttled or disconnected, at a cost proportional to what
+/// they send.
+/// </summary>
 public sealed class GreedyClientTests
 {
     private static Frame Call(int stream, string path, byte flags = Frame.EndHeaders | Frame.EndStream) =>
         new(Frame.Headers, flags, stream, RawHttp2.HeaderBlock(path, "localhost", huffman: false, representation: 0x01));
 
-    /// <summary>The headers of an answer have no window: what they fill is the server's memory.</summary>
+    /// <summary>Response headers are not flow-controlled, so unread headers use server memory.</summary>
     [Fact]
     public async Task WhoReadsNoAnswersIsNotReadFrom()
     {
         await using EchoHost host = await EchoHost.StartAsync();
         using RawHttp2 client = await RawHttp2.ConnectAsync(host.Port);
-        // Each byte of it comes back as three.
+        // Each byte of the path is percent-encoded as three bytes in the response.
         string path = "/no/" + new string('%', 120);
         int sent = 0;
         Task sending = SendAsync();
-        // Each side's socket holds some megabytes.
+        // The socket buffers on each side hold several megabytes.
         Assert.NotSame(sending, await Task.WhenAny(sending, WhenStuckAsync()));
-        // It reads on when the client does.
+        // The server resumes reading when the client reads.
         int stuckAt = Volatile.Read(ref sent);
         while (Volatile.Read(ref sent) == stuckAt)
             Assert.NotNull(await client.ReadAsync(Frame.Headers));
@@ -43,7 +46,7 @@ public sealed class GreedyClientTests
         }
     }
 
-    /// <summary>The first frame must be SETTINGS (RFC 9113 section 3.4), and its values possible ones (section 6.5.2).</summary>
+    /// <summary>The first frame must be SETTINGS (RFC 9113, section 3.4) with valid values (section 6.5.2).</summary>
     [Theory]
     [InlineData(1, "")]
     [InlineData(1, "0002 00000002")]
@@ -62,7 +65,7 @@ public sealed class GreedyClientTests
         Assert.Null(await client.ReadAsync());
     }
 
-    /// <summary>An answer leaves with the window that is too large for another one.</summary>
+    /// <summary>The window that overflows for one stream also releases the response of another.</summary>
     [Fact]
     public async Task AConnectionEndsAfterAWindowThatIsTooLarge()
     {

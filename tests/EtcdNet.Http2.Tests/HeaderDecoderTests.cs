@@ -4,7 +4,7 @@ using EtcdNet.Testing;
 
 namespace EtcdNet.Http2.Tests;
 
-/// <summary>HPACK as RFC 7541 has it.</summary>
+/// <summary>Tests the HPACK decoder against RFC 7541.</summary>
 public sealed class HeaderDecoderTests
 {
     [Fact]
@@ -33,16 +33,16 @@ public sealed class HeaderDecoderTests
     }
 
     [Theory]
-    [InlineData("FFFFFFFF")] // the end of a string within it
+    [InlineData("FFFFFFFF")] // contains the EOS symbol
     [InlineData("FF")] // a byte of padding
-    [InlineData("0007FF")] // nine bits of it
+    [InlineData("0007FF")] // nine bits of padding
     [InlineData("1C")] // 'a' and zeros
     public void A_malformed_code_is_refused(string coded) => Assert.Equal(-1, HuffmanCode.Decode(Convert.FromHexString(coded), new byte[64]));
 
     [Fact]
     public void The_examples_of_the_RFC_are_understood()
     {
-        // C.5: responses whose table has room for 256 bytes, and drops what is older. C.3 and C.4: requests, plain and in Huffman's code.
+        // C.5: responses with a 256-byte table that evicts entries. C.3 and C.4: plain and Huffman-coded requests.
         string[] plain = ["828684410f7777772e6578616d706c652e636f6d", "828684be58086e6f2d6361636865", "828785bf400a637573746f6d2d6b65790c637573746f6d2d76616c7565"];
         string[] huffman = ["828684418cf1e3c2e5f23a6ba0ab90f4ff", "828684be5886a8eb10649cbf", "828785bf408825a849e95ba97d7f8925a849e95bb8e8b4bf"];
         string[] expected =
@@ -71,12 +71,12 @@ public sealed class HeaderDecoderTests
     }
 
     [Theory]
-    [InlineData("80")] // nothing has the number 0
+    [InlineData("80")] // index 0 is invalid
     [InlineData("be")] // nothing is in the table yet
-    [InlineData("400a6375")] // a string that is cut
-    [InlineData("ffffffffffff")] // a number without an end
+    [InlineData("400a6375")] // truncated string
+    [InlineData("ffffffffffff")] // unterminated integer
     [InlineData("3fe21f")] // a larger table than was offered
-    [InlineData("8220")] // the table's size is said first
+    [InlineData("8220")] // a table size update must come first
     public void A_malformed_block_ends_the_connection(string block)
     {
         var error = Assert.Throws<Http2ConnectionException>(() => Read(new HeaderDecoder(), Convert.FromHexString(block)));
@@ -106,7 +106,7 @@ public sealed class HeaderDecoderTests
         int seed = TestSeed.Next();
         var random = new Random(seed);
         var decoder = new HeaderDecoder();
-        // Few and alike, so that they meet in the decoder's memory.
+        // Use few, similar values, so that they collide in the decoder's cache.
         string[] values = [.. Enumerable.Range(0, 40).Select(i => new string('a', i % 20) + (char)('b' + (i % 3)) + new string('a', 8))];
         for (int i = 0; i < 20_000; i++)
         {

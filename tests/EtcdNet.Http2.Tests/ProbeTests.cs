@@ -66,7 +66,10 @@ public sealed class ProbeTests
         Assert.Equal(Frame.Headers, (await client.ReadAsync(Frame.Ping, Frame.Headers))!.Type);
     }
 
-    /// <summary>Whether what is sent after a probe and a request that gets no answer is acknowledged before the probe is.</summary>
+    /// <summary>
+    /// Sends a probe and a request that gets no response. Returns whether a later frame is acknowledged before the
+    /// probe.
+    /// </summary>
     private static async Task<bool> IsOvertakenAsync(EchoHost host, int answerBytes)
     {
         using RawHttp2 client = await ConnectAsync(host);

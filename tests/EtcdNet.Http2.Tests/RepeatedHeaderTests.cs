@@ -5,7 +5,10 @@ using EtcdNet.Protocol.Etcdserverpb;
 
 namespace EtcdNet.Http2.Tests;
 
-/// <summary>A stream that is used again keeps its headers for a request with the same block. No call may see those of another.</summary>
+/// <summary>
+/// A reused stream object keeps its headers if the next header block is identical. No call may see another call's
+/// headers.
+/// </summary>
 public sealed class RepeatedHeaderTests
 {
     private const byte Newest = 0x80 | 62;
@@ -45,7 +48,7 @@ public sealed class RepeatedHeaderTests
         byte[] begin = [.. Kept("content-type", "application/grpc"), .. Kept(":path", EchoHost.Inspect)];
         byte[] timeout = [0x00, .. RawHttp2.PlainString("grpc-timeout"), .. RawHttp2.PlainString("1M")];
         int stream = -1;
-        // Makes the table; without a method it is no request.
+        // Fills the dynamic table. The request is malformed, because it has no method.
         await client.SendAsync(new Frame(Frame.Headers, Frame.EndHeaders | Frame.EndStream, stream += 2, [.. begin, .. Kept("token", "alice")]));
         Assert.NotNull(await client.ReadAsync(Frame.Reset));
 
@@ -83,7 +86,7 @@ public sealed class RepeatedHeaderTests
         _ => [(byte)(0x82 + random.Next(2)), 0x86, 0x84, (byte)(Newest + random.Next(2))],
     };
 
-    /// <summary>What handlers do.</summary>
+    /// <summary>Modifies the request at random, as a handler might.</summary>
     private static void Change(Http2Request request, Random random)
     {
         switch (random.Next(20))

@@ -4,14 +4,14 @@ using EtcdNet.Http2.Protocol;
 
 namespace EtcdNet.Http2.Tests;
 
-/// <summary>What arrives for a handler that has had enough of it.</summary>
+/// <summary>Tests request data that arrives after the handler has stopped reading.</summary>
 public sealed class RequestBodyTests : IDisposable
 {
     private readonly CountedMemory _memory = new();
 
     public void Dispose() => _memory.Dispose();
 
-    /// <summary>Its client does not know yet, and has other calls on the connection.</summary>
+    /// <summary>The client has not seen the reset yet, and has other calls on the connection.</summary>
     [Fact]
     public void ABodyThatWasCutTakesNoMore()
     {

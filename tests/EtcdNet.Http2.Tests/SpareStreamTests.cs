@@ -5,10 +5,12 @@ using Google.Protobuf;
 
 namespace EtcdNet.Http2.Tests;
 
-/// <summary>What a connection keeps of calls that have ended.</summary>
+/// <summary>Tests what a connection retains from finished calls.</summary>
 public sealed class SpareStreamTests
 {
-    /// <summary>A client that watches is never idle, and each of its streams may have carried megabytes once.</summary>
+    /// <summary>
+    /// A connection with a watch is never idle, and each of its pooled streams may once have carried megabytes.
+    /// </summary>
     [Fact]
     public async Task Messages_are_gone_after_their_calls_while_another_one_goes_on()
     {

@@ -4,12 +4,16 @@ using Google.Protobuf;
 
 namespace EtcdNet.Protocol.Tests;
 
-/// <summary>What a cluster accepts into its log depends on this reader, so it is held against the one of Google.Protobuf.</summary>
+/// <summary>
+/// Compares the field reader with Google.Protobuf, because it determines what a cluster accepts into its log.
+/// </summary>
 public sealed class FieldReaderTests
 {
     private const int Rounds = 20_000;
 
-    /// <summary>Google's reader goes into groups by recursion, and gives up behind this.</summary>
+    /// <summary>
+    /// A nesting limit for groups, which Google's reader parses recursively and only to a limited depth.
+    /// </summary>
     private const int GroupLevelsMax = 50;
 
     [Fact]
@@ -64,7 +68,9 @@ public sealed class FieldReaderTests
         }
     }
 
-    /// <summary>Reads a message with both readers, field by field, and compares. False when both refuse it at the same field.</summary>
+    /// <summary>
+    /// Compares both readers on a message, field by field. Returns false if both reject the same field.
+    /// </summary>
     private static bool ReadBoth(byte[] message)
     {
         var reader = new FieldReader(message);
@@ -96,7 +102,7 @@ public sealed class FieldReaderTests
                 return isNumber;
             case WireFormat.WireType.LengthDelimited:
                 bool isBytes = reader.TryReadBytes(out ReadOnlySpan<byte> bytes);
-                // Read as a number: one of more than 32 bits is cut to them when Google's reader takes it for a length.
+                // Read the length as a 64-bit number, because Google's reader truncates lengths to 32 bits.
                 bool fits = Try(oracle.ReadUInt64, out ulong length) && length <= (ulong)(message.Length - start - oracle.Position);
                 Assert.Equal(fits, isBytes);
                 Assert.True(!fits || bytes.SequenceEqual(message.AsSpan(start + (int)oracle.Position, (int)length)));
@@ -107,7 +113,7 @@ public sealed class FieldReaderTests
                 Assert.True(!isFixed || reader.Position - start == fixedEnd);
                 return isFixed;
             case WireFormat.WireType.StartGroup when Try(() => Skip(oracle), out long groupEnd):
-                // Of damaged groups Google's reader takes some that etcd refuses, and the other way round.
+                // Google's reader and etcd disagree on which malformed groups they accept.
                 return reader.TrySkip(tag) && reader.Position - start == groupEnd;
             default:
                 return reader.TrySkip(tag) && WireFormat.GetTagWireType(tag) != WireFormat.WireType.StartGroup;

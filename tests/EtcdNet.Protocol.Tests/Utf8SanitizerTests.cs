@@ -6,7 +6,9 @@ using Google.Protobuf;
 
 namespace EtcdNet.Protocol.Tests;
 
-/// <summary>Members of etcd log any bytes as text, and every member must be able to apply them.</summary>
+/// <summary>
+/// etcd members can log invalid UTF-8 in string fields, and every member must be able to apply such entries.
+/// </summary>
 public sealed class Utf8SanitizerTests
 {
     private static readonly MessageReader s_reader = new(InternalRaftRequest.Descriptor, levelsMax: 10);
@@ -20,7 +22,7 @@ public sealed class Utf8SanitizerTests
         {
             byte[] name = new byte[random.Next(1, random.Next(2) == 0 ? 5 : 300)];
             random.NextBytes(name);
-            // The repaired text may be longer than one byte of length can tell, and so may all that it is in.
+            // The repaired string and its enclosing messages may outgrow a one-byte length prefix.
             var request = new InternalRaftRequest
             {
                 Header = new RequestHeader { ID = 1, Username = "näme" },

@@ -2,7 +2,7 @@ using System.Text.RegularExpressions;
 
 namespace EtcdNet.RepoRules.Tests;
 
-/// <summary>What must not be in the code.</summary>
+/// <summary>Checks for patterns that are banned from the code.</summary>
 public sealed partial class HygieneTests
 {
     [Fact]

@@ -2,7 +2,7 @@ using System.Text.RegularExpressions;
 
 namespace EtcdNet.RepoRules.Tests;
 
-/// <summary>Links from one page to another, to a heading or to a file lead somewhere.</summary>
+/// <summary>Checks that links to pages, headings and files have existing targets.</summary>
 public sealed partial class LinkTests
 {
     [Fact]

@@ -2,7 +2,7 @@ using System.Text.RegularExpressions;
 
 namespace EtcdNet.RepoRules.Tests;
 
-/// <summary>Small files, functions that fit a screen. A ratchet: the lists of exceptions may only get shorter.</summary>
+/// <summary>Enforces the line limits for files and functions. The lists of exceptions may only shrink.</summary>
 public sealed partial class SizeTests
 {
     private const int FileLinesMax = 500;
@@ -41,7 +41,9 @@ public sealed partial class SizeTests
         Assert.Empty(tooLong);
     }
 
-    /// <summary>Bodies of members of top-level types: an opening brace indented by one level, up to the closing one.</summary>
+    /// <summary>
+    /// Finds the member bodies of top-level types, from an opening brace at one indentation level to its closing brace.
+    /// </summary>
     private static IEnumerable<(int Line, int Length)> Functions(string[] lines)
     {
         for (int i = 1; i < lines.Length; i++)

@@ -4,7 +4,7 @@ using EtcdNet.Http2.Protocol;
 namespace EtcdNet.Http2.Tests.Frames;
 
 /// <summary>
-/// A client that does everything that HTTP/2 allows, at random, and knows what the server may do: each answer belongs to its own request, and no window
+/// A client that sends random valid HTTP/2 frames. It checks that each response matches its request and that no window
 /// is exceeded.
 /// </summary>
 internal sealed class ModelClient(RawHttp2 connection, Random random)
@@ -21,9 +21,9 @@ internal sealed class ModelClient(RawHttp2 connection, Random random)
     private long _serverWindow = 65_535;
     private int _streamWindow = 65_535;
     private int _lastStream = -1;
-    private int? _lowered = 0; // what a SETTINGS frame takes from windows that the server has not confirmed; the first one nothing
+    private int? _lowered = 0; // unacknowledged window reduction by SETTINGS; 0 for the first SETTINGS frame
 
-    /// <summary>Makes so many calls and sees all of them end.</summary>
+    /// <summary>Makes the given number of calls and waits until all have finished.</summary>
     public async Task RunAsync(int calls)
     {
         while (calls > 0 || _open.Count > 0)
@@ -40,7 +40,7 @@ internal sealed class ModelClient(RawHttp2 connection, Random random)
                 hasSent = true;
             }
         }
-        // What the server has read, and what nobody will read, may be sent again: all but what is not worth a frame.
+        // The server must return credit for all consumed or discarded data, except a small remainder.
         while (_serverWindow <= ServerWindow - ReceiveWindow.WithheldBytesMax)
             await ReceiveAsync();
     }
@@ -52,7 +52,7 @@ internal sealed class ModelClient(RawHttp2 connection, Random random)
         _serverWindows.Add(stream.Id, ServerStreamWindow);
     }
 
-    /// <summary>Sends a few frames of any calls, cut anywhere. False when there was nothing that may be sent.</summary>
+    /// <summary>Sends a few frames of random calls, split at random. Returns false if nothing could be sent.</summary>
     private async Task<bool> SendSomeAsync()
     {
         List<Frame> frames = [];
@@ -74,7 +74,7 @@ internal sealed class ModelClient(RawHttp2 connection, Random random)
 
     private Frame[] NextOfAny()
     {
-        // A stream begins when its first frame is sent, and they begin in order.
+        // The first frame opens a stream, and streams must be opened in order.
         int? unbegun = _open.Values.Where(stream => !_begun.Contains(stream.Id)).Select(static stream => (int?)stream.Id).Min();
         ModelStream[] ready = [.. _open.Values.Where(stream =>
             stream.NextBytes is { } bytes && bytes <= Math.Min(_serverWindow, _serverWindows[stream.Id]) && (_begun.Contains(stream.Id) || stream.Id == unbegun))];
@@ -95,7 +95,9 @@ internal sealed class ModelClient(RawHttp2 connection, Random random)
             _open.Remove(stream.Id);
     }
 
-    /// <summary>Another window for all streams: a larger one may be used from now on, a smaller one counts when the server has heard of it.</summary>
+    /// <summary>
+    /// Changes the initial stream window. An increase applies immediately, and a decrease once it is acknowledged.
+    /// </summary>
     private Frame ChangeWindow()
     {
         int window = random.Next(3) switch { 0 => random.Next(10), 1 => random.Next(1000), _ => random.Next(200_000) };
@@ -175,7 +177,7 @@ internal sealed class ModelClient(RawHttp2 connection, Random random)
         if (frame.Type == Frame.Data)
             _window -= frame.Payload.Length;
         Assert.True(_window >= 0, "the connection's window is exceeded");
-        // Of those that were cut something may be on its way.
+        // Frames of reset streams may still be in flight.
         if (!_open.TryGetValue(frame.Stream, out ModelStream? stream) || stream.IsCut)
             return;
         if (frame.Type == Frame.Data)

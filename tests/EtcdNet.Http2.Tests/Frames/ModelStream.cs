@@ -6,7 +6,7 @@ using Google.Protobuf;
 
 namespace EtcdNet.Http2.Tests.Frames;
 
-/// <summary>One call of a <see cref="ModelClient"/>: the frames that are still to be sent, and the answer that must come.</summary>
+/// <summary>One call of a <see cref="ModelClient"/>: its unsent frames and its expected response.</summary>
 internal sealed class ModelStream
 {
     private const int FrameBytesMax = 16 * 1024;
@@ -30,7 +30,7 @@ internal sealed class ModelStream
 
     public int Id { get; }
 
-    /// <summary>What the server may still send.</summary>
+    /// <summary>The number of bytes that the server may still send.</summary>
     public long Window { get; set; }
 
     public bool IsCut { get; private set; }
@@ -39,10 +39,10 @@ internal sealed class ModelStream
 
     public bool IsOver => _unsent.Count == 0 && (IsCut || HasAnswer);
 
-    /// <summary>Bytes that the next frames take from the server's windows; null when all have been sent.</summary>
+    /// <summary>The flow-control cost of the next frames, or null if all frames have been sent.</summary>
     public int? NextBytes => _unsent.TryPeek(out Frame[]? next) ? next.Where(static frame => frame.Type == Frame.Data).Sum(static frame => frame.Payload.Length) : null;
 
-    /// <summary>Frames between which there may be no others.</summary>
+    /// <summary>Dequeues the next group of frames, which must be sent contiguously.</summary>
     public Frame[] TakeNext()
     {
         Frame[] next = _unsent.Dequeue();
@@ -50,7 +50,7 @@ internal sealed class ModelStream
         return next;
     }
 
-    /// <summary>Takes a frame of the answer.</summary>
+    /// <summary>Processes a response frame.</summary>
     public void Receive(Frame frame)
     {
         Assert.False(HasAnswer, "a frame after the last one");
@@ -91,7 +91,7 @@ internal sealed class ModelStream
     private void AddBody(byte[] body)
     {
         byte[][] parts = Split(body, body.Length < 1000 && _random.Next(3) == 0 ? 9 : FrameBytesMax - 256);
-        // The end may be said by the last data, by an empty frame, or by trailers.
+        // END_STREAM may be on the last data frame, on an empty frame or on trailers.
         int end = _random.Next(4);
         for (int i = 0; i < parts.Length; i++)
             _unsent.Enqueue([Padded(Frame.Data, end > 1 && i == parts.Length - 1 ? Frame.EndStream : (byte)0, parts[i])]);

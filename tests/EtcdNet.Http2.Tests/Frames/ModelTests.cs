@@ -6,7 +6,9 @@ using System.Buffers;
 
 namespace EtcdNet.Http2.Tests.Frames;
 
-/// <summary>Random frames against a model of what may come back. ETCDNET_FRAME_ROUNDS makes it longer.</summary>
+/// <summary>
+/// Checks the responses to random frames against a model. ETCDNET_FRAME_ROUNDS sets the number of rounds.
+/// </summary>
 public sealed class ModelTests(ITestOutputHelper output)
 {
     private const int CallsOfRound = 60;
@@ -29,7 +31,7 @@ public sealed class ModelTests(ITestOutputHelper output)
         await Eventually.TrueAsync(() => memory.Rented == 0 && host.OpenWatches == 0, "the memory of all requests comes back");
     }
 
-    /// <summary>As with TLS, whose place is taken by something that counts.</summary>
+    /// <summary>Creates an endpoint that reads through a pipe with counted memory, instead of the TLS layer.</summary>
     private static GrpcEndpoint ThroughPipe(CountedMemory memory) => new()
     {
         Address = new IPEndPoint(IPAddress.Loopback, 0),

@@ -4,7 +4,7 @@ using System.Net;
 
 namespace EtcdNet.Http2.Tests.Frames;
 
-/// <summary>What has come through a pipe lies in blocks of memory, which may end anywhere.</summary>
+/// <summary>Tests input whose pipe segments end at arbitrary offsets.</summary>
 public sealed class SegmentTests
 {
     [Theory]
@@ -25,7 +25,7 @@ public sealed class SegmentTests
             }),
         });
         using RawHttp2 client = await RawHttp2.ConnectAsync(host.Port);
-        // Room for all answers.
+        // Grant enough window for all responses.
         await client.SendAsync(new Frame(Frame.WindowUpdate, 0, 0, [0x10, 0, 0, 0]));
         byte[] block = RawHttp2.HeaderBlock(EchoHost.Range, "a", huffman: false, representation: 0x01);
         byte[] body = RawHttp2.RangeBody("a");
@@ -62,7 +62,9 @@ public sealed class SegmentTests
         }
     }
 
-    /// <summary>Shows what has come in blocks that end at the given offsets; some may be empty. A late block is shown by the next read.</summary>
+    /// <summary>
+    /// Splits the input into segments, possibly empty, at the given offsets. A late segment appears in the next read.
+    /// </summary>
     private sealed class CutReader(PipeReader input, Func<int[]> takeCuts, bool isLastBlockLate) : PipeReader
     {
         private ReadOnlySequence<byte> _read;

@@ -5,7 +5,7 @@ using static EtcdNet.Http2.Tests.Wire;
 
 namespace EtcdNet.Http2.Tests.Limits;
 
-/// <summary>The memory bound that the README states.</summary>
+/// <summary>Checks the memory bound in docs/internals/transport.md.</summary>
 [Collection(nameof(RunsAlone))]
 public sealed class MemoryBoundTests(ITestOutputHelper output)
 {

@@ -4,7 +4,7 @@ using EtcdNet.Http2.Sockets;
 
 namespace EtcdNet.Http2.Tests.Sockets;
 
-/// <summary>A thread that is held up is noticed however much the others have to do.</summary>
+/// <summary>Checks that a blocked loop thread is detected even when the other threads are busy.</summary>
 public sealed class BusyLoopTests
 {
     private static readonly TimeSpan s_limit = TimeSpan.FromSeconds(30);
@@ -13,7 +13,7 @@ public sealed class BusyLoopTests
     public async Task What_waits_behind_a_long_request_is_relieved_while_others_are_busy()
     {
         using SocketTransport transport = SocketPair.Transport();
-        // More than the threads of each loop are ever through with.
+        // Create enough work that the loop threads are never idle.
         SocketPair[] busy = await Task.WhenAll(Enumerable.Range(0, Math.Max(2, Environment.ProcessorCount) * 60).Select(_ => SocketPair.ConnectAsync(transport)));
         await using SocketPair held = await SocketPair.ConnectAsync(transport);
         bool isOver = false;
@@ -31,7 +31,7 @@ public sealed class BusyLoopTests
         Assert.True(isRelieved);
     }
 
-    /// <summary>Has something to do for two milliseconds whenever it is looked at.</summary>
+    /// <summary>Works for two milliseconds on every read.</summary>
     private static async Task WorkAsync(SocketPair pair, Func<bool> goesOn)
     {
         PipeReader input = pair.Server.Transport.Input;
@@ -46,7 +46,7 @@ public sealed class BusyLoopTests
         while (goesOn());
     }
 
-    /// <summary>Keeps the thread that reads until something else that it should do has been done by another one.</summary>
+    /// <summary>Blocks the reading thread until another thread has run its pending work.</summary>
     private static async Task<bool> HoldUpAsync(SocketPair pair)
     {
         await pair.Server.Transport.Input.ReadAsync().ConfigureAwait(false);

@@ -4,7 +4,7 @@ using EtcdNet.Http2.Sockets;
 
 namespace EtcdNet.Http2.Tests.Sockets;
 
-/// <summary>Clients that leave, or do not, while their connection closes.</summary>
+/// <summary>Tests closing a connection while the client disconnects or stays connected.</summary>
 public sealed class ConnectionEndTests : IDisposable
 {
     private static readonly TimeSpan s_limit = TimeSpan.FromSeconds(30);
@@ -17,7 +17,7 @@ public sealed class ConnectionEndTests : IDisposable
     public async Task A_connection_that_waits_to_close_takes_nothing_more_from_its_client()
     {
         await using SocketPair pair = await SocketPair.ConnectAsync(_transport);
-        // More than both systems' buffers take.
+        // More than the socket buffers of both sides can hold.
         _ = pair.Server.Transport.Output.WriteAsync(new byte[32 << 20]).AsTask();
         Task closing = pair.Server.DisposeAsync().AsTask();
         await pair.SendUntilHeldBackAsync();

@@ -3,7 +3,9 @@ using System.Net.Sockets;
 
 namespace EtcdNet.Http2.Tests.Sockets;
 
-/// <summary>Many tools end their side of a connection when they have said everything, and wait for the answer.</summary>
+/// <summary>
+/// Tests clients that half-close the connection after the request and wait for the response, as many tools do.
+/// </summary>
 public sealed class HalfClosedTests
 {
     [Fact]

@@ -3,7 +3,9 @@ using Google.Protobuf;
 
 namespace EtcdNet.Http2.Tests.Sockets;
 
-/// <summary>Requests run on the thread that reads sockets. Those that keep it, for they wait for a disk or have much to do, keep nobody else.</summary>
+/// <summary>
+/// Requests run on the socket loop's thread. A request that blocks this thread must not delay other requests.
+/// </summary>
 public sealed class HeldUpTests
 {
     [Theory]
@@ -18,7 +20,7 @@ public sealed class HeldUpTests
         {
             blocked.Add(CallAsync(client, EchoHost.Block));
             await Eventually.TrueAsync(() => host.OpenWaits == blocked.Count, "the request that keeps a thread");
-            // Over the same connection, over those that were held up before, and over a new one.
+            // Call on the same connection, on the connections blocked earlier, and on a new connection.
             using var other = new GrpcClient(host.Url);
             GrpcResult<RangeResponse>[] answers = await Task.WhenAll(clients.Append(other).Select(static client => CallAsync(client, EchoHost.Range))).InTimeAsync();
             Assert.All(answers, static answer => Assert.Equal(0, answer.Code));

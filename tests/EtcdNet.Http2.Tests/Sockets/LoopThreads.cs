@@ -1,6 +1,6 @@
 namespace EtcdNet.Http2.Tests.Sockets;
 
-/// <summary>The threads of a loop, by the name that it gives them.</summary>
+/// <summary>Counts the threads of a socket loop by name.</summary>
 internal static class LoopThreads
 {
     public static int Count(string name) => Directory.EnumerateDirectories("/proc/self/task").Count(task => NameOf(task) == name);
@@ -13,7 +13,7 @@ internal static class LoopThreads
         }
         catch (IOException)
         {
-            return ""; // it has ended
+            return ""; // the thread has exited
         }
     }
 }

@@ -1,6 +1,8 @@
 namespace EtcdNet.Http2.Tests.Sockets;
 
-/// <summary>More requests in one read than are taken before the client has to wait.</summary>
+/// <summary>
+/// Tests a single read that contains more requests than the server accepts before it applies backpressure.
+/// </summary>
 public sealed class ManyRequestsTests
 {
     private const int Count = 1200;
@@ -10,7 +12,7 @@ public sealed class ManyRequestsTests
     {
         await using EchoHost host = await EchoHost.StartAsync();
         using RawHttp2 client = await RawHttp2.ConnectAsync(host.Port);
-        // The headers are the client's and the server's common knowledge from here on.
+        // The first request adds its headers to the dynamic table.
         byte[] first =
         [
             0x83, 0x86, .. Known(0x44, EchoHost.Range), .. Known(0x41, "localhost"), .. Known(0x5f, "application/grpc"), 0x40, .. RawHttp2.PlainString("te"),

@@ -4,14 +4,17 @@ using EtcdNet.Http2.Sockets;
 
 namespace EtcdNet.Http2.Tests.Sockets;
 
-/// <summary>Work that others give to the threads that read.</summary>
+/// <summary>Tests work items that other threads post to a socket loop.</summary>
 [Collection(nameof(RunsAlone))]
 public sealed class PostedWorkTests
 {
     private const int TriesMax = 50;
     private static readonly TimeSpan s_limit = TimeSpan.FromSeconds(30);
 
-    /// <summary>Beside busy neighbours something does wait for long now and then, and gets more threads; not each time.</summary>
+    /// <summary>
+    /// On a busy machine, work is sometimes delayed enough to add threads, so the test uses the best of several
+    /// attempts.
+    /// </summary>
     [Fact]
     public async Task Work_that_never_runs_out_needs_no_more_threads_while_none_of_it_waits_for_long()
     {
@@ -22,7 +25,7 @@ public sealed class PostedWorkTests
         Assert.InRange(fewest, 1, 3);
     }
 
-    /// <summary>Each is waited for before the next one comes, so that a wake-up that got lost is missed.</summary>
+    /// <summary>Each item is awaited before the next is posted, which exposes a lost wake-up.</summary>
     [Fact]
     public void Whatever_is_posted_is_run_at_once_also_while_the_loop_ends()
     {
@@ -52,7 +55,7 @@ public sealed class PostedWorkTests
         Assert.Equal(0, late);
     }
 
-    /// <summary>On a machine that stands still for a moment it may come earlier.</summary>
+    /// <summary>The item may run early if the machine stalls, so the test retries.</summary>
     [Fact]
     public void What_is_posted_for_the_end_waits_for_all_else()
     {
@@ -137,7 +140,7 @@ public sealed class PostedWorkTests
         return most;
     }
 
-    /// <summary>Takes some microseconds, and comes again.</summary>
+    /// <summary>A work item that runs for a few microseconds and posts itself again.</summary>
     private sealed class Endless(SocketLoop loop) : IThreadPoolWorkItem
     {
         private int _turns;
@@ -180,7 +183,9 @@ public sealed class PostedWorkTests
         public void Dispose() => IsDone.Dispose();
     }
 
-    /// <summary>As an answer that waits for something; whoever takes it over has nothing left to do.</summary>
+    /// <summary>
+    /// A work item that blocks on its first run, like a waiting response, and does nothing on later runs.
+    /// </summary>
     private sealed class Kept(ManualResetEventSlim gate) : IThreadPoolWorkItem
     {
         private int _isTaken;

@@ -7,7 +7,7 @@ using Microsoft.AspNetCore.Connections;
 
 namespace EtcdNet.Http2.Tests.Sockets;
 
-/// <summary>What Kestrel and HTTP/2 rely on in a connection.</summary>
+/// <summary>Tests the connection behaviour that Kestrel and the HTTP/2 server rely on.</summary>
 public sealed class SocketConnectionTests : IDisposable
 {
     private readonly SocketTransport _transport = SocketPair.Transport();
@@ -28,7 +28,7 @@ public sealed class SocketConnectionTests : IDisposable
         var received = new ArrayBufferWriter<byte>(sent.Length);
         for (bool isLast = false; !isLast;)
         {
-            // Now and then on another thread, while more comes.
+            // Sometimes continue on another thread while more data arrives.
             if (random.Next(8) == 0)
                 await Task.Yield();
             ReadResult read = await pair.Server.Transport.Input.ReadAsync();

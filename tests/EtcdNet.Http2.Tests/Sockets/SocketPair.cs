@@ -6,14 +6,15 @@ using Microsoft.AspNetCore.Connections;
 
 namespace EtcdNet.Http2.Tests.Sockets;
 
-/// <summary>A client's socket, and the connection that the server has made of it.</summary>
+/// <summary>A client socket and the corresponding server connection.</summary>
 internal sealed record SocketPair(Socket Client, ConnectionContext Server) : IAsyncDisposable
 {
     public static SocketTransport Transport(Func<EndPoint, Socket>? bind = null) =>
         new(bind ?? (static address => ListenSocket.Open(address, reusePort: false)), new PlainMemory());
 
-    /// <param name="transport">The server's.</param>
-    /// <param name="begin">What the client does before the server has accepted it.</param>
+    /// <summary>Opens a loopback connection.</summary>
+    /// <param name="transport">The server's transport.</param>
+    /// <param name="begin">Runs on the client socket before the server accepts it.</param>
     public static async Task<SocketPair> ConnectAsync(SocketTransport transport, Action<Socket>? begin = null)
     {
         await using IConnectionListener listener = await transport.BindAsync(new IPEndPoint(IPAddress.Loopback, 0));
@@ -23,7 +24,7 @@ internal sealed record SocketPair(Socket Client, ConnectionContext Server) : IAs
         return new SocketPair(client, (await listener.AcceptAsync())!);
     }
 
-    /// <summary>Sends until nobody takes more: both systems' buffers are full, and what the server may hold.</summary>
+    /// <summary>Sends until both socket buffers and the server's input buffer are full.</summary>
     public async Task SendUntilHeldBackAsync()
     {
         Client.Blocking = false;

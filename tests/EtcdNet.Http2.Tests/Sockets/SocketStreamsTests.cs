@@ -5,7 +5,9 @@ using EtcdNet.Http2.Sockets;
 
 namespace EtcdNet.Http2.Tests.Sockets;
 
-/// <summary>Connections to others that are read by a thread of their own, used as .NET's HTTP client uses streams.</summary>
+/// <summary>
+/// Tests outgoing connections on a socket loop, used in the way that .NET's HTTP client uses streams.
+/// </summary>
 public sealed class SocketStreamsTests
 {
     private static readonly TimeSpan s_limit = TimeSpan.FromSeconds(60);
@@ -34,7 +36,7 @@ public sealed class SocketStreamsTests
         Assert.Equal(await sending, read);
     }
 
-    /// <summary>Sends bytes that count on, in chunks of all lengths, cut anywhere.</summary>
+    /// <summary>Sends a counting byte sequence in chunks of random length, split at random.</summary>
     private static async Task<long> SendAsync(Socket listener, Random random, int chunks, int longest)
     {
         using Socket socket = await listener.AcceptAsync();

@@ -3,7 +3,7 @@ using Google.Protobuf;
 
 namespace EtcdNet.Http2.Tests.Sockets;
 
-/// <summary>However many requests keep their threads, somebody reads the next one.</summary>
+/// <summary>Checks that new requests are read regardless of how many requests block their threads.</summary>
 public sealed class StandbyTests
 {
     [Fact]

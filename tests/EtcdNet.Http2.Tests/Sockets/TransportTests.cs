@@ -6,13 +6,13 @@ using Microsoft.AspNetCore.Connections;
 
 namespace EtcdNet.Http2.Tests.Sockets;
 
-/// <summary>Hosts that begin and end often, or cannot begin.</summary>
+/// <summary>Tests repeated startup and shutdown of the transport, and failures to listen.</summary>
 public sealed class TransportTests
 {
     [Fact]
     public async Task An_address_that_cannot_be_listened_on_is_given_back()
     {
-        // Both may have it until one listens.
+        // Both sockets can bind the address until one listens.
         using Socket first = ListenSocket.Open(new IPEndPoint(IPAddress.Loopback, 0), reusePort: false);
         using Socket second = ListenSocket.Open(first.LocalEndPoint!, reusePort: false);
         first.Listen();
@@ -30,7 +30,7 @@ public sealed class TransportTests
         int allowed = int.Parse(await File.ReadAllTextAsync("/proc/sys/net/core/somaxconn"), CultureInfo.InvariantCulture);
         for (int i = 0; i < Math.Min(1000, allowed); i++)
         {
-            // It keeps its place in the queue when it has left.
+            // A closed connection keeps its slot in the listen backlog.
             using var client = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
             await client.ConnectAsync(listener.EndPoint).WaitAsync(TimeSpan.FromSeconds(30));
             Assert.True(client.Connected);

@@ -18,7 +18,7 @@ using Microsoft.Extensions.Logging;
 
 namespace EtcdNet.Peer.Tests.Cluster;
 
-/// <summary>A whole member without its client side: store, log, consensus, transport and peer port, in this process.</summary>
+/// <summary>An in-process member with a store, WAL, consensus, transport and peer port, but no client API.</summary>
 internal sealed class ClusterMember(int port, IReadOnlyList<int> cluster) : IAsyncDisposable
 {
     private readonly TempDirectory _files = new();
@@ -80,8 +80,8 @@ internal sealed class ClusterMember(int port, IReadOnlyList<int> cluster) : IAsy
     }
 
     /// <summary>
-    /// One attempt; false when the member could not take it (no leader, leader changed, …) or no answer came in time: what was passed
-    /// on to a leader that died is lost.
+    /// Tries a put once. Returns false if the member rejects it (for example without a leader) or it times out, as when
+    /// it was forwarded to a dead leader.
     /// </summary>
     public async Task<bool> TryPutAsync(string key, string value, TimeSpan limit)
     {

@@ -5,7 +5,7 @@ using Xunit.Abstractions;
 
 namespace EtcdNet.Peer.Tests.Cluster;
 
-/// <summary>Three members with everything but their client side, on loopback.</summary>
+/// <summary>Tests a loopback cluster of three members without the client API.</summary>
 public sealed class ThreeMembersTests(ITestOutputHelper output)
 {
     [Fact]
@@ -47,7 +47,7 @@ public sealed class ThreeMembersTests(ITestOutputHelper output)
 
     private static Task PutAsync(ClusterMember member, string key, string value)
     {
-        // Short at first, so that a lost attempt costs little; longer then, for a machine that is busy.
+        // Start with a short timeout so that a lost attempt is cheap, and double it for busy machines.
         var limit = TimeSpan.FromMilliseconds(50);
         return Deadline.UntilAsync(() => member.TryPutAsync(key, value, limit *= 2), Wait.Limit, $"put {key}");
     }

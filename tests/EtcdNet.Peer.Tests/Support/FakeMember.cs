@@ -4,7 +4,7 @@ using System.Net.Sockets;
 namespace EtcdNet.Peer.Tests.Support;
 
 /// <summary>
-/// Another member on bare sockets, in both roles. It knows the bytes of the documented protocol and nothing of our code.
+/// A fake peer on raw sockets, as both client and server. It implements the documented protocol without product code.
 /// </summary>
 internal sealed class FakeMember : IDisposable
 {
@@ -16,19 +16,21 @@ internal sealed class FakeMember : IDisposable
 
     public Uri Url => new($"http://127.0.0.1:{((IPEndPoint)_listener.LocalEndpoint).Port}");
 
-    /// <summary>What release the fake says it is.</summary>
+    /// <summary>The server version that the fake reports.</summary>
     public string Version { get; init; } = "3.6.14";
 
-    /// <summary>What it answers to /version; without "etcdnet" it is a member of etcd.</summary>
+    /// <summary>The response to /version. Without "etcdnet", the fake appears to be etcd.</summary>
     public string Versions { get; init; } = """{"etcdserver":"3.6.14","etcdnet":"fake"}""";
 
     /// <summary>Headers of every request between members.</summary>
     public string Headers => $"X-Server-From: {Id:x}\r\nX-Server-Version: {Version}\r\nX-Min-Cluster-Version: 3.0.0\r\nX-Etcd-Cluster-ID: {TestPeer.ClusterId:x}\r\nX-PeerURLs: {Url.ToString().TrimEnd('/')}\r\n";
 
-    /// <summary>Next request of another member, whichever it is.</summary>
+    /// <summary>Accepts the next request.</summary>
     public Task<RawHttp> AcceptAsync() => RawHttp.AcceptAsync(_listener);
 
-    /// <summary>Next request whose first line begins so; others are answered meanwhile, with 404 but for /version.</summary>
+    /// <summary>
+    /// Accepts the next request whose first line has the given prefix. Other requests get 404, except /version.
+    /// </summary>
     public async Task<RawHttp> AcceptAsync(string start)
     {
         while (true)
@@ -60,7 +62,7 @@ internal sealed class FakeMember : IDisposable
         return http;
     }
 
-    /// <summary>Sends a request with a body, or one that announces a longer body, and reads the head of the answer.</summary>
+    /// <summary>Posts a body, optionally with a larger Content-Length, and reads the response headers.</summary>
     public async Task<RawHttp> PostAsync(Uri url, string path, byte[] body, string contentType = "application/protobuf", long? announced = null)
     {
         var http = await RawHttp.ConnectAsync(url);

@@ -5,16 +5,16 @@ using Serilog.Events;
 
 namespace EtcdNet.Peer.Tests.Support;
 
-/// <summary>Keeps what a transport logs.</summary>
+/// <summary>Records the log events of a transport.</summary>
 internal sealed class LogLines : ILogEventSink
 {
     /// <summary>All lines.</summary>
     public ConcurrentQueue<LogEvent> Events { get; } = [];
 
-    /// <summary>Their messages.</summary>
+    /// <summary>The rendered messages.</summary>
     public IEnumerable<string> Texts => Events.Select(static line => line.RenderMessage());
 
-    /// <summary>A log that writes here.</summary>
+    /// <summary>Creates a logger that writes to this sink.</summary>
     public Logger NewLogger() => new LoggerConfiguration().WriteTo.Sink(this).CreateLogger();
 
     /// <inheritdoc/>

@@ -6,7 +6,7 @@ using EtcdNet.Server.Consensus.Peers;
 namespace EtcdNet.Peer.Tests.Support;
 
 /// <summary>
-/// The Raft core with a log in memory and a thread that owns it: a member without a store, to lead and follow real ones.
+/// A Raft node with an in-memory log and its own thread, but no store. It can lead or follow real members.
 /// </summary>
 internal sealed class RaftMember : SilentReceiver, IRaftStorage, IDisposable
 {
@@ -19,9 +19,10 @@ internal sealed class RaftMember : SilentReceiver, IRaftStorage, IDisposable
     private RaftNode? _raft;
     private volatile Exception? _failure;
 
-    /// <param name="id">This member.</param>
-    /// <param name="start">Where the log of a new cluster begins.</param>
-    /// <param name="transport">Asked for when the first message leaves.</param>
+    /// <summary>Creates and starts the member.</summary>
+    /// <param name="id">The member ID.</param>
+    /// <param name="start">The initial snapshot of the new cluster.</param>
+    /// <param name="transport">Called when the first message is sent.</param>
     public RaftMember(ulong id, SnapshotMetadata start, Func<PeerTransport> transport)
     {
         _start = new Snapshot(start, default);
@@ -40,7 +41,7 @@ internal sealed class RaftMember : SilentReceiver, IRaftStorage, IDisposable
 
     public ulong Term { get; private set; }
 
-    /// <summary>Runs something on the owner's thread.</summary>
+    /// <summary>Runs an action on the Raft thread.</summary>
     public void Post(Action<RaftNode> action)
     {
         if (!_inbox.IsAddingCompleted)

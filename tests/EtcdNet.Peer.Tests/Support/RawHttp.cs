@@ -5,9 +5,7 @@ using System.Text;
 
 namespace EtcdNet.Peer.Tests.Support;
 
-/// <summary>
-/// HTTP/1.1 on a bare socket, written down independently of the code under test: what a small member in another language would do.
-/// </summary>
+/// <summary>HTTP/1.1 on a raw socket, implemented independently of the code under test.</summary>
 internal sealed class RawHttp : IDisposable
 {
     private readonly TcpClient _client;
@@ -16,7 +14,7 @@ internal sealed class RawHttp : IDisposable
 
     private RawHttp(TcpClient client) => (_client, _stream) = (client, client.GetStream());
 
-    /// <summary>First line of request or answer.</summary>
+    /// <summary>The request line or status line.</summary>
     public string StartLine { get; private set; } = "";
 
     /// <summary>Where the other end connected from.</summary>
@@ -64,7 +62,7 @@ internal sealed class RawHttp : IDisposable
         }
     }
 
-    /// <summary>So many bytes of the body, chunked or not.</summary>
+    /// <summary>Reads the given number of body bytes, chunked or not.</summary>
     public async Task<byte[]> ReadBodyAsync(int count)
     {
         var body = new byte[count];
@@ -88,7 +86,7 @@ internal sealed class RawHttp : IDisposable
         return body;
     }
 
-    /// <summary>The whole body: by its length, or all chunks to the last one.</summary>
+    /// <summary>Reads the complete body, by Content-Length or up to the last chunk.</summary>
     public async Task<byte[]> ReadWholeBodyAsync()
     {
         if (Headers.TryGetValue("Content-Length", out var length))
@@ -106,7 +104,7 @@ internal sealed class RawHttp : IDisposable
         return [.. all];
     }
 
-    /// <summary>True when the other side has closed the connection, cleanly or not, after whatever it still sent.</summary>
+    /// <summary>Discards the remaining input and returns whether the peer has closed or reset the connection.</summary>
     public async Task<bool> IsClosedAsync()
     {
         using var limit = new CancellationTokenSource(Wait.Limit);
@@ -115,7 +113,7 @@ internal sealed class RawHttp : IDisposable
         {
             while (await _stream.ReadAsync(buffer, limit.Token) > 0)
             {
-                // What was on its way.
+                // Discard data that was in flight.
             }
 
             return true;

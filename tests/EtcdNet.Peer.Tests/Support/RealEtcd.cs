@@ -5,7 +5,7 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Peer.Tests.Support;
 
-/// <summary>A real etcd that founds a cluster of two with somebody of ours.</summary>
+/// <summary>An etcd process that bootstraps a two-member cluster with an EtcdNet member.</summary>
 internal sealed class RealEtcd : IAsyncDisposable
 {
     private const string Token = "peer-test";
@@ -51,7 +51,7 @@ internal sealed class RealEtcd : IAsyncDisposable
         _process.BeginErrorReadLine();
     }
 
-    /// <summary>Writes as often as it takes while leadership settles.</summary>
+    /// <summary>Puts a key, and retries while leadership settles.</summary>
     public Task PutAsync(string key) => Deadline.UntilAsync(
         async () =>
         {

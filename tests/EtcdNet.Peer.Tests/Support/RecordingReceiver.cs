@@ -4,7 +4,7 @@ using EtcdNet.Server.Consensus.Peers;
 
 namespace EtcdNet.Peer.Tests.Support;
 
-/// <summary>A member that writes down what its transport tells it.</summary>
+/// <summary>A receiver that records all calls from the transport.</summary>
 internal class RecordingReceiver : SilentReceiver
 {
     private int _gone;
@@ -18,7 +18,7 @@ internal class RecordingReceiver : SilentReceiver
 
     public ConcurrentDictionary<ulong, bool> Removed { get; } = new();
 
-    /// <summary>The answer to every message.</summary>
+    /// <summary>The result returned for every message.</summary>
     public ReceiveResult Verdict { get; set; } = ReceiveResult.Taken;
 
     /// <summary>Reads the state of a snapshot; may throw.</summary>

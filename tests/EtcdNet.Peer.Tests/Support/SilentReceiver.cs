@@ -8,7 +8,7 @@ using Member = EtcdNet.StateMachine.Cluster.Member;
 
 namespace EtcdNet.Peer.Tests.Support;
 
-/// <summary>A member that takes every message, does nothing with it, and leads nobody.</summary>
+/// <summary>A receiver that accepts and discards every message, and is never the leader.</summary>
 internal abstract class SilentReceiver : IPeerReceiver
 {
     public ulong ClusterId => TestPeer.ClusterId;

@@ -5,7 +5,7 @@ using EtcdNet.Raft;
 namespace EtcdNet.Peer.Tests.Support;
 
 /// <summary>
-/// Listens to the two streams of a real member, says yes to everything so that it goes on, and keeps the bytes as they came.
+/// Records the raw bytes of a real member's two streams, and acknowledges its messages so that it keeps sending.
 /// </summary>
 internal sealed class StreamTap(Uri url, ulong self, ulong other, ulong cluster, string ownUrl) : IDisposable
 {
@@ -17,15 +17,15 @@ internal sealed class StreamTap(Uri url, ulong self, ulong other, ulong cluster,
 
     public MemoryStream AppendBytes { get; } = new();
 
-    /// <summary>Read with our decoders.</summary>
+    /// <summary>The messages as decoded by EtcdNet.</summary>
     public List<Message> Messages { get; } = [];
 
     public List<Message> Appends { get; } = [];
 
-    /// <summary>Release of the real member.</summary>
+    /// <summary>The server version of the real member.</summary>
     public string Version { get; private set; } = "";
 
-    /// <summary>Dials both streams; false while the member is not there yet.</summary>
+    /// <summary>Dials both streams. Returns false if the member is not listening yet.</summary>
     public async Task<bool> TryStartAsync()
     {
         var streams = new List<Stream>();
@@ -49,7 +49,7 @@ internal sealed class StreamTap(Uri url, ulong self, ulong other, ulong cluster,
             return of(this);
     }
 
-    /// <summary>Ends both streams, so that the bytes change no more.</summary>
+    /// <summary>Closes both streams, which ends the recording.</summary>
     public async Task StopAsync()
     {
         await _stop.CancelAsync();
@@ -77,7 +77,7 @@ internal sealed class StreamTap(Uri url, ulong self, ulong other, ulong cluster,
         }
         catch (Exception e) when (e is OperationCanceledException or IOException or HttpRequestException)
         {
-            // Stopped, by us or by the end of the other process.
+            // The tap was stopped, or the other process exited.
         }
     }
 

@@ -58,7 +58,7 @@ internal sealed class TestPeer : IAsyncDisposable
         return new TestPeer(web, options.MemberId, url, recording, transport, metrics);
     }
 
-    /// <summary>Tells the transport who the members are.</summary>
+    /// <summary>Sets the transport's member list.</summary>
     public void Knows(params (ulong Id, Uri Url)[] members) =>
         Transport.MembersChanged([Member, .. members.Select(m => new Member { Id = m.Id, PeerUrls = [m.Url.ToString()] })], []);
 

@@ -3,10 +3,10 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Peer.Tests.Support;
 
-/// <summary>Waiting for something that normally happens at once.</summary>
+/// <summary>Waits for conditions that normally hold almost immediately.</summary>
 internal static class Wait
 {
-    /// <summary>Far more than a loaded machine needs.</summary>
+    /// <summary>A timeout that is generous even on a loaded machine.</summary>
     public static readonly TimeSpan Limit = TimeSpan.FromSeconds(60);
 
     public static Task UntilAsync(Func<bool> condition, [CallerArgumentExpression(nameof(condition))] string awaited = "") =>

@@ -56,7 +56,7 @@ public sealed class ConnectionTests
     [Fact]
     public async Task A_local_address_that_is_none_of_this_machine_is_named_and_nothing_connects()
     {
-        // TEST-NET-1: no machine has it.
+        // This TEST-NET-1 address is not local.
         using var http = new HttpClient(EtcdNet.Peer.Transport.BoundDialer.NewHandler(IPAddress.Parse("192.0.2.1")));
         using var fake = new FakeMember();
         var error = await Assert.ThrowsAsync<HttpRequestException>(() => http.GetAsync(fake.Url));
@@ -137,7 +137,7 @@ public sealed class ConnectionTests
         using var fake = new FakeMember();
         peer.Knows((FakeMember.Id, fake.Url));
         using var old = await fake.DialStreamAsync(peer.Url, "message", Self);
-        // A connection is answered before it is put to use.
+        // The server responds before it attaches the stream.
         await Wait.UntilAsync(() => peer.Transport.ActiveSince(FakeMember.Id) is not null);
         using var current = await fake.DialStreamAsync(peer.Url, "message", Self);
         Assert.True(await old.IsClosedAsync());
@@ -156,7 +156,7 @@ public sealed class ConnectionTests
         await Wait.UntilAsync(() => peer.Transport.HasStreamsTo(FakeMember.Id));
         await Wait.UntilAsync(() => peer.MetricsText().Contains("etcd_network_active_peers{Local=\"71405583d3e2d5ce\",Remote=\"321b4ccd5c32edea\"} 1", StringComparison.Ordinal));
 
-        // The fake reads no entry, so they fill the network and then the buffer; what does not fit is dropped and reported.
+        // The fake reads no entries, so the socket and the send buffer fill up. The excess is dropped and reported.
         for (var i = 0; i < 200; i++)
             peer.Transport.Send(Append(Self, FakeMember.Id, (ulong)i, new byte[100_000]));
         peer.Transport.Send(new Message { Type = MessageType.Heartbeat, From = Self, To = FakeMember.Id, Term = 1, Commit = 77 });
@@ -229,7 +229,7 @@ public sealed class ConnectionTests
         two.Knows(one);
         foreach (var (a, b) in new[] { (one, two), (two, one) })
         {
-            // Both streams are there when a message of each kind arrives without having been posted.
+            // Wait until both streams are attached.
             await Wait.UntilAsync(() => a.Transport.HasStreamsTo(b.Id));
         }
     }

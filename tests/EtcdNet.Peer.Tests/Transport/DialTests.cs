@@ -4,7 +4,9 @@ using EtcdNet.Peer.Transport;
 
 namespace EtcdNet.Peer.Tests.Transport;
 
-/// <summary>Connecting for somebody who makes the stream of the socket himself (<see cref="PeerTransportOptions.OpenStream"/>).</summary>
+/// <summary>
+/// Tests dialing when the caller creates the stream for the socket (<see cref="PeerTransportOptions.OpenStream"/>).
+/// </summary>
 public sealed class DialTests
 {
     [Fact]
@@ -13,7 +15,7 @@ public sealed class DialTests
         var path = Path.Combine(Path.GetTempPath(), $"{Guid.NewGuid():N}:1");
         using var listener = new Socket(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified);
         listener.Bind(new UnixDomainSocketEndPoint(path));
-        // There is room for one.
+        // A backlog of 0 holds one connection.
         listener.Listen(0);
         using var first = new Socket(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified);
         await first.ConnectAsync(new UnixDomainSocketEndPoint(path));

@@ -3,7 +3,7 @@ using EtcdNet.Raft;
 
 namespace EtcdNet.Peer.Tests.Transport;
 
-/// <summary>The documented bytes on the wire, in both roles, against a member on bare sockets.</summary>
+/// <summary>Checks the documented wire format, as client and as server, against a fake peer on raw sockets.</summary>
 public sealed class FakeMemberTests
 {
     private const ulong Self = 0x71405583d3e2d5ce;
@@ -89,7 +89,7 @@ public sealed class FakeMemberTests
         using (messages)
         using (appends)
         {
-            // A link heartbeat, then a pre-vote, cut in the middle. No byte of it needs to come at once.
+            // A link heartbeat and then a pre-vote, split across chunks at arbitrary points.
             await messages.WriteChunkAsync(Convert.FromHexString("0000000000000014" + "0808100018002000280030004000500058006800" + "00000000000000"));
             await messages.WriteChunkAsync(Convert.FromHexString("24" + "081110ceab8b9fbdb095a07118eadbcbe1d599d38d32"));
             await messages.WriteChunkAsync(Convert.FromHexString("2002280130024000500058006800"));
@@ -125,12 +125,12 @@ public sealed class FakeMemberTests
     [Fact]
     public async Task A_posted_message_is_never_sent_twice()
     {
-        // What is proposed twice is applied twice. An HTTP client may be tempted to repeat a request when a connection that was used
-        // before is closed without an answer.
+        // A duplicated proposal is applied twice. HTTP clients may retry a request when a reused connection closes
+        // without a response.
         await using var peer = await TestPeer.StartAsync(Self);
         using var fake = new FakeMember();
         peer.Knows((FakeMember.Id, fake.Url));
-        // Nobody answers where a stream is asked for, so none is asked for on a connection that a post has left free.
+        // Leave the stream requests pending, so that no new one reuses the idle connection of a POST.
         using var append = await fake.AcceptAsync("GET /raft/stream/msgapp/");
         using var message = await fake.AcceptAsync("GET /raft/stream/message/");
         peer.Transport.Send(Proposal("first"));
@@ -152,7 +152,7 @@ public sealed class FakeMemberTests
     [Fact]
     public async Task What_waits_to_be_posted_goes_where_the_member_was_when_it_was_sent()
     {
-        // The last message there may tell the member itself that it has other URLs: it listens at them only when it is started anew.
+        // The last message to the old URL may tell the member its new URLs, on which it listens only after a restart.
         await using var peer = await TestPeer.StartAsync(Self);
         using FakeMember before = new(), after = new();
         peer.Knows((FakeMember.Id, before.Url));
@@ -231,7 +231,7 @@ public sealed class FakeMemberTests
         Assert.Equal("POST /raft HTTP/1.1", request.StartLine);
         await request.WriteAsync("HTTP/1.1 204 No Content\r\n\r\n");
 
-        // Later the configuration arrives, and the stranger is one no more.
+        // The configuration arrives later, and the unknown peer becomes a member.
         peer.Knows((FakeMember.Id, fake.Url));
         using var stream = await fake.DialStreamAsync(peer.Url, "msgapp", Self);
         Assert.Equal("HTTP/1.1 200 OK", stream.StartLine);
@@ -291,7 +291,7 @@ public sealed class FakeMemberTests
         Type = MessageType.App, To = FakeMember.Id, From = Self, Term = 2, LogTerm = logTerm, Index = index, Commit = commit, Entries = entries,
     };
 
-    /// <summary>Says that a member is not removed, which is no longer true when the answer is given.</summary>
+    /// <summary>Reports that a member is not removed, but removes it before returning.</summary>
     private sealed class LateReceiver : SilentReceiver
     {
         public Action? Meanwhile { get; set; }

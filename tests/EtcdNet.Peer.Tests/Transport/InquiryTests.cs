@@ -5,7 +5,7 @@ using EtcdNet.Peer.Tests.Support;
 
 namespace EtcdNet.Peer.Tests.Transport;
 
-/// <summary>What a member learns from others before it belongs to their cluster.</summary>
+/// <summary>Tests the queries that a member sends to its peers before it joins their cluster.</summary>
 public sealed class InquiryTests
 {
     [Theory]

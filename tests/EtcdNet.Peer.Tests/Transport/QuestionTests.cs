@@ -8,7 +8,9 @@ using Member = EtcdNet.StateMachine.Cluster.Member;
 
 namespace EtcdNet.Peer.Tests.Transport;
 
-/// <summary>What followers pass on to their leader: both ends, and the bytes and texts between them.</summary>
+/// <summary>
+/// Tests requests that followers forward to the leader: both ends, the wire format and the error messages.
+/// </summary>
 public sealed class QuestionTests
 {
     [Fact]
@@ -102,7 +104,7 @@ public sealed class QuestionTests
         Assert.Null(await cluster.Client.AskHashAsync(3, 5, CancellationToken.None));
     }
 
-    /// <summary>Asked of etcd 3.5.30 in the same words; the revision of the hash came with 3.6.</summary>
+    /// <summary>The same requests were sent to etcd 3.5.30. The field hash_revision was added in 3.6.</summary>
     [Theory]
     [InlineData("GET", "", """{"revision":5}""", 200, """{"header":{"revision":6},"hash":2590629752,"compact_revision":4,"hash_revision":5}""")]
     [InlineData("GET", "", """{"Revision":5,"x":1}""", 200, """{"header":{"revision":6},"hash":2590629752,"compact_revision":4,"hash_revision":5}""")]
@@ -126,7 +128,7 @@ public sealed class QuestionTests
     private static async Task AssertThrowsAsync(EtcdError error, Func<Task> call) =>
         Assert.Equal(error.Message, (await Assert.ThrowsAsync<EtcdException>(call)).Message);
 
-    /// <summary>Member 1, which asks, and member 2, which leads.</summary>
+    /// <summary>A follower (member 1) and its leader (member 2).</summary>
     private sealed class Pair(TestPeer follower, TestPeer leader, FakeQuestions questions) : IAsyncDisposable
     {
         public TestPeer Follower { get; } = follower;
@@ -152,7 +154,7 @@ public sealed class QuestionTests
         private TestPeer Leader { get; } = leader;
     }
 
-    /// <summary>Knows lease 7 and learner 5; 6 is nobody, 8 votes already, 9 lags.</summary>
+    /// <summary>A leader with lease 7 and learner 5. Member 6 is unknown, 8 is already a voter, and 9 lags.</summary>
     private sealed class FakeQuestions : RecordingReceiver
     {
         public EtcdError? Error { get; set; }

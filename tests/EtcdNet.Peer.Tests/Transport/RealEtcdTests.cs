@@ -8,8 +8,8 @@ using EtcdNet.Testing.Processes;
 namespace EtcdNet.Peer.Tests.Transport;
 
 /// <summary>
-/// A cluster of two: a real etcd and our core with our transport. No write is committed without both, so each passing write proves
-/// that both understood every byte.
+/// Tests a two-member cluster of etcd and EtcdNet's Raft core and transport. A commit needs both members, so each write
+/// verifies the wire format.
 /// </summary>
 [Trait("needs", "tools")]
 public sealed class RealEtcdTests
@@ -30,7 +30,7 @@ public sealed class RealEtcdTests
         etcd.Start(ours.Url.ToString().TrimEnd('/'));
         if (!ServerTarget.Oracle.AtLeast(3, 5))
         {
-            // An older one is asked what it is, and kept apart.
+            // An older etcd is asked for its version, and gets no streams.
             await Deadline.UntilAsync(async () => await new PeerClient(ours.Transport).AskServerVersionAsync(etcd.Id, CancellationToken.None) is not null, Wait.Limit);
             Assert.False(ours.Transport.HasStreamsTo(etcd.Id));
             return;
@@ -40,7 +40,7 @@ public sealed class RealEtcdTests
         await PutAsync(etcd, "followed", raft);
         Assert.Equal(etcd.Id, raft.Leader);
 
-        // Now the other way round: etcd hands over to us, and its clients' writes come to us as proposals.
+        // Transfer leadership from etcd, which then forwards its clients' writes as proposals.
         raft.Post(r => r.TransferLeader(ours.Id));
         await Wait.UntilAsync(() => raft.Leader == ours.Id);
         await PutAsync(etcd, "led", raft);
@@ -58,7 +58,9 @@ public sealed class RealEtcdTests
         await Wait.UntilAsync(() => raft.Applied.Any(entry => entry.AsSpan().IndexOf(Encoding.ASCII.GetBytes(key)) >= 0));
     }
 
-    /// <summary>The transport needs its member and the member its id, which comes from the transport's address.</summary>
+    /// <summary>
+    /// Breaks a construction cycle: the transport needs the member, whose ID depends on the transport's address.
+    /// </summary>
     private sealed class Relay(Func<RaftMember> member) : SilentReceiver
     {
         public override ReceiveResult Receive(ulong peer, Message message, Action<IThreadPoolWorkItem>? post = null) => member().Receive(peer, message);

@@ -8,13 +8,15 @@ using Serilog.Events;
 
 namespace EtcdNet.Peer.Tests.Transport;
 
-/// <summary>What the listening side refuses, with etcd's codes and texts.</summary>
+/// <summary>Checks that the peer listener rejects requests with etcd's status codes and messages.</summary>
 public sealed class RefusalTests
 {
     private const ulong Self = 0x71405583d3e2d5ce;
     private const string Cluster = "8d9fa1f3dd2c1d34";
 
-    /// <summary>Method, path, headers (name=value, several with a bar between), status, text.</summary>
+    /// <summary>
+    /// Each row has a method, a path, headers (name=value, separated by |), a status and a response body.
+    /// </summary>
     public static TheoryData<string, string, string, int, string> Refused => new()
     {
         { "POST", "/raft/stream/message/321b4ccd5c32edea", "", 405, "Method Not Allowed\n" },
@@ -124,7 +126,9 @@ public sealed class RefusalTests
         Assert.Equal((text, socket), (uri is null ? null : PeerUri.Text(uri), uri is null ? null : PeerUri.SocketOf(uri.Host)));
     }
 
-    /// <summary>They are in the log of every member: one that cannot stand them would never start again, and no other one either.</summary>
+    /// <summary>
+    /// These URLs are in every member's log, so crashing on them would keep all members from starting again.
+    /// </summary>
     [Theory]
     [InlineData("unix://")]
     [InlineData("unix://?x")]
@@ -148,7 +152,10 @@ public sealed class RefusalTests
         Assert.Equal([url], refused);
     }
 
-    /// <summary>Members of a new cluster ask each other before each of them knows the others; the one that was asked may connect before its refusal is read.</summary>
+    /// <summary>
+    /// Members of a new cluster dial each other before all of them know their peers. A peer may connect before its
+    /// earlier rejection is read.
+    /// </summary>
     [Fact]
     public async Task A_refusal_from_before_a_member_knew_this_one_is_no_warning()
     {

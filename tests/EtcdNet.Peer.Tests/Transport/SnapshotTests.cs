@@ -6,7 +6,7 @@ using EtcdNet.Server.Consensus.Snapshots;
 
 namespace EtcdNet.Peer.Tests.Transport;
 
-/// <summary>Snapshots on their way out and in.</summary>
+/// <summary>Tests sending and receiving snapshots.</summary>
 public sealed class SnapshotTests
 {
     private const ulong Self = 0x71405583d3e2d5ce;
@@ -208,7 +208,7 @@ public sealed class SnapshotTests
         using var request = await fake.AcceptAsync("POST /raft/snapshot ");
         await request.ReadWholeBodyAsync();
 
-        // The last of eight pieces may leave when seven eighths of the second are over.
+        // The rate limit allows the last of eight chunks after 7/8 of a second.
         Assert.InRange(started.Elapsed, TimeSpan.FromSeconds(0.8), Wait.Limit);
         await request.WriteAsync("HTTP/1.1 204 No Content\r\n\r\n");
         await Wait.UntilAsync(() => peer.Receiver.SnapshotReports.Count == 1);

@@ -6,7 +6,7 @@ using EtcdNet.Server.Consensus.Snapshots;
 
 namespace EtcdNet.Peer.Tests.Transport;
 
-/// <summary>Who gets the whole state of a member, and who does not.</summary>
+/// <summary>Tests which callers may download a member's full state.</summary>
 public sealed class StateEndpointTests
 {
     private const string Member = "2";

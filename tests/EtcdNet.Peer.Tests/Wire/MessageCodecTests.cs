@@ -5,7 +5,7 @@ using EtcdNet.Testing;
 
 namespace EtcdNet.Peer.Tests.Wire;
 
-/// <summary>raftpb.Message: bytes that real members sent, random messages, and bytes that are none.</summary>
+/// <summary>Tests the raftpb.Message codec with recorded, random and malformed input.</summary>
 public sealed class MessageCodecTests
 {
     /// <summary>Frames of real members, without their length: a link heartbeat, a pre-vote, a vote and a heartbeat each.</summary>
@@ -141,7 +141,7 @@ public sealed class MessageCodecTests
         Assert.Equal(output.ToArray().Length, written);
     }
 
-    /// <summary>Gives no more than it is asked for.</summary>
+    /// <summary>A buffer writer that returns no more than the requested size.</summary>
     private sealed class SmallBuffers : IBufferWriter<byte>
     {
         private readonly List<byte> _written = [];

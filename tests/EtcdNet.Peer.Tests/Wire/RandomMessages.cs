@@ -2,7 +2,7 @@ using EtcdNet.Raft;
 
 namespace EtcdNet.Peer.Tests.Wire;
 
-/// <summary>Messages with every field filled or not.</summary>
+/// <summary>Generates messages whose fields are set or omitted at random.</summary>
 internal static class RandomMessages
 {
     public static Message Next(Random random) => new()
@@ -13,7 +13,7 @@ internal static class RandomMessages
         Context = Bytes(random), Snapshot = random.Next(3) == 0 ? NextSnapshot(random) : null,
     };
 
-    /// <summary>An append that follows <paramref name="last"/>, or not.</summary>
+    /// <summary>Generates an append that may or may not follow <paramref name="last"/>.</summary>
     public static Message NextAppend(Random random, ref EntryId last)
     {
         var follows = random.Next(4) > 0 && last.Term > 0;

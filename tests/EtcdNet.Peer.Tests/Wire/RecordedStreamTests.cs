@@ -7,8 +7,8 @@ using EtcdNet.Raft;
 namespace EtcdNet.Peer.Tests.Wire;
 
 /// <summary>
-/// Whole streams of real members: our decoders read them, our encoders write the same bytes again. Recordings lie in
-/// <c>recordings/</c> (first line: release; then message stream and append stream in hex); the live one is made on the spot.
+/// Checks that streams of real members decode and re-encode to the same bytes. A file in <c>recordings/</c> has the
+/// version on its first line, then the message stream and the append stream in hex. One test records a live stream.
 /// </summary>
 public sealed class RecordedStreamTests
 {
@@ -74,7 +74,7 @@ public sealed class RecordedStreamTests
         return messages;
     }
 
-    /// <summary>What was read whole, written again; the stream may end within a message that came after.</summary>
+    /// <summary>Re-encodes the complete messages. The recording may end in the middle of a later message.</summary>
     private static byte[] WholePart(List<Message> messages, StreamKind kind, WireEncoding form, MemoryStream raw)
     {
         var again = Encode(kind, form, messages);

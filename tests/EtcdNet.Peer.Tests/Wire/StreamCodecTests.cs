@@ -6,7 +6,7 @@ using EtcdNet.Testing;
 
 namespace EtcdNet.Peer.Tests.Wire;
 
-/// <summary>The two streams: what is written is read, in every cut of the network, and nothing else is.</summary>
+/// <summary>Checks that both stream codecs round-trip with any read boundaries, and reject invalid input.</summary>
 public sealed class StreamCodecTests
 {
     [Theory]
@@ -46,7 +46,7 @@ public sealed class StreamCodecTests
         Assert.Equal("01" + "0000000000000000" + "0000000000000004", Write(encoder, Append(term: 2, logTerm: 2, index: 4, commit: 4)));
         Assert.Equal("00", Write(encoder, LinkHeartbeat.Message));
 
-        // Another term, or another place, is told in full.
+        // An append with a different term or position is encoded in full.
         Assert.StartsWith("02", Write(encoder, Append(term: 2, logTerm: 2, index: 3, commit: 4)), StringComparison.Ordinal);
         Assert.StartsWith("02", Write(encoder, Append(term: 3, logTerm: 2, index: 3, commit: 4)), StringComparison.Ordinal);
     }
@@ -126,7 +126,7 @@ public sealed class StreamCodecTests
         return Convert.ToHexStringLower(length);
     }
 
-    /// <summary>A stream that gives a random part of what is asked for.</summary>
+    /// <summary>A stream whose reads return a random number of bytes.</summary>
     private sealed class CutStream(byte[] bytes, Random random) : MemoryStream(bytes)
     {
         public override ValueTask<int> ReadAsync(Memory<byte> buffer, CancellationToken cancellationToken = default) =>

@@ -3,9 +3,8 @@ using EtcdNet.Raft.Tests.Support;
 namespace EtcdNet.Raft.Tests.Chaos;
 
 /// <summary>
-/// A member with a disk that loses what was not synced. In async mode the two workers run when the world says so; in sync mode a
-/// Ready is done at once. After a crash its state
-/// machine is as it was or rebuilt from snapshot and log.
+/// A member whose disk loses unsynced writes. In async mode the simulation schedules its two workers; in sync mode a
+/// Ready is processed immediately. After a crash, its state machine is kept or rebuilt from the snapshot and the log.
 /// </summary>
 internal sealed class ChaosNode
 {
@@ -37,7 +36,7 @@ internal sealed class ChaosNode
 
     public RaftNode Raft => _raft ?? throw new InvalidOperationException("the node is down");
 
-    /// <summary>Read indexes answered since the last look.</summary>
+    /// <summary>Read states that the simulation has not checked yet.</summary>
     public List<ReadState> Reads { get; } = [];
 
     public void Start()
@@ -58,7 +57,7 @@ internal sealed class ChaosNode
             _disk);
     }
 
-    /// <summary>Everything that was not durable is gone.</summary>
+    /// <summary>Crashes the member and discards all state that is not durable.</summary>
     public void Crash()
     {
         _raft = null;
@@ -70,7 +69,7 @@ internal sealed class ChaosNode
 
     public void Step(Message message) => _raft?.Step(message);
 
-    /// <summary>Does one piece of work; false when there is none.</summary>
+    /// <summary>Performs one unit of work. Returns false if there is none.</summary>
     public bool Work()
     {
         if (_raft is null)
@@ -93,7 +92,7 @@ internal sealed class ChaosNode
         return true;
     }
 
-    /// <summary>Makes a snapshot of what is applied and drops the log before it.</summary>
+    /// <summary>Snapshots the applied state and compacts the log.</summary>
     public void Compact()
     {
         if (_raft is null || _applied < _disk.FirstIndex || _applied > _disk.LastIndex)
@@ -176,7 +175,7 @@ internal sealed class ChaosNode
     {
         foreach (var entry in entries)
         {
-            // A snapshot may have overtaken an apply that was already under way.
+            // A snapshot may have overtaken an apply that was in progress.
             if (entry.Index <= _applied)
                 continue;
             Assert.Equal(_applied + 1, entry.Index);

@@ -1,9 +1,9 @@
 namespace EtcdNet.Raft.Tests.Chaos;
 
-/// <summary>What a run does, drawn from its seed.</summary>
+/// <summary>The settings of a run, derived from its seed.</summary>
 internal sealed record ChaosOptions(bool Async, bool PreVote, bool CheckQuorum, bool StepDown, int Members);
 
-/// <summary>Knows everything that ever happened and checks Raft's promises (Raft paper figure 3) against it.</summary>
+/// <summary>Records the history of a run and checks Raft's safety properties (Raft paper, figure 3).</summary>
 internal sealed class ChaosOracle
 {
     private readonly Dictionary<ulong, ulong> _leaders = [];
@@ -26,7 +26,10 @@ internal sealed class ChaosOracle
         LastApplied = Math.Max(LastApplied, entry.Index);
     }
 
-    /// <summary>A term that never became durable may be forgotten; nobody was promised anything in it.</summary>
+    /// <summary>
+    /// Forgets a crashed member's term. A term that was not durable may be lost, because the member promised nothing in
+    /// it.
+    /// </summary>
     public void Crashed(ulong member) => _terms.Remove(member);
 
     /// <summary>Election safety, leader completeness, and terms that only grow.</summary>

@@ -2,7 +2,10 @@ using EtcdNet.Testing;
 
 namespace EtcdNet.Raft.Tests.Chaos;
 
-/// <summary>Raft's promises under random faults. A failing seed is printed; ETCDNET_SEED=n ETCDNET_CHAOS_RUNS=1 runs it alone.</summary>
+/// <summary>
+/// Checks Raft's safety properties under random faults. To repeat a failing seed, set ETCDNET_SEED=n and
+/// ETCDNET_CHAOS_RUNS=1.
+/// </summary>
 public sealed class ChaosTests
 {
     private const int Seeds = 60;
@@ -27,7 +30,7 @@ public sealed class ChaosTests
             (applied, reads) = (applied + world.AppliedEntries, reads + world.ReadsServed);
         }
 
-        // The runs must have done something, else they prove nothing.
+        // Guard against runs that pass because they made no progress.
         Assert.True(count == 1 || applied > 5 * count, $"only {applied} entries applied in {count} runs");
         Assert.True(count == 1 || reads > count, $"only {reads} reads served in {count} runs");
     }

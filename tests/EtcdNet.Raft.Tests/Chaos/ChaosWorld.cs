@@ -4,8 +4,8 @@ using System.Text;
 namespace EtcdNet.Raft.Tests.Chaos;
 
 /// <summary>
-/// Members, a network that loses, repeats and reorders, crashes, compactions and membership changes; everything from one seed.
-/// First a phase of faults in which only safety is checked, then one without faults in which everybody must catch up.
+/// A seeded cluster simulation with lost, duplicated and reordered messages, crashes, compactions and membership
+/// changes. The fault phase checks only safety. In the fault-free phase that follows, all members must catch up.
 /// </summary>
 internal sealed class ChaosWorld
 {
@@ -48,7 +48,7 @@ internal sealed class ChaosWorld
         switch (_random.Next(100))
         {
             case < 40:
-                // Faster than the members talk, or the network only fills up.
+                // Deliver faster than the members send, or the network queue would keep growing.
                 for (var i = _faults ? _random.Next(4) : 8; i > 0; i--)
                     DeliverOne();
                 break;
@@ -110,7 +110,7 @@ internal sealed class ChaosWorld
                     _cut.Add((node.Id, other.Id));
                 break;
             case < 12 when _faults && Chance(40):
-                // True or not: a process that is believed to have ended.
+                // Report that the process has exited, whether or not it has.
                 foreach (var witness in _nodes.Where(n => n.IsUp && Chance(70)))
                     witness.Raft.ReportGone(node.Id);
                 break;
@@ -120,7 +120,7 @@ internal sealed class ChaosWorld
         }
     }
 
-    /// <summary>A transport tells how a snapshot went, and that a member cannot be reached.</summary>
+    /// <summary>Reports a snapshot result and an unreachable member to the leaders, as a transport would.</summary>
     private void ReportToLeader(ulong about)
     {
         foreach (var leader in _nodes.Where(n => n.IsUp && n.Raft.Role == RaftRole.Leader))
@@ -150,7 +150,9 @@ internal sealed class ChaosWorld
         _nodes[(int)message.To - 1].Step(message);
     }
 
-    /// <summary>A read index must cover everything that was applied anywhere when the read was asked for.</summary>
+    /// <summary>
+    /// Checks that each read index covers all entries that any member had applied when the read was requested.
+    /// </summary>
     private void CheckReads(ChaosNode node)
     {
         foreach (var read in node.Reads)

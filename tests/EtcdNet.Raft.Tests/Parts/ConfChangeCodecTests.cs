@@ -1,6 +1,6 @@
 namespace EtcdNet.Raft.Tests.Parts;
 
-/// <summary>The bytes are etcd's.</summary>
+/// <summary>Checks that configuration changes are encoded as in etcd.</summary>
 public sealed class ConfChangeCodecTests
 {
     [Fact]

@@ -4,7 +4,7 @@ using EtcdNet.Testing;
 
 namespace EtcdNet.Raft.Tests.Parts;
 
-/// <summary>Random changes: however a configuration came about, it is the same.</summary>
+/// <summary>Checks that different sequences of random changes lead to the same configuration.</summary>
 public sealed class ConfChangerTests
 {
     [Fact]

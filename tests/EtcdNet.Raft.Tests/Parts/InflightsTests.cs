@@ -3,7 +3,7 @@ using EtcdNet.Testing;
 
 namespace EtcdNet.Raft.Tests.Parts;
 
-/// <summary>The window of messages on their way against a plain queue (thesis §10.2.1).</summary>
+/// <summary>Compares the window of in-flight messages with a plain queue (thesis §10.2.1).</summary>
 public sealed class InflightsTests
 {
     [Fact]
@@ -56,7 +56,7 @@ public sealed class InflightsTests
                 model.Clear();
                 break;
             case < 8:
-                // Anything from long acknowledged to not sent yet.
+                // Pick any index, from already acknowledged to not yet sent.
                 var index = (ulong)random.NextInt64(0, (long)next + 5);
                 window.FreeTo(index);
                 while (model.TryPeek(out var oldest) && oldest.Index <= index)

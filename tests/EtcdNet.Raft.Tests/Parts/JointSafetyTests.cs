@@ -6,8 +6,8 @@ using EtcdNet.Testing;
 namespace EtcdNet.Raft.Tests.Parts;
 
 /// <summary>
-/// Raft paper §6: while a change spreads, some members use the old configuration and some the new one. Two leaders of one term are
-/// impossible if every set of members that can decide in one shares a member with every set that can decide in the other.
+/// Checks that every quorum of the old configuration intersects every quorum of the new one. This rules out two leaders
+/// in one term while members use different configurations (Raft paper §6).
 /// </summary>
 public sealed class JointSafetyTests
 {
@@ -50,7 +50,7 @@ public sealed class JointSafetyTests
     [Fact]
     public void Without_a_joint_configuration_two_voters_at_once_would_not_be_safe()
     {
-        // The check above is able to fail: this is the change that the rules forbid.
+        // Shows that the overlap check can fail, using a change that the rules forbid.
         var before = new JointQuorum(new MajorityQuorum([1, 2, 3]), MajorityQuorum.Empty);
         var after = new JointQuorum(new MajorityQuorum([1, 2, 3, 4, 5]), MajorityQuorum.Empty);
         Assert.True(Overlap(before, before));
@@ -88,7 +88,7 @@ public sealed class JointSafetyTests
         return first.Count > 0 && second.Count > 0 && first.TrueForAll(a => second.TrueForAll(b => (a & b) != 0));
     }
 
-    /// <summary>Every set of members, as bits, that wins a vote on its own.</summary>
+    /// <summary>Returns every set of members that wins a vote, as a bit mask.</summary>
     private static List<int> Deciding(JointQuorum quorum) => [.. Enumerable.Range(0, 1 << MaxId).Where(set =>
         quorum.Vote(Enumerable.Range(0, MaxId).ToDictionary(i => (ulong)i + 1, i => (set & (1 << i)) != 0)) == VoteResult.Won)];
 

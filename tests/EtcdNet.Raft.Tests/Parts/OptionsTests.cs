@@ -2,7 +2,7 @@ using EtcdNet.Raft.Tests.Support;
 
 namespace EtcdNet.Raft.Tests.Parts;
 
-/// <summary>Settings that cannot work are refused at the start.</summary>
+/// <summary>Checks that invalid options are rejected at startup.</summary>
 public sealed class OptionsTests
 {
     public static TheoryData<string, RaftOptions> Wrong => new()

@@ -3,7 +3,7 @@ using EtcdNet.Testing;
 
 namespace EtcdNet.Raft.Tests.Parts;
 
-/// <summary>Quorum maths against definitions that are slow and obvious.</summary>
+/// <summary>Compares the quorum calculations with naive reference implementations.</summary>
 public sealed class QuorumTests
 {
     private const int Rounds = 20_000;

@@ -2,7 +2,7 @@ using EtcdNet.Testing;
 
 namespace EtcdNet.Raft.Tests.Parts;
 
-/// <summary>The unstable end of the log against a plain list, and slices that never change once handed out.</summary>
+/// <summary>Compares the unstable log with a plain list, and checks that returned slices never change.</summary>
 public sealed class UnstableLogTests
 {
     [Fact]
@@ -73,7 +73,7 @@ public sealed class UnstableLogTests
         var entries = Enumerable.Range(0, 1 + random.Next(30)).Select(i => new Entry(EntryType.Normal, term, from + (ulong)i, default)).ToArray();
         if (random.Next(2) == 0)
         {
-            // A part of a larger array, whose other slots belong to somebody else.
+            // Use a slice of a larger array, whose other slots the log does not own.
             var shared = new Entry[entries.Length + 10];
             entries.CopyTo(shared, 5);
             log.TruncateAndAppend(new EntrySlice(shared, 5, entries.Length));

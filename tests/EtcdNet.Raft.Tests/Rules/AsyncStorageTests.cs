@@ -2,7 +2,7 @@ using EtcdNet.Raft.Tests.Support;
 
 namespace EtcdNet.Raft.Tests.Rules;
 
-/// <summary>What must be durable before it counts (Raft paper §5.1; thesis §3.8, §10.2.1).</summary>
+/// <summary>Tests which state must be durable before it takes effect (Raft paper §5.1; thesis §3.8, §10.2.1).</summary>
 public sealed class AsyncStorageTests
 {
     [Fact]
@@ -55,7 +55,8 @@ public sealed class AsyncStorageTests
     [Fact]
     public void A_candidate_does_not_lead_before_its_own_vote_is_durable()
     {
-        // Else it could crash, forget the term, win it again by the same votes and write other entries at the same places.
+        // Otherwise it could crash, forget the term, win it again with the same votes and write different entries at
+        // the same indexes.
         var node = new AsyncMember(1, [1, 2, 3]);
         node.Raft.Campaign();
         node.Collect();
@@ -144,7 +145,7 @@ public sealed class AsyncStorageTests
         node.Collect();
         node.FinishAppend();
 
-        // This Ready moves the commit index only: its write has no answers, and must not get those of the next proposal.
+        // This Ready only advances the commit index. Its write has no responses and must not get the next proposal's.
         node.Collect();
         var commitOnly = Assert.Single(node.AppendWork);
         node.Propose("b");

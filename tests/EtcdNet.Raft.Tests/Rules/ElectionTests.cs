@@ -134,7 +134,7 @@ public sealed class ElectionTests
         cluster.Settle();
         Assert.Equal((RaftRole.Leader, 1ul), (cluster[1].Raft.Role, cluster[1].Raft.Term));
 
-        // The disturber cannot hear the old term; the answer to the next heartbeat makes the leader move beyond it.
+        // The disruptive member rejects the old term. Its response to the next heartbeat makes the leader step down.
         cluster.Tick(1);
         Assert.Equal(RaftRole.Follower, cluster[1].Raft.Role);
         Assert.Equal(cluster[3].Raft.Term, cluster[1].Raft.Term);
@@ -248,7 +248,8 @@ public sealed class ElectionTests
         cluster[1].Raft.ReportGone(3);
         Assert.Equal((0ul, 1ul), (cluster[2].Raft.Leader, cluster[3].Raft.Leader));
 
-        // The next heartbeat puts it right, and the haste is over: nobody campaigns although each hears the leader only every third tick.
+        // The next heartbeat restores the leader and the normal timeout, so a heartbeat every third tick prevents
+        // elections.
         for (var i = 0; i < 30; i++)
         {
             cluster.Tick(1);

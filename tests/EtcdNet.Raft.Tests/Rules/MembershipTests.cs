@@ -74,7 +74,7 @@ public sealed class MembershipTests
         cluster.Tick(1, 3);
         Assert.All(cluster.Members, m => Assert.Equal([1ul, 2ul, 3ul], m.Raft.Status.Config.VotersOutgoing));
 
-        // 1, 4, 5 are all of the new majority, but only one of the old three.
+        // Members 1, 4 and 5 are a majority of the new configuration, but not of the old one.
         cluster.Isolate(2);
         cluster.Isolate(3);
         var commit = cluster[1].Raft.CommitIndex;

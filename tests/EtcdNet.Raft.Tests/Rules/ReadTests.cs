@@ -75,7 +75,7 @@ public sealed class ReadTests
         cluster.Elect(2);
         cluster.Propose(2, "new");
 
-        // The old leader goes on after a pause, and gets what a slow follower had sent before.
+        // The old leader resumes after a pause and receives a slow follower's earlier messages.
         cluster[1].Raft.ReadIndex(new byte[] { 4 });
         cluster[1].Raft.Step(request);
         cluster[1].Raft.Step(answer);
@@ -162,7 +162,7 @@ public sealed class ReadTests
     [Fact]
     public void A_leader_that_removed_itself_still_asks_the_others()
     {
-        // With one voter left that is not this leader, a shortcut for single voters would read alone.
+        // The only remaining voter is not this leader, so the single-voter shortcut must not apply.
         var cluster = new Cluster(2);
         cluster.Elect(1);
         cluster.Change(1, "r1");

@@ -87,7 +87,7 @@ public sealed class ReplicationTests
         Assert.Equal(50, cluster[1].Applied.Count);
         Assert.Equal(cluster[3].Applied, cluster[1].Applied);
 
-        // One rejection per term of the wrong tail, not one per entry.
+        // Expect one rejection per term of the conflicting suffix, not one per entry.
         Assert.InRange(cluster.Delivered.Count(m => m is { Type: MessageType.AppResp, Reject: true }), 1, 2);
     }
 

@@ -2,7 +2,7 @@ using EtcdNet.Raft.Tests.Support;
 
 namespace EtcdNet.Raft.Tests.Rules;
 
-/// <summary>Raft paper §5.1 (terms), §5.2 (who gives way to whom) and §8 (the first entry of a term).</summary>
+/// <summary>Raft paper §5.1 (terms), §5.2 (stepping down) and §8 (the first entry of a term).</summary>
 public sealed class TermTests
 {
     [Theory]
@@ -116,7 +116,7 @@ public sealed class TermTests
     [Fact]
     public void A_successor_campaigns_at_once_although_the_others_hear_their_leader()
     {
-        // The lease of thesis §4.2.3 and pre-vote (§9.6) both step aside for a transfer (§3.10).
+        // A leadership transfer (thesis §3.10) bypasses both the lease (§4.2.3) and pre-vote (§9.6).
         var cluster = new Cluster(3, s => s with { CheckQuorum = true, PreVote = true });
         cluster.Elect(1);
         cluster[2].Raft.Step(new Message { Type = MessageType.TimeoutNow, To = 2, From = 1, Term = 1 });

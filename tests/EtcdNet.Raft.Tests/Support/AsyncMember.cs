@@ -2,7 +2,7 @@ using System.Text;
 
 namespace EtcdNet.Raft.Tests.Support;
 
-/// <summary>A node in async mode whose two workers do exactly what the test tells them.</summary>
+/// <summary>A node in async mode whose append and apply workers are driven by the test.</summary>
 internal sealed class AsyncMember
 {
     public AsyncMember(ulong id, ulong[] voters, RaftSettings? settings = null)
@@ -24,7 +24,7 @@ internal sealed class AsyncMember
 
     public List<string> Applied { get; } = [];
 
-    /// <summary>Takes every Ready and sorts its messages.</summary>
+    /// <summary>Takes every Ready and routes its messages.</summary>
     public void Collect()
     {
         while (Raft.HasReady)
@@ -34,7 +34,7 @@ internal sealed class AsyncMember
         }
     }
 
-    /// <summary>Makes the oldest write durable and delivers its answers.</summary>
+    /// <summary>Makes the oldest write durable and delivers its responses.</summary>
     public void FinishAppend()
     {
         var work = AppendWork.Dequeue();
@@ -46,7 +46,7 @@ internal sealed class AsyncMember
         Answer(work);
     }
 
-    /// <summary>Applies the oldest batch and delivers its answer.</summary>
+    /// <summary>Applies the oldest batch and delivers its response.</summary>
     public void FinishApply()
     {
         var work = ApplyWork.Dequeue();
@@ -61,7 +61,7 @@ internal sealed class AsyncMember
         Answer(work);
     }
 
-    /// <summary>Everything until nothing is left.</summary>
+    /// <summary>Runs both workers until no work is left.</summary>
     public void Settle()
     {
         for (Collect(); AppendWork.Count + ApplyWork.Count > 0; Collect())

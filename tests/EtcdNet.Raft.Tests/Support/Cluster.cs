@@ -2,9 +2,7 @@ using System.Text;
 
 namespace EtcdNet.Raft.Tests.Support;
 
-/// <summary>
-/// Members in sync mode that do their work at once, and a network that the test looks into, cuts and drains by hand.
-/// </summary>
+/// <summary>A cluster of members in sync mode, with a network that the test can inspect, partition and drain.</summary>
 internal sealed class Cluster
 {
     private readonly Dictionary<ulong, Member> _members = [];
@@ -28,7 +26,7 @@ internal sealed class Cluster
 
     public Member Leader => Assert.Single(_members.Values, m => m.Raft.Role == RaftRole.Leader && !IsIsolated(m.Id));
 
-    /// <summary>Another member that is not in any configuration yet.</summary>
+    /// <summary>Adds a member that is not in any configuration yet.</summary>
     public Member Add(ulong id, ConfState? state = null, Func<RaftSettings, RaftSettings>? configure = null)
     {
         var settings = configure is null ? new RaftSettings() : configure(new RaftSettings());
@@ -54,7 +52,7 @@ internal sealed class Cluster
 
     public void Heal() => _cut.Clear();
 
-    /// <summary>Lets a member campaign and everything settle; it must win.</summary>
+    /// <summary>Makes a member campaign, settles the cluster and asserts that the member won.</summary>
     public Member Elect(ulong id)
     {
         _members[id].Raft.Campaign();
@@ -76,7 +74,7 @@ internal sealed class Cluster
         Settle();
     }
 
-    /// <summary>Works and delivers until nothing is left.</summary>
+    /// <summary>Processes Readys and delivers messages until no work is left.</summary>
     public void Settle()
     {
         do
@@ -87,7 +85,7 @@ internal sealed class Cluster
         while (_network.Count > 0 || _members.Values.Any(m => m.Raft.HasReady));
     }
 
-    /// <summary>Ticks one member and lets the consequences happen.</summary>
+    /// <summary>Ticks one member and settles the cluster.</summary>
     public void Tick(ulong id, int ticks = 1)
     {
         for (var i = 0; i < ticks; i++)

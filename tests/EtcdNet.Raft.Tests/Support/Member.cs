@@ -29,7 +29,7 @@ internal sealed class Member
 
     public List<ReadState> Reads { get; } = [];
 
-    /// <summary>Does the work of one Ready and returns what is to be sent.</summary>
+    /// <summary>Processes one Ready and returns the messages to send.</summary>
     public IReadOnlyList<Message> Work()
     {
         var ready = Raft.Ready();
@@ -49,7 +49,7 @@ internal sealed class Member
         return ready.Messages;
     }
 
-    /// <summary>Snapshot of everything applied; the log before it is dropped.</summary>
+    /// <summary>Snapshots the applied state and compacts the log.</summary>
     public void Compact()
     {
         Storage.CreateSnapshot(Current());

@@ -1,6 +1,6 @@
 namespace EtcdNet.Raft.Tests.Support;
 
-/// <summary>A log in memory, with the failures of a real one: compaction and a snapshot that is not ready.</summary>
+/// <summary>An in-memory log that, like a real one, can report compacted entries and an unavailable snapshot.</summary>
 internal sealed class MemoryStorage : IRaftStorage
 {
     private readonly List<Entry> _entries = [];
@@ -8,7 +8,7 @@ internal sealed class MemoryStorage : IRaftStorage
     private HardState _hardState;
     private EntryId _before;
 
-    /// <summary>Replaces the stored snapshot in answers, for tests that make one on demand.</summary>
+    /// <summary>If set, creates snapshots on demand instead of returning the stored one.</summary>
     public Func<Snapshot>? SnapshotOverride { get; set; }
 
     /// <summary>The configuration to start from, when the state machine is ahead of the snapshot.</summary>

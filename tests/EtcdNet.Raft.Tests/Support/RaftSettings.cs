@@ -1,6 +1,6 @@
 namespace EtcdNet.Raft.Tests.Support;
 
-/// <summary>What a test wants to be different from the usual.</summary>
+/// <summary>The Raft options that a test can override.</summary>
 internal sealed record RaftSettings
 {
     public bool Async { get; init; }

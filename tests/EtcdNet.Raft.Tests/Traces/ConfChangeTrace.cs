@@ -3,7 +3,9 @@ using EtcdNet.Raft.Tracking;
 
 namespace EtcdNet.Raft.Tests.Traces;
 
-/// <summary>Changes a configuration step by step; the last index grows with every command, so that it shows when a member was made.</summary>
+/// <summary>
+/// Runs configuration change traces. The last index grows with every command, which shows when a member was added.
+/// </summary>
 internal sealed class ConfChangeTrace : ITrace
 {
     private readonly ProgressTracker _tracker = new(10, 0);

@@ -1,6 +1,6 @@
 namespace EtcdNet.Raft.Tests.Traces;
 
-/// <summary>Moving messages, and letting everything settle.</summary>
+/// <summary>Commands that deliver messages and stabilize the cluster.</summary>
 internal sealed partial class InteractionTrace
 {
     /// <summary><c>deliver-msgs 1 2 drop=(3) type=MsgApp</c>.</summary>
@@ -23,7 +23,7 @@ internal sealed partial class InteractionTrace
 
     private int Deliver(ulong to, string? type, bool drop)
     {
-        // What a member says to itself is not on the network and cannot be lost there.
+        // Local messages do not cross the network, so they cannot be dropped.
         bool Takes(Message m) => m.To == to && (type is null || Describe.Type(m.Type) == type) && !(drop && (m.From == m.To || LocalThreads.Contains(m.From)));
         var taken = _network.Where(Takes).ToList();
         _network = [.. _network.Where(m => !Takes(m))];
@@ -56,7 +56,7 @@ internal sealed partial class InteractionTrace
         }
     }
 
-    /// <summary><c>stabilize 1 2 log-level=none</c>: until nobody has anything left to do.</summary>
+    /// <summary><c>stabilize 1 2 log-level=none</c>: runs the nodes until they have no work left.</summary>
     private void Stabilize(TraceBlock block)
     {
         var (level, quiet) = (_output.Level, _output.IsQuiet);

@@ -3,7 +3,7 @@ using System.Text;
 
 namespace EtcdNet.Raft.Tests.Traces;
 
-/// <summary>Making nodes.</summary>
+/// <summary>Commands that create nodes.</summary>
 internal sealed partial class InteractionTrace
 {
     private static readonly HashSet<string> NodeOptions =

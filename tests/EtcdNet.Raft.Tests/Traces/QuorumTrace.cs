@@ -28,7 +28,7 @@ internal sealed class QuorumTrace : ITrace
     private static ulong[] Ids(TraceBlock block, string key) =>
         block.Find(key) is { } argument && argument.Values is not ["zero"] ? argument.Ids.ToArray() : [];
 
-    /// <summary>Inputs belong to the voters in the order they are named; <c>_</c> is none.</summary>
+    /// <summary>Assigns inputs to voters in the order of their IDs in the command. <c>_</c> means no input.</summary>
     private static Dictionary<ulong, string> Given(ulong[] ids, IReadOnlyList<string> input) =>
         ids.Distinct().Zip(input).Where(p => p.Second != "_").ToDictionary(p => p.First, p => p.Second);
 
@@ -57,7 +57,7 @@ internal sealed class QuorumTrace : ITrace
         return Chart(quorum.Ids, acknowledged) + (index == ulong.MaxValue ? "∞" : $"{index}") + "\n";
     }
 
-    /// <summary>A bar per voter: the more voters are behind it, the longer.</summary>
+    /// <summary>Draws one bar per voter, whose length is the number of voters with a lower index.</summary>
     private static string Chart(ulong[] ids, Acknowledged acknowledged)
     {
         if (ids.Length == 0)

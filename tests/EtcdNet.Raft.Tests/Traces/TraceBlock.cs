@@ -14,9 +14,9 @@ internal sealed record TraceArgument(string Key, IReadOnlyList<string> Values)
     public IEnumerable<ulong> Ids => Values.Select(v => ulong.Parse(v, CultureInfo.InvariantCulture));
 }
 
-/// <summary>A command, its input lines, and the text it is expected to answer (each line ends with a line break).</summary>
-/// <param name="Line">Number of the command's line.</param>
-/// <param name="Answer">The lines of the file that hold the answer, without the empty line after it.</param>
+/// <summary>A command, its input lines and its expected output, in which each line ends with a line break.</summary>
+/// <param name="Line">The line number of the command.</param>
+/// <param name="Answer">The lines that hold the expected output, without the empty line after them.</param>
 internal sealed record TraceBlock(int Line, Range Answer, string Command, IReadOnlyList<TraceArgument> Arguments, string Input, string Expected)
 {
     /// <summary>Arguments without a value, in order.</summary>
@@ -26,9 +26,9 @@ internal sealed record TraceBlock(int Line, Range Answer, string Command, IReadO
 }
 
 /// <summary>
-/// Reads trace files: comments start with <c>#</c>; a block is a command line, input lines, <c>----</c>, the answer up to an empty
-/// line (or between doubled <c>----</c> when it contains empty lines). A command line ending with a backslash goes on in the next;
-/// <c>subtest</c> lines only structure a file.
+/// Reads trace files. Comments start with <c>#</c>. A block has a command line, input lines, <c>----</c> and the
+/// expected output up to an empty line. Output that contains empty lines is enclosed in doubled <c>----</c>. A
+/// backslash continues a command on the next line, and <c>subtest</c> lines only structure a file.
 /// </summary>
 internal static class TraceReader
 {

@@ -2,10 +2,10 @@ using System.Text;
 
 namespace EtcdNet.Raft.Tests.Traces;
 
-/// <summary>Collects what a command prints, log lines of the nodes included, indented as told.</summary>
+/// <summary>Collects and indents the output of a command, including the log lines of the nodes.</summary>
 internal sealed class TraceOutput : IRaftLogger
 {
-    /// <summary>Ascending. The node itself never writes at the last but one: what is fatal there is an exception here.</summary>
+    /// <summary>The level names in ascending order. The node never logs at FATAL; it throws instead.</summary>
     private static readonly string[] LevelNames = ["DEBUG", "INFO", "WARN", "ERROR", "FATAL", "NONE"];
 
     private readonly StringBuilder _text = new();

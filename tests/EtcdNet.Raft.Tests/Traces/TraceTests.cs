@@ -3,14 +3,17 @@ using System.Runtime.CompilerServices;
 namespace EtcdNet.Raft.Tests.Traces;
 
 /// <summary>
-/// Replays traces: commands and the exact text they must print. The project's own scripts always run; etcd's traces run when the
-/// directory with them is there (environment variable ETCD_RAFT_TESTDATA, else <c>../shared/raft-testdata</c> beside the repository).
+/// Replays traces and compares their exact output. The project's own scripts always run. etcd's traces run if their
+/// directory exists: ETCD_RAFT_TESTDATA, or else <c>../shared/raft-testdata</c> relative to the repository.
 /// </summary>
 public sealed class TraceTests
 {
     private const string Variable = "ETCD_RAFT_TESTDATA";
 
-    /// <summary>When set, the answers in the project's own scripts are replaced by what is printed, to be read before a commit.</summary>
+    /// <summary>
+    /// If this variable is set, the actual output replaces the expected output in the project's scripts. Review the
+    /// diff before committing.
+    /// </summary>
     private const string RewriteVariable = "ETCDNET_REWRITE_SCRIPTS";
 
     public static TheoryData<string> OwnScripts => Files(Path.Combine(AppContext.BaseDirectory, "scripts"));
@@ -31,7 +34,7 @@ public sealed class TraceTests
     [MemberData(nameof(EtcdTraces))]
     public void Etcd_trace_prints_the_same(string file)
     {
-        // Absent traces are fine, unless somebody said where they are.
+        // Missing traces are an error only if the variable is set.
         if (file.Length == 0)
             Assert.True(string.IsNullOrEmpty(Environment.GetEnvironmentVariable(Variable)), $"no traces in {EtcdDirectory()}");
         else
@@ -84,7 +87,9 @@ public sealed class TraceTests
         var other => throw new InvalidOperationException($"no runner for traces in '{other}'"),
     };
 
-    /// <summary>All files below the directory; one empty name when there are none, as a theory must have data.</summary>
+    /// <summary>
+    /// Returns all files below the directory, or one empty name if there are none, because a theory needs data.
+    /// </summary>
     private static TheoryData<string> Files(string directory)
     {
         var data = new TheoryData<string>();
