@@ -5,12 +5,12 @@ using EtcdNet.Server.Consensus.Proposals;
 
 namespace EtcdNet.Server.Tests;
 
-/// <summary>Limits for waiting on other threads; never for the passing of time itself.</summary>
+/// <summary>Timeouts for waiting on other threads. Do not use them to wait for time to pass.</summary>
 internal static class Deadline
 {
     public static readonly TimeSpan Limit = TimeSpan.FromSeconds(30);
 
-    /// <summary>Waits until a condition of another thread holds.</summary>
+    /// <summary>Waits until another thread makes a condition true.</summary>
     public static async Task UntilAsync(Func<bool> condition, string what)
     {
         long start = Environment.TickCount64;
@@ -84,7 +84,9 @@ internal sealed class FakeRequests<T> : IRequestStream<T>
         await _channel.Reader.WaitToReadAsync(cancellation) ? await _channel.Reader.ReadAsync(cancellation) : null;
 }
 
-/// <summary>A client's end of a response stream. While closed, the writer waits as behind a full flow-control window.</summary>
+/// <summary>
+/// The client side of a response stream. While its window is closed, the writer blocks as it does under flow control.
+/// </summary>
 internal class FakeResponses<T> : IResponseStream<T>
     where T : class
 {

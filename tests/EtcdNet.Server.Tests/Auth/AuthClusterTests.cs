@@ -11,7 +11,7 @@ using Google.Protobuf;
 
 namespace EtcdNet.Server.Tests.Auth;
 
-/// <summary>Whole members with authentication switched on.</summary>
+/// <summary>Tests complete members with authentication enabled.</summary>
 public sealed class AuthClusterTests
 {
     private static readonly ByteString s_secret = ByteString.CopyFromUtf8("secret");
@@ -84,7 +84,7 @@ public sealed class AuthClusterTests
         await DeniedAsync(EtcdError.UserEmpty, async () => await member.Services.Lease.LeaseTimeToLiveAsync(new LeaseTimeToLiveRequest { ID = 5 }, As(null)));
         Assert.Equal(600, (await member.Services.Lease.LeaseTimeToLiveAsync(new LeaseTimeToLiveRequest { ID = 5 }, bob)).GrantedTTL);
 
-        // Nobody's call ends this one; the server does, in the name of root.
+        // No client revokes this lease. The server revokes it as root when it expires.
         long written = await PutWithShortLeaseAsync(member, bob, root);
         await world.UntilAsync(() => member.Machine.Store.CurrentRevision == written + 1, "the lease has ended");
         Assert.Empty((await member.Services.Kv.RangeAsync(new RangeRequest { Key = s_secret }, root)).Kvs);
@@ -110,7 +110,7 @@ public sealed class AuthClusterTests
         await services.Lease.LeaseLeasesAsync(new LeaseLeasesRequest(), Interrupted());
         Assert.Equal(revision + 5, world[1].Machine.Auth.View.Revision);
 
-        // But not for ever: a script that changes users all the time must not hold a reader's thread all the time.
+        // Retries are limited, so a script that keeps changing users cannot occupy a reader's thread forever.
         revision = world[1].Machine.Auth.View.Revision;
         CallContext restless = new InterruptedCall(
             () => services.Auth.UserChangePasswordAsync(new AuthUserChangePasswordRequest { Name = "bob", Password = "new" }, As(token)).AsTask().Wait(Deadline.Limit), always: true)
@@ -118,7 +118,7 @@ public sealed class AuthClusterTests
         await DeniedAsync(EtcdError.AuthOldRevision, async () => await ReadAsync(world[1], restless, 0));
         Assert.InRange(world[1].Machine.Auth.View.Revision, revision + 2, revision + 20);
 
-        // Who loses the right in between is refused.
+        // A caller that loses its permission during the read is rejected.
         CallContext bob = new InterruptedCall(() => services.Auth.UserRevokeRoleAsync(new AuthUserRevokeRoleRequest { Name = "bob", Role = "b" }, As(token)).AsTask().Wait(Deadline.Limit))
         {
             Token = await TokenAsync(world[1], "bob", "new"),
@@ -188,7 +188,7 @@ public sealed class AuthClusterTests
                 }
                 catch (EtcdException refused) when (refused.Message == EtcdError.PermissionDenied.Message)
                 {
-                    // As it should be.
+                    // Expected while the permission is revoked.
                 }
             }
         }))];
@@ -218,7 +218,7 @@ public sealed class AuthClusterTests
         var held = await services.Lock.LockAsync(new Protocol.V3lockpb.LockRequest { Name = line, Lease = 1 }, root);
         Task waiting = services.Lock.LockAsync(new Protocol.V3lockpb.LockRequest { Name = line, Lease = 2 }, bob).AsTask();
         await world.UntilAsync(() => world[1].Machine.Leases.KeysOf(2).Length == 1, "bob waits");
-        // The same session asks once more, by another connection: both calls stand at one place.
+        // The same session calls again on another connection, so both calls share one queue entry.
         Task again = services.Lock.LockAsync(new Protocol.V3lockpb.LockRequest { Name = line, Lease = 2 }, root).AsTask();
         Task behind = services.Lock.LockAsync(new Protocol.V3lockpb.LockRequest { Name = line, Lease = 3 }, root).AsTask();
         await world.UntilAsync(() => world[1].Machine.Leases.KeysOf(3).Length == 1, "the next one waits");
@@ -294,7 +294,9 @@ public sealed class AuthClusterTests
         static string Text(RangeResponse response) => response.Kvs.Count == 0 ? "" : response.Kvs[0].Value.ToStringUtf8();
     }
 
-    /// <summary>Gives the revision of the write. A slow machine may lose the lease before that, so as often as it takes.</summary>
+    /// <summary>
+    /// Writes a key with a short lease and returns the revision. Retries if the lease expires before the write.
+    /// </summary>
     private static async Task<long> PutWithShortLeaseAsync(RunningMember member, CallContext owner, CallContext writer)
     {
         while (true)
@@ -306,7 +308,7 @@ public sealed class AuthClusterTests
             }
             catch (EtcdException ended) when (ended.Message == EtcdError.LeaseNotFound.Message)
             {
-                // Once more.
+                // The lease expired early; retry.
             }
         }
     }
@@ -319,7 +321,9 @@ public sealed class AuthClusterTests
         await member.Services.Lease.LeaseKeepAliveAsync(requests, new NoAnswers(), call);
     }
 
-    /// <summary>Members with root and bob (password: the name), whose role may read and write [b, c).</summary>
+    /// <summary>
+    /// Starts a cluster with the users root and bob, who may read and write [b, c). Each password is the user's name.
+    /// </summary>
     internal static async Task<ClusterWorld> StartAsync(int founders)
     {
         var world = new ClusterWorld(founders) { Adjust = static options => options with { BcryptCost = 4 } };
@@ -340,7 +344,9 @@ public sealed class AuthClusterTests
         return world;
     }
 
-    /// <summary>A try that timed out may have been made all the same.</summary>
+    /// <summary>
+    /// Runs a setup step and tolerates a repeat, because an attempt that timed out may have been applied.
+    /// </summary>
     private static async Task OnceAsync(Func<Task> what)
     {
         try
@@ -349,7 +355,7 @@ public sealed class AuthClusterTests
         }
         catch (EtcdException done) when (done.Message == EtcdError.UserAlreadyExist.Message || done.Message == EtcdError.RoleAlreadyExist.Message || done.Message == EtcdError.UserEmpty.Message)
         {
-            // Done.
+            // An earlier attempt succeeded.
         }
     }
 
@@ -371,7 +377,7 @@ public sealed class AuthClusterTests
 
     private static CallContext As(string? token) => new() { Token = token };
 
-    /// <summary>Stands for a user as of the revision before.</summary>
+    /// <summary>Identifies every token as the given user at the previous auth revision.</summary>
     private sealed class OldToken(string user) : ITokenProvider
     {
         public string NewPrefix() => "";
@@ -386,7 +392,10 @@ public sealed class AuthClusterTests
         public ValueTask WriteAsync(LeaseKeepAliveResponse message, CancellationToken cancellation) => throw new Xunit.Sdk.XunitException($"renewed to {message.TTL} s");
     }
 
-    /// <summary>Something happens when the server has chosen by which users it judges this call and asks who calls; once, or each time.</summary>
+    /// <summary>
+    /// Runs an action when the server reads the token, after it has chosen the auth view for the call. The action runs
+    /// once unless <c>always</c> is set.
+    /// </summary>
     private sealed class InterruptedCall(Action happening, bool always = false) : CallContext
     {
         private int _asked;

@@ -4,10 +4,10 @@ using EtcdNet.StateMachine.Errors;
 
 namespace EtcdNet.Server.Tests.Auth;
 
-/// <summary>Password hashes that etcd can check, and the other way round.</summary>
+/// <summary>Tests that password hashes are interchangeable with etcd's.</summary>
 public sealed class BcryptTests
 {
-    // Published vectors of the algorithm, under the name that etcd gives it.
+    // Published bcrypt test vectors, with the version prefix that etcd uses.
     [Theory]
     [InlineData("U*U", "$2a$05$CCCCCCCCCCCCCCCCCCCCC.E5YPO9kmyuRGyh0XouQYb4YMJKvyOeW")]
     [InlineData("", "$2a$05$CCCCCCCCCCCCCCCCCCCCC.7uG0VCzI2bS7j6ymqJi9CdcdxiRTWNy")]
@@ -31,7 +31,7 @@ public sealed class BcryptTests
         Assert.Equal((matches, matches), (Bcrypt.Verify(password, hash), Bcrypt.Verify(shortened, hash)));
     }
 
-    // Of users that etcd 3.5.30 made, and of libcrypt, which made the hashes in the data directories of earlier releases.
+    // Hashes from etcd 3.5.30 and from libcrypt. Existing data directories may contain libcrypt hashes.
     [Theory]
     [InlineData("secret", "$2a$04$jDN/s/p7fJUF8dy/o8v2iuZamOhG2102IJA11Gj4KvoVutR4K/Y6O", "$2a$04$EQn2nwZJx9OUmNvX0JIxh.Lxml0zilzzU/jS3tDnXAnPMfQIubPr2")]
     [InlineData("", "$2a$04$t8YcZ3xP3ter5zsctJr3ouzHNpw2kSKreHNBzwMk4tVDErRFcDI8G", "$2a$04$mkzCjEOuG2lDWYYM9ojvuew.M42WHEWJOvnA.d8kzIzee3LWNgSGW")]
@@ -118,7 +118,7 @@ public sealed class BcryptTests
         Assert.NotEmpty(await passwords.HashAsync("a", CancellationToken.None).WaitAsync(Deadline.Limit));
     }
 
-    /// <summary>A system that has reached its limit of threads, until there are some again.</summary>
+    /// <summary>Simulates a system at its thread limit until <c>AreThere</c> is set.</summary>
     private sealed class FewThreads : TaskScheduler
     {
         public bool AreThere { get; set; }

@@ -9,7 +9,7 @@ using Microsoft.IdentityModel.Tokens;
 
 namespace EtcdNet.Server.Tests.Auth;
 
-/// <summary>Tokens that carry everything in them.</summary>
+/// <summary>Tests signing and verifying JWTs.</summary>
 public sealed class JwtTokensTests : IDisposable
 {
     private readonly string _directory = Directory.CreateTempSubdirectory("etcdnet-jwt-").FullName;
@@ -46,7 +46,7 @@ public sealed class JwtTokensTests : IDisposable
         string good = tokens.Issue("bob", 7, "");
         string[] parts = good.Split('.');
         (_, string other) = Keys("RS256");
-        // The public key as the secret of a symmetric signature is the oldest trick.
+        // Algorithm confusion attack: the public key is used as an HMAC secret.
         string confused = new JwtTokens(Options($"jwt,sign-method=HS256,priv-key={open}"), _time).Issue("root", 7, "");
         string[] forged =
         [
@@ -96,8 +96,8 @@ public sealed class JwtTokensTests : IDisposable
     {
         (_, string secret) = Keys("HS256");
         var tokens = new JwtTokens(Options($"jwt,sign-method=HS256,priv-key={secret}"), _time);
-        _time.Advance(TimeSpan.FromDays(1)); // from 1970 on
-        // The last of two claims with one name counts.
+        _time.Advance(TimeSpan.FromDays(1)); // the clock starts in 1970
+        // If two claims have the same name, the last one wins.
         string signed = $"{Base64("""{"alg":"HS256","typ":"JWT"}""")}.{Base64($$"""{"username":"bob","revision":7{{(claim.Length > 0 ? "," : "")}}{{claim}}}""")}";
         string token = $"{signed}.{Base64UrlEncoder.Encode(HMACSHA256.HashData(File.ReadAllBytes(secret), System.Text.Encoding.ASCII.GetBytes(signed)))}";
         Assert.Equal(revision < 0 ? null : new Caller("bob", (ulong)revision), await tokens.IdentifyAsync(token, 9, CancellationToken.None));
@@ -142,7 +142,7 @@ public sealed class JwtTokensTests : IDisposable
     {
         (string oldOpen, string oldSecret) = Keys(method);
         (string newOpen, string newSecret) = Keys(method);
-        // As people put files together: with a byte order mark, other line ends and words between the keys.
+        // A manually concatenated file, with a byte order mark, CRLF line endings and text between the keys.
         string both = Write("both", $"\uFEFFold:\r\n{await File.ReadAllTextAsync(oldOpen)}\r\nnew:\r\n{await File.ReadAllTextAsync(newOpen)}");
         string before = Signer(oldSecret).Issue("bob", 7, ""), after = Signer(newSecret).Issue("bob", 7, "");
         Assert.Equal((true, false), await AcceptedAsync($"pub-key={oldOpen},priv-key={oldSecret}"));
@@ -214,7 +214,7 @@ public sealed class JwtTokensTests : IDisposable
         Assert.Equal("JWT pub-key or priv-key is missing", Wrong("ttl=1m"));
         var tokens = new JwtTokens(Options($"jwt,sign-method=EdDSA,pub-key={open}"), _time);
         Assert.Null(await tokens.IdentifyAsync(new JwtTokens(Options($"jwt,sign-method=EdDSA,priv-key={otherSecret}"), _time).Issue("root", 7, ""), 9, CancellationToken.None));
-        // Nor with the public key as the secret of another method.
+        // A token that uses the public key as an HMAC secret is rejected too.
         Assert.Null(await tokens.IdentifyAsync(new JwtTokens(Options($"jwt,sign-method=HS256,priv-key={open}"), _time).Issue("root", 7, ""), 9, CancellationToken.None));
 
         static string Wrong(string text) => Assert.Throws<FormatException>(() => Parse($"jwt,sign-method=EdDSA,{text}")).Message;

@@ -7,7 +7,7 @@ using EtcdNet.StateMachine.Errors;
 
 namespace EtcdNet.Server.Tests.Auth;
 
-/// <summary>A temporary failure of a login is reported in a form that the watches of Go clients survive.</summary>
+/// <summary>Tests that transient login failures are reported in a form that the Go client's watches survive.</summary>
 public sealed class LoginRetryTests
 {
     [Fact]

@@ -12,7 +12,9 @@ using Google.Protobuf;
 
 namespace EtcdNet.Server.Tests.Auth;
 
-/// <summary>What goes on for long, like a watcher, ends when its caller's rights, password or account go.</summary>
+/// <summary>
+/// Tests that long-running calls, such as watches, end when the caller loses its permission, password or account.
+/// </summary>
 public sealed class LostRightsTests
 {
     private const string Denied = "rpc error: code = PermissionDenied desc = etcdserver: permission denied";
@@ -34,7 +36,7 @@ public sealed class LostRightsTests
             watches.Add((await Watching.StartAsync(member, root, "b1"), false));
         }
         await ClusterWorld.RetryAsync(async () => await world[1].Services.Kv.PutAsync(new PutRequest { Key = s_key, Value = ByteString.CopyFromUtf8("before") }, Call(root)));
-        // What does not concern bob's rights ends nothing.
+        // A change that does not reduce bob's permissions cancels no watch.
         await ClusterWorld.RetryAsync(async () => await world[1].Services.Auth.RoleGrantPermissionAsync(Grant("b", "x"), Call(root)));
         await ClusterWorld.RetryAsync(() => LoseAsync(world[1].Services.Auth, loss, Call(root)));
         await ClusterWorld.RetryAsync(async () => await world[1].Services.Kv.PutAsync(new PutRequest { Key = s_key, Value = ByteString.CopyFromUtf8("after") }, Call(root)));
@@ -83,7 +85,7 @@ public sealed class LostRightsTests
             services.Election.ObserveAsync(new LeaderRequest { Name = name }, observed, bob),
         ];
         await observed.NextAsync();
-        // Each waits for the one before it to go, and for its own key; the observer for the key in front.
+        // Each waiter watches its predecessor and its own key. The observer watches the first key.
         await world.UntilAsync(() => world[1].WatchHub.WatcherTotal == 5, "all watch");
         await LoseAsync(services.Auth, loss, root);
         foreach (Task task in waiting)
@@ -116,7 +118,7 @@ public sealed class LostRightsTests
         long start = member.Machine.Store.CurrentRevision + 1;
         bool over = false;
         int granted = 0, open = 0;
-        // New watchers come all the time: from now on, and with a past to catch up with.
+        // Keep creating watchers, some at the current revision and some with history to catch up on.
         Task[] watchers = [.. Enumerable.Range(0, 4).Select(number => Task.Run(async () =>
         {
             while (!Volatile.Read(ref over))
@@ -129,7 +131,7 @@ public sealed class LostRightsTests
                     response = await watch.Responses.NextAsync();
                     foreach (Protocol.Mvccpb.Event change in response.Events)
                     {
-                        // Who gets the right again may see what was written without it.
+                        // A user who regains the permission may see values written while it was revoked.
                         int written = int.Parse(change.Kv.Value.ToStringUtf8(), CultureInfo.InvariantCulture);
                         Assert.InRange(written, 1, 2 * Volatile.Read(ref granted));
                         Interlocked.Increment(ref open);
@@ -182,7 +184,7 @@ public sealed class LostRightsTests
 
     private static CallContext Call(string? token) => new() { Token = token };
 
-    /// <summary>One Watch call of a user.</summary>
+    /// <summary>A Watch call made as a given user.</summary>
     private sealed class Watching : IAsyncDisposable
     {
         private readonly FakeRequests<WatchRequest> _requests = new();

@@ -8,7 +8,7 @@ using Google.Protobuf;
 
 namespace EtcdNet.Server.Tests.Auth;
 
-/// <summary>Faults of authorisation that were published for etcd, each asked for at the services of a whole member.</summary>
+/// <summary>Checks a complete member against the authorization vulnerabilities published for etcd.</summary>
 public sealed class PublishedFaultsTests : IAsyncLifetime
 {
     private static readonly string s_denied = EtcdError.PermissionDenied.Message;

@@ -5,7 +5,10 @@ using Xunit.Abstractions;
 
 namespace EtcdNet.Server.Tests.Auth;
 
-/// <summary>Random users, roles, ranges and requests against the rules. EtcdNet.Conformance asks a real etcd the same.</summary>
+/// <summary>
+/// Checks random users, roles, ranges and requests against the permission rules. EtcdNet.Conformance runs the same
+/// checks on etcd.
+/// </summary>
 public sealed class RandomPermissionTests(ITestOutputHelper output)
 {
     private const int Members = 4;
@@ -15,7 +18,7 @@ public sealed class RandomPermissionTests(ITestOutputHelper output)
     {
         int seed = TestSeed.Next(), count = TestSeed.Setting("ETCDNET_PERMISSION_CHECKS", 100_000);
         output.WriteLine($"seed {seed}");
-        // Each has users of its own, and they wait for their threads at the same time.
+        // Each member has its own users. The members run concurrently so that their waits overlap.
         PermissionSession[] sessions = await Task.WhenAll(Enumerable.Range(0, Members).Select(number => Task.Run(() => RunAsync(seed + number, count / Members))));
         foreach (IGrouping<string, int> outcome in sessions.SelectMany(static session => session.Outcomes).GroupBy(static one => one.Key, static one => one.Value).OrderBy(static one => one.Key, StringComparer.Ordinal))
             output.WriteLine($"{outcome.Sum(),7} {outcome.Key}");

@@ -8,7 +8,7 @@ using Google.Protobuf;
 
 namespace EtcdNet.Server.Tests.Auth;
 
-/// <summary>The first user of a fresh cluster.</summary>
+/// <summary>Tests creating the first user of a new cluster.</summary>
 public sealed class RootUserBootstrapTests
 {
     private static readonly CallContext s_nobody = new();
@@ -73,7 +73,7 @@ public sealed class RootUserBootstrapTests
                 await auth.UserAddAsync(new AuthUserAddRequest { Name = "root", Password = "other" }, s_nobody);
                 break;
             case "no role":
-                // As many changes as the steps make, but others.
+                // Make as many auth changes as the bootstrap does, but different ones.
                 await auth.UserAddAsync(new AuthUserAddRequest { Name = "root", Password = "other" }, s_nobody);
                 await auth.UserChangePasswordAsync(new AuthUserChangePasswordRequest { Name = "root", Password = "secret" }, s_nobody);
                 break;

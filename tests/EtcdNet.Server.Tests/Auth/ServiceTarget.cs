@@ -7,7 +7,7 @@ using Google.Protobuf;
 
 namespace EtcdNet.Server.Tests.Auth;
 
-/// <summary>The services of a member, asked with the tokens of users.</summary>
+/// <summary>Sends requests to a member's services with the token of a given user.</summary>
 internal sealed class ServiceTarget(RunningMember member) : IPermissionTarget
 {
     private readonly Dictionary<string, string> _tokens = [];

@@ -6,7 +6,7 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Server.Tests.Auth;
 
-/// <summary>Tokens that members remember.</summary>
+/// <summary>Tests simple tokens, which are stored by the members.</summary>
 public sealed class SimpleTokensTests : IDisposable
 {
     private readonly ManualTimeProvider _time = new();
@@ -98,11 +98,11 @@ public sealed class SimpleTokensTests : IDisposable
         lastSign = _time.GetUtcNow();
         _time.Advance(TimeSpan.FromSeconds(101));
 
-        // Everything was in the checkpoint.
+        // The checkpoint covers all token entries.
         using (SimpleTokens after = After(checkpoint: 9, replayed: 9))
             Assert.Equal("t.5 t.8", await AliveAsync(after));
 
-        // Nothing was: the log makes the tokens anew, and entries behind the file one more.
+        // The checkpoint covers no token entry. Replay recreates the tokens and adds one that is newer than the file.
         using (SimpleTokens after = After(checkpoint: 5, replayed: 12))
         {
             after.OnAuthenticated(6, "bob", "t.5");
@@ -116,7 +116,7 @@ public sealed class SimpleTokensTests : IDisposable
             Assert.Equal("t.11 t.8", await AliveAsync(after));
         }
 
-        // A checkpoint behind the file, with other users: who knows.
+        // The checkpoint is newer than the file and the users have changed, so the tokens cannot be trusted.
         using (SimpleTokens after = After(checkpoint: 20, replayed: 20, revision: 2))
             Assert.Equal("", await AliveAsync(after));
         using (SimpleTokens after = After(checkpoint: 20, replayed: 20))
@@ -132,7 +132,7 @@ public sealed class SimpleTokensTests : IDisposable
 
         SimpleTokens After(ulong checkpoint, ulong replayed, ulong revision = 1, string member = "me")
         {
-            // None of the starts is to change the file for the next one.
+            // A simulated restart must not change the file for the next one.
             var tokens = new SimpleTokens(TimeSpan.FromSeconds(300), _consensus, () => replayed == 0 ? _applied : 0, replayed, _time);
             tokens.Remember(new TokenPersistence(new TokenFile(path, member, lastSign), checkpoint, () => revision));
             return tokens;

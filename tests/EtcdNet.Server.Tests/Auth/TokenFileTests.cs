@@ -4,7 +4,7 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Server.Tests.Auth;
 
-/// <summary>Where the token file is, and when it is trusted.</summary>
+/// <summary>Tests where the token file is stored and when it is trusted.</summary>
 [SupportedOSPlatform("linux")]
 public sealed class TokenFileTests : IDisposable
 {

@@ -77,7 +77,10 @@ public sealed class BackupRulesTests
         Assert.Equal(surplus, string.Join(' ', retention.Surplus(backups, s_now).Select(static backup => backup.Revision)));
     }
 
-    /// <summary>A member that lost its data founds the same cluster anew, with the same id: its empty backups must not push out the last one with the data.</summary>
+    /// <summary>
+    /// A member that lost its data bootstraps again with the same cluster ID. Its empty backups must not evict the last
+    /// backup that has the data.
+    /// </summary>
     [Theory]
     [InlineData(1, 0)]
     [InlineData(0, 1)]
@@ -94,7 +97,7 @@ public sealed class BackupRulesTests
     [Fact]
     public void A_backup_goes_on_with_its_own_chain()
     {
-        // A cluster of the same name was restored in between, and numbers its entries from the start.
+        // A cluster with the same name was restored in between, and its entry indexes started over.
         BackupName first = Backup(1), second = Backup(2), third = Backup(3);
         string[] files =
             [$"{Piece(first, 1, 5)}", $"{Piece(first, 6, 9)}", $"{Piece(third, 4, 8)}", $"{first}", "another.log"];
@@ -130,7 +133,7 @@ public sealed class BackupRulesTests
         BackupName later = first with { Time = first.Time.AddMinutes(5), Sequence = 3 };
         var file = new ArchiveFileName(first, 1, 1, first.Time, After: 2);
         Assert.True(file.IsOf(later, 1));
-        // The number and the time each reveal it.
+        // Either the sequence number or the time is enough to show that the backup is newer than the file.
         Assert.All(
             [later, later with { Sequence = 2 }, later with { Time = first.Time }],
             backup => Assert.False(file.IsOf(backup, 0)));

@@ -10,7 +10,7 @@ using Serilog.Core;
 
 namespace EtcdNet.Server.Tests.Backups;
 
-/// <summary>A state machine with a few keys, a disk that can fail, and a clock that the test moves.</summary>
+/// <summary>Tests the backup schedule with a small state machine, a simulated disk and a manual clock.</summary>
 public sealed class BackupScheduleTests : IDisposable
 {
     private const string Directory = "/backups";
@@ -91,7 +91,7 @@ public sealed class BackupScheduleTests : IDisposable
         await again.CancelAsync();
     }
 
-    /// <summary>Longer than a timer can run.</summary>
+    /// <summary>The interval exceeds the maximum duration of a timer.</summary>
     [Fact]
     public async Task An_interval_may_be_months()
     {
@@ -212,7 +212,7 @@ public sealed class BackupScheduleTests : IDisposable
         Assert.Empty(target.Files);
     }
 
-    /// <summary>Buckets are often set up so that nobody who gets hold of the member can delete its backups.</summary>
+    /// <summary>Buckets often forbid deletion, so that a compromised member cannot delete its backups.</summary>
     [Fact]
     public async Task A_place_where_nothing_can_be_removed_has_good_backups_all_the_same()
     {
@@ -294,7 +294,7 @@ public sealed class BackupScheduleTests : IDisposable
         await WaitsAsync();
     }
 
-    /// <summary>It sleeps until the next backup is due.</summary>
+    /// <summary>Waits until the schedule is sleeping until the next backup.</summary>
     private Task WaitsAsync() => Deadline.UntilAsync(() => _time.ActiveTimers == 1, "the schedule to wait");
 
     private string[] Files() => [.. _disk.List(Directory)];

@@ -88,7 +88,7 @@ internal sealed class BackupWorld : IAsyncDisposable
         await _stop.CancelAsync();
         await _running.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         Archive?.Dispose();
-        // Holds end with their process. Only one that keeps a segment matters.
+        // Retention pins do not survive the process. Only pins that keep a segment matter here.
         while (Wal.Holds.DropOldest() is not null)
             Assert.True(WithLog);
     }
@@ -103,7 +103,7 @@ internal sealed class BackupWorld : IAsyncDisposable
         }
     }
 
-    /// <summary>Writes a key and lets an interval pass, several times.</summary>
+    /// <summary>Writes a key and advances the clock by one hour, the given number of times.</summary>
     public async Task RunHoursAsync(int hours)
     {
         for (int i = 0; i < hours; i++)

@@ -25,7 +25,9 @@ public enum Fault
     DeleteDoesNothing,
 }
 
-/// <summary>An in-memory backup destination on which every operation can fail, lie or be forbidden.</summary>
+/// <summary>
+/// An in-memory backup destination on which every operation can fail, return wrong results or be denied.
+/// </summary>
 internal sealed class FaultyTarget : IBackupTarget
 {
     private readonly ConcurrentQueue<string> _committed = new();
@@ -34,10 +36,10 @@ internal sealed class FaultyTarget : IBackupTarget
 
     public string Kind => "memory";
 
-    /// <summary>What is really stored.</summary>
+    /// <summary>The stored files, regardless of what listing and reading report.</summary>
     public ConcurrentDictionary<string, byte[]> Files { get; } = new();
 
-    /// <summary>Asked at each opportunity for a fault.</summary>
+    /// <summary>Decides whether to inject a fault. It is called wherever that fault can occur.</summary>
     public Func<Fault, bool> Has { get; set; } = static _ => false;
 
     public long Capacity { get; set; } = long.MaxValue;
@@ -46,14 +48,14 @@ internal sealed class FaultyTarget : IBackupTarget
 
     public int BackupCommits => _committed.Count(static name => BackupName.Parse(name) is not null);
 
-    /// <summary>The names of all reads so far.</summary>
+    /// <summary>The names of all files read so far.</summary>
     public ConcurrentQueue<string> Reads { get; } = new();
 
     public BackupName[] Backups => [.. BackupWorld.Owner.BackupsIn(Files.Keys)];
 
     public ArchiveFileName[] ArchiveFiles => [.. BackupWorld.Owner.SegmentsIn(Files.Keys)];
 
-    /// <summary>Makes exactly these faults permanent.</summary>
+    /// <summary>Injects these faults at every opportunity, and no others.</summary>
     public void Always(params Fault[] faults) => Has = faults.Contains;
 
     public void Damage(object name) => Files[$"{name}"] = Changed(Files[$"{name}"]);
@@ -87,7 +89,7 @@ internal sealed class FaultyTarget : IBackupTarget
             name = ArchiveFiles.Select(static file => $"{file}").FirstOrDefault(other => other != name) ?? name;
         byte[] bytes = Files.GetValueOrDefault(name) ?? throw new FileNotFoundException($"{name} does not exist");
         bytes = Has(Fault.ReadCorrupts) ? Changed(bytes) : bytes;
-        // The checksum is split between the chunks.
+        // Split the checksum across the two chunks.
         yield return bytes.AsMemory(..^Math.Min(7, bytes.Length));
         yield return bytes.AsMemory(^Math.Min(7, bytes.Length)..);
     }
@@ -109,7 +111,7 @@ internal sealed class FaultyTarget : IBackupTarget
     private static byte[] Changed(byte[] bytes)
     {
         byte[] changed = [.. bytes];
-        changed[changed.Length / 3]++; // twice does not undo it
+        changed[changed.Length / 3]++; // unlike a bit flip, a second call does not undo this
         return changed;
     }
 

@@ -4,7 +4,7 @@ using EtcdNet.Storage.Records;
 
 namespace EtcdNet.Server.Tests.Backups;
 
-/// <summary>Archiving the log from the WAL: restarts, gaps, pruning and replay.</summary>
+/// <summary>Tests archiving the WAL: restarts, gaps, pruning and replay.</summary>
 public sealed class LogArchiveTests : IAsyncLifetime, IAsyncDisposable
 {
     private static readonly TimeSpan s_soon = TimeSpan.FromSeconds(10);
@@ -119,7 +119,7 @@ public sealed class LogArchiveTests : IAsyncLifetime, IAsyncDisposable
         await Deadline.UntilAsync(() => _world.Successes == 2, "a backup without waiting for the interval");
         await _world.IdleAsync();
 
-        // The new chain holds the WAL again and survives a crash.
+        // The new chain pins the WAL again and survives a crash.
         _world.WriteAndCheckpoint();
         await _world.StartAsync();
         await _world.CopyAsync();

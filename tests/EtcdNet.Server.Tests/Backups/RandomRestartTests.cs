@@ -11,8 +11,8 @@ using Xunit.Abstractions;
 namespace EtcdNet.Server.Tests.Backups;
 
 /// <summary>
-/// A real member with <c>--backup-log</c> is stopped, killed or loses power at random points. Its data and its backups
-/// share a simulated disk, so a crash interrupts both at the same instant. More runs with ETCDNET_BACKUP_RESTARTS.
+/// Stops, kills or cuts the power of a member with <c>--backup-log</c> at random points. Data and backups share a
+/// simulated disk, so a crash interrupts both at once. Set ETCDNET_BACKUP_RESTARTS for more runs.
 /// </summary>
 public sealed class RandomRestartTests(ITestOutputHelper output)
 {
@@ -100,7 +100,9 @@ public sealed class RandomRestartTests(ITestOutputHelper output)
         restorer.AssertRestores(Backups()[^1], _acknowledged, original.Machine);
     }
 
-    /// <summary>Lets a last run archive what the last crash left, and returns a member with the final state.</summary>
+    /// <summary>
+    /// Runs the member once more to archive what the last crash left, and returns a member with the final state.
+    /// </summary>
     private async Task<RunningMember> RestartAndStopAsync(int retention)
     {
         var target = new DirectoryTarget(Directory, () => _disk);
@@ -123,7 +125,7 @@ public sealed class RandomRestartTests(ITestOutputHelper output)
         return member;
     }
 
-    /// <summary>After this many changes below a path, the disk accepts nothing more.</summary>
+    /// <summary>Makes the disk fail after the given number of changes under a path.</summary>
     private void FailDiskAfter(int changes, string below) => _disk.BeforeChange = (operation, path) =>
     {
         if (path.StartsWith(below, StringComparison.Ordinal) && changes-- <= 0)

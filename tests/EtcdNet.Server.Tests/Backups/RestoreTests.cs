@@ -5,7 +5,7 @@ using EtcdNet.Storage.Disk;
 
 namespace EtcdNet.Server.Tests.Backups;
 
-/// <summary>A backup in a real directory, with the log beside it, becomes the data of a member.</summary>
+/// <summary>Tests restoring a member from a backup and its log archive in a real directory.</summary>
 public sealed class RestoreTests
 {
     [Fact]
@@ -55,7 +55,7 @@ public sealed class RestoreTests
     private static string Failure(Restorer restorer, BackupWorld world, long revision) =>
         Assert.Throws<InvalidDataException>(() => restorer.Restore(world.Target.Backups[0], revision)).Message;
 
-    /// <summary>A backup with a lease in it, and others behind it in the log.</summary>
+    /// <summary>Creates a backup that contains one lease, followed by archived entries that grant more.</summary>
     private static async Task<BackupWorld> MakeAsync()
     {
         var world = new BackupWorld { WithLog = true };

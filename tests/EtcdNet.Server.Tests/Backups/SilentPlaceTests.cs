@@ -11,7 +11,9 @@ using Serilog.Core;
 
 namespace EtcdNet.Server.Tests.Backups;
 
-/// <summary>A member whose backups go to a place that does not answer, as a directory of a dead NFS server, still stops in peace.</summary>
+/// <summary>
+/// Tests that a member shuts down cleanly while its backup destination hangs, as a dead NFS mount does.
+/// </summary>
 public sealed class SilentPlaceTests
 {
     private static readonly TimeSpan s_limit = TimeSpan.FromSeconds(60);
@@ -44,7 +46,7 @@ public sealed class SilentPlaceTests
             await member.DisposeAsync().AsTask().WaitAsync(s_limit);
             Assert.Single(log.Containing("failed to archive the log at shutdown"));
 
-            // The lock is free, and the last checkpoint has everything.
+            // The directory lock is released, and the last checkpoint covers every entry.
             using MemberFiles files = MemberFiles.Open(disk, options.DataDirectory, new MemberFilesOptions { Faster = options.Store });
             files.Start(null, static (_, _) => { });
             Assert.Equal(last, files.Recovered!.Image.AppliedIndex);
@@ -72,7 +74,7 @@ public sealed class SilentPlaceTests
             StringComparison.Ordinal);
     }
 
-    /// <summary>Blocks whoever makes one of the calls, as the kernel does.</summary>
+    /// <summary>A destination that blocks the calling thread in one operation, like a hung system call.</summary>
     private sealed class SilentTarget(string operation) : IBackupTarget
     {
         private readonly DirectoryTarget _inner = new("/backups", NewDisk(new SimDisk()));

@@ -5,7 +5,9 @@ using Xunit.Abstractions;
 
 namespace EtcdNet.Server.Tests.Backups;
 
-/// <summary>The schedule against a destination on which each operation can fail, lie or be forbidden.</summary>
+/// <summary>
+/// Tests the schedule against a destination whose operations can fail, return wrong results or be denied.
+/// </summary>
 public sealed class UnreliableDestinationTests(ITestOutputHelper output)
 {
     private static readonly TimeSpan s_hour = BackupWorld.Hour;
@@ -112,7 +114,7 @@ public sealed class UnreliableDestinationTests(ITestOutputHelper output)
         await world.RunHoursAsync(1);
         world.Target.Always();
         await world.StartAsync();
-        Assert.Equal(2, world.Successes); // at once, although the damaged file is recent
+        Assert.Equal(2, world.Successes); // a backup is taken immediately, although the damaged file is recent
         await world.StartAsync();
         await world.RunHoursAsync(1);
         Assert.Equal(3, world.Target.Backups.Count(backup => IsIntact(world.Target, backup)));
@@ -144,7 +146,7 @@ public sealed class UnreliableDestinationTests(ITestOutputHelper output)
     {
         await using var world = new BackupWorld { Retention = new BackupRetention(2, default), WithLog = true };
         await world.StartAsync();
-        // A failed attempt skips numbers, so the attempt after the restart does not reuse that of the unlisted backup.
+        // A failed attempt skips sequence numbers, so the unlisted backup's number is not reused after the restart.
         world.Target.Always(Fault.CreateFails);
         await world.RunHoursAsync(1);
         world.Target.Always();
@@ -190,7 +192,7 @@ public sealed class UnreliableDestinationTests(ITestOutputHelper output)
         Assert.Single(world.Target.Files);
     }
 
-    /// <summary>More rounds with ETCDNET_BACKUP_ROUNDS.</summary>
+    /// <summary>Set ETCDNET_BACKUP_ROUNDS for more rounds.</summary>
     [Fact]
     public async Task Random_faults_and_restarts_lose_nothing_that_was_reported_as_saved()
     {

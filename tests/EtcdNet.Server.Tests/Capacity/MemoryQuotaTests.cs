@@ -13,7 +13,9 @@ using Serilog.Events;
 
 namespace EtcdNet.Server.Tests.Capacity;
 
-/// <summary>Growth is rejected before memory runs out. Conformance tests the estimate with a real limit.</summary>
+/// <summary>
+/// Tests that growth is rejected before memory runs out. EtcdNet.Conformance checks the estimate against a real limit.
+/// </summary>
 public sealed class MemoryQuotaTests
 {
     private const long MiB = 1 << 20;

@@ -7,7 +7,9 @@ using Google.Protobuf;
 
 namespace EtcdNet.Server.Tests.Capacity;
 
-/// <summary>A workload that fits etcd's quota fits here, and the store stays close to the data in use.</summary>
+/// <summary>
+/// Tests that a workload that fits etcd's quota also fits here, and that the store's size stays close to the live data.
+/// </summary>
 public sealed class StoreQuotaTests
 {
     private const long Quota = 32 << 20;
@@ -36,7 +38,7 @@ public sealed class StoreQuotaTests
 
         Assert.False(member.Machine.Alarms.HasNoSpace);
         await CompactAsync(member, physical: true);
-        // Collection also ends for values that leave a part of each page empty, where it can gain nothing.
+        // Collection must also finish when the values leave part of each page empty and it can reclaim nothing.
         await world.UntilAsync(() => !member.Housekeeping.IsReclaimingSpace, "collection to end");
         Assert.InRange(member.Backend.SizeInBytes, 0, valueBytes == 1 << 20 ? Quota * 4 / 3 : Quota);
     }

@@ -6,7 +6,10 @@ using Google.Protobuf;
 
 namespace EtcdNet.Server.Tests.Cluster;
 
-/// <summary>Answers cost memory only where a client waits, and only up to a limit; what would keep a backup from being made is refused.</summary>
+/// <summary>
+/// Tests that responses use limited memory, and only on the member where a client waits. Also tests that requests that
+/// would prevent a backup are rejected.
+/// </summary>
 public sealed class AnswerCostTests
 {
     [Fact]

@@ -6,7 +6,9 @@ using RaftConfChange = EtcdNet.Raft.ConfChange;
 
 namespace EtcdNet.Server.Tests.Cluster;
 
-/// <summary>One snapshot is enough for a follower, and what the leader retains for it is limited.</summary>
+/// <summary>
+/// Tests that a follower catches up with one snapshot, and that the leader retains a limited amount of log for it.
+/// </summary>
 [SuppressMessage("Design", "CA1001", Justification = "xunit disposes it through IAsyncLifetime.")]
 public sealed class CatchUpTests : IAsyncLifetime
 {
@@ -118,7 +120,7 @@ public sealed class CatchUpTests : IAsyncLifetime
         await AddLearnerAsync(2);
         await WriteUntilRetainedAsync();
 
-        // Below the reserve for as long as the oldest retained segment exists.
+        // Report less free space than the reserve until the oldest retained segment is deleted.
         Testing.SimDisk disk = _world.DiskOf(1);
         string oldest = Segments()[0];
         disk.FreeIn = _ => disk.FileExists(oldest) ? 10 << 20 : long.MaxValue;

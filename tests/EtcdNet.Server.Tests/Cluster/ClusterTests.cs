@@ -8,7 +8,9 @@ using Google.Protobuf;
 
 namespace EtcdNet.Server.Tests.Cluster;
 
-/// <summary>Three members with their real threads and stores. What can go wrong between them is the simulation's business.</summary>
+/// <summary>
+/// Tests three members with real threads and stores. The simulation covers faults between members in depth.
+/// </summary>
 public sealed class ClusterTests
 {
     [Fact]
@@ -107,7 +109,7 @@ public sealed class ClusterTests
         bool damaged = false;
         world.Network.DamageNext(bytes =>
         {
-            // etcd's database has no checksums; the number of its first node has to be right.
+            // etcd's database has no checksums, so corrupt the ID of its first node page, which is validated.
             bytes[fromEtcd ? 3 * 4096 : bytes.Length - 100] ^= 1;
             Volatile.Write(ref damaged, true);
         });
@@ -170,11 +172,11 @@ public sealed class ClusterTests
         leader = await world.LeaderAsync();
         int leaving = Enumerable.Range(1, 4).First(number => world[number] != leader);
         await ClusterWorld.ChangeAsync(leader, new ConfChange { Type = ConfChangeType.RemoveNode, NodeId = ClusterWorld.IdOf(leaving) });
-        // It hears of it from the log, or from whoever refuses to talk to it.
+        // The member learns of its removal from the log, or from a peer that rejects its messages.
         await world.UntilAsync(
             () => world[leaving].Removed.IsCompleted || leader.Peers.IsRemoved(ClusterWorld.IdOf(leaving)), "the removal");
         Assert.Equal(ReceiveResult.Removed, leader.Peers.Receive(ClusterWorld.IdOf(leaving), new Message { Type = MessageType.Heartbeat, To = leader.Peers.MemberId }));
-        // Who passes on what a former member asked is none itself.
+        // A member that forwards a removed member's request is not treated as removed itself.
         var passedOn = new Message
         {
             Type = MessageType.ReadIndex, From = ClusterWorld.IdOf(leaving), To = leader.Peers.MemberId,
@@ -198,7 +200,7 @@ public sealed class ClusterTests
         long asked = 0;
         await world.UntilAsync(() =>
         {
-            // A transfer that takes too long is given up; then it is asked for again.
+            // A transfer that takes too long is aborted, so request it again.
             if (Environment.TickCount64 - asked > 2000)
             {
                 asked = Environment.TickCount64;
@@ -236,7 +238,7 @@ public sealed class ClusterTests
     [Fact]
     public async Task What_was_lost_with_a_leader_is_answered_when_the_next_one_begins()
     {
-        // With so long a time-out the answer can only come from the change of leaders.
+        // With such a long timeout, only the leader change can complete the request.
         await using var world = new ClusterWorld(3) { RequestTimeout = TimeSpan.FromHours(1) };
         await world.StartAllAsync();
         RunningMember leader = await world.LeaderAsync();
@@ -251,7 +253,8 @@ public sealed class ClusterTests
         }
         catch (EtcdException answer)
         {
-            // Passed on to the leader that was cut off. (A follower that has given it up already keeps the put for the next one.)
+            // The put went to the isolated leader. A follower that already has no leader holds the put for the next
+            // one.
             Assert.Equal(EtcdError.TimeoutDueToLeaderFail.Message, answer.Message);
         }
         world.Network.Heal();
@@ -352,7 +355,7 @@ public sealed class ClusterTests
         }
         catch (EtcdException error) when (error.Message == EtcdError.NoSpace.Message)
         {
-            // As it should be.
+            // Expected.
         }
     }
 

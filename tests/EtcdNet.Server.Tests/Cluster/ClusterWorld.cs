@@ -14,7 +14,7 @@ using RaftConfChange = EtcdNet.Raft.ConfChange;
 
 namespace EtcdNet.Server.Tests.Cluster;
 
-/// <summary>Several whole members with their threads in one process, each on a disk of its own.</summary>
+/// <summary>Runs several complete members in one process, each with its own threads and simulated disk.</summary>
 internal sealed class ClusterWorld : IAsyncDisposable
 {
     private static readonly TimeSpan s_limit = TimeSpan.FromSeconds(90);
@@ -35,10 +35,10 @@ internal sealed class ClusterWorld : IAsyncDisposable
 
     public async Task StartAllAsync() => await Task.WhenAll(Enumerable.Range(1, _founders).Select(number => StartAsync(number)));
 
-    /// <summary>How long a request may take; by default etcd's seven seconds.</summary>
+    /// <summary>The request timeout. The default is seven seconds, as in etcd.</summary>
     public TimeSpan RequestTimeout { get; init; } = TimeSpan.FromSeconds(7);
 
-    /// <summary>Changes the options of members that start.</summary>
+    /// <summary>Adjusts the options of each member before it starts.</summary>
     public Func<MemberOptions, MemberOptions> Adjust { get; set; } = static options => options;
 
     /// <summary>Called with each member before it starts.</summary>
@@ -66,7 +66,9 @@ internal sealed class ClusterWorld : IAsyncDisposable
         await member!.DisposeAsync();
     }
 
-    /// <summary>Ends a member like a killed process. False when a thread of it does not end.</summary>
+    /// <summary>
+    /// Stops a member as if its process were killed. Returns false if one of its threads does not exit.
+    /// </summary>
     public async Task<bool> AbandonAsync(int number)
     {
         await Network.LeaveAsync(IdOf(number));
@@ -81,7 +83,7 @@ internal sealed class ClusterWorld : IAsyncDisposable
         return leader!;
     }
 
-    /// <summary>Tries until a member takes it: leaders may change on a busy machine.</summary>
+    /// <summary>Writes a key and retries transient errors, because the leader may change on a busy machine.</summary>
     public static Task PutAsync(RunningMember member, string key, string value) => RetryAsync(() => PutOnceAsync(member, key, value));
 
     public static async Task PutOnceAsync(RunningMember member, string key, string value)
@@ -110,7 +112,7 @@ internal sealed class ClusterWorld : IAsyncDisposable
             }
             catch (EtcdException error) when (Environment.TickCount64 - started < s_limit.TotalMilliseconds && IsPassing(error))
             {
-                // No leader at this moment.
+                // There is no leader at the moment; retry.
             }
         }
     }
@@ -123,7 +125,7 @@ internal sealed class ClusterWorld : IAsyncDisposable
         }
         catch (EtcdException done) when (done.Message == EtcdError.MemberExist.Message || done.Message == EtcdError.MemberNotFound.Message)
         {
-            // An attempt that timed out was made all the same.
+            // An earlier attempt timed out but was applied.
         }
     }
 
@@ -134,7 +136,7 @@ internal sealed class ClusterWorld : IAsyncDisposable
         Context = MemberJson.WriteContext(new StateMachine.Cluster.Member { Id = IdOf(number), PeerUrls = [UrlOf(number)], IsLearner = learner }),
     };
 
-    /// <summary>All members have applied the same entries and are in the same state.</summary>
+    /// <summary>Waits until all members have applied the same entries, and asserts that their hashes match.</summary>
     public async Task AgreeAsync()
     {
         await UntilAsync(() => _members.Values.Select(static member => member.Machine.AppliedIndex).Distinct().Count() == 1, "the same applied index");
@@ -153,7 +155,7 @@ internal sealed class ClusterWorld : IAsyncDisposable
         }
     }
 
-    /// <summary>Waits for a member to report that it cannot continue, which then does not fail the test.</summary>
+    /// <summary>Waits for a member to report a fatal error and returns it, so that it does not fail the test.</summary>
     public async Task<Exception> TakeFailureAsync()
     {
         Exception? failure = null;

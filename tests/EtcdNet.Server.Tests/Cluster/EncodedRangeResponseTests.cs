@@ -9,7 +9,7 @@ using Google.Protobuf;
 
 namespace EtcdNet.Server.Tests.Cluster;
 
-/// <summary>The answers to ranges that are made while they are sent, on a whole member.</summary>
+/// <summary>Tests range responses that are encoded while they are sent, on a complete member.</summary>
 public sealed class EncodedRangeResponseTests : IAsyncLifetime, IAsyncDisposable
 {
     private readonly ClusterWorld _world = new(1);

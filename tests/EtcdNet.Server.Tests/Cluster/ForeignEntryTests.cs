@@ -5,10 +5,12 @@ using Google.Protobuf;
 
 namespace EtcdNet.Server.Tests.Cluster;
 
-/// <summary>Entries that this server would not write, but may find in its log: from members of a real etcd, or from its own earlier versions.</summary>
+/// <summary>
+/// Tests log entries that this server does not write but may receive from etcd or find in an existing log.
+/// </summary>
 public sealed class ForeignEntryTests
 {
-    // No request of etcd has a field with this number.
+    // A field number that no etcd request uses.
     private const int Unknown = 5000;
 
     [Fact]

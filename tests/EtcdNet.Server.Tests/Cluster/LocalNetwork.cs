@@ -8,7 +8,7 @@ using EtcdNet.StateMachine.Errors;
 
 namespace EtcdNet.Server.Tests.Cluster;
 
-/// <summary>Members in one process that call each other. Each can be cut off.</summary>
+/// <summary>Connects members in one process through direct calls. Any member can be isolated.</summary>
 internal sealed class LocalNetwork
 {
     private readonly ConcurrentDictionary<ulong, RunningMember> _members = new();
@@ -17,22 +17,22 @@ internal sealed class LocalNetwork
     private Action<byte[]>? _damageOnce;
     private int _snapshots;
 
-    /// <summary>Snapshots that arrived.</summary>
+    /// <summary>The number of snapshots delivered.</summary>
     public int Snapshots => Volatile.Read(ref _snapshots);
 
-    /// <summary>A member that seems to keep something else than the others.</summary>
+    /// <summary>The ID of a member that reports a wrong hash, as if its data differed.</summary>
     public ulong Liar { get; set; }
 
-    /// <summary>Snapshots go as a leader sends them that runs etcd.</summary>
+    /// <summary>Whether snapshots are sent in the format of an etcd leader.</summary>
     public bool SendsAsEtcd { get; set; }
 
     /// <summary>Snapshots arrive only when this task has completed.</summary>
     public Task SnapshotTransfer { get; set; } = Task.CompletedTask;
 
-    /// <summary>Sees each message except snapshots, and returns true to lose it silently.</summary>
+    /// <summary>Called for each message except snapshots. Returns true to drop the message silently.</summary>
     public Func<Message, bool>? Drops { get; set; }
 
-    /// <summary>Changes the bytes of the next snapshot on its way.</summary>
+    /// <summary>Modifies the bytes of the next snapshot in transit.</summary>
     public void DamageNext(Action<byte[]> damage) => _damageOnce = damage;
 
     public void Join(RunningMember member)
@@ -41,7 +41,9 @@ internal sealed class LocalNetwork
         member.Connect(new Transport(this, member.Peers), new Client(this, member.Peers.MemberId));
     }
 
-    /// <summary>As a listener that closes: completes when the member answers nobody any more.</summary>
+    /// <summary>
+    /// Disconnects a member, like closing its listener. Completes when its hash requests in flight have finished.
+    /// </summary>
     public Task LeaveAsync(ulong id)
     {
         _members.TryRemove(id, out _);
@@ -81,7 +83,7 @@ internal sealed class LocalNetwork
                 }
                 catch (Exception refused) when (refused is InvalidDataException or IOException)
                 {
-                    // Refused by the receiver: sent again.
+                    // The receiver rejected the snapshot. The leader sends it again.
                 }
             }
 

@@ -7,7 +7,7 @@ using Google.Protobuf;
 
 namespace EtcdNet.Server.Tests.Cluster;
 
-/// <summary>What a member lets in from others, and what it does not.</summary>
+/// <summary>Tests which peer messages a member accepts.</summary>
 public sealed class PeerInboxTests
 {
     [Fact]

@@ -6,7 +6,7 @@ using Member = EtcdNet.StateMachine.Cluster.Member;
 
 namespace EtcdNet.Server.Tests.Cluster;
 
-/// <summary>Other members that are not connected and do not answer.</summary>
+/// <summary>A peer client whose peers are disconnected and never respond.</summary>
 internal abstract class SilentClient : IPeerClient
 {
     public virtual DateTimeOffset? ActiveSince(ulong member) => null;

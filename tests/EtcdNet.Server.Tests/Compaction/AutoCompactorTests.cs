@@ -9,21 +9,23 @@ using Serilog.Core;
 
 namespace EtcdNet.Server.Tests.Compaction;
 
-/// <summary>Rule 20, step by step on a clock that is moved by hand. One write a minute: a step at minute n sees revision n.</summary>
+/// <summary>
+/// Tests automatic compaction on a manual clock. There is one write per minute, so a step at minute n sees revision n.
+/// </summary>
 public sealed class AutoCompactorTests
 {
     [Fact]
     public void Within_an_hour_history_is_compacted_once_per_span()
     {
         using var world = new World(new PeriodicSchedule(TimeSpan.FromMinutes(20), 1));
-        // Noted each 2 minutes. After 20 minutes the oldest note is that of the start.
+        // The revision is sampled every 2 minutes. After 20 minutes the oldest sample is the initial one.
         world.Minutes(19);
         Assert.Empty(world.Compacted);
         world.Minutes(1);
         Assert.Equal([1L], world.Compacted);
         world.Minutes(19);
         Assert.Single(world.Compacted);
-        // 40 minutes: the note of 18 minutes ago, 22 minutes before the newest step.
+        // At 40 minutes, the sample used is revision 18, taken 22 minutes earlier.
         world.Minutes(1);
         Assert.Equal([1, 18], world.Compacted);
     }
@@ -136,7 +138,7 @@ public sealed class AutoCompactorTests
         {
             for (int i = 0; i < count; i++)
             {
-                // The clock's step ends with the timers of that moment, which come before that minute's write.
+                // Advancing the clock fires the timers that are due, before that minute's writes.
                 Time.Advance(TimeSpan.FromMinutes(1));
                 for (int write = 0; write < WritesPerMinute; write++)
                     History.Put("k", "v");

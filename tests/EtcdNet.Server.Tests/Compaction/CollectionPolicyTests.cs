@@ -3,7 +3,7 @@ using EtcdNet.Testing;
 
 namespace EtcdNet.Server.Tests.Compaction;
 
-/// <summary>When dead space is collected, and how fast.</summary>
+/// <summary>Tests when dead space is collected and at what rate.</summary>
 public sealed class CollectionPolicyTests
 {
     private const long MiB = 1 << 20;

@@ -9,12 +9,12 @@ using Serilog.Core;
 
 namespace EtcdNet.Server.Tests.Compaction;
 
-/// <summary>Defragmentation of a whole member on a simulated disk.</summary>
+/// <summary>Tests defragmentation of a complete member on a simulated disk.</summary>
 public sealed class DefragmentationTests
 {
     private static readonly TimeSpan s_limit = TimeSpan.FromSeconds(60);
 
-    // Whatever waits for the next look at what there is to do waits for ever.
+    // Periodic housekeeping is disabled, so any code that depends on it hangs.
     private static readonly MemberOptions s_options = MemberYard.Options with
     {
         HousekeepingInterval = Timeout.InfiniteTimeSpan,
@@ -33,7 +33,7 @@ public sealed class DefragmentationTests
             {
                 for (int i = 0; i < 10; i++)
                     await PutAsync(member, $"{i % 2}", 300_000);
-                // Not awaited physically: it belongs to what was asked for before.
+                // The compaction is not physical. Defragmentation must wait for it because it was requested earlier.
                 await member.Services.Kv.CompactAsync(new CompactionRequest { Revision = member.Machine.Store.CurrentRevision }, new CallContext());
                 await DefragmentAsync(member);
                 StatusResponse status = await member.Services.Maintenance.StatusAsync(new StatusRequest(), new CallContext());
@@ -55,7 +55,7 @@ public sealed class DefragmentationTests
         long before = disk.Changes;
         for (int i = 0; i < 10; i++)
             await DefragmentAsync(member);
-        Assert.InRange(disk.Changes, before, before + 5); // the log may still be told up to where it is on the disk
+        Assert.InRange(disk.Changes, before, before + 5); // the WAL may still record its synced position
     }
 
     [Fact]
@@ -83,7 +83,7 @@ public sealed class DefragmentationTests
         for (int i = 0; i < 10; i++)
             await PutAsync(member, "a", 300_000);
         await member.Services.Kv.CompactAsync(new CompactionRequest { Revision = member.Machine.Store.CurrentRevision, Physical = true }, new CallContext());
-        long free = 6 << 20; // enough for checkpoints, too little to move anything
+        long free = 6 << 20; // enough for checkpoints, but too little to move records
         int questions = 0;
         disk.FreeIn = _ =>
         {
@@ -94,7 +94,7 @@ public sealed class DefragmentationTests
         {
             if (operation != "unlink" || !path.Contains("/wal/", StringComparison.Ordinal) || Volatile.Read(ref free) == long.MaxValue)
                 return;
-            // The member looks for room before there is some.
+            // Free the space only after the member has checked and found too little.
             int asked = Volatile.Read(ref questions);
             SpinWait.SpinUntil(() => Volatile.Read(ref questions) > asked + 1, TimeSpan.FromSeconds(5));
             Volatile.Write(ref free, long.MaxValue);

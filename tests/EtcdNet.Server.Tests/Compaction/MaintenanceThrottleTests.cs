@@ -2,7 +2,7 @@ using EtcdNet.Server.Compaction;
 
 namespace EtcdNet.Server.Tests.Compaction;
 
-/// <summary>Housekeeping gives way to writes, and only to them.</summary>
+/// <summary>Tests that housekeeping pauses only while there are writes.</summary>
 public sealed class MaintenanceThrottleTests
 {
     private readonly MaintenanceThrottle _pace = new();

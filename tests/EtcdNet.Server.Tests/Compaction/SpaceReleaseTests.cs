@@ -10,12 +10,12 @@ using Serilog.Core;
 
 namespace EtcdNet.Server.Tests.Compaction;
 
-/// <summary>When what was collected goes back to the disk.</summary>
+/// <summary>Tests when collected space is returned to the file system.</summary>
 public sealed class SpaceReleaseTests
 {
     private static readonly TimeSpan s_limit = TimeSpan.FromSeconds(60);
 
-    // No checkpoint but those that give something back.
+    // The only checkpoints are the ones that release space.
     private static readonly MemberOptions s_options = MemberYard.Options with { CheckpointAfterBytes = 1L << 40, CollectDeadBytesMin = 1 << 20 };
 
     [Fact]
@@ -32,7 +32,7 @@ public sealed class SpaceReleaseTests
         string first = Assert.Single(MemberYard.StoreFiles(disk), static path => path.EndsWith("log.00000000", StringComparison.Ordinal));
         await member.Services.Kv.CompactAsync(new CompactionRequest { Revision = member.Machine.Store.CurrentRevision, Physical = true }, new CallContext());
         await Deadline.UntilAsync(() => !disk.FileExists(first), "the first file to be removed");
-        // Not a little at a time, with pauses for those who would have to wait for the room.
+        // The file is deleted at once. Gradual truncation would delay the writes that wait for space.
         Assert.Contains(("unlink", first), changes);
         Assert.DoesNotContain(("ftruncate", first), changes);
         Assert.Empty((await member.Services.Maintenance.AlarmAsync(new AlarmRequest(), new CallContext())).Alarms);

@@ -9,7 +9,7 @@ using Google.Protobuf;
 
 namespace EtcdNet.Server.Tests.Consensus;
 
-/// <summary>Writes whose clients have a deadline.</summary>
+/// <summary>Tests writes that have a client deadline.</summary>
 public sealed class ClientDeadlinesTests
 {
     private static readonly ByteString s_key = ByteString.CopyFromUtf8("k");

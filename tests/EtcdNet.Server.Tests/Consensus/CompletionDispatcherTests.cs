@@ -5,7 +5,7 @@ using Google.Protobuf;
 
 namespace EtcdNet.Server.Tests.Consensus;
 
-/// <summary>How the clients of applied writes hear of them.</summary>
+/// <summary>Tests how clients are notified of applied writes.</summary>
 public sealed class CompletionDispatcherTests
 {
     private static readonly TimeSpan _limit = TimeSpan.FromSeconds(30);
@@ -13,7 +13,7 @@ public sealed class CompletionDispatcherTests
     private readonly CompletionDispatcher _answers = new();
     private ulong _id;
 
-    /// <summary>Whoever runs a batch may be helped by another thread, which runs the same object.</summary>
+    /// <summary>A second thread may help with a batch by executing the same work item.</summary>
     [Fact]
     public async Task Each_client_is_told_once_by_however_many_threads()
     {
@@ -56,7 +56,7 @@ public sealed class CompletionDispatcherTests
         return answer;
     }
 
-    /// <summary>A client, and the place where it and its neighbours are answered.</summary>
+    /// <summary>A fake client that records the completion work items posted to it.</summary>
     private sealed class Place : IProposalClient
     {
         public Place() => PostCompletion = Posted.Add;

@@ -6,7 +6,7 @@ using Google.Protobuf;
 
 namespace EtcdNet.Server.Tests.Consensus;
 
-/// <summary>The member that proposes a request and those that read it in the log must have the same request in hand.</summary>
+/// <summary>Tests that the proposing member and the members that read the log entry see the same request.</summary>
 public sealed class EntryReaderTests
 {
     [Fact]

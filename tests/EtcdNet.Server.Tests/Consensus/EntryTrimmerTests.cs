@@ -5,7 +5,7 @@ using EtcdNet.Storage.WriteAhead;
 
 namespace EtcdNet.Server.Tests.Consensus;
 
-/// <summary>Which entries are kept in memory.</summary>
+/// <summary>Tests which log entries stay in memory.</summary>
 public sealed class EntryTrimmerTests
 {
     private readonly RaftEntryLog _entries = new(default, new ConfState(), default, [.. Enumerable.Range(1, 100).Select(Entry)]);
@@ -29,7 +29,10 @@ public sealed class EntryTrimmerTests
         Assert.Equal(1UL, _entries.FirstIndex);
     }
 
-    /// <summary>Raft looks for configuration changes from what it knows to be applied on; without those entries it would stop the member.</summary>
+    /// <summary>
+    /// Raft scans for configuration changes from the last index that it knows is applied. It would stop the member if
+    /// those entries were missing.
+    /// </summary>
     [Fact]
     public void What_raft_does_not_know_to_be_applied_stays()
     {

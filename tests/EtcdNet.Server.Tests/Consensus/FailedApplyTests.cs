@@ -8,7 +8,9 @@ using Google.Protobuf;
 
 namespace EtcdNet.Server.Tests.Consensus;
 
-/// <summary>A member inside another application outlives its applier, so the clients of an entry that fails to apply need an answer.</summary>
+/// <summary>
+/// Tests that clients get a response when an entry fails to apply. An embedded member's process outlives its applier.
+/// </summary>
 public sealed class FailedApplyTests
 {
     private const string Planted = "planted";
@@ -55,7 +57,7 @@ public sealed class FailedApplyTests
 
     private static Task<PutResponse> PutAsync(RunningMember member, CallContext call) => member.Services.Kv.PutAsync(s_put, call).AsTask();
 
-    /// <summary>Has the puts applied in one batch, and gives their outcomes.</summary>
+    /// <summary>Applies the puts in one batch and returns their tasks.</summary>
     private static async Task<Task[]> PutTogetherAsync(RunningMember member, params CallContext[] calls)
     {
         var isHeld = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -85,7 +87,7 @@ public sealed class FailedApplyTests
             Assert.Equal(EtcdError.Stopped.Message, (await Assert.ThrowsAsync<EtcdException>(() => write.WaitAsync(Deadline.Limit))).Message);
     }
 
-    /// <summary>Throws in the applier's turn, in the middle of its entry.</summary>
+    /// <summary>A call that throws on the applier while its entry is being applied.</summary>
     private sealed class FailingCall(Func<bool> fails) : CallContext, IProposalClient
     {
         void IProposalClient.Applied(long startedAt, TimeSpan took)
@@ -95,7 +97,7 @@ public sealed class FailedApplyTests
         }
     }
 
-    /// <summary>Throws in the applier's turn, while the clients of a batch are told.</summary>
+    /// <summary>A call that throws on the applier while the batch's completions are dispatched.</summary>
     private sealed class UnreachableCall : CallContext
     {
         public override Action<IThreadPoolWorkItem>? PostCompletion => static _ => throw new IOException(Planted);

@@ -14,7 +14,9 @@ using Google.Protobuf;
 
 namespace EtcdNet.Server.Tests.Consensus;
 
-/// <summary>Whichever consensus thread fails, the stop returns and every waiting client gets a response.</summary>
+/// <summary>
+/// Tests that shutdown completes and every waiting client gets a response, whichever consensus thread fails.
+/// </summary>
 public sealed class FailedThreadTests
 {
     private const string Planted = "planted";

@@ -9,7 +9,7 @@ using Serilog.Core;
 
 namespace EtcdNet.Server.Tests.Consensus;
 
-/// <summary>The first election after a start is shortened when it can be won, and only then.</summary>
+/// <summary>Tests that the first election after startup begins early only if it can be won.</summary>
 public sealed class FirstElectionTests
 {
     private readonly ManualTimeProvider _time = new();
@@ -69,7 +69,7 @@ public sealed class FirstElectionTests
         node.Tick();
         Assert.True(Campaigns(node));
 
-        // Advanced twice it still campaigns once only, and not at all once a leader has spoken.
+        // A node campaigns only once if it is advanced twice, and not at all after it has heard from a leader.
         RaftNode hasty = Node();
         FirstElection.Advance(hasty, 100);
         Assert.True(Campaigns(hasty));
@@ -80,7 +80,7 @@ public sealed class FirstElectionTests
         Assert.Equal(2UL, led.Leader);
     }
 
-    /// <summary>One interval passes, once the member waits for it; and what follows is done.</summary>
+    /// <summary>Waits for the timer, advances the clock by one interval, and waits for the resulting work.</summary>
     private async Task PassAsync(Task run)
     {
         await Deadline.UntilAsync(() => _time.ActiveTimers == 1 || run.IsCompleted, "a timer");
@@ -102,7 +102,7 @@ public sealed class FirstElectionTests
 
     private static bool Campaigns(RaftNode node) => node.Role != RaftRole.Follower;
 
-    /// <summary>Election timeouts are as short as they can be.</summary>
+    /// <summary>A random source that always yields the shortest election timeout.</summary>
     private sealed class Least : Random
     {
         public override int Next(int maxValue) => 0;

@@ -9,7 +9,7 @@ using Google.Protobuf;
 
 namespace EtcdNet.Server.Tests.Consensus;
 
-/// <summary>Writes whose clients have gone take room all the same, as long as they may be made.</summary>
+/// <summary>Tests that abandoned writes count against free space while they may still be applied.</summary>
 public sealed class GivenUpWritesTests
 {
     private const int ValueBytes = 1 << 20;

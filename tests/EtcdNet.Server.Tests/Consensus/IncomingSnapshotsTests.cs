@@ -3,7 +3,7 @@ using EtcdNet.Server.Consensus.Snapshots;
 
 namespace EtcdNet.Server.Tests.Consensus;
 
-/// <summary>The one snapshot that may be on its way in.</summary>
+/// <summary>Tests the handling of incoming snapshots, of which only one may be in flight.</summary>
 public sealed class IncomingSnapshotsTests
 {
     private static readonly SnapshotMetadata s_metadata = new(new ConfState { Voters = [1] }, Index: 5, Term: 2);

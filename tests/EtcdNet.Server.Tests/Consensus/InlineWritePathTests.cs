@@ -9,7 +9,7 @@ using Google.Protobuf;
 
 namespace EtcdNet.Server.Tests.Consensus;
 
-/// <summary>Writes that one thread carries through log and store, while the others of the consensus sleep.</summary>
+/// <summary>Tests writes that one thread logs and applies while the consensus threads sleep.</summary>
 public sealed class InlineWritePathTests
 {
     private static readonly TimeSpan _limit = TimeSpan.FromMinutes(1);
@@ -80,7 +80,7 @@ public sealed class InlineWritePathTests
         using (var disk = new HeldDisk(world, world.NumberOf(leader)))
         {
             await disk.HoldAWriteAsync();
-            // It has noticed what the disk does, and has handed over.
+            // The leader has detected the stalled disk and transferred leadership.
             await world.UntilAsync(() => leader.Status.Current is { IsLeader: false, Leader: not 0 }, "another leader");
         }
         await world.AgreeAsync();
@@ -110,7 +110,7 @@ public sealed class InlineWritePathTests
 
     private static bool IsLogSync(string operation, string path) => operation == "fdatasync" && path.Contains("/wal/", StringComparison.Ordinal);
 
-    /// <summary>A member's disk that stands still as soon as a stand-in waits for it, until this is disposed.</summary>
+    /// <summary>Stalls a member's disk from the first inline write that uses it until disposal.</summary>
     private sealed class HeldDisk : IDisposable
     {
         private static readonly PutRequest _put = new() { Key = ByteString.CopyFromUtf8("k"), Value = ByteString.CopyFromUtf8("v") };
@@ -130,7 +130,7 @@ public sealed class InlineWritePathTests
             };
         }
 
-        /// <summary>Writes until the disk stands still under a write; gives what its client was told.</summary>
+        /// <summary>Writes until a write stalls on the disk, and returns the error that its client received.</summary>
         public async Task<EtcdException?> HoldAWriteAsync()
         {
             EtcdException? error = null;

@@ -11,7 +11,10 @@ using Member = EtcdNet.StateMachine.Cluster.Member;
 
 namespace EtcdNet.Server.Tests.Consensus;
 
-/// <summary>The loop of member 1 of three. The test speaks for the others; writes are durable at once, and nothing is applied.</summary>
+/// <summary>
+/// The Raft loop of member 1 in a cluster of three. The test plays the peers. Writes are durable immediately, and
+/// nothing is applied.
+/// </summary>
 internal sealed class LoopOfThree : IPeerTransport
 {
     private readonly RaftEntryLog _log = new(new HardState(2, 0, 0), new ConfState { Voters = [1, 2, 3] }, default, []);
@@ -40,10 +43,10 @@ internal sealed class LoopOfThree : IPeerTransport
 
     public RaftLoop Loop { get; }
 
-    /// <summary>What was sent to the others.</summary>
+    /// <summary>The messages sent to the peers.</summary>
     public List<Message> Sent { get; } = [];
 
-    /// <summary>Works until there is nothing left to do.</summary>
+    /// <summary>Runs the loop until it is idle.</summary>
     public void Settle()
     {
         while (Loop.RunOnce())
@@ -51,7 +54,7 @@ internal sealed class LoopOfThree : IPeerTransport
         }
     }
 
-    /// <summary>Makes member 1 the leader of term 3, with both others up to date.</summary>
+    /// <summary>Makes member 1 the leader of term 3, with both peers up to date.</summary>
     public void Lead()
     {
         Loop.InspectAsync(static node => { node.Campaign(); return 0; }, default);
@@ -63,7 +66,7 @@ internal sealed class LoopOfThree : IPeerTransport
         Assert.Equal(3UL, State.Term);
     }
 
-    /// <summary>Both others have written the whole log.</summary>
+    /// <summary>Acknowledges the entire log on behalf of both peers.</summary>
     public void Acknowledge()
     {
         for (ulong peer = 2; peer <= 3; peer++)
@@ -71,7 +74,7 @@ internal sealed class LoopOfThree : IPeerTransport
         Settle();
     }
 
-    /// <summary>Member 3 says that it leads.</summary>
+    /// <summary>Delivers a heartbeat from member 3 as the leader of the given term.</summary>
     public void HearOfLeader3(ulong term) => Loop.Step(new Message { Type = MessageType.Heartbeat, From = 3, To = 1, Term = term });
 
     public void Send(Message message) => Sent.Add(message);

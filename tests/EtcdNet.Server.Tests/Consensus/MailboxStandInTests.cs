@@ -5,15 +5,15 @@ using Xunit.Abstractions;
 
 namespace EtcdNet.Server.Tests.Consensus;
 
-/// <summary>Turns of a consumer that other threads have in its place.</summary>
+/// <summary>Tests running a mailbox consumer's iterations inline on other threads.</summary>
 public sealed class MailboxStandInTests(ITestOutputHelper output)
 {
     private static readonly TimeSpan _long = TimeSpan.FromMinutes(1);
     private static readonly TimeSpan _short = TimeSpan.FromMilliseconds(20);
 
     /// <summary>
-    /// Each item is waited for before the next one is posted, so that a wake-up that got lost is missed. What the turns share is not
-    /// protected by anything but the turns.
+    /// Each poster waits for its item before posting the next, so a lost wake-up causes a hang. Only the mutual
+    /// exclusion of iterations protects the shared state.
     /// </summary>
     [Fact]
     public void One_turn_at_a_time_whoever_has_it_and_nothing_is_forgotten()
@@ -86,7 +86,7 @@ public sealed class MailboxStandInTests(ITestOutputHelper output)
         Assert.False(consumer.Box.WakeWhenDue());
     }
 
-    /// <summary>A consumer that handles items, and threads that do so in its place.</summary>
+    /// <summary>A pipeline stage whose items are handled by its consumer or inline by the posting threads.</summary>
     private sealed class Stage
     {
         private readonly long[] _handled = new long[8];
@@ -96,14 +96,16 @@ public sealed class MailboxStandInTests(ITestOutputHelper output)
 
         public Mailbox<int> Box { get; } = new();
 
-        // Written within turns only, without further protection.
+        // Written only during an iteration, without a lock.
         public int Handled { get; private set; }
 
         public bool Overlapped { get; private set; }
 
         public int StoodIn { get; private set; }
 
-        /// <summary>Sleeps without an end, or so shortly that a stand-in may be at work when it wakes up.</summary>
+        /// <summary>
+        /// Runs the consumer. It sleeps either indefinitely or so briefly that it may wake during an inline iteration.
+        /// </summary>
         public void Run(Random random)
         {
             while (Box.Wait(random.Next(2) == 0 ? Timeout.InfiniteTimeSpan : TimeSpan.FromMicroseconds(random.Next(1, 50))))
@@ -113,7 +115,9 @@ public sealed class MailboxStandInTests(ITestOutputHelper output)
             }
         }
 
-        /// <summary>Posts an item in one way or the other, and returns when it is handled; false when it never is.</summary>
+        /// <summary>
+        /// Posts an item in a randomly chosen way and waits until it is handled. Returns false on timeout.
+        /// </summary>
         public bool Handle(Random random, int poster)
         {
             long mine = ++_posted[poster];
@@ -165,7 +169,7 @@ public sealed class MailboxStandInTests(ITestOutputHelper output)
         }
     }
 
-    /// <summary>A consumer that takes what comes.</summary>
+    /// <summary>A consumer that takes every posted item.</summary>
     private sealed class Consumer : IDisposable
     {
         private List<int> _batch = [];
@@ -188,7 +192,7 @@ public sealed class MailboxStandInTests(ITestOutputHelper output)
 
         public Exception? Failure { get; private set; }
 
-        /// <summary>Posts until the consumer sleeps over it, and does that turn.</summary>
+        /// <summary>Posts items until the consumer is asleep, and then runs the iteration inline.</summary>
         public InlineRunResult InlineWritePath(Func<List<int>, bool> canRunInline, Func<Urgency> turn)
         {
             Assert.True(SpinWait.SpinUntil(

@@ -3,7 +3,7 @@ using EtcdNet.Server.Consensus.Loop;
 
 namespace EtcdNet.Server.Tests.Consensus;
 
-/// <summary>Which messages need not be sent, because a later one says the same and more.</summary>
+/// <summary>Tests which messages are dropped because a later message supersedes them.</summary>
 public sealed class MessageCoalescerTests
 {
     private static readonly byte[] s_read = [1];
@@ -23,7 +23,7 @@ public sealed class MessageCoalescerTests
     {
         AssertSent([1], Append(index: 7, commit: 7), Append(index: 7, commit: 7, entries: 2));
         AssertSent([1], Append(index: 7, commit: 6), Append(index: 7, commit: 7));
-        // What they are about is not the same.
+        // In these pairs the second message does not supersede the first.
         AssertSent([0, 1], Append(index: 7, commit: 7), Append(index: 8, commit: 7, entries: 1));
         AssertSent([0, 1], Append(index: 7, commit: 7), Append(index: 7, commit: 6, entries: 1));
         AssertSent([0, 1], Append(index: 7, commit: 7, entries: 1), Append(index: 7, commit: 7, entries: 1));

@@ -4,7 +4,7 @@ using Google.Protobuf;
 
 namespace EtcdNet.Server.Tests.Consensus;
 
-/// <summary>Whose answer an entry is.</summary>
+/// <summary>Tests matching applied entries to the proposals that wait for them.</summary>
 public sealed class PendingProposalsTests
 {
     [Fact]
@@ -61,7 +61,7 @@ public sealed class PendingProposalsTests
                     pending.Expire((long)id, static _ => new TimeoutException());
                     break;
                 case 3:
-                    pending.Remove(other); // refused by Raft
+                    pending.Remove(other); // rejected by Raft
                     underWay.Remove(other);
                     break;
                 case 4 when random.Next(20) == 0:
@@ -93,12 +93,12 @@ public sealed class PendingProposalsTests
         pending.Expire(now: 5, static _ => new TimeoutException());
         Look(now: 5, lastIndex: 20, applied: 20, expected: 17);
         Look(now: 104, lastIndex: 20, applied: 20, expected: 17);
-        // The disk stands still, and the entry may be one of those that wait for it.
+        // The disk is stalled, and the entry may be among the unapplied ones.
         Look(now: 105, lastIndex: 30, applied: 20, expected: 17);
         Look(now: 900, lastIndex: 40, applied: 29, expected: 17);
         Look(now: 901, lastIndex: 40, applied: 30, expected: 7);
 
-        // A new leader has cut what was to be waited for.
+        // A new leader has truncated the entries that were being waited for.
         pending.GiveUp(2);
         Look(now: 1000, lastIndex: 40, applied: 30, expected: 7);
         Look(now: 1100, lastIndex: 40, applied: 30, expected: 7);

@@ -6,7 +6,7 @@ using Google.Protobuf;
 
 namespace EtcdNet.Server.Tests.Consensus;
 
-/// <summary>Proposals of requests that are read together.</summary>
+/// <summary>Tests batching the proposals of requests that are read together.</summary>
 public sealed class ProposalBatchTests
 {
     private readonly LoopOfThree _member = new();

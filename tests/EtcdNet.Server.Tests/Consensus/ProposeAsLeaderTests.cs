@@ -4,7 +4,9 @@ using Google.Protobuf;
 
 namespace EtcdNet.Server.Tests.Consensus;
 
-/// <summary>What is only right while a member leads, like the end of a lease by its clock, never reaches another leader.</summary>
+/// <summary>
+/// Tests that leader-only proposals, such as lease expirations, are never forwarded to another leader.
+/// </summary>
 public sealed class ProposeAsLeaderTests
 {
     private readonly LoopOfThree _member = new();
@@ -12,7 +14,7 @@ public sealed class ProposeAsLeaderTests
     [Fact]
     public async Task A_former_leader_passes_on_what_clients_want_and_not_what_it_had_decided()
     {
-        // It led in term 2, stood still, and the first thing that it hears is a heartbeat of the next leader.
+        // The member led in term 2 and stalled. The first message it then receives is the new leader's heartbeat.
         ValueTask<IMessage> decided = Wait(1);
         ValueTask<IMessage> wanted = Wait(2);
         _member.HearOfLeader3(term: 3);
@@ -78,7 +80,7 @@ public sealed class ProposeAsLeaderTests
             if (change.Leader == 3)
                 lastProposed.Add(_member.Loop.LastProposed);
         };
-        // Two clients at once: the later id may come first.
+        // With concurrent clients, the higher ID may arrive first.
         Write(8);
         Write(11);
         _member.Settle();
@@ -95,7 +97,7 @@ public sealed class ProposeAsLeaderTests
         _member.Settle();
 
         Assert.Equal([10, 12, 13], Forwarded());
-        // As when the first entry of the new leader is applied.
+        // Simulate applying the new leader's first entry.
         _member.Pending.FailUpTo(Assert.Single(lastProposed), EtcdError.TimeoutDueToLeaderFail.ToException());
         Assert.All([10UL, 12UL, 13UL], id => Assert.True(_member.Pending.Contains(id), $"{id} was held and has failed"));
         Assert.False(_member.Pending.Contains(8));

@@ -106,7 +106,7 @@ public sealed class ReadIndexGateTests
         place.EndReading();
         Assert.Equal([1UL], _rounds);
 
-        // They wait for the next round, which begins neither before the first one has ended nor before all of them are read.
+        // Later reads wait for the next round. It starts only after the first round ends and the whole batch is read.
         Task late = _gate.WaitAsync(place.Client()).AsTask();
         _gate.Confirmed(1, index: 0);
         Assert.Equal([1UL], _rounds);
@@ -166,7 +166,7 @@ public sealed class ReadIndexGateTests
         Assert.Equal(EtcdError.LeaderChanged.Message, (await Assert.ThrowsAsync<EtcdException>(() => stays.WaitAsync(TimeSpan.FromSeconds(30)))).Message);
     }
 
-    /// <summary>Where clients are read and answered together.</summary>
+    /// <summary>Simulates a transport that reads requests and completes them in batches.</summary>
     private sealed class ReadingPlace
     {
         private readonly List<IThreadPoolWorkItem> _atTheEnd = [];

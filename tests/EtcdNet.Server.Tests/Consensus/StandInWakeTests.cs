@@ -9,7 +9,10 @@ using Xunit.Abstractions;
 
 namespace EtcdNet.Server.Tests.Consensus;
 
-/// <summary>Clients that are alone at times and beside others at times, without a tick that could make up for a lost wake-up: that write would never end.</summary>
+/// <summary>
+/// Tests clients that alternate between uncontended and concurrent writes. Ticks are disabled, so a lost wake-up hangs
+/// the write.
+/// </summary>
 public sealed class StandInWakeTests(ITestOutputHelper output)
 {
     private const int Clients = 4;
@@ -75,7 +78,7 @@ public sealed class StandInWakeTests(ITestOutputHelper output)
         {
             string value = $"{++written[client]}";
             await member.Services.Kv.PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8($"k{client}"), Value = ByteString.CopyFromUtf8(value) }, new CallContext());
-            // Visible to everybody before it was acknowledged.
+            // A write must be visible before it is acknowledged.
             Assert.Equal(value, await ClusterWorld.GetAsync(member, $"k{client}", serializable: true));
         }
     }

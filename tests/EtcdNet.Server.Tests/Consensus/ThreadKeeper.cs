@@ -5,14 +5,14 @@ using Google.Protobuf;
 
 namespace EtcdNet.Server.Tests.Consensus;
 
-/// <summary>A client whose code goes on on the stand-in's thread, and does not give that back until this is disposed.</summary>
+/// <summary>A client whose continuation runs on the inline thread and blocks that thread until disposal.</summary>
 internal sealed class ThreadKeeper : IDisposable
 {
     private static readonly PutRequest _put = new() { Key = ByteString.CopyFromUtf8("kept"), Value = ByteString.CopyFromUtf8("v") };
     private readonly ManualResetEventSlim _released = new();
     private readonly TaskCompletionSource _keeps = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
-    /// <summary>Writes until it has the thread.</summary>
+    /// <summary>Writes until the client's continuation runs on the inline thread.</summary>
     public static async Task<ThreadKeeper> StartAsync(RunningMember member)
     {
         var keeper = new ThreadKeeper();
@@ -21,7 +21,7 @@ internal sealed class ThreadKeeper : IDisposable
         return keeper;
     }
 
-    /// <summary>The client; false when nobody has released it in time.</summary>
+    /// <summary>The client's task. Its result is false if the thread was not released in time.</summary>
     public Task<bool> Client { get; private set; } = Task.FromResult(false);
 
     public void Dispose() => _released.Set();

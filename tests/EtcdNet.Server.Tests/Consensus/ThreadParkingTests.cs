@@ -28,7 +28,7 @@ public sealed class ThreadParkingTests
         var parking = Create(isPortable);
         parking.Prepare();
         var time = TimeSpan.FromMilliseconds(30);
-        // A signal may end a sleep early, hence the deadline for all of them together.
+        // A signal may end a sleep early, so park repeatedly and limit the total time.
         long begun = Stopwatch.GetTimestamp();
         while (Stopwatch.GetElapsedTime(begun) < time)
             parking.Park(time);

@@ -6,12 +6,12 @@ using Google.Protobuf;
 
 namespace EtcdNet.Server.Tests.Consensus;
 
-/// <summary>The two forms in which members of etcd write requests into the log.</summary>
+/// <summary>Tests the two formats, v2 and v3, in which etcd writes requests to the log.</summary>
 public sealed class V2EntryTests
 {
     private static readonly string[] s_methods = ["PUT", "POST", "DELETE", "QGET", "SYNC"];
 
-    /// <summary>Entry 5 of a cluster that etcd 3.5.30 founded.</summary>
+    /// <summary>Entry 5 of a cluster bootstrapped by etcd 3.5.30.</summary>
     private const string Recorded =
         "0882ccebdec2bfa8e7d50112035055541a0a2f302f76657273696f6e2205332e302e302800320038004800500058006000680070007800800100";
 
@@ -39,7 +39,7 @@ public sealed class V2EntryTests
                 old.ID = (ulong)random.NextInt64() >> random.Next(63);
             Assert.Equal(old, EntryReader.Read(old.ToByteArray()).V2);
 
-            // The same inside of the usual envelope, and what is no such request at all.
+            // The same request wrapped in an InternalRaftRequest, and requests that are not v2 requests.
             InternalRaftRequest[] others =
             [
                 new() { Header = new RequestHeader { ID = old.ID }, V2 = old },

@@ -6,7 +6,7 @@ using EtcdNet.Storage;
 
 namespace EtcdNet.Server.Tests.Corruption;
 
-/// <summary>Whole members, one of which seems to keep something else than the others.</summary>
+/// <summary>Tests clusters in which one member appears to have different data.</summary>
 public sealed class CorruptClusterTests
 {
     private static readonly TimeSpan s_often = TimeSpan.FromMilliseconds(100);

@@ -5,7 +5,7 @@ using Serilog.Core;
 
 namespace EtcdNet.Server.Tests.Corruption;
 
-/// <summary>Who is found to have other data than the rest, and who is not.</summary>
+/// <summary>Tests which members the corruption check reports.</summary>
 public sealed class CorruptionCheckTests
 {
     [Fact]

@@ -11,7 +11,7 @@ using Serilog.Core;
 
 namespace EtcdNet.Server.Tests.Corruption;
 
-/// <summary>Members 1 (which checks) to n, each with a state of its own, to which the same is done unless a test does otherwise.</summary>
+/// <summary>Holds a state machine for each of the members 1 to n. Member 1 runs the corruption check.</summary>
 internal sealed class CorruptionWorld : IProposer
 {
     private readonly FakeConnections _connections = new();
@@ -37,13 +37,13 @@ internal sealed class CorruptionWorld : IProposer
 
     public FakeConsensus Reads { get; } = new();
 
-    /// <summary>Whom the alarm CORRUPT was raised for.</summary>
+    /// <summary>The members for which a CORRUPT alarm was raised.</summary>
     public List<ulong> Alarms { get; } = [];
 
-    /// <summary>Members that do not answer.</summary>
+    /// <summary>The members that do not respond.</summary>
     public HashSet<ulong> Silent { get; } = [];
 
-    /// <summary>How often others were asked.</summary>
+    /// <summary>The number of hash requests sent to peers.</summary>
     public int Asked { get; private set; }
 
     public IEnumerable<ulong> All => _machines.Keys;
@@ -51,10 +51,10 @@ internal sealed class CorruptionWorld : IProposer
     public void Put(string key, string value, params IEnumerable<ulong> members) =>
         Apply(new InternalRaftRequest { Put = new PutRequest { Key = ByteString.CopyFromUtf8(key), Value = ByteString.CopyFromUtf8(value) } }, members);
 
-    /// <summary>Takes a record away.</summary>
+    /// <summary>Removes a record from a member's backend.</summary>
     public void Damage(ulong member, long revision) => _backends[member].Release(new Revision(revision, 0));
 
-    /// <summary>Compacts and keeps the hash, as the running member does.</summary>
+    /// <summary>Compacts and stores the compaction hash, as a running member does.</summary>
     public void Compact(long revision, params IEnumerable<ulong> members)
     {
         Apply(new InternalRaftRequest { Compaction = new CompactionRequest { Revision = revision } }, members);

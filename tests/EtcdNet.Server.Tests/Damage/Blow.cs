@@ -5,49 +5,49 @@ using EtcdNet.Testing;
 
 namespace EtcdNet.Server.Tests.Damage;
 
-/// <summary>What can happen to a file.</summary>
+/// <summary>The ways in which a file can be damaged.</summary>
 internal enum BlowKind
 {
-    /// <summary>One byte is another.</summary>
+    /// <summary>One byte is changed.</summary>
     FlippedByte,
 
-    /// <summary>A sector of 512 bytes is zero.</summary>
+    /// <summary>A 512-byte sector is zeroed.</summary>
     Zeroed512,
 
-    /// <summary>A block of 4 KiB is zero.</summary>
+    /// <summary>A 4 KiB block is zeroed.</summary>
     Zeroed4096,
 
-    /// <summary>Two sectors have changed places.</summary>
+    /// <summary>Two sectors are swapped.</summary>
     Swapped512,
 
-    /// <summary>Two blocks of 4 KiB have changed places.</summary>
+    /// <summary>Two 4 KiB blocks are swapped.</summary>
     Swapped4096,
 
-    /// <summary>The file has no bytes.</summary>
+    /// <summary>The file is empty.</summary>
     Emptied,
 
-    /// <summary>The file ends too early.</summary>
+    /// <summary>The file is truncated.</summary>
     CutShort,
 
-    /// <summary>From some place on the file is zero, as if it had not been written yet.</summary>
+    /// <summary>The file is zeroed from some offset to its end, as if that part had not been written.</summary>
     ZeroedFrom,
 
-    /// <summary>The file is gone.</summary>
+    /// <summary>The file is deleted.</summary>
     Removed,
 
-    /// <summary>The file is as it was some time ago.</summary>
+    /// <summary>The file is replaced by an older version of itself.</summary>
     OlderCopy,
 
-    /// <summary>The file says that it has a format of the future, and its checksum is right.</summary>
+    /// <summary>The file declares a future format version and has a valid checksum.</summary>
     OtherVersion,
 }
 
-/// <summary>Strikes files of a disk that nobody has open.</summary>
+/// <summary>Damages files on a simulated disk that is not in use.</summary>
 internal static class Blow
 {
     public static readonly BlowKind[] Kinds = Enum.GetValues<BlowKind>();
 
-    /// <summary>Damages a file. False when this cannot happen to it or would change nothing.</summary>
+    /// <summary>Damages a file. Returns false if this kind of damage does not apply or would change nothing.</summary>
     public static bool Strike(SimDisk disk, string path, BlowKind kind, LeftBehind from, Random random)
     {
         byte[] before = disk.Bytes(path);
@@ -82,7 +82,7 @@ internal static class Blow
         return !before.AsSpan().SequenceEqual(after);
     }
 
-    /// <summary>Bytes of a file in which anything but zeros was written.</summary>
+    /// <summary>Returns the length of a file without its trailing zeros.</summary>
     public static int UsedBytes(ReadOnlySpan<byte> bytes) => bytes.LastIndexOfAnyExcept((byte)0) + 1;
 
     private static void ChangeBytes(byte[] bytes, BlowKind kind, Random random)

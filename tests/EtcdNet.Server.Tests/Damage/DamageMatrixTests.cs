@@ -10,11 +10,13 @@ using Xunit.Abstractions;
 namespace EtcdNet.Server.Tests.Damage;
 
 /// <summary>
-/// Every file of a member's directory, damaged in every way: the start repairs it from what is intact, or refuses and says
-/// which file, what was found and what to do. One more outcome is possible, and only after a power cut: batches at the very
-/// end of the log that the damage itself has wiped out cannot be told from batches that were never written.
-/// Environment: ETCDNET_DAMAGE_CASES (starts, default 1400), ETCDNET_SEED.
+/// Damages every file of a data directory in every way. Startup must either recover from the intact data, or fail with
+/// an error that names the file, the problem and the remedy.
 /// </summary>
+/// <remarks>
+/// After a power loss there is a third outcome: destroyed batches at the end of the WAL look like batches that were
+/// never written. Variables: ETCDNET_DAMAGE_CASES (number of startups, default 1400) and ETCDNET_SEED.
+/// </remarks>
 public sealed partial class DamageMatrixTests(ITestOutputHelper output)
 {
     private readonly SortedDictionary<string, int[]> _matrix = new(StringComparer.Ordinal);
@@ -80,7 +82,8 @@ public sealed partial class DamageMatrixTests(ITestOutputHelper output)
                     truncatedFile.Write(cut - 1, whole.AsSpan(cut - 1, 1));
                 }
 
-                // The log's verdict decides; the whole member is started where it changes.
+                // Read only the WAL for most cuts. Start the complete member at frame boundaries and where the result
+                // changes.
                 string verdict = VerdictOf(zeroed);
                 if (verdict != before || edges.Contains(cut))
                 {
@@ -149,16 +152,17 @@ public sealed partial class DamageMatrixTests(ITestOutputHelper output)
         _refusals.Add(Digits().Replace(message, "N"));
     }
 
-    // A log file is also known by its number: when it is gone nobody knows the rest of its name. When both manifests are
-    // gone nobody knows theirs, and the directory is named.
+    // A missing WAL segment is identified by its sequence number, because the rest of its name is unknown. If both
+    // manifests are missing, the error names their directory.
     private static bool Names(string message, string path) =>
         message.Contains(path, StringComparison.Ordinal)
         || (path.EndsWith(".manifest", StringComparison.Ordinal) && message.Contains($"no checkpoint in {Path.GetDirectoryName(path)}", StringComparison.Ordinal))
         || (path.EndsWith(".log", StringComparison.Ordinal) && message.Contains(Path.GetFileName(path)[..16], StringComparison.Ordinal));
 
     /// <summary>
-    /// The outcome that cannot be avoided, by its exact rule: the power failed or the mark was hit too, the log's last file
-    /// was hit, the state is that of a beginning of the log, and every batch that is missing was itself damaged.
+    /// Checks for the one unavoidable kind of loss. All of these must hold: power was lost or the sync mark was damaged
+    /// too, the last segment was damaged, the state matches a prefix of the log, and every missing batch was itself
+    /// damaged.
     /// </summary>
     private bool IsShortenedByTheDamage(LeftBehind left, SimDisk struck, string[] hit, ulong last, string state)
     {
@@ -172,7 +176,7 @@ public sealed partial class DamageMatrixTests(ITestOutputHelper output)
         return state == beginning && new LogEnd(before).IsWipedFrom(last + 1, before, struck.Bytes(log));
     }
 
-    // A log whose earlier files were released reads much faster.
+    // The WAL is much faster to read without its earlier segments.
     private static SimDisk OnlyLastSegment(SimDisk disk)
     {
         SimDisk copy = disk.Clone();

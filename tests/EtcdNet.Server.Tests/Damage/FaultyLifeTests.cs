@@ -14,10 +14,13 @@ using Xunit.Abstractions;
 namespace EtcdNet.Server.Tests.Damage;
 
 /// <summary>
-/// One operation of the disk fails in the life of a member, each one in turn: the member says that it cannot go on, acknowledges
-/// nothing more, never repeats the operation, and the next start on a healthy disk has exactly what was acknowledged (and perhaps
-/// the one request that was under way), and still has it when the power fails next. Environment: ETCDNET_FAULT_LIVES (default 60; 0 is every operation), ETCDNET_SEED.
+/// Fails each disk operation of a member's run in turn. The member must report a fatal error, acknowledge nothing more
+/// and never retry the operation.
 /// </summary>
+/// <remarks>
+/// A restart on a healthy disk must find exactly the acknowledged requests, plus at most the one in flight, and keep
+/// them through a power loss. Variables: ETCDNET_FAULT_LIVES (default 60; 0 tests every operation) and ETCDNET_SEED.
+/// </remarks>
 public sealed class FaultyLifeTests(ITestOutputHelper output)
 {
     private const int Requests = 90;
@@ -73,7 +76,7 @@ public sealed class FaultyLifeTests(ITestOutputHelper output)
             throw new InvalidOperationException($"{what}: {e.Message}", e);
         }
 
-        // The dry run and this one need not have the same number of operations: threads share the disk.
+        // This run may have fewer disk operations than the dry run, because several threads share the disk.
         string failed = operations.Count == 0 ? "none" : operations[0];
         if (after != After.Kill)
             disk.Crash(random, after == After.PowerCutLosesAll ? TornWrites.LoseAll : TornWrites.LoseSectors);
@@ -82,7 +85,7 @@ public sealed class FaultyLifeTests(ITestOutputHelper output)
             disk.DropCleanPages(random);
         long done = StartAndCount(disk, what);
         Assert.True(done == answered || done == answered + 1, $"{what}: {answered} requests were answered, {done} are there ({failed} failed)");
-        // That start may have told others of what it found.
+        // The restarted member may have reported its state to peers, so that state must survive a power loss.
         disk.Crash(random, TornWrites.LoseAll);
         long left = StartAndCount(disk, what);
         Assert.True(left == done, $"{what}: the next start found {done} requests, and only {left} are left after a power cut ({failed} failed)");
@@ -98,7 +101,10 @@ public sealed class FaultyLifeTests(ITestOutputHelper output)
         return done;
     }
 
-    /// <summary>The script, until the disk fails or it is done. Returns the operations of the disk and the requests answered.</summary>
+    /// <summary>
+    /// Runs the script until it finishes or the disk fails. Returns the numbers of disk operations and acknowledged
+    /// requests.
+    /// </summary>
     private static async Task<(long Operations, int Answered)> LiveAsync(SimDisk disk, long failAt, Random random, List<string>? failed)
     {
         var fatal = new TaskCompletionSource<Exception>(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -118,12 +124,12 @@ public sealed class FaultyLifeTests(ITestOutputHelper output)
         }
         catch (Exception e) when (e is DiskFailedException or DataDirectoryException { InnerException: DiskFailedException })
         {
-            // It did not even start: loud enough.
+            // Startup failed, which counts as reporting the fault.
         }
 
         bool whileServing = fatal.Task.IsCompleted;
         await StopAsync(member);
-        // Others may come to the disk after its failure; what failed is never tried again.
+        // Other operations may reach the disk after the failure, but a failed sync must never be retried.
         if (disk.StoppedBy is { Operation: "fdatasync" or "fsync" } sync)
             Assert.DoesNotContain((sync.Operation, sync.Path), disk.Refused);
         bool hadToStop = failed is { Count: > 0 };
@@ -149,7 +155,7 @@ public sealed class FaultyLifeTests(ITestOutputHelper output)
         return Requests;
     }
 
-    // Request i makes revision i + 1.
+    // Request i creates revision i + 1.
     private static async Task RequestAsync(RunningMember member, int i)
     {
         var key = ByteString.CopyFromUtf8($"k{i % 10}");
@@ -207,7 +213,7 @@ public sealed class FaultyLifeTests(ITestOutputHelper output)
         }
         catch (DiskFailedException)
         {
-            // The disk takes nothing any more.
+            // The failed disk rejects the writes at shutdown.
         }
     }
 }

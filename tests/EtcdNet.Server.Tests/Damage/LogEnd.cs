@@ -2,7 +2,7 @@ using EtcdNet.Storage.WriteAhead;
 
 namespace EtcdNet.Server.Tests.Damage;
 
-/// <summary>The batches of a log file, found without the reader that is tested.</summary>
+/// <summary>Parses the batches of a WAL segment independently of the reader under test.</summary>
 internal sealed class LogEnd
 {
     private readonly List<(int Start, int End, uint SyncedBefore, ulong Entry)> _frames = [];
@@ -19,10 +19,12 @@ internal sealed class LogEnd
         }
     }
 
-    /// <summary>Where each frame starts and ends.</summary>
+    /// <summary>The start and end offsets of all frames.</summary>
     public IEnumerable<int> Edges => _frames.SelectMany(frame => new[] { frame.Start, frame.End }).Distinct();
 
-    /// <summary>True when every batch from the one of the first lost entry on was itself damaged: nothing intact was dropped.</summary>
+    /// <summary>
+    /// Returns true if every batch from the first lost entry onward was damaged, so that no intact batch was dropped.
+    /// </summary>
     public bool IsWipedFrom(ulong firstLost, byte[] before, byte[] after)
     {
         int first = _frames.FindIndex(frame => frame.Entry == firstLost);

@@ -10,30 +10,32 @@ using Serilog.Core;
 
 namespace EtcdNet.Server.Tests.Damage;
 
-/// <summary>How a member's life ended before its files were damaged.</summary>
+/// <summary>How a member stopped before its files were damaged.</summary>
 internal enum Ending
 {
-    /// <summary>Stopped in peace.</summary>
+    /// <summary>A clean shutdown.</summary>
     Stop,
 
-    /// <summary>kill -9, or the directory was copied while it ran: the disk holds everything that was written.</summary>
+    /// <summary>
+    /// <c>kill -9</c>, or a copy of the directory taken while the member ran. The disk has everything that was written.
+    /// </summary>
     Kill,
 
-    /// <summary>The power failed: the disk holds what was synced, and nothing else.</summary>
+    /// <summary>A power loss. The disk has only what was synced.</summary>
     PowerCut,
 }
 
-/// <summary>What a real member left behind, and what must be read from it.</summary>
-/// <param name="Ending">How it ended.</param>
-/// <param name="Disk">Its files; clone before use.</param>
-/// <param name="Older">Earlier states of the same files.</param>
-/// <param name="LastIndex">Last entry of its log.</param>
-/// <param name="State">Its state as <see cref="StateDump"/> writes it.</param>
+/// <summary>The files that a member left, and the state that recovery must produce from them.</summary>
+/// <param name="Ending">How the member stopped.</param>
+/// <param name="Disk">The files. Clone the disk before use.</param>
+/// <param name="Older">Earlier versions of the same files.</param>
+/// <param name="LastIndex">The index of the last log entry.</param>
+/// <param name="State">The state as formatted by <see cref="StateDump"/>.</param>
 internal sealed record LeftBehind(Ending Ending, SimDisk Disk, IReadOnlyList<SimDisk> Older, ulong LastIndex, string State);
 
 /// <summary>
-/// Lets a real member live until its directory has everything that can be damaged: two checkpoints, several log files, of
-/// which earlier ones were released, and a store whose first file was collected.
+/// Runs a member until its directory has every kind of file to damage: two checkpoints, several WAL segments (with
+/// earlier ones released) and a store whose first file was collected.
 /// </summary>
 internal static class MemberYard
 {
@@ -51,7 +53,7 @@ internal static class MemberYard
 
     private static readonly TimeSpan s_limit = TimeSpan.FromSeconds(60);
 
-    /// <summary>Three ends of the same life.</summary>
+    /// <summary>Runs one member and returns its files for each of the three ways of stopping.</summary>
     public static async Task<LeftBehind[]> LiveAsync(int seed)
     {
         var random = new Random(seed);
@@ -60,7 +62,7 @@ internal static class MemberYard
         RunningMember member = RunningMember.Open(Options, disk, static _ => { }, TimeProvider.System, Logger.None);
         await member.StartAsync(CancellationToken.None).WaitAsync(s_limit);
         await FillAsync(member, disk, older, random);
-        // Small entries behind the last checkpoint, each in a batch of its own: here the log's end can be cut.
+        // Write small entries after the last checkpoint, one per batch, so that tests can cut the WAL's tail.
         await BeginNewSegmentAsync(member, disk, random);
         for (int i = 0; i < 30; i++)
         {
@@ -86,7 +88,7 @@ internal static class MemberYard
 
     internal static IReadOnlyList<string> StoreFiles(SimDisk disk) => [.. disk.Files().Where(path => path.Contains("/store/", StringComparison.Ordinal))];
 
-    // A first start that went no further than to lock the directory.
+    // Returns the disk of a first startup that only got as far as locking the directory.
     private static SimDisk BeingMade()
     {
         var disk = new SimDisk();
@@ -168,7 +170,9 @@ internal static class MemberYard
 
     private static ByteString Key(string folder, Random random) => ByteString.CopyFromUtf8($"{folder}/{random.Next(60)}");
 
-    /// <summary>Starts a member for real on a directory that was repaired, lets it write, and starts it again.</summary>
+    /// <summary>
+    /// Starts a member on a repaired directory, writes a key, and checks that recovery reproduces the state.
+    /// </summary>
     public static async Task LiveOnAsync(SimDisk disk)
     {
         RunningMember member = RunningMember.Open(Options, disk, static _ => { }, TimeProvider.System, Logger.None);
@@ -186,7 +190,7 @@ internal static class MemberYard
         Assert.Equal(before, StateDump.OfRecovered(Options, disk).State);
     }
 
-    // The disk is frozen first, so that the stop cannot write a thing.
+    // Make the disk fail first, so that shutdown cannot write anything.
     private static async Task ForgetAsync(SimDisk disk, RunningMember member)
     {
         disk.BeforeChange = static (operation, path) => throw new DiskFailedException(operation, path, "power cut (planted)");
@@ -196,7 +200,7 @@ internal static class MemberYard
         }
         catch (DiskFailedException)
         {
-            // As it must be.
+            // Expected.
         }
     }
 }

@@ -17,14 +17,14 @@ using Serilog.Core;
 
 namespace EtcdNet.Server.Tests.Damage;
 
-/// <summary>Everything a client could ever read from a member, as text, so that two members can be compared.</summary>
+/// <summary>Formats all client-visible state of a member as text, for comparison.</summary>
 internal static class StateDump
 {
-    /// <summary>Recovers a member as its start does, applies what its log holds, and writes down the result.</summary>
-    /// <param name="options">Of the member.</param>
-    /// <param name="disk">With its data directory.</param>
-    /// <param name="upTo">Entries behind this one are not applied.</param>
-    /// <returns>The last entry in the log, and the state.</returns>
+    /// <summary>Recovers a member as startup does, applies its log and formats the state.</summary>
+    /// <param name="options">The member's options.</param>
+    /// <param name="disk">The disk that holds the data directory.</param>
+    /// <param name="upTo">The index of the last entry to apply.</param>
+    /// <returns>The last index in the log, and the state.</returns>
     public static (ulong LastIndex, string State) OfRecovered(MemberOptions options, IDisk disk, ulong upTo = ulong.MaxValue)
     {
         using MemberStorage storage = MemberStorage.Open(options, disk, TimeProvider.System, Logger.None, null);
@@ -32,7 +32,7 @@ internal static class StateDump
         return (storage.Entries.LastIndex, Of(storage.Machine));
     }
 
-    /// <summary>Applies what the log holds behind the checkpoint, up to an entry.</summary>
+    /// <summary>Applies the log entries after the checkpoint, up to the given index.</summary>
     public static void ApplyAll(MemberStorage storage, ulong upTo)
     {
         ulong first = Math.Max(storage.Entries.FirstIndex, storage.Machine.ConsistentIndex + 1);
@@ -40,7 +40,7 @@ internal static class StateDump
             Apply(storage.Machine, entry);
     }
 
-    /// <summary>Writes down a state.</summary>
+    /// <summary>Formats the state of a state machine.</summary>
     public static string Of(StateMachine.StateMachine machine)
     {
         MvccStore store = machine.Store;
@@ -62,7 +62,8 @@ internal static class StateDump
     private static void AddKeys(StringBuilder text, MvccStore store, long revision)
     {
         ByteString all = ByteString.CopyFrom(0);
-        // A member that ran at the time keeps another hash of the compaction itself, as etcd does: that of before it.
+        // Skip the hash at the compact revision: like etcd, a member that ran the compaction keeps the hash from before
+        // it.
         Line(text, $"at {revision}, hash {(revision == store.CompactRevision ? 0 : store.Hash(revision).Hash)}");
         foreach (KeyValue kv in store.Range(new RangeRequest { Key = all, RangeEnd = all, Revision = revision }).Kvs)
             AddKey(text, kv);

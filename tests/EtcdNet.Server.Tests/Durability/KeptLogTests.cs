@@ -3,10 +3,10 @@ using EtcdNet.Server.Tests.Cluster;
 
 namespace EtcdNet.Server.Tests.Durability;
 
-/// <summary>The log between the two checkpoints that are kept.</summary>
+/// <summary>Tests the WAL retained between the two kept checkpoints.</summary>
 public sealed class KeptLogTests
 {
-    /// <summary>Above the reserve of 14 MiB, but by less than half of it.</summary>
+    /// <summary>Free space that exceeds the 14 MiB reserve by less than half of the reserve.</summary>
     private const long TightBytes = 19 << 20;
 
     [Fact]
@@ -75,7 +75,7 @@ public sealed class KeptLogTests
         world.DiskOf(away).Free = TightBytes;
         await Deadline.UntilAsync(
             () => !made.IsEmpty || member.Housekeeping.IsReclaimingSpace, "a checkpoint to be due");
-        // Housekeeping follows the first turn.
+        // Housekeeping runs after the first applier iteration.
         await TakeTurnAsync(member);
         await TakeTurnAsync(member);
         goOn.SetResult();

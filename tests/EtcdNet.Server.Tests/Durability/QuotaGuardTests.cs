@@ -13,7 +13,7 @@ using Serilog.Core;
 
 namespace EtcdNet.Server.Tests.Durability;
 
-/// <summary>When a write that finds no room is refused, and when it waits for some.</summary>
+/// <summary>Tests when a write that lacks space is rejected and when it waits.</summary>
 public sealed class QuotaGuardTests
 {
     private const int Reserve = 1 << 20;
@@ -108,7 +108,9 @@ public sealed class QuotaGuardTests
         Assert.Empty(_alarms);
     }
 
-    /// <summary>The log may have a small volume of its own, where a part of the store's reserve would never be free.</summary>
+    /// <summary>
+    /// The WAL may have its own small volume, on which even a fraction of the store's reserve is never free.
+    /// </summary>
     [Fact]
     public void A_small_volume_for_the_log_is_measured_by_its_own_reserve()
     {
@@ -192,7 +194,7 @@ public sealed class QuotaGuardTests
         Assert.Empty(_alarms);
     }
 
-    /// <summary>What was let through is proposed a moment later; until then it must count all the same.</summary>
+    /// <summary>An admitted write is proposed a moment later, but must count against free space immediately.</summary>
     [Fact]
     public async Task They_do_not_all_pass_at_once_when_there_is_a_little_room()
     {
@@ -202,13 +204,13 @@ public sealed class QuotaGuardTests
         QuotaGuard guard = NewGuard(new DiskSpaceGuard(disk, [new DiskReserve("/data", Reserve)], _time), quota: -1);
         var value = ByteString.CopyFrom(new byte[Bytes]);
         Task[] writes = [.. Enumerable.Range(0, 100).Select(_ => guard.CheckPutAsync(new PutRequest { Value = value }, new CallContext()).AsTask())];
-        // A quarter of the reserve has to be left beside it: there is room for five, each of which is written twice.
+        // An extra quarter of the reserve must stay free. That leaves space for five writes, each stored twice.
         _free = Reserve + (Reserve / 4) + (11 * Bytes);
         _time.Advance(TimeSpan.FromMilliseconds(10));
         await Task.WhenAll(writes.Take(5)).WaitAsync(Deadline.Limit);
         await Deadline.UntilAsync(() => _time.ActiveTimers > 0, "the others to wait on");
         Assert.DoesNotContain(writes.Skip(5), static write => write.IsCompleted);
-        // Who comes now does not overtake them.
+        // A new request must not overtake the waiting writes.
         Task late = guard.CheckLeaseGrantAsync(new CallContext()).AsTask();
         Assert.False(late.IsCompleted);
         _free = 9 * Reserve;

@@ -16,13 +16,15 @@ using Xunit.Abstractions;
 
 namespace EtcdNet.Server.Tests.Durability;
 
-/// <summary>Whole members on a disk that loses what was not synced: every start after a power cut or a stop must succeed.</summary>
+/// <summary>
+/// Tests that a member always starts after a power loss or shutdown, on a disk that loses unsynced data.
+/// </summary>
 public sealed class StartTests(ITestOutputHelper output)
 {
     private static readonly MemberOptions s_options = new()
     {
         Name = "m", DataDirectory = "/data", ClientUrls = [],
-        // So long that the first batch of the log needs several sectors.
+        // The URL is long so that the first WAL batch spans several sectors.
         PeerUrls = [$"http://127.0.0.1:2380/{new string('p', 1500)}"],
         HeartbeatInterval = TimeSpan.FromMilliseconds(10), ElectionTimeout = TimeSpan.FromMilliseconds(100),
         Store = new FasterOptions { PageBits = 21, MemoryBits = 23, SegmentBits = 21 },
@@ -185,7 +187,7 @@ public sealed class StartTests(ITestOutputHelper output)
         }
         catch (DiskFailedException)
         {
-            // Nothing can be closed in good order any more.
+            // The failed disk prevents a clean shutdown.
         }
 
         disk.Crash(new Random(1));
@@ -215,7 +217,7 @@ public sealed class StartTests(ITestOutputHelper output)
         }
         catch (Exception e) when (e is DiskFailedException or DataDirectoryException)
         {
-            // The planted power cut.
+            // The injected power loss.
         }
     }
 
@@ -223,7 +225,7 @@ public sealed class StartTests(ITestOutputHelper output)
 
     private Logger Log() => new LoggerConfiguration().WriteTo.Sink(_warnings).CreateLogger();
 
-    /// <summary>What a start says about checkpoints that it passed over.</summary>
+    /// <summary>Records the startup warnings about skipped checkpoints.</summary>
     private sealed class Warnings : ILogEventSink
     {
         private readonly List<string> _lines = [];

@@ -6,7 +6,7 @@ using EtcdNet.Testing;
 
 namespace EtcdNet.Server.Tests.Durability;
 
-/// <summary>What a member makes of the size of its disk.</summary>
+/// <summary>Tests how a member derives its storage sizes from the size of its disk.</summary>
 public sealed class StorageSizingTests
 {
     private const long Mebibyte = 1 << 20;
@@ -19,7 +19,7 @@ public sealed class StorageSizingTests
         {
             MemberOptions fitted = StorageSizing.Fit(s_options, new SimDisk { Free = volume });
             long reserve = StorageSizing.Reserves(fitted).Sum(static kept => kept.Bytes);
-            // Two kept checkpoints, one that is due, the segment that is written and the next one.
+            // WAL for two kept checkpoints and one that is due, plus the current and the next segment.
             long log = fitted.CheckpointAfterBytes * 3 + 2L * fitted.LogSegmentBytes;
             Assert.True(reserve + log <= volume / 2, $"{volume}: reserve {reserve}, log {log}");
             Assert.True(reserve >= (1L << fitted.Store.MemoryBits) + 2 * fitted.CheckpointAfterBytes, $"{volume}: reserve {reserve}");

@@ -6,7 +6,7 @@ using Xunit.Abstractions;
 
 namespace EtcdNet.Server.Tests.Leases;
 
-/// <summary>Rule 31: only the leader expires leases, never early, and not all at once.</summary>
+/// <summary>Tests that only the leader expires leases, never early and at a limited rate.</summary>
 public sealed class LeaseExpirerTests(ITestOutputHelper output)
 {
     private static readonly TimeSpan _election = TimeSpan.FromSeconds(1);
@@ -102,7 +102,7 @@ public sealed class LeaseExpirerTests(ITestOutputHelper output)
             if (remaining > longest)
                 (longest, last) = (remaining, id);
         }
-        Assert.InRange(longest.TotalSeconds, 14.9, 15.1); // 11 s and 3000 leases at 750 a second
+        Assert.InRange(longest.TotalSeconds, 14.9, 15.1); // 11 s, plus 3000 leases at 750 per second
         Assert.Equal(10, await world.Expirer.RenewAsync(last, default));
         world.Seconds(10.5);
         Assert.Equal([last], world.Proposer.Revoked);
@@ -159,7 +159,7 @@ public sealed class LeaseExpirerTests(ITestOutputHelper output)
         world.Seconds(9.75);
         var hold = new TaskCompletionSource();
         world.Proposer.Before = (_, _) => hold.Task;
-        world.Seconds(0.3); // expired, not yet looked at
+        world.Seconds(0.3); // expired, but not yet scanned
         Task<long?> early = world.Expirer.RenewAsync(1, default).AsTask();
         world.Seconds(1);
         Task<long?> late = world.Expirer.RenewAsync(1, default).AsTask();
@@ -284,7 +284,7 @@ public sealed class LeaseExpirerTests(ITestOutputHelper output)
         using var world = new LeaseWorld(new LeaseExpirerOptions { Checkpoints = true });
         world.Promote(_election);
         world.Leases.Grant(1, 1000);
-        world.Leases.Grant(2, 200); // shorter than the interval: never
+        world.Leases.Grant(2, 200); // shorter than the interval, so never checkpointed
         for (int i = 0; i < 3; i++)
         {
             world.Seconds(150);
@@ -330,7 +330,7 @@ public sealed class LeaseExpirerTests(ITestOutputHelper output)
         output.WriteLine($"seed {seed}");
         var random = new Random(seed);
         using var world = new LeaseWorld();
-        var earliest = new Dictionary<long, double>(); // by the model: not before
+        var earliest = new Dictionary<long, double>(); // earliest expiry that the model allows
         double now = 0;
         bool leads = false;
         long next = 1;

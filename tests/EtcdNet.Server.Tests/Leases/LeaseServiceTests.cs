@@ -16,7 +16,7 @@ using Serilog.Core;
 
 namespace EtcdNet.Server.Tests.Leases;
 
-/// <summary>Rules 29 to 32 and the golden answers of the lease calls.</summary>
+/// <summary>Tests the lease RPCs against etcd's behaviour and recorded responses.</summary>
 public sealed class LeaseServiceTests
 {
     [Fact]
@@ -167,7 +167,7 @@ public sealed class LeaseServiceTests
         };
         int waits = world.Consensus.Waits;
         await world.Service.LeaseKeepAliveAsync(new Renewals([5, 5, 5, 5, 5]), new FakeResponses<LeaseKeepAliveResponse>(), LeaseWorld.Context).WaitAsync(Deadline.Limit);
-        // Before and after the slow one, and once for the rest.
+        // Leadership is confirmed before and after the slow renewal, and once for the rest.
         Assert.Equal(waits + 3, world.Consensus.Waits);
     }
 
@@ -267,7 +267,7 @@ public sealed class LeaseServiceTests
         bool isStill = true;
         world.Consensus.OnWait = () =>
         {
-            // Confirmed; then the process stands still, and another member leads when it goes on.
+            // The process stalls after the confirmation, and another member leads when it resumes.
             if (isStill)
                 world.Seconds(2);
             else
@@ -278,7 +278,7 @@ public sealed class LeaseServiceTests
         (FakeRequests<LeaseKeepAliveRequest> requests, _, Task ended) = KeepAlive(world);
         int timers = world.Time.ActiveTimers;
         requests.Send(new LeaseKeepAliveRequest { ID = 5 });
-        // There is no way to the new one here.
+        // This test has no connection to the new leader.
         await EndPausesAsync(world, timers + 1);
         EtcdException refused = await Assert.ThrowsAsync<EtcdException>(() => ended);
         Assert.Equal(EtcdError.NotLeader.Message, refused.Message);
@@ -306,7 +306,7 @@ public sealed class LeaseServiceTests
         var guard = new Guard();
         using var world = new LeaseWorld(forwarder: forwarder, guard: guard);
         world.Consensus.Current = world.Consensus.Current with { Leader = 3 };
-        // The right was taken away before the key was attached; this member hears of it with the read index.
+        // The permission was revoked before the key was attached. The read index reveals that to this member.
         world.Consensus.OnWait = () =>
         {
             guard.Refuse |= forwarder.Asked.Count > 0;
@@ -316,7 +316,7 @@ public sealed class LeaseServiceTests
         var refused = await Assert.ThrowsAsync<EtcdException>(async () => await world.Service.LeaseTimeToLiveAsync(keys, LeaseWorld.Context));
         Assert.Equal(EtcdError.PermissionDenied.Message, refused.Message);
         Assert.Equal([3UL], forwarder.Asked);
-        // Without keys there is nothing to hide, and nothing to wait for.
+        // A response without keys needs no permission check, and therefore no wait.
         forwarder.Keys = [];
         int waits = world.Consensus.Waits;
         Assert.Equal(16, await world.RemainingAsync(5));
@@ -344,7 +344,7 @@ public sealed class LeaseServiceTests
         world.Seconds(3);
         Assert.False(patient.IsCompleted);
         world.Consensus.Current = world.Consensus.Current with { Leader = 1 };
-        world.Seconds(1); // leads, but has not begun to time the leases
+        world.Seconds(1); // the member leads, but does not track expiry yet
         Assert.False(patient.IsCompleted);
         world.Promote(TimeSpan.FromSeconds(1));
         await AdvanceUntilAsync(world, patient);
@@ -396,7 +396,7 @@ public sealed class LeaseServiceTests
         await Assert.ThrowsAsync<EtcdException>(async () =>
             await world.Service.LeaseLeasesAsync(new LeaseLeasesRequest(), LeaseWorld.Context));
         Assert.Equal(60, await world.RemainingAsync(5));
-        // The last questions each begin with whether the caller is anybody at all.
+        // Each of the later calls first checks that the caller is authenticated.
         Assert.Equal(LeaseAccess.Write, guard.Asked[0]);
         Assert.Equal([LeaseAccess.Read, LeaseAccess.Read, LeaseAccess.Read, LeaseAccess.Read], guard.Asked.Skip(1));
     }
@@ -427,7 +427,7 @@ public sealed class LeaseServiceTests
         return answers;
     }
 
-    /// <summary>Lets time pass in small steps until a task that polls on another thread is done.</summary>
+    /// <summary>Advances the clock in small steps until a task that polls on another thread completes.</summary>
     private static Task AdvanceUntilAsync(LeaseWorld world, Task task) =>
         Deadline.UntilAsync(
             () =>
@@ -438,14 +438,18 @@ public sealed class LeaseServiceTests
             },
             "the answer");
 
-    /// <summary>Lets questions on other threads try again. A clock that moved before they pause could pass their time-out first.</summary>
+    /// <summary>
+    /// Waits until forwarded requests pause, then lets them retry. Advancing earlier could time them out.
+    /// </summary>
     private static async Task EndPausesAsync(LeaseWorld world, int timers)
     {
         await Deadline.UntilAsync(() => world.Time.ActiveTimers == timers, "the pauses before the next try");
         world.Seconds(new LeaseServiceOptions().LeaderPoll.TotalSeconds);
     }
 
-    /// <summary>Renewals of these leases, each array arriving at once; then the client half-closes.</summary>
+    /// <summary>
+    /// A stream of renewals. Each array of lease IDs arrives at once, and then the client half-closes.
+    /// </summary>
     private sealed class Renewals(params long[][] arrivals) : IRequestStream<LeaseKeepAliveRequest>
     {
         private readonly Queue<long[]> _arrivals = new(arrivals);
@@ -466,7 +470,7 @@ public sealed class LeaseServiceTests
 
         public string[] Keys { get; set; } = [];
 
-        /// <summary>A member that takes questions and answers none.</summary>
+        /// <summary>The ID of a member that accepts requests but never responds.</summary>
         public ulong Frozen { get; init; }
 
         public override async ValueTask<long> RenewLeaseAsync(ulong leader, long id, CancellationToken cancellation)

@@ -16,15 +16,15 @@ using Serilog.Core;
 
 namespace EtcdNet.Server.Tests.Leases;
 
-/// <summary>Applies lease requests to a store at once, or when released.</summary>
+/// <summary>Applies lease requests to a store, immediately unless a test delays them.</summary>
 internal sealed class FakeProposer(LeaseStore store) : IProposer
 {
     private readonly Lock _gate = new();
 
-    /// <summary>Every request, in order.</summary>
+    /// <summary>All proposed requests, in order.</summary>
     public List<InternalRaftRequest> Proposed { get; } = [];
 
-    /// <summary>When set, decides what happens before a request is applied.</summary>
+    /// <summary>An optional callback that is awaited before each request is applied.</summary>
     public Func<InternalRaftRequest, CancellationToken, Task>? Before { get; set; }
 
     public long[] Revoked
@@ -87,7 +87,7 @@ internal sealed class FakeProposer(LeaseStore store) : IProposer
     }
 }
 
-/// <summary>A lease service of one member with a clock that is moved by hand.</summary>
+/// <summary>The lease service of one member, on a manual clock.</summary>
 internal sealed class LeaseWorld : IDisposable
 {
     public const int MinTtl = 2;
@@ -125,7 +125,7 @@ internal sealed class LeaseWorld : IDisposable
 
     public static CallContext Context { get; } = new();
 
-    /// <summary>This member leads, and has applied everything.</summary>
+    /// <summary>Promotes the expirer, as when the member is the leader and has applied all entries.</summary>
     public void Promote(TimeSpan extend) => Assert.True(Expirer.Promote(Consensus.Current.Term, extend));
 
     public void Seconds(double seconds) => OutsideOfContext(() =>
@@ -134,12 +134,12 @@ internal sealed class LeaseWorld : IDisposable
         return true;
     });
 
-    /// <summary>Asks outside of the test's synchronisation context, see <see cref="OutsideOfContext"/>.</summary>
+    /// <summary>Returns a lease's remaining TTL. The call runs through <see cref="OutsideOfContext"/>.</summary>
     public Task<long> RemainingAsync(long id) => OutsideOfContext(() => AskAsync(id));
 
     /// <summary>
-    /// Whoever moves the clock also runs what waited for it; in the test's synchronisation context it would be queued,
-    /// and the clock could run ahead of it by any time.
+    /// Runs a function without the test's synchronization context, so that timer continuations run inline. With the
+    /// context they would be queued, and the clock could get arbitrarily far ahead of them.
     /// </summary>
     private static T OutsideOfContext<T>(Func<T> run)
     {

@@ -9,7 +9,9 @@ using Google.Protobuf;
 
 namespace EtcdNet.Server.Tests.Locks;
 
-/// <summary>Sessions that ask several times at once and give up at any moment: what is held stays, and nothing else does.</summary>
+/// <summary>
+/// Tests sessions that make concurrent lock calls and cancel them at random. Only the holder's entry may remain.
+/// </summary>
 public sealed class GivenUpCallsTests
 {
     private const int Sessions = 3;
@@ -31,7 +33,7 @@ public sealed class GivenUpCallsTests
         KeyValue? held = null;
         for (int round = 0; round < 150; round++)
         {
-            // Decided here, so that a seed always asks for the same.
+            // Draw the random values here, so that a seed always produces the same calls.
             (long Lease, Task<bool> Holds)[] calls = [.. Enumerable.Range(0, random.Next(1, 6)).Select(_ =>
             {
                 (long lease, int kind, int patience) = (random.Next(Sessions) + 1, random.Next(4), random.Next(3) == 0 ? 0 : 1 << random.Next(14));
@@ -41,7 +43,7 @@ public sealed class GivenUpCallsTests
             long[] holders = [.. calls.Where(static call => call.Holds.Result).Select(static call => call.Lease).Append(held?.Lease ?? 0).Where(static lease => lease != 0).Distinct()];
             Assert.True(holders.Length <= 1, $"round {round}: the sessions {string.Join(", ", holders)} hold it at once");
 
-            // What was given up while it joined may still come and go.
+            // The entry of a call that was canceled while joining may still appear briefly.
             IReadOnlyList<KeyValue> entries = [];
             await Deadline.UntilAsync(() => (entries = Entries()).Select(static entry => entry.Lease).SequenceEqual(holders), $"only what is held in round {round}");
             KeyValue? now = entries.SingleOrDefault();
@@ -59,7 +61,9 @@ public sealed class GivenUpCallsTests
         }).Kvs;
     }
 
-    /// <summary>True when the session is told that it holds the lock or leads, which are the same queue here.</summary>
+    /// <summary>
+    /// Returns true if the session acquires the lock or wins the election. Both use the same queue here.
+    /// </summary>
     private static async Task<bool> AskAsync(MemberServices services, LockQueue queue, long lease, int kind, int patience)
     {
         using var leaving = new CancellationTokenSource();
@@ -69,7 +73,7 @@ public sealed class GivenUpCallsTests
         Task asking = kind switch
         {
             0 => new LockService(services.Kv, new FakeHeaders(), queue).LockAsync(new LockRequest { Name = s_name, Lease = lease }, call).AsTask(),
-            // Alone a member reads without waiting, so that a deadline would hardly ever pass right after the call has joined.
+            // A single member reads without waiting, so force a cancellation right after the call joins the queue.
             1 => queue.WaitAsync<bool>(s_name, lease, ByteString.Empty, call, static _ => throw new OperationCanceledException(), static _ => false).AsTask(),
             _ => new ElectionService(new FakeHeaders(), queue)
                 .CampaignAsync(new CampaignRequest { Name = s_name, Lease = lease, Value = ByteString.CopyFrom((byte)kind) }, call).AsTask(),

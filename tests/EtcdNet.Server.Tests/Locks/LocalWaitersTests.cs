@@ -5,7 +5,7 @@ using Google.Protobuf;
 
 namespace EtcdNet.Server.Tests.Locks;
 
-/// <summary>Which call deletes an entry that several of them wait at.</summary>
+/// <summary>Tests which call deletes a queue entry that several calls share.</summary>
 public sealed class LocalWaitersTests
 {
     private static readonly ByteString s_key = ByteString.CopyFromUtf8("l/1");
@@ -21,7 +21,7 @@ public sealed class LocalWaitersTests
         Assert.Null(GiveUp(7));
         Assert.Equal(0, _waiters.Count);
 
-        // One that has lost its entry, and another that has made a new one.
+        // One call has lost its entry, and another call has created a new one.
         await StandAsync(7, 9);
         Assert.Null(Hold(7));
         Assert.Equal(9, GiveUp(9));
@@ -30,7 +30,7 @@ public sealed class LocalWaitersTests
         Assert.Equal(9, GiveUp(9));
         Assert.Equal(7, GiveUp(7));
 
-        // Who comes while its entry is being deleted waits for the end of that.
+        // A call that arrives while its entry is being deleted waits for the deletion.
         ValueTask entering = _waiters.EnterAsync(s_key, default);
         _waiters.Deleted(s_key);
         Assert.False(entering.IsCompleted);
@@ -44,7 +44,7 @@ public sealed class LocalWaitersTests
     [Fact]
     public async Task An_entry_that_was_left_to_other_calls_goes_with_the_last_of_them_that_does_not_hold_it()
     {
-        // Left to one that is about to be told this entry, and that would keep it.
+        // The entry is left to a call that has not resolved its entry yet and would normally keep it.
         await StandAsync(7);
         await _waiters.EnterAsync(s_key, default);
         Assert.Null(GiveUp(7));
@@ -53,7 +53,7 @@ public sealed class LocalWaitersTests
         _waiters.Deleted(s_key);
         Assert.Equal(0, _waiters.Count);
 
-        // To one that is never told: the entry goes in the name of the call that gave it up.
+        // The remaining call never resolves its entry, so the entry is deleted as the caller that abandoned it.
         await StandAsync(7);
         await _waiters.EnterAsync(s_key, default);
         Assert.Null(GiveUp(7));
@@ -61,14 +61,14 @@ public sealed class LocalWaitersTests
         Assert.Equal((7, _caller), (nobodys!.Entry.Revision, nobodys.Caller));
         _waiters.Deleted(s_key);
 
-        // To one that is told that it holds it, while another one still waits.
+        // The entry is left to a call that acquires the lock while another call still waits.
         await StandAsync(7, 7, 7);
         Assert.Null(GiveUp(7));
         Assert.Null(Hold(7));
         Assert.Null(Keep(7));
         Assert.Equal(0, _waiters.Count);
 
-        // Whoever found it cannot know that nobody holds it, and another one may know better; its maker knows.
+        // A call that found an existing entry cannot know that it is not held. Only the call that created it knows.
         await StandAsync(7, 7);
         Assert.Null(GiveUpFound(7));
         Assert.Null(Keep(7));
@@ -79,7 +79,7 @@ public sealed class LocalWaitersTests
         _waiters.Deleted(s_key);
         Assert.Equal(0, _waiters.Count);
 
-        // Late news of an older entry change nothing about the one there is.
+        // Late results for an older entry do not affect the current one.
         await StandAsync(7, 7, 9, 9, 9);
         Assert.Null(Hold(9));
         Assert.Null(Hold(7));

@@ -10,7 +10,9 @@ using Google.Protobuf;
 
 namespace EtcdNet.Server.Tests.Locks;
 
-/// <summary>Where locks and elections are safer than etcd's: these tests would fail on a real one.</summary>
+/// <summary>
+/// Tests the cases in which locks and elections are safer than etcd's. These tests would fail against etcd.
+/// </summary>
 public sealed class LockQueueTests : IAsyncLifetime, IAsyncDisposable
 {
     private readonly ClusterWorld _world = new(1);
@@ -79,7 +81,7 @@ public sealed class LockQueueTests : IAsyncLifetime, IAsyncDisposable
         Assert.Equal("l/2", (await again.WaitAsync(Deadline.Limit)).Key.ToStringUtf8());
         Assert.False(behind.IsCompleted);
 
-        // The last one takes the entry with it.
+        // The last call to leave deletes the entry.
         await Services.Lock.UnlockAsync(new UnlockRequest { Key = ByteString.CopyFromUtf8("l/2") }, new CallContext());
         await behind.WaitAsync(Deadline.Limit);
         Task<LockResponse> alone = LockAsync("l", 2, last.Token);
@@ -96,11 +98,11 @@ public sealed class LockQueueTests : IAsyncLifetime, IAsyncDisposable
         LockResponse held = await LockAsync("l", 1);
         using var leaving = new CancellationTokenSource();
         Task<LockResponse> given = LockAsync("l", 2, leaving.Token);
-        // Whoever is given up before it knows its entry leaves it to a call that comes meanwhile.
+        // A call that is canceled before it knows its entry would leave the entry to a later call.
         await _world.UntilAsync(() => _world[1].WatchHub.WatcherTotal > 0, "it knows its entry and waits");
         long first = CreatedAt();
 
-        // While the disk stands still nothing can be deleted.
+        // The entry cannot be deleted while the disk is stalled.
         using var diskWorks = new ManualResetEventSlim();
         _world.DiskOf(1).BeforeChange = (_, _) => diskWorks.Wait();
         Task<LockResponse> again;
@@ -133,7 +135,7 @@ public sealed class LockQueueTests : IAsyncLifetime, IAsyncDisposable
         await Assert.ThrowsAsync<OperationCanceledException>(async () => await queue.WaitAsync<CampaignResponse>(
             led.Name, led.Lease, ByteString.Empty, new CallContext(), static _ => throw new OperationCanceledException(), keeps: static _ => false));
 
-        // Waits for the deletion, if there is one.
+        // This call waits for any pending deletion.
         await queue.WaitAsync(led.Name, led.Lease, ByteString.Empty, new CallContext(), SameAsync, keeps: static _ => true);
 
         ValueTask<bool> SameAsync(QueueEntry entry)

@@ -9,7 +9,7 @@ using Serilog.Core;
 
 namespace EtcdNet.Server.Tests.Membership;
 
-/// <summary>Which version the leader proposes (surface section 5.6).</summary>
+/// <summary>Tests which cluster version the leader proposes.</summary>
 public sealed class ClusterVersionTests
 {
     [Theory]

@@ -11,7 +11,10 @@ using Member = EtcdNet.StateMachine.Cluster.Member;
 
 namespace EtcdNet.Server.Tests.Membership;
 
-/// <summary>What may be written into a log that members of other releases apply. This member is 1, the others 2, 3, …; "?" is silent.</summary>
+/// <summary>
+/// Tests which entries may be proposed when peers run other versions. The local member is 1 and the peers are 2, 3 and
+/// so on. "?" marks a peer that does not respond.
+/// </summary>
 public sealed class PeerVersionsTests
 {
     [Theory]
@@ -30,7 +33,7 @@ public sealed class PeerVersionsTests
         Assert.Equal((isOld, isOld), (attributes.V2 is not null, version.V2 is not null));
         Assert.Equal((!isOld, !isOld), (attributes.ClusterMemberAttrSet is not null, version.ClusterVersionSet is not null));
 
-        // Both forms mean the same.
+        // Both formats must have the same effect.
         var machine = new StateMachine.StateMachine(new MemoryBackend(), minLeaseTtl: 1);
         machine.Members.Restore([new Member { Id = 1 }], []);
         machine.Apply(1, 1, EntryReader.Read(attributes.ToByteArray()));

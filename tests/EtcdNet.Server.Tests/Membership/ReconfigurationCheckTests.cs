@@ -7,7 +7,10 @@ using EtcdNet.Testing;
 
 namespace EtcdNet.Server.Tests.Membership;
 
-/// <summary>Which changes could cost the quorum. Members: S started, U not yet, L learner that has started; lower case is not connected.</summary>
+/// <summary>
+/// Tests which membership changes could lose the quorum. S is a started voter, U an unstarted voter and L a started
+/// learner. Lower case means disconnected.
+/// </summary>
 public sealed class ReconfigurationCheckTests
 {
     [Theory]
@@ -100,7 +103,7 @@ public sealed class ReconfigurationCheckTests
     }
 }
 
-/// <summary>Since when members are connected, and what they say of themselves.</summary>
+/// <summary>A fake peer client with configurable connection times and peer responses.</summary>
 internal sealed class FakeConnections : SilentClient
 {
     private readonly Dictionary<ulong, DateTimeOffset> _since = [];

@@ -12,7 +12,7 @@ using HardState = EtcdNet.Raft.HardState;
 
 namespace EtcdNet.Server.Tests.Migration;
 
-/// <summary>What a member knows after it took the place of an etcd, for logs and databases that a real etcd leaves only now and then.</summary>
+/// <summary>Tests importing unusual WALs and databases that etcd leaves only occasionally.</summary>
 public sealed class EtcdImporterTests
 {
     private static readonly MemberOptions s_options = new()
@@ -55,7 +55,7 @@ public sealed class EtcdImporterTests
             new Protocol.Etcdserverpb.Request { ID = 1, Method = method, Path = "/1/app/key" }.ToByteArray();
     }
 
-    /// <summary>The write ended between an entry and the term that it came with.</summary>
+    /// <summary>etcd stopped after writing an entry and before writing the hard state with that entry's term.</summary>
     [Fact]
     public void A_term_that_only_an_entry_tells_counts_and_has_no_vote()
     {
@@ -64,7 +64,10 @@ public sealed class EtcdImporterTests
         Assert.Equal(new HardState(3, 0, 5), TakeOver(etcd).State);
     }
 
-    /// <summary>A <c>snapshot restore</c> of etcd 3.5 leaves the former voters in a database of 3.6, one of 3.4 also the members.</summary>
+    /// <summary>
+    /// etcd 3.5's <c>snapshot restore</c> leaves the former voters in a 3.6 database. etcd 3.4 also leaves the former
+    /// members.
+    /// </summary>
     [Fact]
     public void Members_and_voters_are_those_of_the_log_and_not_of_another_cluster()
     {
@@ -87,7 +90,9 @@ public sealed class EtcdImporterTests
         Assert.Equal(["/data/member/snap/0000000000000002-0000000000000005.snap", "/data/member/snap/db", "/data/member/wal/0000000000000000-0000000000000000.wal"], etcd.Disk.Files());
     }
 
-    /// <summary>etcd 3.4 on a restored snapshot of a later release: the term in its database stays that of the former cluster.</summary>
+    /// <summary>
+    /// When etcd 3.4 runs on a restored snapshot from a later version, the database keeps the former cluster's term.
+    /// </summary>
     [Theory]
     [InlineData("3.4.0", true)]
     [InlineData("3.5.0", false)]
@@ -105,7 +110,10 @@ public sealed class EtcdImporterTests
         Assert.Equal(isTaken ? null : typeof(DataDirectoryException), refusal?.GetType());
     }
 
-    /// <summary>An etcd that is started meanwhile waits for its database, and would go on with it as soon as it gets it.</summary>
+    /// <summary>
+    /// An etcd started during the import waits for the database lock, and would use the database as soon as it got the
+    /// lock.
+    /// </summary>
     [Fact]
     public void The_database_is_locked_until_it_has_another_name()
     {
@@ -122,7 +130,7 @@ public sealed class EtcdImporterTests
         Assert.True(isLocked);
     }
 
-    /// <summary>Three keys, and a snapshot file at the last of them.</summary>
+    /// <summary>Creates an etcd directory with five applied entries and a snapshot file at the last of them.</summary>
     private static EtcdOnDisk NewEtcd(params ulong[] voters)
     {
         var etcd = new EtcdOnDisk(voters[0]);

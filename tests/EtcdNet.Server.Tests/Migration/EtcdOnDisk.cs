@@ -11,7 +11,9 @@ using Member = EtcdNet.StateMachine.Cluster.Member;
 
 namespace EtcdNet.Server.Tests.Migration;
 
-/// <summary>The data directory of an etcd on a simulated disk: what it applied, what its log says, and the members that a snapshot file names.</summary>
+/// <summary>
+/// An etcd data directory on a simulated disk: the database, the WAL and a snapshot file with the members.
+/// </summary>
 internal sealed class EtcdOnDisk
 {
     public const string Root = "/data";
@@ -28,7 +30,7 @@ internal sealed class EtcdOnDisk
 
     public EtcdLogScript Log { get; }
 
-    /// <summary>A state with voters and one key for each entry behind them.</summary>
+    /// <summary>Creates a state from one entry per voter, followed by one entry per key.</summary>
     public static StateMachine.StateMachine NewState(ulong term, int keys, params ulong[] voters)
     {
         var machine = new StateMachine.StateMachine(new MemoryBackend(), minLeaseTtl: 1);
@@ -52,7 +54,7 @@ internal sealed class EtcdOnDisk
 
     public static InternalRaftRequest Put(string key) => new() { Put = new PutRequest { Key = ByteString.CopyFromUtf8(key) } };
 
-    /// <summary>Stores a state as the database.</summary>
+    /// <summary>Writes a state as etcd's database.</summary>
     public void StoreDatabase(StateMachine.StateMachine machine)
     {
         using PinnedState state = machine.Pin();
@@ -66,9 +68,9 @@ internal sealed class EtcdOnDisk
         Disk.Put($"{Snap}/db", bytes.ToArray());
     }
 
-    /// <summary>Stores the members of a state, and says in the log that it is there.</summary>
+    /// <summary>Writes a snapshot file with the members of a state, and records the snapshot in the WAL.</summary>
     /// <param name="machine">The state.</param>
-    /// <param name="term">Its term when the log has another one.</param>
+    /// <param name="term">The snapshot's term, if it differs from the state's applied term.</param>
     public void StoreSnapshot(StateMachine.StateMachine machine, ulong? term = null)
     {
         using PinnedState state = machine.Pin();

@@ -7,7 +7,9 @@ using Google.Protobuf;
 
 namespace EtcdNet.Server.Tests.Services;
 
-/// <summary>A large value is copied once on its way into the log. What the log holds must be what the client sent, in every shape of a request.</summary>
+/// <summary>
+/// Tests that the single-copy parser for large puts logs exactly what the client sent, for every request layout.
+/// </summary>
 public sealed class LargePutParserTests
 {
     [Fact]

@@ -6,7 +6,7 @@ using Google.Protobuf;
 
 namespace EtcdNet.Server.Tests.Snapshots;
 
-/// <summary>Maintenance/Snapshot on whole members.</summary>
+/// <summary>Tests the Maintenance/Snapshot RPC on complete members.</summary>
 public sealed class DatabaseSnapshotTests : IAsyncLifetime, IAsyncDisposable
 {
     private readonly ClusterWorld _world = new(1);
@@ -51,7 +51,7 @@ public sealed class DatabaseSnapshotTests : IAsyncLifetime, IAsyncDisposable
             IReadOnlyDictionary<string, BoltPair[]> buckets = saved.Read();
             ulong[] revisions = SavedSnapshot.Revisions(buckets);
             Assert.Equal(Enumerable.Range(2, revisions.Length).Select(static revision => (ulong)revision), revisions);
-            // Every put is an entry of its own, and nothing else is proposed.
+            // Each put is one entry, and nothing else is proposed.
             before = before == 0 ? SavedSnapshot.ConsistentIndex(buckets) - revisions[^1] : before;
             Assert.Equal(before + revisions[^1], SavedSnapshot.ConsistentIndex(buckets));
         }

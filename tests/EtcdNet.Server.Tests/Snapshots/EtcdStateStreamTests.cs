@@ -15,7 +15,7 @@ using Member = EtcdNet.StateMachine.Cluster.Member;
 
 namespace EtcdNet.Server.Tests.Snapshots;
 
-/// <summary>What a member takes over of a leader that runs etcd, and what it refuses.</summary>
+/// <summary>Tests which snapshots from an etcd leader a member installs or rejects.</summary>
 public sealed class EtcdStateStreamTests(ITestOutputHelper output) : IAsyncLifetime, IDisposable
 {
     private const string Store = "/data/member/store";
@@ -133,7 +133,7 @@ public sealed class EtcdStateStreamTests(ITestOutputHelper output) : IAsyncLifet
             }
         }
 
-        // What is cut off is always found; of changed values only those that have to fit to others.
+        // Truncation is always detected. A changed value is detected only if it conflicts with other values.
         output.WriteLine($"{refused} refused");
         Assert.InRange(refused, rounds / 2, rounds - 1);
         Assert.True(SpinWait.SpinUntil(() => _disk.List(Store).Count == 1, s_limit), string.Join(' ', _disk.Files()));
@@ -196,7 +196,7 @@ public sealed class EtcdStateStreamTests(ITestOutputHelper output) : IAsyncLifet
         if (kind == 0)
             return _database[..random.Next(_database.Length)];
         byte[] bytes = [.. _database];
-        // Numbers stand at the beginning of a page.
+        // The structural fields are at the start of a page.
         int at = kind == 1 ? (random.Next(2, bytes.Length / 4096) * 4096) + random.Next(64) : random.Next(bytes.Length);
         bytes[at] ^= (byte)(1 << random.Next(8));
         return bytes;
@@ -218,7 +218,7 @@ public sealed class EtcdStateStreamTests(ITestOutputHelper output) : IAsyncLifet
     private static string Text(Member member) =>
         $"{member.Id:x} {string.Join(',', member.PeerUrls)} {member.Name} {string.Join(',', member.ClientUrls)} {member.IsLearner}";
 
-    /// <summary>Something happens in the middle.</summary>
+    /// <summary>A stream that runs an action on each read past its midpoint.</summary>
     private sealed class BreakingStream(byte[] bytes, Action inTheMiddle) : MemoryStream(bytes)
     {
         public override int Read(byte[] buffer, int offset, int count)

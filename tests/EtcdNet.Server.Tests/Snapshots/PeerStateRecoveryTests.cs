@@ -17,7 +17,9 @@ using Serilog.Events;
 
 namespace EtcdNet.Server.Tests.Snapshots;
 
-/// <summary>How long a member whose store is damaged asks the others, and what it does not take from them.</summary>
+/// <summary>
+/// Tests how long a member with a corrupted store asks its peers for a snapshot, and which snapshots it rejects.
+/// </summary>
 public sealed class PeerStateRecoveryTests : IDisposable, ILogEventSink
 {
     private readonly ManualTimeProvider _time = new();

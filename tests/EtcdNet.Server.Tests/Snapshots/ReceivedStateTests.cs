@@ -7,7 +7,7 @@ using Serilog.Core;
 
 namespace EtcdNet.Server.Tests.Snapshots;
 
-/// <summary>A leader's state that Raft does not want.</summary>
+/// <summary>Tests discarding a received snapshot that Raft rejects.</summary>
 public sealed class ReceivedStateTests
 {
     private static readonly TimeSpan s_limit = TimeSpan.FromSeconds(60);
@@ -29,7 +29,7 @@ public sealed class ReceivedStateTests
         var deletedBy = new List<int>();
         disk.BeforeChange = (operation, _) => deletedBy.AddRange(operation == "rmdir" ? [Environment.CurrentManagedThreadId] : []);
         received.Abandon();
-        // Not awaited: this thread would be free to do it.
+        // Spin instead of awaiting, which would free this thread to run the deletion.
         Assert.True(SpinWait.SpinUntil(() => disk.List("/data/member/store").Count == 1, s_limit));
         Assert.NotEqual(loop, Assert.Single(deletedBy));
     }

@@ -7,14 +7,14 @@ using Google.Protobuf;
 
 namespace EtcdNet.Server.Tests.Snapshots;
 
-/// <summary>A client that saves a snapshot. The messages are copied as they come, since their bytes are only lent.</summary>
+/// <summary>A client that saves a snapshot. It copies each message, because the server reuses the buffer.</summary>
 internal sealed class SavedSnapshot : FakeResponses<SnapshotResponse>, IResponseStream<SnapshotResponse>
 {
     private readonly List<SnapshotResponse> _messages = [];
 
     public IReadOnlyList<SnapshotResponse> Messages => _messages;
 
-    /// <summary>Told of each message.</summary>
+    /// <summary>Called for each message.</summary>
     public Action<SnapshotResponse> Taken { get; set; } = static _ => { };
 
     async ValueTask IResponseStream<SnapshotResponse>.WriteAsync(SnapshotResponse message, CancellationToken cancellation)
@@ -26,7 +26,7 @@ internal sealed class SavedSnapshot : FakeResponses<SnapshotResponse>, IResponse
         Taken(copy);
     }
 
-    /// <summary>Checks the framing and gives the buckets.</summary>
+    /// <summary>Validates the framing and returns the buckets.</summary>
     public IReadOnlyDictionary<string, BoltPair[]> Read()
     {
         byte[] file = [.. _messages.SkipLast(1).SelectMany(static message => message.Blob)];
@@ -43,7 +43,7 @@ internal sealed class SavedSnapshot : FakeResponses<SnapshotResponse>, IResponse
     public static ulong ConsistentIndex(IReadOnlyDictionary<string, BoltPair[]> buckets) =>
         Number(buckets["meta"].Single(static row => row.Key.AsSpan().SequenceEqual("consistent_index"u8)).Value);
 
-    /// <summary>Main revisions of the rows.</summary>
+    /// <summary>Returns the main revisions of the rows in the key bucket.</summary>
     public static ulong[] Revisions(IReadOnlyDictionary<string, BoltPair[]> buckets) => [.. buckets["key"].Select(static row => Number(row.Key))];
 
     private static ulong Number(byte[] bytes) => BinaryPrimitives.ReadUInt64BigEndian(bytes);

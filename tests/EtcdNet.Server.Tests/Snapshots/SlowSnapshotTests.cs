@@ -10,7 +10,7 @@ using Serilog.Events;
 
 namespace EtcdNet.Server.Tests.Snapshots;
 
-/// <summary>How long compactions wait for a client that saves a snapshot slowly.</summary>
+/// <summary>Tests how long compactions wait for a client that downloads a snapshot slowly.</summary>
 public sealed class SlowSnapshotTests
 {
     private const int Keys = 400;
@@ -60,7 +60,7 @@ public sealed class SlowSnapshotTests
     [Fact]
     public async Task Compactions_wait_for_a_client_that_is_only_slow()
     {
-        // Of 20 MB it takes half at once, which is good for 40 s, and then nothing.
+        // The client reads half of the 20 MB immediately, which earns it 40 s, and then stops reading.
         var half = new TaskCompletionSource();
         _saved.Taken = message =>
         {
@@ -85,7 +85,9 @@ public sealed class SlowSnapshotTests
 
     private void Compact(long revision) => Apply(new InternalRaftRequest { Compaction = new CompactionRequest { Revision = revision } });
 
-    /// <summary>Starts, and comes back when the file is measured and the client is being waited for.</summary>
+    /// <summary>
+    /// Starts the download, and returns once the file is sized and the server is waiting for the client.
+    /// </summary>
     private Task SaveAsync()
     {
         Logger log = new LoggerConfiguration().WriteTo.Sink(new Warnings(_warnings)).CreateLogger();

@@ -6,10 +6,10 @@ using Google.Protobuf;
 
 namespace EtcdNet.Server.Tests.Watch;
 
-/// <summary>One change of a transaction; a null value deletes.</summary>
+/// <summary>One change in a transaction. A null value is a deletion.</summary>
 internal readonly record struct Change(string Key, string? Value);
 
-/// <summary>A history in memory: every event since revision 2, and a sink that is told like the applier does it.</summary>
+/// <summary>An in-memory history of all events since revision 2. It notifies its sink as the applier does.</summary>
 internal sealed class FakeStore : IHistory
 {
     private readonly Lock _gate = new();
@@ -19,7 +19,7 @@ internal sealed class FakeStore : IHistory
 
     public IWatchSink? Sink { get; set; }
 
-    /// <summary>Runs in every read of a cursor, on the reader's thread.</summary>
+    /// <summary>Called on the reader's thread before each cursor read.</summary>
     public Action? BeforeRead { get; set; }
 
     public int Opened => Volatile.Read(ref _opened);
@@ -39,7 +39,7 @@ internal sealed class FakeStore : IHistory
 
     public long Delete(string key) => Commit(new Change(key, null));
 
-    /// <summary>Applies a transaction and tells the sink.</summary>
+    /// <summary>Applies a transaction and notifies the sink.</summary>
     public long Commit(params Change[] changes)
     {
         (long revision, StoreEvent[] events) = Store(changes);
@@ -47,7 +47,7 @@ internal sealed class FakeStore : IHistory
         return revision;
     }
 
-    /// <summary>Makes a revision visible without telling anybody.</summary>
+    /// <summary>Publishes a revision without notifying the sink.</summary>
     public (long Revision, StoreEvent[] Events) Store(params Change[] changes)
     {
         lock (_gate)
@@ -67,7 +67,7 @@ internal sealed class FakeStore : IHistory
             CompactRevision = revision;
     }
 
-    /// <summary>All events that a predicate wants, from a revision on.</summary>
+    /// <summary>Returns the events that match a predicate, starting at the given revision.</summary>
     public List<StoreEvent> Expected(long from, Func<StoreEvent, bool> wanted)
     {
         lock (_gate)
@@ -118,7 +118,7 @@ internal sealed class FakeStore : IHistory
 
     private sealed class Cursor(FakeStore store, WatchRange range, long from, long to) : IHistoryCursor
     {
-        private long _next = Math.Max(from, 2); // no event is older
+        private long _next = Math.Max(from, 2); // the first event has revision 2
 
         public long ReadNext(List<StoreEvent> events, int maxEvents)
         {

@@ -11,7 +11,7 @@ using Google.Protobuf;
 
 namespace EtcdNet.Server.Tests.Watch;
 
-/// <summary>Takes marshalled responses, checks that they parse, and remembers the shared bytes.</summary>
+/// <summary>Receives serialized responses, checks that they parse, and records their shared buffers.</summary>
 internal sealed class RawResponses : FakeResponses<WatchResponse>, IRawResponseStream
 {
     private readonly List<byte> _begun = [];
@@ -94,7 +94,7 @@ internal sealed class WatchWorld : IDisposable
     }
 }
 
-/// <summary>One Watch call, seen from the client.</summary>
+/// <summary>The client side of one Watch call.</summary>
 [SuppressMessage("Design", "CA1001", Justification = "A token source without a timer holds nothing.")]
 internal sealed class WatchCall
 {
@@ -123,7 +123,7 @@ internal sealed class WatchCall
         _requests.Send(new WatchRequest { CreateRequest = create });
     }
 
-    /// <summary>Creates a watcher and returns the answer.</summary>
+    /// <summary>Creates a watcher and returns the response.</summary>
     public async Task<WatchResponse> CreateAsync(string key, string end = "", Action<WatchCreateRequest>? set = null)
     {
         Send(key, end, set);
@@ -141,11 +141,11 @@ internal sealed class WatchCall
     {
         Task<WatchResponse> next = Responses.NextAsync();
         if (await Task.WhenAny(next, Ended) == Ended)
-            await Ended; // says why there is nothing to come
+            await Ended; // throws the error that ended the call
         return await next;
     }
 
-    /// <summary>Next response, which must be events.</summary>
+    /// <summary>Returns the events of the next response, and asserts that it has some.</summary>
     public async Task<List<Event>> EventsAsync()
     {
         WatchResponse response = await NextAsync();
@@ -154,8 +154,7 @@ internal sealed class WatchCall
     }
 
     /// <summary>
-    /// Asserts that nothing is on its way: the answer to a new request is the next response. The queue is in order, so what
-    /// was queued before would come first.
+    /// Asserts that no response is pending. It sends a probe request, whose response would follow any queued response.
     /// </summary>
     public async Task NothingMoreAsync()
     {

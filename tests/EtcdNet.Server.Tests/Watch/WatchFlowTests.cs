@@ -7,7 +7,9 @@ using EtcdNet.StateMachine.Mvcc;
 
 namespace EtcdNet.Server.Tests.Watch;
 
-/// <summary>Slow clients, storms, compaction, replaced state: nothing is lost, nothing grows without bound.</summary>
+/// <summary>
+/// Tests that no event is lost and memory stays bounded with slow clients, bursts, compaction and snapshot installs.
+/// </summary>
 public sealed class WatchFlowTests
 {
     [Theory]
@@ -107,7 +109,7 @@ public sealed class WatchFlowTests
                 Assert.Equal(next++, one.Kv.ModRevision);
         }
         Assert.InRange(next, 3, 18);
-        // The client's own cancel is still answered, as etcd does.
+        // As in etcd, the client's own cancel request still gets a response.
         call.SendCancel(0);
         WatchResponse cancelled = await call.NextAsync();
         Assert.Equal((true, 0L), (cancelled.Canceled, cancelled.CompactRevision));
@@ -147,7 +149,7 @@ public sealed class WatchFlowTests
         for (int i = 0; i < Storm; i++)
             call.SendCancel(i);
         await Deadline.UntilAsync(() => world.Hub.WatcherTotal >= 100, "the first watchers");
-        Assert.InRange(world.Hub.WatcherTotal, 100, 201); // the rest waits in the transport, not here
+        Assert.InRange(world.Hub.WatcherTotal, 100, 201); // the remaining requests wait in the transport
         call.Responses.OpenWindow();
         for (int i = 0; i < Storm; i++)
             Assert.Equal((i, true), ((int)(await call.NextAsync()).WatchId, true));
@@ -186,7 +188,8 @@ public sealed class WatchFlowTests
                 bodies.Add(array.Array!);
             }
         }
-        Assert.InRange(bodies.Count, 1, Environment.ProcessorCount); // threads may marshal the first time at once
+        // several threads may race to serialize the event first
+        Assert.InRange(bodies.Count, 1, Environment.ProcessorCount);
         await Deadline.UntilAsync(() => world.Hub.EventsTotal == 2 * Streams * PerStream, "the events to be counted");
     }
 
@@ -204,7 +207,8 @@ public sealed class WatchFlowTests
         call.Responses.OpenWindow();
         for (int events = 0; events < 1 + (30 * 10);)
             events += (await call.EventsAsync()).Count;
-        Assert.InRange(world.Store.Opened, 1, 2); // the queue was full in the middle of a revision: two positions in the past
+        // the queue filled up mid-revision, so the watchers resume from two positions
+        Assert.InRange(world.Store.Opened, 1, 2);
     }
 
     [Fact]
@@ -279,7 +283,7 @@ public sealed class WatchFlowTests
         Assert.Throws<InvalidOperationException>(() => world.Hub.OnEvents(revision, events));
     }
 
-    /// <summary>Makes the writer wait for the client with exactly one response in its hands.</summary>
+    /// <summary>Blocks the stream's writer on the client while it holds exactly one response.</summary>
     private static async Task BlockAsync(WatchWorld world, WatchCall call)
     {
         await call.CreateAsync("blocker");

@@ -3,7 +3,7 @@ using EtcdNet.Server.Watch;
 
 namespace EtcdNet.Server.Tests.Watch;
 
-/// <summary>Rule 23: a revision is never split, unless the watcher asked for fragments.</summary>
+/// <summary>Tests that a revision is split across responses only if the watcher requested fragments.</summary>
 public sealed class WatchFragmentTests
 {
     private const int Limit = 4096;

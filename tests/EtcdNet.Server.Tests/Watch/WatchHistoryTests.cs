@@ -4,7 +4,7 @@ using EtcdNet.Server.Watch;
 
 namespace EtcdNet.Server.Tests.Watch;
 
-/// <summary>Many streams that read the past at once: nobody else waits for them, and they do not read it once each.</summary>
+/// <summary>Tests that streams that read history concurrently share their reads and block no other work.</summary>
 public sealed class WatchHistoryTests
 {
     private const int Past = 500;
@@ -25,7 +25,7 @@ public sealed class WatchHistoryTests
             reached.Set();
             reads.Wait();
         };
-        // The readers hold threads of the pool here, as a slow disk would; the others must not.
+        // The readers block thread pool threads, as on a slow disk. The waiting streams must not block any.
         List<WatchCall> late = await OpenAsync(world);
         Assert.True(await Task.Run(() => reached.Wait(TimeSpan.FromSeconds(30))), "no read began");
         for (int i = 0; i < Writes; i++)
@@ -50,7 +50,7 @@ public sealed class WatchHistoryTests
         reads.Set();
         foreach (WatchCall call in calls)
             await ExpectAllAsync(call, Past);
-        // One walk is enough, unless a stream begins when all others have had everything.
+        // One scan is enough, unless a stream starts after all others have finished.
         Assert.InRange(world.Store.Opened, 1, Streams / 2);
     }
 
@@ -149,7 +149,9 @@ public sealed class WatchHistoryTests
         return calls;
     }
 
-    /// <summary>Each revision is one event; the first one is 2.</summary>
+    /// <summary>
+    /// Asserts that the call receives one event per revision, in order. The history begins at revision 2.
+    /// </summary>
     private static async Task ExpectAllAsync(WatchCall call, int revisions, long start = 2)
     {
         for (long next = start; next < revisions + 2;)

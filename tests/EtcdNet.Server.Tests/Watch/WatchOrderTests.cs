@@ -9,8 +9,8 @@ using Xunit.Abstractions;
 namespace EtcdNet.Server.Tests.Watch;
 
 /// <summary>
-/// The promise of rule 21 under load: while transactions are committed as fast as possible, clients of every temper come, stop
-/// reading for a while, cancel and leave; every watcher sees exactly the events of its range, in order, once.
+/// Tests that every watcher receives exactly the events in its range, in order and once. Transactions commit at full
+/// speed while clients connect, pause, cancel and disconnect.
 /// </summary>
 public sealed class WatchOrderTests(ITestOutputHelper output)
 {
@@ -87,7 +87,7 @@ public sealed class WatchOrderTests(ITestOutputHelper output)
         world.Store.Put(LastKey, "end");
     }
 
-    /// <summary>Opens watchers at random moments and checks every one to the end of the writes.</summary>
+    /// <summary>Creates watchers at random times and checks each one until the writes finish.</summary>
     private sealed class Client(WatchWorld world, Random random)
     {
         private readonly Dictionary<long, Expectation> _open = [];
@@ -99,7 +99,7 @@ public sealed class WatchOrderTests(ITestOutputHelper output)
 
         public int Checked { get; private set; }
 
-        /// <summary>Runs until every watcher has seen everything and is cancelled.</summary>
+        /// <summary>Runs until every watcher has received all its events and is canceled.</summary>
         public async Task RunAsync()
         {
             while (!_lastSeen || _created < WatchersPerClient || !_open.Values.All(static one => one.SeenAll))
@@ -205,7 +205,7 @@ public sealed class WatchOrderTests(ITestOutputHelper output)
         }
     }
 
-    /// <summary>What one watcher has to see.</summary>
+    /// <summary>The events that one watcher must receive.</summary>
     private sealed class Expectation(
         FakeStore store, WatchRange range, WatchFilters filters, long start, bool fragment, bool previous)
     {
@@ -218,7 +218,7 @@ public sealed class WatchOrderTests(ITestOutputHelper output)
 
         public bool Canceling { get; private set; }
 
-        /// <summary>Asked for when all writes are done.</summary>
+        /// <summary>Whether the watcher needs no more events. Valid only after all writes have finished.</summary>
         public bool SeenAll => Canceling || SeenAllAtTheEnd;
 
         private bool SeenAllAtTheEnd
@@ -233,7 +233,9 @@ public sealed class WatchOrderTests(ITestOutputHelper output)
             }
         }
 
-        /// <summary>When cancelled after the end of the writes and with everything seen, nothing may come any more.</summary>
+        /// <summary>
+        /// Marks the watcher as canceled. If the writes are done and it has all its events, no more may arrive.
+        /// </summary>
         public void Cancel(bool writesDone)
         {
             _complete = writesDone && SeenAllAtTheEnd;
@@ -260,7 +262,7 @@ public sealed class WatchOrderTests(ITestOutputHelper output)
             return response.Events.Count;
         }
 
-        /// <summary>What was seen is what happened, up to the moment of the cancellation.</summary>
+        /// <summary>Asserts that the received events match the history up to the cancellation.</summary>
         public void Check()
         {
             Assert.False(_more);

@@ -3,7 +3,7 @@ using EtcdNet.Server.Watch;
 
 namespace EtcdNet.Server.Tests.Watch;
 
-/// <summary>Rule 25: progress is told only when everything up to the told revision was sent.</summary>
+/// <summary>Tests that a progress notification is sent only after all events up to its revision.</summary>
 public sealed class WatchProgressTests
 {
     private static readonly TimeSpan _longestPeriod = TimeSpan.FromMinutes(11);
@@ -55,7 +55,7 @@ public sealed class WatchProgressTests
         Assert.True(await reading.WaitAsync(Deadline.Limit));
         Assert.Equal(1, world.Hub.SlowWatcherTotal);
         call.SendProgress();
-        call.Send("probe"); // answered after the progress request was looked at
+        call.Send("probe"); // processed after the progress request
         await Deadline.UntilAsync(() => world.Hub.WatcherTotal == 3, "the probe");
         goOn.Release();
         var seen = new List<WatchResponse> { await call.NextAsync(), await call.NextAsync() };
@@ -66,7 +66,9 @@ public sealed class WatchProgressTests
         Assert.Equal((-1, 2), await IdAndRevisionAsync(call));
     }
 
-    /// <summary>Who wants no progress may name years, which no timer takes.</summary>
+    /// <summary>
+    /// An operator may disable notifications with an interval of years, which exceeds a timer's maximum.
+    /// </summary>
     [Fact]
     public async Task An_interval_may_be_longer_than_a_timer_runs()
     {

@@ -9,7 +9,7 @@ using Filter = EtcdNet.Protocol.Etcdserverpb.WatchCreateRequest.Types.FilterType
 
 namespace EtcdNet.Server.Tests.Watch;
 
-/// <summary>Rules 21 to 28 of the surface document, one call at a time.</summary>
+/// <summary>Tests etcd's watch semantics (docs/internals/etcd-semantics.md), one call at a time.</summary>
 public sealed class WatchServiceTests
 {
     [Theory]
@@ -238,7 +238,7 @@ public sealed class WatchServiceTests
         await call.CreateAsync("k");
         await call.CreateAsync("k", "l", static request => request.ProgressNotify = true);
         Assert.Equal((2, 1), (world.Hub.WatcherTotal, world.Hub.WatchStreamTotal));
-        // It is started behind the answer.
+        // The timer starts after the response is sent.
         await Deadline.UntilAsync(() => world.Time.ActiveTimers == 1, "the timer of progress");
         if (how == "leave")
             call.Leave();
