@@ -3,7 +3,7 @@ using EtcdNet.StateMachine.Mvcc;
 
 namespace EtcdNet.StateMachine.Tests;
 
-/// <summary>A machine that goes on from the state of another one.</summary>
+/// <summary>Tests replacing a state machine's state with the state of another.</summary>
 public sealed class AdoptTests
 {
     [Fact]
@@ -36,7 +36,7 @@ public sealed class AdoptTests
         behind.Auth.Observer = new Watching(() => told.Add((behind.Auth.IsBeingReplaced, behind.Auth.View.Enabled, behind.Machine.Show("k", "") != "")));
         Assert.False(behind.Auth.IsBeingReplaced);
         behind.Machine.State.Adopt(Restored(ahead.Machine));
-        // The keys are there already, and the users that they belong to are not.
+        // The observer sees the new keys before the new users are in place.
         Assert.Equal([(true, false, true)], told);
         Assert.False(behind.Auth.IsBeingReplaced);
         Assert.True(behind.Auth.View.Enabled);

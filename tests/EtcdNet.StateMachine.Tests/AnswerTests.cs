@@ -5,7 +5,9 @@ using EtcdNet.StateMachine.Txn;
 
 namespace EtcdNet.StateMachine.Tests;
 
-/// <summary>An answer is made only where somebody waits for it, and only within its limit; the state is the same either way.</summary>
+/// <summary>
+/// Tests that a response is built only for a waiting client and within the size limit, without affecting the state.
+/// </summary>
 public sealed class AnswerTests
 {
     private const int ValueBytes = 50_000;
@@ -60,7 +62,7 @@ public sealed class AnswerTests
                 request = new InternalRaftRequest { Compaction = new CompactionRequest { Revision = random.NextInt64(one.Store.CurrentRevision + 2) } };
             EtcdException? error = one.Apply(request).Error;
             if (error?.Code == GrpcStatus.ResourceExhausted)
-                error = null; // it was applied
+                error = null; // the request was applied anyway
             Assert.Equal(error?.Message, other.Apply(request, isAwaited: false).Error?.Message);
             Assert.Equal(one.Store.CurrentRevision, other.Store.CurrentRevision);
         }
@@ -126,7 +128,7 @@ public sealed class AnswerTests
             _ = fits ? answered++ : refused++;
             needlessly += !fits && error is null ? 1 : 0;
         }
-        // A limited range may be counted twice, for what was there and for what the transaction puts.
+        // A range with a limit may be counted twice: for the existing keys and for the transaction's puts.
         Assert.True(refused > 50 && answered > 500 && needlessly < refused / 3, $"{refused} refused, {needlessly} of them needlessly, {answered} answered");
     }
 

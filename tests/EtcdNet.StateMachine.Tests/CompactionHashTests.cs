@@ -3,7 +3,9 @@ using EtcdNet.StateMachine.Mvcc;
 
 namespace EtcdNet.StateMachine.Tests;
 
-/// <summary>Hashes that outlive the past they are of. The numbers themselves are compared with etcd in the conformance scripts.</summary>
+/// <summary>
+/// Tests the hashes that are kept for compacted history. The conformance scripts compare their values with etcd's.
+/// </summary>
 public sealed class CompactionHashTests
 {
     private readonly Machine _machine = new(new InMemoryBackend(dropReleased: true));
@@ -60,7 +62,7 @@ public sealed class CompactionHashTests
         Assert.Throws<EtcdException>(() => _machine.Store.Hash(3));
         for (long revision = 14; revision <= 40; revision++)
             Assert.Null(_machine.Compact(revision));
-        // The passes for them have begun long ago.
+        // The compaction passes for these revisions have already started.
         Assert.Null(_machine.Store.TakeScheduled());
     }
 

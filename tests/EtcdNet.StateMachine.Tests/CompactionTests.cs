@@ -4,7 +4,7 @@ using EtcdNet.StateMachine.Mvcc;
 
 namespace EtcdNet.StateMachine.Tests;
 
-/// <summary>Surface rule 19, and what etcd 3.5.16 made of tombstones at the compact revision.</summary>
+/// <summary>Tests compaction, including how etcd 3.5.16 treats tombstones at the compact revision.</summary>
 public sealed class CompactionTests
 {
     private readonly Machine _machine = new(new InMemoryBackend(dropReleased: true));
@@ -33,7 +33,7 @@ public sealed class CompactionTests
         _machine.Delete("a");
         Assert.Equal(6, _machine.Backend.Count);
         Assert.Null(_machine.Compact(6));
-        // a at 6, and its tombstone at 7.
+        // Two records remain: key a at revision 6 and its tombstone at revision 7.
         Assert.Equal(2, _machine.Backend.Count);
         Assert.Equal(6, _machine.State.Compactor.FinishedRevision);
         Assert.Equal("a=6", _machine.Show("\0", "\0", revision: 6));
@@ -74,7 +74,7 @@ public sealed class CompactionTests
         Assert.Throws<EtcdException>(() => _machine.Range("k0", revision: 20));
         Assert.True(_machine.State.Compactor.Step(8));
         Assert.Equal((16, 0L), (_machine.Backend.Count, _machine.State.Compactor.FinishedRevision));
-        // Another one comes while the first is at work.
+        // A second compaction arrives while the first is in progress.
         _machine.Put("k9", "newest");
         Assert.Null(_machine.Compact(22, physically: false));
         Assert.True(_machine.State.Compactor.Step(8));
@@ -101,7 +101,7 @@ public sealed class CompactionTests
         while (_machine.State.Compactor.Step(100))
             slices++;
         Assert.InRange(slices, 9, 11);
-        // The tombstone is at the compact revision and stays for watchers that start there; and what came after.
+        // Two records remain: the tombstone at the compact revision, for watchers that start there, and the later put.
         Assert.Equal((2, 1002L), (_machine.Backend.Count, _machine.State.Compactor.FinishedRevision));
         Assert.Equal("hot=again", _machine.Show("\0", "\0"));
         Assert.Null(_machine.Compact(1003));
@@ -123,7 +123,7 @@ public sealed class CompactionTests
         Assert.Throws<EtcdException>(() => _machine.State.Txns.Read(Op.Txn(then: [Op.Get("a")]), old));
     }
 
-    /// <summary>The compaction falls between a reader's look at the index and its look at the records.</summary>
+    /// <summary>The compaction runs between a reader's index lookup and its read of the records.</summary>
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
@@ -135,7 +135,7 @@ public sealed class CompactionTests
         machine.Backend.AtNextRead = () => Overwrite(machine, "4");
         Assert.Equal(
             EtcdError.Compacted.Message, Assert.Throws<EtcdException>(() => machine.Range("a", "c", revision: 3)).Message);
-        // A read of now is answered from the newer state instead.
+        // A read of the current revision is served from the newer state instead.
         machine.Backend.AtNextRead = () => Overwrite(machine, "5");
         RangeResponse now = machine.Range("a", "c");
         Assert.Equal(("a=5 b=5", 7L), (Machine.Show(now.Kvs), now.Header.Revision));
@@ -150,7 +150,7 @@ public sealed class CompactionTests
         Assert.Equal(hash, machine.State.HashKv(11));
     }
 
-    /// <summary>A record that is missing without a compaction is damage, never an empty answer.</summary>
+    /// <summary>A missing record that was not compacted is reported as corruption, never as an empty result.</summary>
     [Fact]
     public void A_lost_record_is_reported()
     {

@@ -5,7 +5,9 @@ using Xunit.Abstractions;
 
 namespace EtcdNet.StateMachine.Tests;
 
-/// <summary>Readers on their own threads while one thread writes and compacts, with released records gone at once.</summary>
+/// <summary>
+/// Tests concurrent readers while one thread writes and compacts. Released records are dropped immediately.
+/// </summary>
 public sealed class ConcurrencyTests(ITestOutputHelper output)
 {
     private const int Keys = 200;
@@ -48,7 +50,7 @@ public sealed class ConcurrencyTests(ITestOutputHelper output)
 
     private void Write(Machine machine, Random random, Task[] readers)
     {
-        // Goes on until the readers have met every state often enough; the upper bound only ends a test that is stuck.
+        // Continue until the readers have seen each case often enough. The upper bound only stops a stuck test.
         for (int round = 1; round <= MostRounds && !readers.Any(reader => reader.IsCompleted); round++)
         {
             if (round > LeastRounds && Interlocked.Read(ref _reads) >= LeastReads && Interlocked.Read(ref _compacted) > 0)
@@ -70,7 +72,9 @@ public sealed class ConcurrencyTests(ITestOutputHelper output)
         }
     }
 
-    /// <returns>False when the answer was Compacted, which only old revisions may get.</returns>
+    /// <summary>
+    /// Performs one random read. Returns false on a Compacted error, which is valid only for old revisions.
+    /// </summary>
     private static bool ReadOnce(Machine machine, Random random)
     {
         long revision = random.Next(2) == 0 ? 0 : Math.Max(2, machine.Store.CurrentRevision - random.Next(30));
@@ -103,7 +107,9 @@ public sealed class ConcurrencyTests(ITestOutputHelper output)
         }
     }
 
-    /// <summary>From a revision that is not compacted every single event must be there: each revision changes a pair.</summary>
+    /// <summary>
+    /// Checks that no event is missing after an uncompacted revision. Each revision changes a pair of keys.
+    /// </summary>
     private static void ReadHistory(Machine machine, long revision)
     {
         long to = machine.Store.CurrentRevision;

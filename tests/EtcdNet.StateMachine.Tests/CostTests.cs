@@ -6,13 +6,15 @@ using EtcdNet.StateMachine.Txn;
 
 namespace EtcdNet.StateMachine.Tests;
 
-/// <summary>No request and no restart costs more than in proportion to what it contains.</summary>
+/// <summary>Tests that the cost of a request or restart is at most proportional to its size.</summary>
 public sealed class CostTests
 {
     private const int Operations = 10_000;
     private const int RatioMax = 6;
 
-    /// <summary>Ways to write a transaction of deletions and puts: flat, in equal parts, deep down, and in turns on the way down.</summary>
+    /// <summary>
+    /// Layouts of a transaction with deletes and puts: flat, in equal parts, deeply nested, and alternating by level.
+    /// </summary>
     public static TheoryData<string> Shapes => ["flat", "parts", "deep", "ladder"];
 
     [Theory]
@@ -56,7 +58,7 @@ public sealed class CostTests
         world.Machine.Grant(7);
         var request = new InternalRaftRequest { Txn = Op.Txn(then: [.. Enumerable.Range(0, 4000).Select(i => Op.Put($"b{i}", lease: 7))]) };
         Assert.Null(world.As("root", request));
-        // Root is not judged.
+        // Root skips the permission checks, so it is the baseline.
         double ratio = Effort.Ratio(() => Assert.Null(world.As("bob", request)), () => Assert.Null(world.As("root", request)));
         Assert.True(ratio < RatioMax, $"judging takes {ratio:f0} times as long as the puts");
     }
@@ -67,7 +69,7 @@ public sealed class CostTests
     [InlineData('\0', false)]
     public void Sorting_keys_that_are_beginnings_of_each_other(char letter, bool longestFirst)
     {
-        // Comparing costs a look at what two keys have in common; it is the measure here.
+        // The baseline is a comparison sort, in which each comparison scans the common prefix of two keys.
         KeyHistory[] keys = [.. Enumerable.Range(1, 3000).Select(length => KeyIndexTests.New(new string(letter, length), 1))];
         if (longestFirst)
             Array.Reverse(keys);

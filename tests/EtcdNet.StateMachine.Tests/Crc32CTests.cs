@@ -2,7 +2,7 @@ using EtcdNet.Testing;
 
 namespace EtcdNet.StateMachine.Tests;
 
-/// <summary>Every stored byte stands on this sum, and long inputs are summed up in another way than short ones.</summary>
+/// <summary>Tests the checksum that protects all stored data. Long and short inputs use different code paths.</summary>
 public sealed class Crc32CTests
 {
     [Fact]

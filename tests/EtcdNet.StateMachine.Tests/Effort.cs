@@ -2,13 +2,15 @@ using System.Runtime.InteropServices;
 
 namespace EtcdNet.StateMachine.Tests;
 
-/// <summary>Compares the processor time that two pieces of work take: a ratio, which neither a slow machine nor a busy one changes.</summary>
+/// <summary>Compares the CPU time of two actions. The ratio does not depend on the machine's speed or load.</summary>
 internal static partial class Effort
 {
     private const int Rounds = 2;
     private const int ThreadProcessorTime = 3; // CLOCK_THREAD_CPUTIME_ID
 
-    /// <summary>How much longer one piece of work takes than another; the best of some rounds each, in turns.</summary>
+    /// <summary>
+    /// Returns the first action's CPU time divided by the second's, using the best of several alternating rounds.
+    /// </summary>
     public static double Ratio(Action one, Action other)
     {
         (double first, double second) = (double.MaxValue, double.MaxValue);

@@ -2,7 +2,7 @@ using EtcdNet.StateMachine.Mvcc;
 
 namespace EtcdNet.StateMachine.Tests;
 
-/// <summary>The counts behind the memory quota.</summary>
+/// <summary>Tests the counts on which the memory quota is based.</summary>
 public sealed class FootprintTests
 {
     private readonly Machine _machine = new();

@@ -4,7 +4,7 @@ using EtcdNet.StateMachine.Mvcc;
 
 namespace EtcdNet.StateMachine.Tests;
 
-/// <summary>HashKV gives the number of a real etcd.</summary>
+/// <summary>Tests that HashKV returns the same values as etcd.</summary>
 public sealed class HashTests
 {
     [Fact]
@@ -23,7 +23,9 @@ public sealed class HashTests
         Assert.Equal(EtcdError.FutureRev.Message, Assert.Throws<EtcdException>(() => machine.State.HashKv(4)).Message);
     }
 
-    /// <summary>A history with deletes and compactions, recorded with the answers of a running etcd 3.4.23.</summary>
+    /// <summary>
+    /// Replays a history with deletes and compactions, and compares with hashes recorded from etcd 3.4.23.
+    /// </summary>
     [Theory]
     [InlineData(true)]
     [InlineData(false)]

@@ -4,7 +4,9 @@ using EtcdNet.StateMachine.Mvcc;
 
 namespace EtcdNet.StateMachine.Tests;
 
-/// <summary>What watchers hear: live events after publishing, and the past through cursors.</summary>
+/// <summary>
+/// Tests the events that watchers receive: live events after a revision is published, and history through cursors.
+/// </summary>
 public sealed class HistoryTests
 {
     private readonly Machine _machine = new();
@@ -30,7 +32,7 @@ public sealed class HistoryTests
         var sink = new CollectingSink();
         _machine.Store.WatchSink = sink;
         _machine.Put("a", "1");
-        // Put and deleted, created and deleted, deleted and created in one transaction.
+        // These transactions overwrite and delete a key, create and delete a key, and delete and recreate a key.
         _machine.Txn(Op.Txn(then: [Op.Put("a", "2"), Op.Put("b", "2"), Op.Delete("a", "\0")]));
         _machine.Put("a", "3");
         _machine.Txn(Op.Txn(then: [Op.Delete("a", "\0"), Op.Put("a", "4")]));
@@ -154,7 +156,7 @@ public sealed class HistoryTests
         {
             int before = all.Count;
             done = cursor.ReadNext(all, most);
-            // Whole revisions, all of them up to what the cursor says.
+            // The cursor returns complete revisions, up to the revision that it reports.
             Assert.All(all.Skip(before), one => Assert.InRange(one.Revision.Main, from, done));
             Assert.True(done == to || all.Count - before >= most);
         }

@@ -5,7 +5,10 @@ using EtcdNet.StateMachine.Mvcc;
 
 namespace EtcdNet.StateMachine.Tests;
 
-/// <summary>Records in memory. Released records go at once, or stay until <see cref="Purge"/> like those of a real backend.</summary>
+/// <summary>
+/// An in-memory backend. Released records are dropped immediately, or kept until <see cref="Purge"/> as in a real
+/// backend.
+/// </summary>
 internal sealed class InMemoryBackend(bool dropReleased = false) : IBackend, IRecordSource
 {
     private readonly ConcurrentDictionary<Revision, (byte[] Bytes, RecordInfo Info)> _records = new();
@@ -17,13 +20,13 @@ internal sealed class InMemoryBackend(bool dropReleased = false) : IBackend, IRe
 
     public int Count => _records.Count;
 
-    /// <summary>Records that were read.</summary>
+    /// <summary>The number of records read.</summary>
     public int Reads { get; private set; }
 
-    /// <summary>Order in which <see cref="Scan"/> shows the records; every record twice when it is set.</summary>
+    /// <summary>When set, <see cref="Scan"/> returns every record twice, in an order drawn from this source.</summary>
     public Random? ScanOrder { get; set; }
 
-    /// <summary>Called once, at the next read, before it is answered.</summary>
+    /// <summary>Called once, at the start of the next read.</summary>
     public Action? AtNextRead { get; set; }
 
     public uint Put(Revision revision, bool tombstone, ReadOnlySpan<byte> keyValue)
@@ -72,7 +75,7 @@ internal sealed class InMemoryBackend(bool dropReleased = false) : IBackend, IRe
         return crc;
     }
 
-    /// <summary>Takes the space of released records back.</summary>
+    /// <summary>Drops the released records.</summary>
     public void Purge()
     {
         foreach (Revision revision in _released)
@@ -80,7 +83,7 @@ internal sealed class InMemoryBackend(bool dropReleased = false) : IBackend, IRe
         _released.Clear();
     }
 
-    /// <summary>Forgets what was written after a checkpoint, as a restart does before the log is replayed.</summary>
+    /// <summary>Drops the records after a checkpoint's revision, as a restart does before it replays the log.</summary>
     public void DropAfter(long revision)
     {
         foreach (Revision later in _records.Keys.Where(key => key.Main > revision).ToList())

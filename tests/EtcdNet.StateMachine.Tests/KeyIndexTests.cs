@@ -4,7 +4,7 @@ using EtcdNet.StateMachine.Mvcc.Index;
 
 namespace EtcdNet.StateMachine.Tests;
 
-/// <summary>The tree against a sorted dictionary; published roots never change.</summary>
+/// <summary>Compares the index with a sorted dictionary, and checks that published roots never change.</summary>
 public sealed class KeyIndexTests
 {
     private static readonly VersionTable s_versions = new();
@@ -84,7 +84,10 @@ public sealed class KeyIndexTests
         Assert.Equal(keys.Order(StringComparer.Ordinal), items.Select(item => Encoding.Latin1.GetString(item.Key)));
     }
 
-    /// <summary>Inner nodes know four bytes behind a common prefix, which they hold themselves up to 64 bytes, and leaves one byte of a hash.</summary>
+    /// <summary>
+    /// Inner nodes store a common prefix of up to 64 bytes and the next four bytes of each key. Leaves store one hash
+    /// byte.
+    /// </summary>
     [Theory]
     [InlineData(7, 0)]
     [InlineData(8, 0)]
@@ -159,7 +162,7 @@ public sealed class KeyIndexTests
         bool lives = life[^1].Live;
         if (!lives && random.Next(3) == 0)
         {
-            // As if compacted; only then may old revisions no longer be asked for, so the model forgets it as well.
+            // Simulate compaction. The key's old revisions can no longer be read, so the model drops it too.
             model.Remove(key);
             index.Remove(bytes);
             return;

@@ -4,7 +4,7 @@ using EtcdNet.StateMachine.Mvcc;
 
 namespace EtcdNet.StateMachine.Tests;
 
-/// <summary>Surface rules 29 to 32 as far as they are replicated, and rules 34 and 35 on alarms.</summary>
+/// <summary>Tests the replicated state of leases and alarms.</summary>
 public sealed class LeaseTests
 {
     private readonly Machine _machine = new();
@@ -91,7 +91,7 @@ public sealed class LeaseTests
         _machine.Refused(new InternalRaftRequest { LeaseGrant = new LeaseGrantRequest { ID = id, TTL = ttl } });
 }
 
-/// <summary>Keeps every event.</summary>
+/// <summary>A watch sink that records every event.</summary>
 internal sealed class CollectingSink : IWatchSink
 {
     public List<StoreEvent> Events { get; } = [];

@@ -7,7 +7,7 @@ using Google.Protobuf;
 
 namespace EtcdNet.StateMachine.Tests;
 
-/// <summary>A state machine with short words for what tests say often.</summary>
+/// <summary>Wraps a state machine with shorthand methods for common test operations.</summary>
 internal sealed class Machine
 {
     private ulong _index;
@@ -85,7 +85,7 @@ internal sealed class Machine
         return Store.Range(request);
     }
 
-    /// <summary>"a=1 b=2" in the order of the answer.</summary>
+    /// <summary>Reads a range and formats it as "a=1 b=2", in response order.</summary>
     public string Show(string key, string end = "", long revision = 0, Action<RangeRequest>? with = null) =>
         Show(Range(key, end, revision, with).Kvs);
 

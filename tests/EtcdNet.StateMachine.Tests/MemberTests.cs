@@ -12,7 +12,7 @@ using Member = EtcdNet.StateMachine.Cluster.Member;
 
 namespace EtcdNet.StateMachine.Tests;
 
-/// <summary>Section 5.6 of the surface: ids, configuration changes, versions.</summary>
+/// <summary>Tests member IDs, configuration changes and cluster versions.</summary>
 public sealed class MemberTests
 {
     private readonly Machine _machine = new();
@@ -20,7 +20,7 @@ public sealed class MemberTests
     [Fact]
     public void Ids_are_those_of_etcd()
     {
-        // Member and cluster of the recorded sessions: one member, name s1, token "etcd-cluster".
+        // The IDs from the recorded etcd sessions: one member named s1, with the token "etcd-cluster".
         ulong id = MemberIds.OfMember(["http://127.0.0.1:2380"], "etcd-cluster");
         Assert.Equal(ulong.Parse("13195394291058371180"), id);
         Assert.Equal(2037210783374497686UL, MemberIds.OfCluster([id]));
@@ -66,7 +66,7 @@ public sealed class MemberTests
         Assert.Null(_machine.State.ApplyConfChange(_machine.NextIndex(), 1, swap, "joint"u8.ToArray()).Error);
         Assert.Equal([2UL, 3UL], _machine.State.Members.Members.Select(m => m.Id));
 
-        // The second one does not fit what the first one makes.
+        // The second change conflicts with the result of the first.
         ConfChange[] same = [Change(ConfChangeType.ConfChangeAddNode, 4, "http://d"), Change(ConfChangeType.ConfChangeAddNode, 5, "http://d")];
         ApplyResult refused = _machine.State.ApplyConfChange(_machine.NextIndex(), 1, same, "same"u8.ToArray());
         Assert.Equal(EtcdError.PeerURLExist.Message, refused.Error?.Message);

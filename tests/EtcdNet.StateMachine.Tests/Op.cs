@@ -2,7 +2,7 @@ using EtcdNet.Protocol.Etcdserverpb;
 
 namespace EtcdNet.StateMachine.Tests;
 
-/// <summary>Short forms of transaction parts.</summary>
+/// <summary>Shorthand constructors for the parts of a transaction.</summary>
 internal static class Op
 {
     public static RequestOp Put(string key, string value = "", long lease = 0, bool prev = false) =>

@@ -6,7 +6,10 @@ using Xunit.Abstractions;
 
 namespace EtcdNet.StateMachine.Tests;
 
-/// <summary>All records in revision order: as many as the rule of compaction leaves, whatever happens while they are read.</summary>
+/// <summary>
+/// Tests that a pinned history returns the records that compaction keeps, in revision order, despite concurrent
+/// changes.
+/// </summary>
 public sealed class PinnedHistoryTests(ITestOutputHelper output)
 {
     private readonly Machine _machine = new(new InMemoryBackend(dropReleased: true));
@@ -114,7 +117,10 @@ public sealed class PinnedHistoryTests(ITestOutputHelper output)
         _machine.Txn(txn);
     }
 
-    /// <summary>The newest change of a key up to the compaction stays, a tombstone only if it is exactly there; everything later stays.</summary>
+    /// <summary>
+    /// Returns the changes that compaction keeps: all later changes, and each key's newest change up to the compact
+    /// revision. If that change is a tombstone, it is kept only at exactly the compact revision.
+    /// </summary>
     private static IEnumerable<(Revision Revision, string Key, bool IsTombstone)> Kept(List<(Revision Revision, string Key, bool IsTombstone)> changes, long compacted) =>
         changes.Where(change => change.Revision.Main > compacted
             || (!changes.Exists(other => other.Key == change.Key && other.Revision > change.Revision && other.Revision.Main <= compacted)

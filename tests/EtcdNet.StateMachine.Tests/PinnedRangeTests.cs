@@ -9,7 +9,9 @@ using SortTarget = EtcdNet.Protocol.Etcdserverpb.RangeRequest.Types.SortTarget;
 
 namespace EtcdNet.StateMachine.Tests;
 
-/// <summary>A range read in pieces is the range read at once, whatever happens in between.</summary>
+/// <summary>
+/// Tests that a range read in chunks equals the same range read at once, despite changes between the chunks.
+/// </summary>
 public sealed class PinnedRangeTests
 {
     private readonly Machine _machine = new(new InMemoryBackend(dropReleased: true));

@@ -3,7 +3,7 @@ using EtcdNet.StateMachine.Mvcc;
 
 namespace EtcdNet.StateMachine.Tests;
 
-/// <summary>What an index says after compactions is what an index says that never had the pruned changes.</summary>
+/// <summary>Tests that a compacted index behaves like an index that never contained the pruned changes.</summary>
 public sealed class PrunedHistoryTests
 {
     private static readonly string[] s_keys = ["a", "b", "c"];

@@ -6,7 +6,7 @@ using SortTarget = EtcdNet.Protocol.Etcdserverpb.RangeRequest.Types.SortTarget;
 
 namespace EtcdNet.StateMachine.Tests;
 
-/// <summary>Surface rules 1 to 12.</summary>
+/// <summary>Tests etcd's semantics for revisions and ranges (docs/internals/etcd-semantics.md).</summary>
 public sealed class RangeTests
 {
     private readonly Machine _machine = new();

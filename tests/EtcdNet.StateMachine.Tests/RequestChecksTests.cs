@@ -4,7 +4,7 @@ using EtcdNet.StateMachine.Txn;
 
 namespace EtcdNet.StateMachine.Tests;
 
-/// <summary>Rules 13 to 15: what is refused before it is proposed.</summary>
+/// <summary>Tests the validation that rejects requests before they are proposed.</summary>
 public sealed class RequestChecksTests
 {
     [Fact]
@@ -26,7 +26,7 @@ public sealed class RequestChecksTests
         Refused(EtcdError.TooManyOps, () => RequestChecks.Check(Op.Txn(then: ops)));
         RequestChecks.Check(Op.Txn(then: ops[..128]));
         Refused(EtcdError.TooManyOps, () => RequestChecks.Check(Op.Txn(otherwise: ops)));
-        // What the parent uses is missing to its children.
+        // The parent's operations reduce the limit for its nested transactions.
         Refused(EtcdError.TooManyOps, () => RequestChecks.Check(Op.Txn(then: [Op.Nested(Op.Txn(then: ops[..128]))])));
         RequestChecks.Check(Op.Txn(then: [Op.Nested(Op.Txn(then: ops[..127]))]));
     }
@@ -61,7 +61,7 @@ public sealed class RequestChecksTests
     {
         RequestChecks.CheckName("user", new string('u', 32_768));
         Assert.Contains("user name is too long: 32769 bytes", Assert.Throws<EtcdException>(() => RequestChecks.CheckName("user", new string('u', 32_769))).Message, StringComparison.Ordinal);
-        // Bytes count, not letters.
+        // The limit is in bytes, not characters.
         Assert.Contains("role name is too long: 40000 bytes", Assert.Throws<EtcdException>(() => RequestChecks.CheckName("role", new string('é', 20_000))).Message, StringComparison.Ordinal);
     }
 

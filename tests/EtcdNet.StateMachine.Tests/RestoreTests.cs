@@ -3,7 +3,7 @@ using EtcdNet.StateMachine.Mvcc;
 
 namespace EtcdNet.StateMachine.Tests;
 
-/// <summary>A checkpoint gives back the same state, or says that it cannot.</summary>
+/// <summary>Tests that restoring a checkpoint either reproduces the state or reports an error.</summary>
 public sealed class RestoreTests
 {
     [Fact]

@@ -6,7 +6,7 @@ using Google.Protobuf;
 
 namespace EtcdNet.StateMachine.Tests;
 
-/// <summary>Conflicts inside of transactions, beside the rule written down key by key.</summary>
+/// <summary>Compares conflict detection in transactions with a naive key-by-key implementation.</summary>
 public sealed class TxnIntervalsTests
 {
     [Theory]
@@ -51,7 +51,7 @@ public sealed class TxnIntervalsTests
         }
     }
 
-    /// <summary>A hundred transactions inside of each other are no trouble.</summary>
+    /// <summary>Hundreds of levels of nested transactions are handled.</summary>
     [Fact]
     public void Deep_transactions()
     {
@@ -93,7 +93,7 @@ public sealed class TxnIntervalsTests
         foreach (RequestOp op in branch.Where(static op => op.RequestTxn is not null))
         {
             var (success, failure) = (Writes(op.RequestTxn.Success, ref clash), Writes(op.RequestTxn.Failure, ref clash));
-            // Only one of the two runs.
+            // Only one of the two branches runs.
             foreach (ByteString key in success.Puts.Union(failure.Puts))
                 clash |= !puts.Add(key) || deletes.Exists(delete => Covers(delete, key));
             deletes.AddRange([.. success.Deletes, .. failure.Deletes]);
@@ -103,7 +103,7 @@ public sealed class TxnIntervalsTests
         return (puts, deletes);
     }
 
-    // A deletion without an end covers nothing, as in etcd.
+    // As in etcd, an open-ended delete conflicts with no key.
     private static bool Covers(DeleteRangeRequest delete, ByteString key) =>
         delete.RangeEnd.Span is not [0] && KeyRange.Of(delete.Key.Memory, delete.RangeEnd.Memory).Contains(key.Span);
 }

@@ -5,7 +5,7 @@ using Target = EtcdNet.Protocol.Etcdserverpb.Compare.Types.CompareTarget;
 
 namespace EtcdNet.StateMachine.Tests;
 
-/// <summary>Surface rules 13 to 18, and the put rules of 4.</summary>
+/// <summary>Tests etcd's semantics for transactions and puts (docs/internals/etcd-semantics.md).</summary>
 public sealed class TxnTests
 {
     private readonly Machine _machine = new();
@@ -38,7 +38,7 @@ public sealed class TxnTests
         foreach (RequestOp keep in new[] { keepValue, keepLease, Op.Nested(Op.Txn(then: [keepValue])) })
         {
             TxnRequest request = Op.Txn(then: [Op.Delete("a", "\0"), keep]);
-            RequestChecks.Check(request); // a deletion without an end clashes with nothing
+            RequestChecks.Check(request); // an open-ended delete conflicts with no key
             Assert.Equal(EtcdError.KeyNotFound.Message, _machine.Refused(new InternalRaftRequest { Txn = request }).Message);
         }
         Assert.Equal("a=1 b=2", _machine.Show("a", "\0"));

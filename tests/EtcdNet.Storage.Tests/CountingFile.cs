@@ -2,7 +2,7 @@ using EtcdNet.Storage.Disk;
 
 namespace EtcdNet.Storage.Tests;
 
-/// <summary>A file of a fixed size in memory, which counts what is done to it.</summary>
+/// <summary>A fixed-size in-memory file that counts its I/O operations.</summary>
 internal sealed class CountingFile(int length) : IDiskFile
 {
     public byte[] Bytes { get; } = new byte[length];

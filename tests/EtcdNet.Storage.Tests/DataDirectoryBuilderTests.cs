@@ -9,7 +9,7 @@ using Google.Protobuf;
 
 namespace EtcdNet.Storage.Tests;
 
-/// <summary>A directory that was made from a foreign state is one of a member like any other.</summary>
+/// <summary>Tests that a directory built from imported state works like any other data directory.</summary>
 public sealed class DataDirectoryBuilderTests
 {
     private const string Data = "/data";

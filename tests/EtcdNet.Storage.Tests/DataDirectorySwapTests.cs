@@ -8,7 +8,7 @@ using Xunit.Abstractions;
 
 namespace EtcdNet.Storage.Tests;
 
-/// <summary>A member takes the place of an etcd in its directories, whatever interrupts it.</summary>
+/// <summary>Tests that replacing etcd's data directories completes after any interruption.</summary>
 public sealed class DataDirectorySwapTests(ITestOutputHelper output)
 {
     private const string Root = "/data";
@@ -89,11 +89,11 @@ public sealed class DataDirectorySwapTests(ITestOutputHelper output)
         DirectoryLayoutTests.Put(disk, $"{logDirectory ?? Root}/.touch/README", [0]);
     }
 
-    /// <summary>True when it did not come to its end.</summary>
+    /// <summary>Runs the swap with a crash at the given step. Returns true if the crash interrupted it.</summary>
     private static bool CrashAt(SimDisk disk, string? logDirectory, int step)
     {
         int steps = 0;
-        // Making the member is a matter of its own; what counts is where it is put.
+        // Count only the steps that move files into place. Building the staged member is tested separately.
         disk.BeforeChange = (_, path) =>
         {
             bool isStaged = path.Contains("/unfinished-import/member/", StringComparison.Ordinal)
@@ -112,7 +112,7 @@ public sealed class DataDirectorySwapTests(ITestOutputHelper output)
         }
     }
 
-    /// <summary>As a start does it; false when there was nothing left but to finish it.</summary>
+    /// <summary>Runs the swap as startup does. Returns false if it only had to finish an earlier swap.</summary>
     private static bool TakeOver(SimDisk disk, string? logDirectory)
     {
         using DataDirectorySwap? handover = DataDirectorySwap.Begin(disk, Root, logDirectory);
@@ -141,7 +141,7 @@ public sealed class DataDirectorySwapTests(ITestOutputHelper output)
         Assert.False(DataDirectorySwap.IsDue(disk, Root));
     }
 
-    /// <summary>How many of the two files of the etcd are where they are kept.</summary>
+    /// <summary>Returns how many of etcd's two files are in the location where they are preserved.</summary>
     private static int Kept(SimDisk disk, string? logDirectory) => disk.Files().Count(path =>
         path == $"{KeptMember}/snap/db"
         || path == (logDirectory is null ? $"{KeptMember}/wal/" : $"{logDirectory}/etcd-wal/") + WalName);

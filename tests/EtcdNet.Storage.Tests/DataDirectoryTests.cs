@@ -2,7 +2,7 @@ using EtcdNet.Storage.Disk;
 
 namespace EtcdNet.Storage.Tests;
 
-/// <summary>What is not ours is refused with a sentence for the operator, and left alone.</summary>
+/// <summary>Tests that an unusable or foreign directory is rejected with a clear error and left unchanged.</summary>
 public abstract class DataDirectoryTests(DiskKind kind)
 {
     private readonly FileDisk _disk = kind.Create();
@@ -90,7 +90,7 @@ public abstract class DataDirectoryTests(DiskKind kind)
             byte[] bad = [.. good];
             bad[i] ^= 0x10;
             File.WriteAllBytes(marker, bad);
-            if (i >= good.Length - 12) // the text before is for humans, but it is under the checksum too
+            if (i >= good.Length - 12) // the preceding text is for humans, but the checksum covers it too
                 Assert.Throws<DataDirectoryException>(() => DataDirectory.Open(_disk, temp.Path));
         }
 

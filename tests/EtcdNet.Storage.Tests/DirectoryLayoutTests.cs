@@ -4,7 +4,7 @@ using EtcdNet.Testing;
 
 namespace EtcdNet.Storage.Tests;
 
-/// <summary>The files that accompany a member's data, and the migration of older releases' hidden files.</summary>
+/// <summary>Tests the auxiliary files in a data directory, and the migration of legacy hidden files.</summary>
 public sealed class DirectoryLayoutTests
 {
     private const string Data = "/data";

@@ -3,7 +3,7 @@ using EtcdNet.Testing;
 
 namespace EtcdNet.Storage.Tests;
 
-/// <summary>What the reserves of a store and of a log on a volume of its own allow.</summary>
+/// <summary>Tests the free space reserves when the store and the WAL are on separate volumes.</summary>
 public sealed class DiskSpaceGuardTests
 {
     [Theory]

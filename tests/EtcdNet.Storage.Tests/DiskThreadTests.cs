@@ -5,7 +5,8 @@ using EtcdNet.Testing;
 namespace EtcdNet.Storage.Tests;
 
 /// <summary>
-/// Disks stand still at times. Heartbeats and clients are served by the pool, which may have two threads and takes seconds to make up for those that wait.
+/// Tests that background disk I/O stays off the thread pool, because disks can stall. The pool serves heartbeats and
+/// clients, may have only two threads, and takes seconds to replace blocked ones.
 /// </summary>
 public sealed class DiskThreadTests
 {

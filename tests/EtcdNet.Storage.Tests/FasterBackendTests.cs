@@ -11,7 +11,7 @@ using Xunit.Abstractions;
 
 namespace EtcdNet.Storage.Tests;
 
-/// <summary>The store on FASTER has to behave as the one in memory, byte for byte.</summary>
+/// <summary>Tests that the FASTER backend behaves exactly like the in-memory backend.</summary>
 public sealed class FasterBackendTests(ITestOutputHelper output)
 {
     private static readonly FasterOptions s_small = new() { PageBits = 21, MemoryBits = 23, SegmentBits = 22 };
@@ -231,7 +231,7 @@ public sealed class FasterBackendTests(ITestOutputHelper output)
         AssertSameTogether(memory, faster, live);
     }
 
-    /// <summary>Reading many ends before large records only, which have several parts.</summary>
+    /// <summary>Compares batched reads. A batch may stop early only before a large record with several parts.</summary>
     private static void AssertSameTogether(MemoryBackend memory, FasterBackend faster, List<Revision> live)
     {
         ReadOnlySpan<Revision> left = CollectionsMarshal.AsSpan(live);

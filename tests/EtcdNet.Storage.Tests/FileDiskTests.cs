@@ -4,7 +4,9 @@ using EtcdNet.Storage.Disk;
 
 namespace EtcdNet.Storage.Tests;
 
-/// <summary>What the simulated disk has no idea of: links, mount points, and locks of other programs.</summary>
+/// <summary>
+/// Tests what the simulated disk does not model: links, mount points and locks held by other programs.
+/// </summary>
 public abstract class FileDiskTests(DiskKind kind) : IDisposable
 {
     private readonly TempDirectory _directory = new();
@@ -126,7 +128,7 @@ public abstract class FileDiskTests(DiskKind kind) : IDisposable
         held.Dispose();
         var next = kind.Create();
         Assert.Null(next.TryLock(path));
-        // Those that come too late do not count.
+        // Writes that start after the lock was released fail and do not keep it held.
         Assert.Throws<DiskFailedException>(() => file.Write(0, "late"u8));
         Assert.Null(next.TryLock(path));
 

@@ -7,7 +7,7 @@ public sealed class HybridLogPagesTests
 {
     private const int PageBits = 21;
 
-    /// <summary>FASTER's fields are found by name: another version of it might have others.</summary>
+    /// <summary>FASTER's private fields are found by name, so another FASTER version could break this.</summary>
     [Fact]
     public void A_new_store_gives_its_first_pages_back()
     {

@@ -5,7 +5,9 @@ using EtcdNet.Testing;
 
 namespace EtcdNet.Storage.Tests;
 
-/// <summary>A founding that nobody has heard of gives way to another one; a member that has promised anything stays.</summary>
+/// <summary>
+/// Tests that a bootstrap that no peer has seen can be replaced, and that a member that has taken part in Raft cannot.
+/// </summary>
 public sealed class IncompleteBootstrapTests
 {
     private const string Data = "/data";
@@ -85,7 +87,7 @@ public sealed class IncompleteBootstrapTests
         }
     }
 
-    // As MemberStorage does: the entries come when the directory is ready.
+    // Like MemberStorage, write the initial entries after the directory is ready.
     private static void Found(SimDisk disk, WalMetadata identity, string? log)
     {
         using MemberFiles files = MemberFiles.Open(disk, Data, ToyMember.SimOptions with { LogDirectory = log, Founding = identity });

@@ -6,7 +6,7 @@ using EtcdNet.Testing;
 
 namespace EtcdNet.Storage.Tests;
 
-/// <summary>Checkpoints of the running store that overlap with the install of a leader's snapshot.</summary>
+/// <summary>Tests checkpoints of the running store that overlap with a snapshot install.</summary>
 public sealed class InstallRaceTests : IDisposable
 {
     private const string Data = "/data";

@@ -6,7 +6,7 @@ using Xunit.Abstractions;
 
 namespace EtcdNet.Storage.Tests;
 
-/// <summary>kill -9 at any moment loses nothing that was acknowledged.</summary>
+/// <summary>Tests that <c>kill -9</c> at any moment loses no acknowledged entry.</summary>
 public sealed class KillTests(ITestOutputHelper output)
 {
     [Theory]
@@ -30,7 +30,7 @@ public sealed class KillTests(ITestOutputHelper output)
         member.AssertComplete(acknowledged, 2000);
     }
 
-    // The last index that the child reported before it was killed.
+    // Returns the last index that the child process reported before it was killed.
     private static ulong RunAndKill(DiskKind kind, string directory, int reports)
     {
         var start = new ProcessStartInfo("dotnet") { RedirectStandardOutput = true };

@@ -6,7 +6,10 @@ using Xunit.Abstractions;
 
 namespace EtcdNet.Storage.Tests;
 
-/// <summary>Log, store and checkpoints together: repaired or refused, never silently less.</summary>
+/// <summary>
+/// Tests that recovery of the WAL, store and checkpoints either succeeds or fails with an error, and never loses data
+/// silently.
+/// </summary>
 public sealed class MemberFilesTests(ITestOutputHelper output)
 {
     private const string Data = "/data";
@@ -43,7 +46,7 @@ public sealed class MemberFilesTests(ITestOutputHelper output)
     {
         SimDisk disk = await DiskWithTwoCheckpoints();
         string log = Path.Combine(StoreDirectory(disk), "log.00000000");
-        // Behind the older checkpoint's tail: only the newest one has it.
+        // Corrupt a byte after the older checkpoint's tail, so that only the newest checkpoint is affected.
         long tail;
         using (var whole = new ToyMember(disk.Clone(), Data, ToyMember.SimOptions))
             tail = whole.Store.Recovered!.TailAddress;
@@ -81,7 +84,7 @@ public sealed class MemberFilesTests(ITestOutputHelper output)
         Assert.Contains(expected, error.Message, StringComparison.Ordinal);
     }
 
-    /// <summary>The log ends at entry 600 and begins at 201 or before; all its entries are of term 1.</summary>
+    /// <summary>The WAL starts at or before entry 201 and ends at entry 600. All its entries have term 1.</summary>
     [Theory]
     [InlineData(550, 1, 600, 1)]
     [InlineData(600, 1, 600, 1)]
@@ -97,7 +100,7 @@ public sealed class MemberFilesTests(ITestOutputHelper output)
             SnapshotSources = (self, damaged) =>
             {
                 Assert.Equal((ToyMember.Identity, 2), (self, damaged.Count));
-                // One gives nothing, one lags behind the log, and one breaks off.
+                // The first source returns nothing, the second is too old for the WAL, and the third fails partway.
                 return
                 [
                     static _ => null,
@@ -289,11 +292,11 @@ public sealed class MemberFilesTests(ITestOutputHelper output)
         }
         catch (DataDirectoryException e) when (e.InnerException is DiskFailedException)
         {
-            return acknowledged; // the cut came while the directory was opened
+            return acknowledged; // power was lost while the directory was being opened
         }
     }
 
-    // 600 entries; checkpoints at 200 and 400; the log begins behind the first entry.
+    // Writes 600 entries with checkpoints at 200 and 400. The start of the WAL has been released.
     private static async Task<SimDisk> DiskWithTwoCheckpoints()
     {
         var disk = new SimDisk();

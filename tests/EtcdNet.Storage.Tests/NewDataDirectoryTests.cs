@@ -7,7 +7,9 @@ using Xunit.Abstractions;
 
 namespace EtcdNet.Storage.Tests;
 
-/// <summary>A command that makes a data directory makes a whole one or none, whatever interrupts it.</summary>
+/// <summary>
+/// Tests that a command creates a data directory completely or not at all, wherever it is interrupted.
+/// </summary>
 public sealed class NewDataDirectoryTests(ITestOutputHelper output)
 {
     private const string Root = "/data";
@@ -92,11 +94,11 @@ public sealed class NewDataDirectoryTests(ITestOutputHelper output)
         Assert.Equal([1], disk.Bytes("/data/.importing/member/format"));
     }
 
-    /// <summary>True when it did not come to its end.</summary>
+    /// <summary>Runs the command with a crash at the given step. Returns true if the crash interrupted it.</summary>
     private static bool CrashAt(SimDisk disk, string? logDirectory, int step)
     {
         int steps = 0;
-        // Making the member is a matter of its own; what counts is where it is put.
+        // Count only the steps that move files into place. Building the staged member is tested separately.
         disk.BeforeChange = (_, path) =>
         {
             if (!path.Contains("/unfinished-restore/member/", StringComparison.Ordinal) && !path.Contains(".unfinished/", StringComparison.Ordinal) && steps++ >= step)

@@ -3,7 +3,7 @@ using EtcdNet.Storage.WriteAhead;
 
 namespace EtcdNet.Storage.Tests;
 
-/// <summary>The contract of <see cref="IRaftStorage"/>.</summary>
+/// <summary>Tests the in-memory log against the contract of <see cref="IRaftStorage"/>.</summary>
 public sealed class RaftEntryLogTests
 {
     [Fact]

@@ -20,7 +20,7 @@ public sealed class RecordIndexTests(ITestOutputHelper output)
         var all = new List<(ulong Hash, RecordPlace Place)>();
         for (int number = 0; number < 100_000; number++)
         {
-            // Some have the hash of another, or the bits of it that link them.
+            // Some records share another record's hash, or the hash bits that select its chain.
             ulong hash = number > 0 && random.Next(10) == 0 ? all[random.Next(number)].Hash ^ ((ulong)random.Next(2) << 39) : (ulong)random.NextInt64(1L << 40);
             int bytes = 8 * random.Next(5, 3000);
             _index.Add(hash, new RecordPlace(address, bytes));
@@ -55,7 +55,7 @@ public sealed class RecordIndexTests(ITestOutputHelper output)
         const int Kept = 4000;
         const int Last = 3_000_000;
         int added = 0;
-        // Below those that are kept for ever lie others, each collected when the next one comes.
+        // The permanent records have the highest addresses. Each record below them is collected when the next is added.
         RecordPlace KeptPlace(int number) => PlaceOf(Last + number);
         for (int number = 0; number < Kept; number++)
             _index.Add(HashOf(-number), KeptPlace(number));

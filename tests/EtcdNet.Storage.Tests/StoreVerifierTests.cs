@@ -9,7 +9,9 @@ public sealed class StoreVerifierTests
 {
     private static readonly FasterOptions s_small = new() { PageBits = 21, MemoryBits = 23, SegmentBits = 22 };
 
-    /// <summary>A large array for each checkpoint makes the garbage collector go through the whole heap, which can stop all threads for 100 ms.</summary>
+    /// <summary>
+    /// Allocating a large array per checkpoint would trigger full GCs, which can pause all threads for 100 ms.
+    /// </summary>
     [Theory]
     [MemberData(nameof(RealDisk.Kinds), MemberType = typeof(RealDisk))]
     public void Reading_back_takes_no_large_memory(DiskKind kind)
@@ -24,7 +26,7 @@ public sealed class StoreVerifierTests
                 backend.Put(new Revision((checkpoint * 10_000) + i, 0), false, new byte[300]);
             long tail = backend.TailAddress;
             backend.FlushUntil(tail);
-            // Each checkpoint has a thread of its own.
+            // Each checkpoint runs on a new thread.
             var thread = new Thread(() =>
             {
                 long before = GC.GetAllocatedBytesForCurrentThread();
@@ -38,7 +40,7 @@ public sealed class StoreVerifierTests
         Assert.InRange(allocated, 0, 100_000);
     }
 
-    /// <summary>A start reads the same bytes in other pieces, and has to come to the same sums.</summary>
+    /// <summary>Startup reads the same bytes in different chunks and must compute the same checksums.</summary>
     [Theory]
     [MemberData(nameof(RealDisk.Kinds), MemberType = typeof(RealDisk))]
     public async Task Records_of_all_sizes_are_summed_up_alike_in_any_pieces(DiskKind kind)

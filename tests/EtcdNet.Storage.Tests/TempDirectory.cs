@@ -1,6 +1,6 @@
 namespace EtcdNet.Storage.Tests;
 
-/// <summary>A directory of the real disk that goes away with the test.</summary>
+/// <summary>A temporary directory on the real disk that is deleted on disposal.</summary>
 internal sealed class TempDirectory : IDisposable
 {
     internal string Path { get; } = Directory.CreateTempSubdirectory("etcdnet-storage-").FullName;

@@ -10,8 +10,8 @@ using EtcdNet.Storage.WriteAhead;
 namespace EtcdNet.Storage.Tests;
 
 /// <summary>
-/// The smallest member: entry i becomes revision i with the entry's bytes. It recovers as the real one does (scan, compare
-/// count and sum, replay) and can check that every entry is readable.
+/// A minimal member that stores entry i as revision i. It recovers like a real member (scan, compare count and
+/// checksum, replay) and can verify that every entry is readable.
 /// </summary>
 internal sealed class ToyMember : IDisposable
 {
@@ -56,7 +56,7 @@ internal sealed class ToyMember : IDisposable
         return bytes;
     }
 
-    /// <summary>The state of another member that has applied as many entries.</summary>
+    /// <summary>Fills a backend with the state of a peer that has applied entries up to the given index.</summary>
     internal static StateImage Fill(FasterBackend backend, ulong index, ulong term, int bytesMax)
     {
         ulong sum = 0;
@@ -65,7 +65,7 @@ internal sealed class ToyMember : IDisposable
         return new StateImage(index, term, (long)index, 0, 0, (long)index, sum, new byte[10]);
     }
 
-    /// <summary>One group commit, then the entries are applied.</summary>
+    /// <summary>Saves entries in one group commit and applies them.</summary>
     internal void Write(Random random, int count, int bytesMax)
     {
         ulong first = LastIndex + 1;

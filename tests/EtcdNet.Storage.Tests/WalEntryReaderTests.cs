@@ -5,7 +5,7 @@ using Xunit.Abstractions;
 
 namespace EtcdNet.Storage.Tests;
 
-/// <summary>Committed entries can be read from the segment files, and holds keep them there.</summary>
+/// <summary>Tests reading committed entries from WAL segments, and the pins that retain those segments.</summary>
 public sealed class WalEntryReaderTests(ITestOutputHelper output)
 {
     private const string Directory = "/wal";

@@ -3,7 +3,10 @@ using EtcdNet.Testing;
 
 namespace EtcdNet.Storage.Tests;
 
-/// <summary>A log in a directory of its own (--wal-dir): never an empty one, an older copy or another member's in place of the newest.</summary>
+/// <summary>
+/// Tests a separate WAL directory (<c>--wal-dir</c>). An empty directory, an outdated copy or another member's WAL must
+/// be rejected.
+/// </summary>
 public sealed class WalLocationTests
 {
     private const string Data = "/data";
@@ -28,7 +31,7 @@ public sealed class WalLocationTests
     {
         Run(_disk, null, 0);
         AssertRefused(_disk, Fast, $"the log of this member is in {Inside}, where it was bootstrapped");
-        Run(_disk, Inside, 20); // the same place by its name
+        Run(_disk, Inside, 20); // the default location, given explicitly
         SimDisk moved = _disk.Clone();
         Copy(moved, Inside, Fast + "/wal");
         Remove(moved, Inside);
@@ -102,7 +105,7 @@ public sealed class WalLocationTests
                     break;
                 disk.Crash(new Random(changes));
                 disk.BeforeChange = null;
-                // Until something of the first place is on the disk, the second one is as good.
+                // The second location is accepted until a file on disk commits the member to the first.
                 bool begun = disk.Files().Any(path => path.StartsWith(Inside + "/", StringComparison.Ordinal) || path.EndsWith("log-directory", StringComparison.Ordinal));
                 bool ready = DataDirectory.HasMember(disk, Data);
                 if (begun && !ready)
@@ -202,7 +205,7 @@ public sealed class WalLocationTests
             SimDisk before = disk.Clone();
             disk.Crash(new Random(crashes));
             Run(disk, Fast, entries);
-            // What was copied before that start is old now, however often a start was interrupted.
+            // A copy taken before that startup is now outdated, wherever the startup was interrupted.
             Remove(disk, Fast);
             foreach (string file in before.Files().Where(path => path.StartsWith(Fast, StringComparison.Ordinal)))
                 Put(disk, file, before.Bytes(file));
@@ -227,7 +230,7 @@ public sealed class WalLocationTests
 
     private static MemberFilesOptions With(string? place) => ToyMember.SimOptions with { LogDirectory = place };
 
-    // Everything must be there, and twenty more entries.
+    // Starts the member, checks that it has all entries, and writes twenty more.
     private static void Run(SimDisk disk, string? place, ulong entries)
     {
         using var member = new ToyMember(disk, Data, With(place));

@@ -6,7 +6,7 @@ using Xunit.Abstractions;
 
 namespace EtcdNet.Storage.Tests;
 
-/// <summary>The log survives what a disk does to it, or says that it did not.</summary>
+/// <summary>Tests that the WAL either survives disk faults or reports them.</summary>
 public sealed class WalTests(ITestOutputHelper output)
 {
     private const string Directory = "/wal";
@@ -50,7 +50,7 @@ public sealed class WalTests(ITestOutputHelper output)
             using (wal)
             {
                 AssertSame(saved, contents.Entries);
-                // From far below a segment's size to far above that of the smallest.
+                // Sizes range from far below the segment size to far above the smallest segment size.
                 foreach (int size in new[] { 10, 3000, 5000, 100_000, 1_500_000, 200, 4096 })
                 {
                     saved.Add(EntryOf(1, (ulong)saved.Count + 1, size));
@@ -204,7 +204,7 @@ public sealed class WalTests(ITestOutputHelper output)
                 if (!TryRead(copy, out WalContents? contents))
                     continue;
                 AssertBeginning(full, contents);
-                // Only the very last batch cannot be told from an interrupted write.
+                // Only damage in the last batch is indistinguishable from an interrupted write.
                 Assert.InRange(contents.LastIndex, full.LastIndex - 1, full.LastIndex);
             }
         }
@@ -258,7 +258,8 @@ public sealed class WalTests(ITestOutputHelper output)
 
         SimDisk withoutFirst = disk.Clone();
         withoutFirst.Lose(names[0]);
-        Assert.True(Wal.Read(withoutFirst, Directory).FirstIndex > 1); // looks like a released one; MemberFiles refuses the gap
+        // looks like a released segment; MemberFiles rejects the gap
+        Assert.True(Wal.Read(withoutFirst, Directory).FirstIndex > 1);
         SimDisk empty = disk.Clone();
         foreach (string name in names)
             empty.Lose(name);
@@ -360,7 +361,7 @@ public sealed class WalTests(ITestOutputHelper output)
         wal.Dispose();
     }
 
-    // What was being saved at the power cut may be there, in part, or not.
+    // The batch in flight at the power loss may survive completely, partly or not at all.
     private static (List<Entry> Lost, HardState PeerStateRecovery) RunUntilCrash(Wal wal, Random random, List<Entry> saved, ref HardState hardState)
     {
         while (true)
@@ -370,7 +371,7 @@ public sealed class WalTests(ITestOutputHelper output)
             if (random.Next(6) == 0)
                 first = Math.Max(hardState.Commit + 1, first - Math.Min(first, (ulong)random.Next(3)));
             List<Entry> batch = [.. Enumerable.Range(0, random.Next(1, 5)).Select(i => EntryOf(term, first + (ulong)i, random.Next(900)))];
-            // A vote once given stays for its term.
+            // A vote cannot change within its term.
             ulong vote = term == hardState.Term && hardState.Vote != 0 ? hardState.Vote : (ulong)random.Next(3);
             var state = new HardState(term, vote, Math.Max(hardState.Commit, first - 1));
             try

@@ -5,7 +5,7 @@ using EtcdNet.Testing;
 
 namespace EtcdNet.Storage.Tests;
 
-/// <summary>Zeros that are written ahead of the log's end.</summary>
+/// <summary>Tests zero-filling ahead of the WAL's tail.</summary>
 public sealed class WalZeroingTests
 {
     private const int Capacity = 1_000_000;

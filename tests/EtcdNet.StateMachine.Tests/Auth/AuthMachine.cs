@@ -4,7 +4,9 @@ using EtcdNet.StateMachine.Auth;
 
 namespace EtcdNet.StateMachine.Tests.Auth;
 
-/// <summary>A state machine with root and bob, whose role may read and write [b, c) and read r; switched on when asked.</summary>
+/// <summary>
+/// A state machine with the users root and bob, who may read and write [b, c) and read r. Auth is enabled by default.
+/// </summary>
 internal sealed class AuthMachine
 {
     public AuthMachine(bool enabled = true)
@@ -27,7 +29,7 @@ internal sealed class AuthMachine
 
     public static AuthUserAddRequest User(string name) => new() { Name = name, HashedPassword = Convert.ToBase64String("hash"u8) };
 
-    /// <summary>Applies a request of a user; gives the text of the error, or null.</summary>
+    /// <summary>Applies a request as a user and returns the error message, or null on success.</summary>
     public string? As(string user, InternalRaftRequest request, ulong? revision = null)
     {
         request.Header = new RequestHeader { Username = user, AuthRevision = revision ?? (user.Length == 0 ? 0 : Auth.View.Revision) };

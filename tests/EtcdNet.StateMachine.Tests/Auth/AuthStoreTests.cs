@@ -7,7 +7,7 @@ using static EtcdNet.StateMachine.Tests.Auth.AuthMachine;
 
 namespace EtcdNet.StateMachine.Tests.Auth;
 
-/// <summary>Users, roles and permissions as they are changed, and as checkpoints carry them.</summary>
+/// <summary>Tests changing users, roles and permissions, and storing them in checkpoints.</summary>
 public sealed class AuthStoreTests
 {
     [Fact]
@@ -18,7 +18,7 @@ public sealed class AuthStoreTests
         Assert.Equal(EtcdError.RootUserNotExist.Message, machine.Refused(enable.Clone()).Message);
         machine.Do<AuthUserAddResponse>(new InternalRaftRequest { AuthUserAdd = User("root") });
         Assert.Equal(EtcdError.RootRoleNotExist.Message, machine.Refused(enable.Clone()).Message);
-        // The role root need not exist to be given.
+        // The root role can be granted without being created first.
         machine.Do<AuthUserGrantRoleResponse>(new InternalRaftRequest { AuthUserGrantRole = new AuthUserGrantRoleRequest { User = "root", Role = "root" } });
         machine.Do<AuthEnableResponse>(enable.Clone());
         Assert.Equal((true, 3ul), (machine.State.Auth.View.Enabled, machine.State.Auth.View.Revision));
@@ -33,7 +33,7 @@ public sealed class AuthStoreTests
         Assert.Null(machine.As("root", new InternalRaftRequest { AuthUserGrantRole = new AuthUserGrantRoleRequest { User = "bob", Role = "b" } }));
         Assert.Null(machine.As("root", new InternalRaftRequest { AuthUserList = new AuthUserListRequest() }));
         Assert.Equal(before, machine.Auth.View.Revision);
-        machine.Grant("b", Protocol.Authpb.Permission.Types.Type.Read, "b", "c"); // the type is changed
+        machine.Grant("b", Protocol.Authpb.Permission.Types.Type.Read, "b", "c"); // changes the permission's type
         Assert.Equal(before + 1, machine.Auth.View.Revision);
         Assert.Equal(2, machine.Auth.View.RoleOf("b")!.Permissions.Length);
         Assert.Equal(EtcdError.PermissionDenied.Message, machine.As("bob", Put("b1")));
@@ -107,13 +107,13 @@ public sealed class AuthStoreTests
         foreach (string name in (string[])["\uff5e", "\U0001f600", "a", "B", "aa"])
             machine.Do<AuthUserAddResponse>(new InternalRaftRequest { AuthUserAdd = User(name) });
         AuthUserListResponse list = machine.Do<AuthUserListResponse>(new InternalRaftRequest { AuthUserList = new AuthUserListRequest() });
-        Assert.Equal(["B", "a", "aa", "\uff5e", "\U0001f600"], list.Users); // UTF-16 would put the last before the one in front of it
+        Assert.Equal(["B", "a", "aa", "\uff5e", "\U0001f600"], list.Users); // UTF-16 order would swap the last two
     }
 
     [Fact]
     public void Names_that_are_no_text_can_be_applied()
     {
-        // etcd's own members may let them through. Two of them become one name here; nothing worse may happen.
+        // etcd members may propose such names. Two of them may collapse into one name here, but applying must not fail.
         byte[] entry = new InternalRaftRequest { AuthUserAdd = User("x") }.ToByteArray();
         entry[entry.AsSpan().IndexOf((byte)'x')] = 0xff;
         var request = (InternalRaftRequest)new MessageReader(InternalRaftRequest.Descriptor, levelsMax: 10).Read(entry);

@@ -4,7 +4,7 @@ using Xunit.Abstractions;
 
 namespace EtcdNet.StateMachine.Tests.Auth;
 
-/// <summary>Whether permissions together cover a range.</summary>
+/// <summary>Tests whether a set of permissions covers a range.</summary>
 public sealed class KeyIntervalsTests(ITestOutputHelper output)
 {
     [Theory]
@@ -25,7 +25,7 @@ public sealed class KeyIntervalsTests(ITestOutputHelper output)
     [InlineData("a-c", "b", "a", true)] // an empty range reads nothing
     [InlineData("b-c", "a", "a", false)]
     [InlineData("", "a", "", false)]
-    // Ranges without a key, as etcd 3.5.30 answers: it depends on where the permissions stand in its tree.
+    // Empty ranges, with the results of etcd 3.5.30. They depend on where the permissions are in etcd's interval tree.
     [InlineData("a-b c-d e-f g-h i-j", "a5", "A", true)]
     [InlineData("a-b c-d e-f g-h i-j", "c5", "a", true)]
     [InlineData("a-b c-d e-f g-h i-j", "e5", "e3", true)]
@@ -42,7 +42,7 @@ public sealed class KeyIntervalsTests(ITestOutputHelper output)
         int seed = TestSeed.Next();
         output.WriteLine($"seed {seed}");
         var random = new Random(seed);
-        // All keys of up to two letters: between two neighbours no other key can tell a difference for borders of one letter.
+        // Keys of up to two characters are enough to distinguish ranges whose bounds have one character.
         const string letters = "abcde";
         string[] universe = [.. from a in letters from b in "\0ab".Append(' ') select b == ' ' ? $"{a}" : $"{a}{b}", "zz"];
         for (int round = 0; round < 5000; round++)
@@ -53,7 +53,7 @@ public sealed class KeyIntervalsTests(ITestOutputHelper output)
             bool[] keys = [.. universe.Where(one => Contains(key, end, one)).Select(one => permissions.Any(permission => Holds(permission, one)))];
             if (keys.Length == 0)
                 continue;
-            // Beyond the last key of the universe only an open end goes on.
+            // Only an open-ended range extends beyond the last test key.
             bool expected = keys.All(static held => held) && (end != "\0" || permissions.Any(static permission => permission.RangeEnd.Span is [0]));
             Assert.True(expected == intervals.Covers(Bytes(key), Bytes(end)), $"round {round}: {Show(permissions)} / {key}-{end}");
         }

@@ -5,7 +5,7 @@ using static EtcdNet.StateMachine.Tests.Auth.AuthMachine;
 
 namespace EtcdNet.StateMachine.Tests.Auth;
 
-/// <summary>What whom is allowed when a write is applied.</summary>
+/// <summary>Tests the permission checks that run when a write is applied.</summary>
 public sealed class PermissionTests
 {
     private static readonly string s_denied = EtcdError.PermissionDenied.Message;
@@ -120,7 +120,7 @@ public sealed class PermissionTests
     [Fact]
     public void Every_kind_of_request_is_known_to_the_rules()
     {
-        // A request that is added to the protocol must be thought about here.
+        // This fails if an auth request is added to the protocol without a permission rule.
         string[] needAdmin = [.. InternalRaftRequest.Descriptor.Fields.InDeclarationOrder()
             .Where(static field => field.Name.StartsWith("auth", StringComparison.Ordinal)).Select(static field => field.Name)];
         foreach (string name in needAdmin.Except(["authenticate", "auth_user_get", "auth_role_get"]))

@@ -6,7 +6,9 @@ using Xunit.Abstractions;
 
 namespace EtcdNet.Storage.Tests.Bolt;
 
-/// <summary>The reader that takes other people's files; files of bbolt itself are read in the conformance tests.</summary>
+/// <summary>
+/// Tests the reader for untrusted bbolt files. The conformance tests cover files written by bbolt itself.
+/// </summary>
 public sealed class BoltDatabaseTests(ITestOutputHelper output)
 {
     private readonly SimDisk _disk = new();
@@ -41,7 +43,7 @@ public sealed class BoltDatabaseTests(ITestOutputHelper output)
         {
             byte[] right = RandomBolt.Write([new BoltBucket("a", RandomBolt.Pairs(random)), new BoltBucket("b", RandomBolt.Pairs(random))]);
             byte[] wrong = RandomBolt.Damage(right, random);
-            // Each pair takes an element of at least 16 bytes, and no element may be met twice.
+            // Each pair needs an element of at least 16 bytes, and no element may be visited twice.
             int most = wrong.Length / 16;
             try
             {

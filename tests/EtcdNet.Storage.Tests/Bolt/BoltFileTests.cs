@@ -7,7 +7,7 @@ using BoltPair = EtcdNet.Storage.Bolt.BoltPair;
 
 namespace EtcdNet.Storage.Tests.Bolt;
 
-/// <summary>The files of the writer, looked through page by page by <see cref="BoltReader"/>.</summary>
+/// <summary>Tests the bbolt writer by checking its files page by page with <see cref="BoltReader"/>.</summary>
 public sealed class BoltFileTests(ITestOutputHelper output)
 {
     [Fact]
@@ -46,7 +46,7 @@ public sealed class BoltFileTests(ITestOutputHelper output)
         BoltPair[] pairs = [Pair("00000001", 10), Pair("00000002", bytes), Pair("00000003", 10)];
         byte[] file = Make(new BoltBucket("large", pairs));
         AssertSame(pairs, BoltReader.Read(file).Buckets["large"]);
-        // meta 2, freelist, three leaves, a branch, the root
+        // Two meta pages, the freelist, three leaves, a branch and the root.
         Assert.Equal(8 + overflow, file.Length / 4096);
     }
 
@@ -100,7 +100,8 @@ public sealed class BoltFileTests(ITestOutputHelper output)
     {
         byte[] right = Make(new BoltBucket("a", Enumerable.Range(0, 2000).Select(static i => Pair($"{i:d8}", 20))));
         BoltReader.Read(right);
-        // In numbers: meta, its checksum, freelist, a leaf's header and elements, and the same of every fifth page.
+        // Offsets to corrupt: the meta page, its checksum, the freelist, and the header and elements of every fifth
+        // page.
         int[] places = [16, 40, 72, (2 * 4096) + 8, .. Enumerable.Range(3, (right.Length / 4096) - 3).Where(static page => page % 5 == 3).SelectMany(static page => new[] { 0, 8, 10, 12, 20, 24 }.Select(at => (page * 4096) + at))];
         foreach (int place in places)
         {

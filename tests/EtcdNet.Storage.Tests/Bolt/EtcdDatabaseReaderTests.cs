@@ -13,7 +13,7 @@ using Member = EtcdNet.StateMachine.Cluster.Member;
 
 namespace EtcdNet.Storage.Tests.Bolt;
 
-/// <summary>A state goes out as etcd's database and comes back the same.</summary>
+/// <summary>Tests that a state survives a round trip through etcd's database format.</summary>
 public sealed class EtcdDatabaseReaderTests(ITestOutputHelper output)
 {
     private static readonly ulong[] s_members = [0xabc, 2];
@@ -50,7 +50,7 @@ public sealed class EtcdDatabaseReaderTests(ITestOutputHelper output)
         Assert.Equal((5, 5, 0), (Copy().Store.CurrentRevision, Copy().Store.CompactRevision, Copy().Store.LiveKeys));
     }
 
-    /// <summary>bbolt has no checksums for it, so that much of it is read as something else.</summary>
+    /// <summary>bbolt's data pages have no checksums, so much of the corruption is read as different data.</summary>
     [Fact]
     public void Damage_is_named_or_read_and_nothing_else()
     {
@@ -63,7 +63,7 @@ public sealed class EtcdDatabaseReaderTests(ITestOutputHelper output)
         for (int round = 0; round < 2000; round++)
         {
             byte[] wrong = [.. right];
-            // Behind the meta pages, which have checksums; where something stands.
+            // Corrupt non-zero bytes after the meta pages, which have checksums.
             for (int changes = random.Next(1, 4); changes > 0;)
             {
                 int at = random.Next(8192, wrong.Length);
@@ -159,7 +159,7 @@ public sealed class EtcdDatabaseReaderTests(ITestOutputHelper output)
         int kind = random.Next(200);
         if (kind == 0 && _machine.Store.CurrentRevision > 10)
         {
-            // At or after the last one: an earlier one is refused.
+            // Choose a revision after the last compaction, because an earlier one is rejected.
             long revision = random.NextInt64(_machine.Store.CompactRevision + 1, _machine.Store.CurrentRevision + 1);
             Apply(new InternalRaftRequest { Compaction = new CompactionRequest { Revision = revision } });
             _machine.Compactor.Step(random.Next(1, 100));

@@ -15,7 +15,7 @@ using Member = EtcdNet.StateMachine.Cluster.Member;
 
 namespace EtcdNet.Storage.Tests.Bolt;
 
-/// <summary>The buckets of etcd's database, with everything in them that a state can have.</summary>
+/// <summary>Tests the buckets of an exported etcd database for every kind of state.</summary>
 public sealed class EtcdDatabaseTests
 {
     private readonly StateMachine.StateMachine _machine = new(new MemoryBackend(), minLeaseTtl: 2);

@@ -7,7 +7,7 @@ using Google.Protobuf;
 
 namespace EtcdNet.Storage.Tests.Bolt;
 
-/// <summary>The v2 store goes out and comes back; one that an etcd wrote is read too.</summary>
+/// <summary>Tests a round trip through the v2 store format, and reading a v2 store written by etcd.</summary>
 public sealed class EtcdV2StoreTests
 {
     [Fact]

@@ -4,7 +4,9 @@ using EtcdNet.Storage.Bolt;
 
 namespace EtcdNet.Storage.Tests.Bolt;
 
-/// <summary>TTLs and the definition of user data. The conformance tests compare other requests with etcd.</summary>
+/// <summary>
+/// Tests v2 TTLs and what counts as user data. The conformance tests compare other requests with etcd.
+/// </summary>
 public sealed class EtcdV2TreeTests
 {
     private static readonly DateTimeOffset s_now = new(2025, 1, 1, 0, 0, 0, TimeSpan.Zero);

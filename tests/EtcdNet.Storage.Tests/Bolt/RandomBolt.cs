@@ -2,10 +2,10 @@ using EtcdNet.Storage.Bolt;
 
 namespace EtcdNet.Storage.Tests.Bolt;
 
-/// <summary>Buckets and damage at random, and the whole file of a writer.</summary>
+/// <summary>Helpers that generate, write and corrupt random bbolt files.</summary>
 internal static class RandomBolt
 {
-    /// <summary>Pairs of all sizes and numbers, in order.</summary>
+    /// <summary>Returns a random number of sorted pairs with random sizes.</summary>
     public static BoltPair[] Pairs(Random random)
     {
         int count = random.Next(4) switch { 0 => random.Next(3), 1 => random.Next(100), 2 => random.Next(3000), _ => random.Next(400) };
@@ -23,14 +23,17 @@ internal static class RandomBolt
         return [.. pairs.Values];
     }
 
-    /// <summary>The bytes that <see cref="BoltFile"/> makes, in pieces of about so many bytes.</summary>
+    /// <summary>
+    /// Writes the buckets with <see cref="BoltFile"/>, in chunks of about <c>slice</c> bytes, and returns the file's
+    /// bytes.
+    /// </summary>
     public static byte[] Write(BoltBucket[] buckets, int slice = 32_768)
     {
         using var file = new BoltFile(buckets);
         return Write(file, slice);
     }
 
-    /// <summary>The same of a file.</summary>
+    /// <summary>Writes a file in chunks of about <c>slice</c> bytes and returns its bytes.</summary>
     public static byte[] Write(BoltFile file, int slice = 32_768)
     {
         while (file.MeasureNext(slice))
@@ -44,7 +47,9 @@ internal static class RandomBolt
         return bytes.ToArray();
     }
 
-    /// <summary>A copy with changed bits, with a page in the place of another one, or without its end.</summary>
+    /// <summary>
+    /// Returns a copy of a file with flipped bits, a page overwritten by another, or a truncated end.
+    /// </summary>
     public static byte[] Damage(byte[] right, Random random)
     {
         byte[] wrong = [.. right];
@@ -57,7 +62,7 @@ internal static class RandomBolt
                 right.AsSpan(random.Next(pages) * 4096, 4096).CopyTo(wrong.AsSpan(random.Next(pages) * 4096));
                 return wrong;
             case 2:
-                // Numbers stand at the beginning of a page: header and elements.
+                // The structural fields (header and elements) are at the start of a page.
                 for (int i = random.Next(1, 4); i > 0; i--)
                     wrong[(random.Next(2, pages) * 4096) + random.Next(64)] ^= (byte)(1 << random.Next(8));
                 return wrong;
@@ -69,7 +74,7 @@ internal static class RandomBolt
 
     private static void RandomNumbers(Random random, Span<byte> place)
     {
-        // Small ones, which look right more often.
+        // Small numbers are more likely to look valid.
         for (int i = 0; i < place.Length; i++)
             place[i] = random.Next(4) == 0 ? (byte)random.Next(20) : place[i];
     }

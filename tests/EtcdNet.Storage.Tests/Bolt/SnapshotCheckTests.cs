@@ -10,7 +10,7 @@ using Xunit.Abstractions;
 
 namespace EtcdNet.Storage.Tests.Bolt;
 
-/// <summary>What <c>etcdnet snapshot verify</c> says of a file.</summary>
+/// <summary>Tests what <c>etcdnet snapshot verify</c> reports about a file.</summary>
 public sealed class SnapshotCheckTests : IDisposable
 {
     private const int PageBytes = 4096;
@@ -46,7 +46,10 @@ public sealed class SnapshotCheckTests : IDisposable
         Assert.StartsWith("its SHA-256 is ", Assert.Single(Check(saved, needsChecksum: false)), StringComparison.Ordinal);
     }
 
-    /// <summary>bbolt's own check finds them too: a server that writes to such a file would go on with two owners of a page, or lose it.</summary>
+    /// <summary>
+    /// bbolt's own check also finds these pages. A server that wrote to such a file would leak a page or allocate it
+    /// twice.
+    /// </summary>
     [Fact]
     public void Pages_that_nobody_owns_or_that_are_free_and_in_use_are_found()
     {

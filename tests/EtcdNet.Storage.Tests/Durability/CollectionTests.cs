@@ -6,7 +6,10 @@ using EtcdNet.Testing;
 
 namespace EtcdNet.Storage.Tests.Durability;
 
-/// <summary>Orders of collection, compaction and checkpoint in which something dead could come back or a good checkpoint be refused.</summary>
+/// <summary>
+/// Tests orderings of collection, compaction and checkpoints that could resurrect dead records or invalidate a good
+/// checkpoint.
+/// </summary>
 public sealed class CollectionTests
 {
     private const int FillerBytes = 400_000;
@@ -21,9 +24,9 @@ public sealed class CollectionTests
             FillPages(life, 1);
             life.Delete("victim");
             FillPages(life, 5);
-            // The put goes behind its tombstone while it is still history …
+            // Collection moves the put to after its tombstone while the put is still in the history.
             Assert.True(life.Collect(1 << 20).MovedBytes > 0);
-            // … and is dead there, when the tombstone stands at the front.
+            // The put then becomes dead, while its tombstone is first in line for collection.
             life.Compact(life.Machine.Store.CurrentRevision);
             Assert.True(life.Collect(4 << 20).ScannedBytes > 0);
             Assert.True(life.Collect(4 << 20).ScannedBytes > 0);
@@ -52,7 +55,7 @@ public sealed class CollectionTests
             {
             }
 
-            // What fills a page up may be as long as a record's head and a bit more.
+            // The padding at the end of a page can be slightly longer than a record header.
             long over = life.Store.Backend.SizeInBytes - life.Store.Backend.SizeInUseInBytes;
             Assert.True(over is >= 0 and < 100, $"seed {seed}, round {round}: {over} bytes too many");
             life.Checkpoint();
@@ -74,7 +77,7 @@ public sealed class CollectionTests
         }
 
         life.Compact(life.Machine.Store.CurrentRevision);
-        // The tombstone at the compact revision itself has to stay.
+        // A tombstone at exactly the compact revision must be kept, so compact past it.
         life.Put("last", 1);
         life.Compact(life.Machine.Store.CurrentRevision);
         for (int round = 0; round < 3; round++)
@@ -102,7 +105,7 @@ public sealed class CollectionTests
         for (int main = 3; main < 30; main++)
             backend.Put(new Revision(main, 0), false, new byte[FillerBytes]);
 
-        // One part a step. The first ones are moved, the last one is dead when its turn comes.
+        // Each step handles one part. The first parts are moved, and the record dies before the last part.
         bool live = true;
         RecordLiveness isLive = (revision, _) => revision == large && live;
         Assert.True(backend.CollectStep(isLive, 1).MovedBytes > 0);
@@ -181,7 +184,7 @@ public sealed class CollectionTests
                 life.Checkpoint();
                 while (life.Collect(PageBytes).ScannedBytes == 0)
                     FillPages(life, 1);
-                // A step ends with its page at the latest, and a page counts as soon as it is behind.
+                // A step never crosses a page boundary, and a page counts as collected once the step has passed it.
                 pages++;
                 life.Checkpoint();
                 Assert.Equal(pages - 1, CountHoles(disk));
@@ -195,7 +198,7 @@ public sealed class CollectionTests
         Assert.All([disk, older], static copy => AssertRecovers(copy, life => Assert.Equal(2, life.Dump(0).Count())));
     }
 
-    // Pages that hold nothing at the beginning of the store's only file.
+    // Counts the zeroed pages at the start of the store's only file.
     private static int CountHoles(SimDisk disk)
     {
         byte[] bytes = disk.Bytes(Assert.Single(disk.Files(), static path => path.Contains("/store/", StringComparison.Ordinal)));

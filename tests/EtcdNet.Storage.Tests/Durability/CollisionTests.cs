@@ -7,10 +7,12 @@ using FASTER.core;
 
 namespace EtcdNet.Storage.Tests.Durability;
 
-/// <summary>Records whose hashes collide, in our index or in that of FASTER, which earlier releases use.</summary>
+/// <summary>
+/// Tests records whose hashes collide in the record index, or in FASTER's index, which older stores use.
+/// </summary>
 public sealed class CollisionTests : IDisposable
 {
-    // Of three times as many, some dozens collide in an index of 2 MiB.
+    // With three times this many records, a few dozen collide in a 2 MiB index.
     private const int Records = 60_000;
 
     private static readonly FasterOptions s_options = new() { PageBits = 21, MemoryBits = 23, SegmentBits = 22 };
@@ -123,7 +125,7 @@ public sealed class CollisionTests : IDisposable
         }).Select(static key => key.Revision)];
     }
 
-    /// <summary>Opens the store, uses it, and leaves a checkpoint.</summary>
+    /// <summary>Opens the store, runs an action on it and writes a checkpoint.</summary>
     private async Task LiveAsync(Action<FasterBackend> use)
     {
         CheckpointStore checkpoints = OpenCheckpoints();
@@ -153,7 +155,7 @@ public sealed class CollisionTests : IDisposable
 
     private static Revision RevisionOf(int number) => new(2 + (number / 3), number % 3);
 
-    /// <summary>Large enough for the older records to be on the disk only.</summary>
+    /// <summary>Returns a record's value, which is large enough to push older records out of memory.</summary>
     private static byte[] BytesOf(int number) => [.. BitConverter.GetBytes(number), .. new byte[120]];
 
     private sealed class EarlierComparer : IFasterEqualityComparer<RevisionKey>

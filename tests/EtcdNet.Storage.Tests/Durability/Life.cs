@@ -11,8 +11,8 @@ using Google.Protobuf;
 namespace EtcdNet.Storage.Tests.Durability;
 
 /// <summary>
-/// A member from one start to its end, without Raft and threads: the real log, store, checkpoints and state machine, each
-/// step done when the test says so.
+/// One run of a member without Raft or its threads. It uses the real WAL, store, checkpoints and state machine, and the
+/// test triggers each step.
 /// </summary>
 internal sealed class Life : IDisposable
 {
@@ -51,7 +51,7 @@ internal sealed class Life : IDisposable
 
     public void Dispose() => Store.Dispose();
 
-    /// <summary>One group commit, then its entries are applied.</summary>
+    /// <summary>Saves the requests in one group commit and applies them.</summary>
     internal void Write(params IReadOnlyList<InternalRaftRequest> requests)
     {
         ulong index = LastIndex;
@@ -91,7 +91,7 @@ internal sealed class Life : IDisposable
             FinishCheckpoint();
     }
 
-    /// <summary>Waits for the checkpoint that runs and releases the log behind it.</summary>
+    /// <summary>Waits for the running checkpoint and releases the WAL segments that are no longer needed.</summary>
     internal void FinishCheckpoint()
     {
         if (_checkpoint is null)
@@ -130,7 +130,7 @@ internal sealed class Life : IDisposable
         return [.. events.Select(change => VersionList.Change(change.Revision, change.KeyValue.Key.ToStringUtf8(), change.KeyValue.Version, change.KeyValue.Value.Span))];
     }
 
-    /// <summary>Bytes of what the index refers to, counted one by one.</summary>
+    /// <summary>Sums the sizes of the records that the index references.</summary>
     internal long CountBytesInUse()
     {
         var seen = new HashSet<Revision>();

@@ -9,10 +9,13 @@ using Xunit.Abstractions;
 namespace EtcdNet.Storage.Tests.Durability;
 
 /// <summary>
-/// Everything that changes what is stored, in random order, with clean stops and power cuts in between: puts, deletes,
-/// transactions, leases, compactions and slices of them, slices of collection, checkpoints, releases of the log. After each start all versions that may be
-/// asked for are compared with a list of all versions, and the hash with that of a machine in memory that never stopped.
+/// Runs puts, deletes, transactions, leases, compaction, collection, checkpoints and WAL releases in random order, with
+/// shutdowns and power losses in between.
 /// </summary>
+/// <remarks>
+/// After each restart, all readable versions are compared with a reference model. The hash is compared with an
+/// in-memory state machine that never stopped.
+/// </remarks>
 public sealed class RandomLivesTests(ITestOutputHelper output)
 {
     private const int Lives = 16;
@@ -51,17 +54,17 @@ public sealed class RandomLivesTests(ITestOutputHelper output)
 
         using (Start())
             output.WriteLine($"{_acknowledged} entries, revision {_model.Revision}, {crashes} power cuts, {fromCheckpoint} starts from a checkpoint, {collected >> 20} MiB collected");
-        // How much depends on how soon FASTER flushes beside the writer; 35 to 80 MiB were seen.
+        // The amount depends on the timing of FASTER's background flushes. It is typically 35 to 80 MiB.
         Assert.True(collected > 16L << 20, $"{collected} bytes were collected");
         Assert.True(fromCheckpoint > Lives / 4);
     }
 
     private Life Start()
     {
-        // Files of one page, which go as a whole, and larger ones, whose pages go first.
+        // Use both single-page files, which are deleted whole, and larger files, which are freed page by page.
         var member = new Life(_disk, segmentBits: _random.Next(21, 24));
         Assert.Empty(member.Store.Problems);
-        // What was being written when the power went may be there or not, from its beginning on.
+        // Any prefix of the batch that was in flight at the power loss may have survived.
         Assert.InRange(member.LastIndex, _acknowledged, _acknowledged + (ulong)_inFlight.Count);
         foreach (InternalRaftRequest request in _inFlight.Take((int)(member.LastIndex - _acknowledged)))
             Apply(request);
@@ -80,7 +83,7 @@ public sealed class RandomLivesTests(ITestOutputHelper output)
         }
         catch (DiskFailedException)
         {
-            // The planted power cut.
+            // The injected power loss.
         }
     }
 
@@ -122,7 +125,7 @@ public sealed class RandomLivesTests(ITestOutputHelper output)
             InternalRaftRequest request = NewRequest();
             _inFlight.Add(request);
             if (request.Put is null && request.DeleteRange is null)
-                break; // the next request may depend on what this one does
+                break; // the next request may depend on this one's result
         }
 
         member.Write([.. _inFlight]);
@@ -214,7 +217,7 @@ public sealed class RandomLivesTests(ITestOutputHelper output)
         }
         catch (DiskFailedException)
         {
-            // Nothing can be closed in good order any more.
+            // The failed disk prevents a clean shutdown.
         }
 
         _disk.Crash(_random);

@@ -6,7 +6,7 @@ using Google.Protobuf;
 
 namespace EtcdNet.Storage.Tests.Durability;
 
-/// <summary>What the store has to hold, in the most stupid form: every version of every key there ever was.</summary>
+/// <summary>A naive reference model of the store that keeps every version of every key.</summary>
 internal sealed class VersionList
 {
     private readonly SortedDictionary<string, List<Version>> _keys = new(StringComparer.Ordinal);
@@ -19,7 +19,7 @@ internal sealed class VersionList
 
     internal IReadOnlyCollection<long> Leases => _leases;
 
-    /// <summary>Applies what the state machine is given; requests that it refuses are not made.</summary>
+    /// <summary>Applies a request. Tests pass only requests that the state machine accepts.</summary>
     internal void Apply(InternalRaftRequest request)
     {
         if (request.Put is { } put)
@@ -38,25 +38,25 @@ internal sealed class VersionList
         _sub = 0;
     }
 
-    /// <summary>Every pair at a revision, each as a line.</summary>
+    /// <summary>Returns one line for each key-value pair at a revision.</summary>
     internal IEnumerable<string> Dump(long revision) =>
         from item in _keys
         let version = item.Value.LastOrDefault(version => version.At.Main <= revision)
         where version is { Number: > 0 }
         select Line(item.Key, version.At.Main, version.Create, version.Number, version.Lease, version.Value.Span);
 
-    /// <summary>A line of <see cref="Dump"/> for an answer of the state machine.</summary>
+    /// <summary>Formats a pair from the state machine as a line of <see cref="Dump"/>.</summary>
     internal static string Line(KeyValue pair) =>
         Line(pair.Key.ToStringUtf8(), pair.ModRevision, pair.CreateRevision, pair.Version, pair.Lease, pair.Value.Span);
 
-    /// <summary>Every change behind the compaction, in order.</summary>
+    /// <summary>Returns one line for each change after the compact revision, in order.</summary>
     internal IEnumerable<string> History() =>
         from change in _keys.SelectMany(item => item.Value.Select(version => (Key: item.Key, Version: version)))
         where change.Version.At.Main > Compacted
         orderby change.Version.At
         select Change(change.Version.At, change.Key, change.Version.Number, change.Version.Value.Span);
 
-    /// <summary>A line of <see cref="History"/>.</summary>
+    /// <summary>Formats a change as a line of <see cref="History"/>.</summary>
     internal static string Change(Revision at, string key, long version, ReadOnlySpan<byte> value) =>
         $"{at} {key} {version} {Crc32C.Compute(value):x8}";
 

@@ -11,7 +11,7 @@ using Xunit.Abstractions;
 
 namespace EtcdNet.Storage.Tests.Etcd;
 
-/// <summary>The reader of other people's logs; those of real etcds are read in the conformance tests.</summary>
+/// <summary>Tests the reader for etcd's WAL format. The conformance tests cover WALs written by etcd itself.</summary>
 public sealed class EtcdWalReaderTests(ITestOutputHelper output)
 {
     private const string Directory = "/wal";
@@ -27,7 +27,7 @@ public sealed class EtcdWalReaderTests(ITestOutputHelper output)
     [Fact]
     public void What_a_leader_s_state_took_the_place_of_is_gone()
     {
-        // Entries 3 to 5 were never committed: another one became entry 4.
+        // Entries 3 to 5 were never committed. The leader's snapshot has a different entry 4.
         EtcdLogScript log = new EtcdLogScript(7, 9).Entry(1, 1).Entry(2, 1).Entry(3, 1).Entry(4, 1).Entry(5, 1).State(1, 7, 2).Snapshot(4, 2).State(2, 0, 4);
         Assert.Equal("7/9 2/0/4 (4,2) 5 | ", Read(log.Files));
         Assert.Equal("7/9 2/0/4 (4,2) 5 | 5@2:", Read(log.Entry(5, 2).Files));
@@ -85,7 +85,7 @@ public sealed class EtcdWalReaderTests(ITestOutputHelper output)
         Assert.Contains("a record has no length", Assert.Throws<WalCorruptedException>(() => Read([file])).Message, StringComparison.Ordinal);
     }
 
-    /// <summary>Whatever happens to the files, what is read was written: everything, everything up to some moment, or nothing.</summary>
+    /// <summary>After any corruption, the reader must return the complete log, a prefix of it, or an error.</summary>
     [Fact]
     public void Damage_is_found_or_takes_only_the_end()
     {
@@ -115,7 +115,10 @@ public sealed class EtcdWalReaderTests(ITestOutputHelper output)
         Assert.True(refused > 500 && shortened > 50 && whole > 50, $"{refused} refused, {shortened} shortened, {whole} read whole");
     }
 
-    /// <summary>etcd's checksums cover the data of a record, and not what it is: an entry could pass for the vote of the member.</summary>
+    /// <summary>
+    /// etcd's checksums cover a record's data but not its type, so a corrupted entry could be read as the member's
+    /// vote.
+    /// </summary>
     [Fact]
     public void A_record_that_became_another_one_is_found_or_takes_only_the_end()
     {
@@ -148,7 +151,7 @@ public sealed class EtcdWalReaderTests(ITestOutputHelper output)
         Assert.True(refused > 500, $"{refused} refused, {read} read");
     }
 
-    /// <summary>Where the records of a file say what they are: behind the length, and the tag of the first field.</summary>
+    /// <summary>Returns the offset of each record's type, which follows the length and the first field's tag.</summary>
     private static IEnumerable<int> TypesIn(byte[] file)
     {
         for (int at = 0; at + sizeof(long) < file.Length && BinaryPrimitives.ReadInt64LittleEndian(file.AsSpan(at)) is not 0 and var length;)
@@ -158,7 +161,7 @@ public sealed class EtcdWalReaderTests(ITestOutputHelper output)
         }
     }
 
-    /// <summary>A log with what can be read of it after each record.</summary>
+    /// <summary>Generates a random WAL and the expected read result after each record.</summary>
     private static (IReadOnlyList<KeyValuePair<string, byte[]>> Files, HashSet<string> Moments, string Last) RandomLog(Random random)
     {
         var log = new EtcdLogScript(7, 9) { Reserved = random.Next(3) * 1000 };
@@ -173,7 +176,7 @@ public sealed class EtcdWalReaderTests(ITestOutputHelper output)
                     log.Cut();
                     break;
                 case 1 when last > commit:
-                    // Another leader: its entries take the place of those that were not committed.
+                    // A new leader overwrites the uncommitted entries.
                     last = random.Next(commit, last);
                     terms[++last] = ++term;
                     log.Entry((ulong)last, term, Bytes(random));
@@ -232,7 +235,9 @@ public sealed class EtcdWalReaderTests(ITestOutputHelper output)
         return wrong;
     }
 
-    /// <summary>Everything that a log says, as text: whose it is, state, newest snapshot, last entry, and the entries behind the newest snapshot.</summary>
+    /// <summary>
+    /// Formats a WAL as text: its IDs, hard state, newest snapshot, last index and the entries after that snapshot.
+    /// </summary>
     private static string Read(IReadOnlyList<KeyValuePair<string, byte[]>> files)
     {
         var disk = new SimDisk();
@@ -243,7 +248,7 @@ public sealed class EtcdWalReaderTests(ITestOutputHelper output)
         EtcdWalSummary summary = reader.Summarize();
         var text = new StringBuilder();
         text.Append(CultureInfo.InvariantCulture, $"{summary.Metadata.MemberId}/{summary.Metadata.ClusterId} {summary.HardState.Term}/{summary.HardState.Vote}/{summary.HardState.Commit} ");
-        // Not the earlier ones: etcd removes the first files in time.
+        // Omit earlier snapshots, because etcd eventually deletes the oldest files.
         text.Append(CultureInfo.InvariantCulture, $"({summary.NewestSnapshot.Index},{summary.NewestSnapshot.Term}) {summary.LastEntry} | ");
         foreach (Entry entry in reader.ReadEntries(summary.NewestSnapshot, static (_, _, _) => true))
             text.Append(CultureInfo.InvariantCulture, $"{entry.Index}@{entry.Term}:{Convert.ToHexStringLower(entry.Data.Span)}");

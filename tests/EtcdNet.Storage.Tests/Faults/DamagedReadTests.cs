@@ -9,8 +9,8 @@ using Xunit.Abstractions;
 namespace EtcdNet.Storage.Tests.Faults;
 
 /// <summary>
-/// Files of the store that change or fail behind a running member: whoever asks for what was hit gets an error that names
-/// file and offset, everybody else gets the right bytes, and collection leaves nothing behind that lives.
+/// Tests store files that are corrupted or fail while a member runs. Reading an affected record reports the file and
+/// offset, other reads succeed, and collection drops no live record.
 /// </summary>
 public sealed class DamagedReadTests(ITestOutputHelper output)
 {
@@ -34,7 +34,7 @@ public sealed class DamagedReadTests(ITestOutputHelper output)
         {
             int at = random.Next(whole.Length);
             disk.Corrupt(file, bytes => Strike(bytes, at, round % 3));
-            // Records lie one behind the other; those around the place are asked for, and some others.
+            // Records are contiguous. Read the ones near the damage and a sample of the rest.
             int near = at / MeanBytes;
             int damaged = CountDamaged(backend, $"seed {seed}, round {round}", main => Math.Abs(main - near) < 30 || main % 100 == 0);
             Assert.InRange(damaged, 0, 4);
@@ -87,7 +87,7 @@ public sealed class DamagedReadTests(ITestOutputHelper output)
         Assert.InRange(CountDamaged(backend, how), 0, 4);
     }
 
-    // Damage of one sector can hit a record that begins in it, one that ends in it, and what lies between.
+    // One damaged sector can affect the record that ends in it, the record that starts in it, and any in between.
     private static int CountDamaged(FasterBackend backend, string when, Predicate<int>? asked = null)
     {
         int damaged = 0;
@@ -129,7 +129,7 @@ public sealed class DamagedReadTests(ITestOutputHelper output)
             bytes.AsSpan(at & -512, Math.Min(how == 1 ? 512 : 4096, bytes.Length - (at & -512))).Clear();
     }
 
-    // Twice what stays in memory, so that the first file is read from the disk.
+    // Writes twice as much as fits in memory, so that the first file is read from disk.
     private static FasterBackend Filled(SimDisk disk)
     {
         FasterBackend backend = FasterBackend.Create(disk, Directory, s_options);

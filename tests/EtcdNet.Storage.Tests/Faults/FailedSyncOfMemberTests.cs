@@ -7,7 +7,9 @@ using Xunit.Abstractions;
 
 namespace EtcdNet.Storage.Tests.Faults;
 
-/// <summary>As <see cref="FailedSyncTests"/>, for everything that a member stores: log, store files, manifests, marker and tokens.</summary>
+/// <summary>
+/// Extends <see cref="FailedSyncTests"/> to all of a member's files: WAL, store, manifests, marker and tokens.
+/// </summary>
 public sealed class FailedSyncOfMemberTests(ITestOutputHelper output)
 {
     private const string Data = "/data";
@@ -26,9 +28,9 @@ public sealed class FailedSyncOfMemberTests(ITestOutputHelper output)
         ulong known = 0;
         for (int life = 0; life < 60; life++)
         {
-            // Each kind of file in turn, or luck would leave one out now and then.
+            // Cycle through the kinds of file, because a random choice would sometimes miss one.
             string kind = s_kinds[life % s_kinds.Length];
-            // The log is synced at each write, the others at checkpoints.
+            // The WAL is synced on every write, and the other files only at checkpoints.
             int countdown = random.Next(kind == "wal" && random.Next(2) == 0 ? 40 : 4);
             disk.BeforeChange = (operation, path) =>
             {
@@ -73,7 +75,7 @@ public sealed class FailedSyncOfMemberTests(ITestOutputHelper output)
         {
             var disk = new SimDisk();
             FailSync(disk, place);
-            // The first one fails, or its end does.
+            // The first startup or its shutdown fails.
             Assert.ThrowsAny<Exception>(() => new ToyMember(disk, Data, options).Dispose());
             disk.Kill();
             var member = new ToyMember(disk, Data, options);
@@ -85,7 +87,9 @@ public sealed class FailedSyncOfMemberTests(ITestOutputHelper output)
         }
     }
 
-    /// <summary>A leader's snapshot is installed or not, and stays what the first start afterwards has found.</summary>
+    /// <summary>
+    /// A snapshot is installed completely or not at all, and later startups find the same outcome as the first.
+    /// </summary>
     [Fact]
     public async Task An_install_may_fail_at_each_sync()
     {
@@ -117,10 +121,10 @@ public sealed class FailedSyncOfMemberTests(ITestOutputHelper output)
         Assert.True(installed >= 2, "no failure left an installed snapshot");
     }
 
-    // A store's files are in a directory of its own.
+    // Each store has its own directory, whose name has 16 characters.
     private static string KindOf(string path) => Path.GetFileName(Path.GetDirectoryName(path)!) is { Length: not 16 } directory ? directory : "store";
 
-    // True when a sync failed.
+    // Returns true if a sync failed.
     private static async Task<bool> InstallAsync(SimDisk disk, int place)
     {
         var member = new ToyMember(disk, Data, ToyMember.SimOptions);
@@ -150,7 +154,7 @@ public sealed class FailedSyncOfMemberTests(ITestOutputHelper output)
             throw new DiskFailedException(operation, path, "Input/output error (planted)");
     };
 
-    // Whatever a start has read counts as stored, as if it had told others.
+    // Everything that startup has read must be durable, because the member may have reported it to peers.
     private static async Task<ulong> LiveUntilItFailsAsync(SimDisk disk, Random random, ulong known)
     {
         try

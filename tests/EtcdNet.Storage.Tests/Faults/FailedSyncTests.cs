@@ -7,13 +7,13 @@ using Xunit.Abstractions;
 namespace EtcdNet.Storage.Tests.Faults;
 
 /// <summary>
-/// After a sync that failed the kernel shows bytes that the medium does not have, and no later sync writes them. A start that reads them
-/// builds on them, so it has to bring them to the medium itself.
+/// Tests recovery from a failed sync. The page cache then holds data that is not on disk and that no later sync writes.
+/// Startup relies on the data that it reads, so it must write that data again.
 /// </summary>
 public sealed class FailedSyncTests(ITestOutputHelper output)
 {
     private const string Directory = "/wal";
-    private const int LargeBytes = 70_000; // written from where they are
+    private const int LargeBytes = 70_000; // large enough to be written without copying
     private static readonly WalMetadata s_metadata = new(1, 2);
 
     [Theory]
@@ -43,7 +43,9 @@ public sealed class FailedSyncTests(ITestOutputHelper output)
         Assert.Equal((3UL, new HardState(2, 3, 1)), (after.LastIndex, after.HardState));
     }
 
-    /// <summary>Any number of lives that end with a failed sync, a kill or a power cut, starts among them, under one log.</summary>
+    /// <summary>
+    /// Restarts one WAL many times after failed syncs, kills and power losses, some of which occur during startup.
+    /// </summary>
     [Fact]
     public void A_log_keeps_what_was_saved_and_what_a_start_has_read()
     {
@@ -74,7 +76,7 @@ public sealed class FailedSyncTests(ITestOutputHelper output)
         Assert.All(new[] { "power cut", "kill", "failed sync" }, end => Assert.True(ends.GetValueOrDefault(end) > 50, $"{end}: {ends.GetValueOrDefault(end)}"));
     }
 
-    // The beginnings matter most: there a start reads what the life before has left.
+    // Favor early failures, because startup is when the previous run's data is read.
     private static string PlanEnd(SimDisk disk, Random random)
     {
         string end = random.Next(4) switch { 0 => "power cut", 1 => "kill", _ => "failed sync" };
@@ -105,7 +107,7 @@ public sealed class FailedSyncTests(ITestOutputHelper output)
         }
         catch (DiskFailedException)
         {
-            // The planned end.
+            // The injected failure.
         }
     }
 
@@ -130,7 +132,7 @@ public sealed class FailedSyncTests(ITestOutputHelper output)
         return disk;
     }
 
-    /// <summary>What must be in the log from now on, whatever happens.</summary>
+    /// <summary>Tracks what the WAL must contain after any later failure.</summary>
     private sealed class KnownLog
     {
         private ulong _last;
@@ -138,7 +140,7 @@ public sealed class FailedSyncTests(ITestOutputHelper output)
 
         internal void Saved(ulong last, HardState state) => (_last, _state) = (last, state);
 
-        // What a start has read it may have told others.
+        // What startup has read may have been reported to peers, so it must survive too.
         internal void Compare(WalContents contents, string what)
         {
             Assert.True(contents.LastIndex >= _last, $"{what}: the log ends at {contents.LastIndex}, but {_last} was saved or read");

@@ -4,7 +4,10 @@ using EtcdNet.Testing;
 
 namespace EtcdNet.Storage.Tests.Faults;
 
-/// <summary>The store's files are written out beside their syncs, and the kernel reports a failure to one of the two only.</summary>
+/// <summary>
+/// Tests failures of the store's background write-out. The kernel reports an error to either the write-out or the sync,
+/// but not both.
+/// </summary>
 public sealed class FailedWriteOutTests
 {
     private const string Data = "/data";
@@ -20,7 +23,7 @@ public sealed class FailedWriteOutTests
         var member = new ToyMember(disk, Data, ToyMember.SimOptions);
         member.Write(new Random(1), 5, BytesMax);
         await member.Checkpoint();
-        // The checkpoint writes out as well, and meets no failure: only one is told.
+        // The error is reported only once, so the checkpoint's own write-out succeeds.
         disk.FailsWriteOut = _ => failed.TrySetResult() ? told.Task : null;
         disk.BeforeChange = (_, path) =>
         {
@@ -59,7 +62,7 @@ public sealed class FailedWriteOutTests
         Assert.Equal("sync_file_range", failure.Operation);
         Assert.True(SpinWait.SpinUntil(() => Volatile.Read(ref told) is not null, TimeSpan.FromSeconds(30)));
         disk.Crash(new Random(1), TornWrites.LoseAll);
-        _ = Record.Exception(member.Dispose); // the log may know already that there is nothing more to write
+        _ = Record.Exception(member.Dispose); // the WAL may already know that the disk has failed
         using var again = new ToyMember(disk, Data, ToyMember.SimOptions);
         again.AssertComplete(known, BytesMax);
     }

@@ -5,7 +5,7 @@ using EtcdNet.Testing;
 
 namespace EtcdNet.Storage.Tests.Faults;
 
-/// <summary>What the log does when the disk or the process fails under it.</summary>
+/// <summary>Tests the WAL under disk failures and process crashes.</summary>
 public sealed class LogFaultTests
 {
     private const string Directory = "/wal";
@@ -42,8 +42,8 @@ public sealed class LogFaultTests
     }
 
     /// <summary>
-    /// kill -9 leaves in the kernel what was written but not synced. A start reads it, and may tell others of it, so it has to be on
-    /// the disk before the start goes on: the power may fail next.
+    /// After <c>kill -9</c>, unsynced data remains in the page cache. Startup must sync it before continuing, because
+    /// the member may report it to peers and then lose power.
     /// </summary>
     [Theory]
     [InlineData("fdatasync")]
@@ -51,7 +51,7 @@ public sealed class LogFaultTests
     [InlineData("fsync")]
     public void What_a_start_has_read_survives_a_power_cut(string operation)
     {
-        const int saves = 30; // some segments
+        const int saves = 30; // enough for several segments
         var seen = new List<string>();
         SimDisk rehearsal = NewDisk();
         SaveUntil(rehearsal, saves, (what, _) => seen.Add(what));
@@ -105,7 +105,7 @@ public sealed class LogFaultTests
         }
 
         Assert.Equal([usual, 2 << 20, 2 << 20, 2 << 20], SizesOf(disk).Take(4));
-        // A start finds the same disk, and room again later.
+        // Restart on the same nearly full disk, and free some space later.
         (Wal again, WalContents contents) = Wal.Open(disk, Directory, 1, options);
         using (again)
         {

@@ -7,7 +7,10 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Storage.Tests.Faults;
 
-/// <summary>Errors that Linux itself gives: /dev/full has no space, and nobody can read the first page of /proc/self/mem.</summary>
+/// <summary>
+/// Tests real Linux I/O errors. Writes to /dev/full fail for lack of space, and the first page of /proc/self/mem is
+/// unreadable.
+/// </summary>
 [SupportedOSPlatform("linux")]
 [Trait("needs", "tools")]
 public sealed class RealDiskFaultTests
@@ -65,7 +68,7 @@ public sealed class RealDiskFaultTests
         var options = new WalOptions { SegmentBytes = 1 << 20, PrepareAhead = false };
         using (Wal wal = Wal.Create(FileDisk.Create(), directory, new WalMetadata(1, 2), options))
         {
-            // Up to the end of a page: the next batch has none in common with what the device holds.
+            // Fill the page, so that the next batch shares no page with data that is already on the device.
             int toPageEnd = 4096 - (int)Wal.Read(FileDisk.Create(), directory).EndOffset;
             wal.Save(null, [EntryOf(1, firstBytes + toPageEnd - WalFrame.HeaderBytes - WalRecord.EntryHeaderBytes)]);
             await device.WearOutAsync();

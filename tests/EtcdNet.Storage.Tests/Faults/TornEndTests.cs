@@ -5,7 +5,7 @@ using EtcdNet.Testing;
 
 namespace EtcdNet.Storage.Tests.Faults;
 
-/// <summary>What is looked at behind a place in the log that cannot be read.</summary>
+/// <summary>Tests how recovery scans the WAL after an unreadable position.</summary>
 public sealed class TornEndTests
 {
     private const int Capacity = 24 << 20;
@@ -19,7 +19,7 @@ public sealed class TornEndTests
     public void A_value_that_looks_like_headers_costs_no_more_than_any_other(int length)
     {
         using var file = new CountingFile(Capacity);
-        // A client's array of pairs of small numbers: each word is the beginning of something that could be a frame.
+        // A client value made of pairs of small numbers, in which every word looks like the start of a frame.
         for (int at = 0; at + 8 <= 4 << 20; at += 8)
         {
             BinaryPrimitives.WriteInt32LittleEndian(file.Bytes.AsSpan(at), length);
@@ -36,12 +36,12 @@ public sealed class TornEndTests
     public void The_largest_claim_of_a_frame_that_is_right_counts()
     {
         using var file = new CountingFile(Capacity);
-        Put(file, 8192, syncedBefore: 4096); // no more than is known
+        Put(file, 8192, syncedBefore: 4096); // claims no more than is already known
         Put(file, 16384, syncedBefore: 8192);
         Put(file, 24576, syncedBefore: 20000);
-        Put(file, 32768, syncedBefore: 40000); // claims what lies behind itself
+        Put(file, 32768, syncedBefore: 40000); // claims a position after its own
         Put(file, 40960, syncedBefore: 30000);
-        file.Bytes[40960 + WalFrame.HeaderBytes + 50]++; // not right
+        file.Bytes[40960 + WalFrame.HeaderBytes + 50]++; // invalidates the checksum
         using var window = new WalSegmentWindow();
         window.Attach(file, Capacity);
         Assert.Equal(20000, window.FindSyncedAfter(4096, Seed, out _));
