@@ -438,18 +438,14 @@ public sealed class LeaseServiceTests
             },
             "the answer");
 
-    /// <summary>
-    /// Waits until forwarded requests pause, then lets them retry. Advancing earlier could time them out.
-    /// </summary>
+    /// <summary>Lets requests retry once they have paused. Advancing earlier could time them out.</summary>
     private static async Task EndPausesAsync(LeaseWorld world, int timers)
     {
         await Deadline.UntilAsync(() => world.Time.ActiveTimers == timers, "the pauses before the next try");
         world.Seconds(new LeaseServiceOptions().LeaderPoll.TotalSeconds);
     }
 
-    /// <summary>
-    /// A stream of renewals. Each array of lease IDs arrives at once, and then the client half-closes.
-    /// </summary>
+    /// <summary>Delivers each array of lease IDs as one batch of renewals, then half-closes.</summary>
     private sealed class Renewals(params long[][] arrivals) : IRequestStream<LeaseKeepAliveRequest>
     {
         private readonly Queue<long[]> _arrivals = new(arrivals);
