@@ -199,7 +199,7 @@ public sealed class GrpcCall : IServiceProvidersFeature, IServiceProvider
         if (IsOverdue)
             throw new RpcException(new Status(StatusCode.DeadlineExceeded, GrpcErrorMessages.DeadlineExceeded));
         // As in grpc-go, the response has the content subtype of the request (application/grpc+proto).
-        if (Metadata(HeaderNames.ContentType) is { } type and not GrpcApplication.ContentType
+        if (Metadata(HeaderNames.ContentType) is { } type and not GrpcHost.ContentType
             && ClientText.IsPlain(type))
             Http.Response.ContentType = type;
     }

@@ -22,11 +22,13 @@ using Microsoft.Extensions.Logging.Abstractions;
 namespace EtcdNet.Grpc;
 
 /// <summary>
-/// A gRPC server on Kestrel: addresses, a table of methods, and a delegate for all requests that are not gRPC.
+/// Serves a table of gRPC methods on a <see cref="GrpcTransport"/>, and passes other requests to a delegate.
 /// Several hosts may live in one process.
 /// </summary>
 public sealed class GrpcHost : IAsyncDisposable
 {
+    internal const string ContentType = "application/grpc";
+
     private static readonly TimeSpan FinalResponseDelay = TimeSpan.FromMilliseconds(50);
 
     private readonly GrpcServerOptions _options;

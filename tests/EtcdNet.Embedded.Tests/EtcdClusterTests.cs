@@ -6,7 +6,7 @@ namespace EtcdNet.Embedded.Tests;
 
 public abstract class EtcdClusterTests
 {
-    private static readonly TimeSpan s_watchdogInterval = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(30);
 
     [Fact]
     public async Task A_cluster_survives_the_death_of_its_leader_and_takes_it_back()
@@ -93,13 +93,13 @@ public abstract class EtcdClusterTests
     private static async Task<EtcdMember> LeaderAsync(EtcdCluster cluster)
     {
         EtcdMember? leader = null;
-        await Deadline.UntilAsync(() => Task.FromResult((leader = cluster.Members.FirstOrDefault(static member => member.IsLeader)) is not null), s_watchdogInterval);
+        await Deadline.UntilAsync(() => Task.FromResult((leader = cluster.Members.FirstOrDefault(static member => member.IsLeader)) is not null), s_timeout);
         return leader!;
     }
 
     private static async Task PutAsync(EtcdMember member, string key, string value)
     {
         using var client = new EtcdClient(member.ClientUrl);
-        await client.PutAsync(key, value, deadline: DateTime.UtcNow + s_watchdogInterval);
+        await client.PutAsync(key, value, deadline: DateTime.UtcNow + s_timeout);
     }
 }

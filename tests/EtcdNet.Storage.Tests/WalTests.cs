@@ -362,7 +362,7 @@ public sealed class WalTests(ITestOutputHelper output)
     }
 
     // The batch in flight at the power loss may survive completely, partly or not at all.
-    private static (List<Entry> Lost, HardState PeerStateRecovery) RunUntilCrash(Wal wal, Random random, List<Entry> saved, ref HardState hardState)
+    private static (List<Entry> Lost, HardState LostState) RunUntilCrash(Wal wal, Random random, List<Entry> saved, ref HardState hardState)
     {
         while (true)
         {

@@ -16,8 +16,7 @@ namespace EtcdNet.Grpc.Hosting;
 internal sealed class GrpcApplication(Calls calls, GrpcLoopback loopback, RequestDelegate? fallback, IServiceScopeFactory scopes)
     : IHttpApplication<GrpcApplication.Request>
 {
-    public const string ContentType = "application/grpc";
-
+    private const string ContentType = GrpcHost.ContentType;
     private const int EnhanceYourCalm = 0xb;
 
     public Request CreateContext(IFeatureCollection contextFeatures)

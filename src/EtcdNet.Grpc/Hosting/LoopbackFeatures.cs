@@ -31,7 +31,7 @@ internal sealed class LoopbackFeatures : IHttpRequestLifetimeFeature, IRequestBo
     /// <summary>Creates the HTTP context for a call to a method.</summary>
     public DefaultHttpContext NewRequest(string path, IHeaderDictionary metadata)
     {
-        metadata.ContentType = GrpcApplication.ContentType;
+        metadata.ContentType = GrpcHost.ContentType;
         var features = new FeatureCollection(8);
         features.Set<IHttpRequestFeature>(
             new HttpRequestFeature { Protocol = HttpProtocol.Http2, Method = HttpMethods.Post, RawTarget = path, Path = path, Headers = metadata });

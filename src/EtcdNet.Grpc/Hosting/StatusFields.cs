@@ -15,7 +15,7 @@ internal static class StatusFields
     /// <summary>Rejects a call before it reaches Grpc.AspNetCore.</summary>
     public static void Reject(HttpResponse response, Status status)
     {
-        response.ContentType = GrpcApplication.ContentType;
+        response.ContentType = GrpcHost.ContentType;
         Write(response.Headers, status);
     }
 

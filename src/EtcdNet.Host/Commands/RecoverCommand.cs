@@ -10,7 +10,7 @@ namespace EtcdNet.Host.Commands;
 internal static class RecoverCommand
 {
     public static Command Definition { get; } = new("recover", "", """
-        Turns a stopped member into a single-member cluster with its data, after the majority of its cluster is lost for good.
+        Turns a stopped member into a single-member cluster with its data, after a permanent loss of quorum.
         Shows what the member has and asks before changing anything. Run it for each remaining member, answer no, and choose the one whose last entry has
         the latest term and, within that term, the highest index.
         """,

@@ -56,8 +56,8 @@ internal sealed class RequestQueue(Action flush, Action<Exception> failed) : Pip
         if (count == 0)
             return;
         Start();
-        // Apply backpressure to a client that sends faster than its requests run. If one of them is slow, the run that
-        // was just scheduled takes over the rest.
+        // The reading thread runs a long queue itself, which stops it from reading more. If a request blocks it, the
+        // work item that Start has just queued runs the remaining requests on another thread.
         if (count > WaitingMax)
             Run();
     }

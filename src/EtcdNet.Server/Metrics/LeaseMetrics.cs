@@ -25,7 +25,7 @@ public sealed class LeaseMetrics(IMetricFactory factory)
     public Histogram LeaseTtl { get; } = factory.CreateHistogram("etcd_debugging_lease_ttl_total",
             "Bucketed histogram of lease TTLs.", Buckets.Exponential(1, 2, 24));
 
-    /// <summary>The current revision of auth store.</summary>
+    /// <summary>The current revision of the auth store.</summary>
     public Gauge AuthRevision { get; } = factory.CreateGauge("etcd_debugging_auth_revision",
             "The current revision of auth store.");
 }

@@ -250,8 +250,8 @@ public sealed class KvService
     }
 
     /// <summary>
-    /// Returns whether the local auth state permits a transaction. False must not reject a write, because this member
-    /// may not have applied a recent grant yet.
+    /// Returns whether the local auth state permits a transaction. Callers must not reject a write on false,
+    /// because this member may not have applied a recent grant yet.
     /// </summary>
     private async ValueTask<bool> IsAdmittedAsync(TxnRequest request, CallContext call)
     {

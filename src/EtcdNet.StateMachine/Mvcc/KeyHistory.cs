@@ -115,7 +115,7 @@ internal sealed class KeyHistory
         _state++;
     }
 
-    /// <summary>Allocates the slots for a known total number of changes at once. Writer only.</summary>
+    /// <summary>Allocates the slots for a known total number of changes at once. Writer thread only.</summary>
     public void Reserve(int count)
     {
         if (count > Count)

@@ -160,7 +160,8 @@ public sealed class BoltDatabase
         long bytes = (overflow + 1L) * _meta.PageBytes;
         if (overflow >= _meta.Pages - id || bytes > Array.MaxLength)
             throw new InvalidDataException(
-                $"the database is damaged: page {id} has {overflow} overflow pages, but the file has {_meta.Pages}");
+                $"the database is damaged: page {id} has {overflow} overflow pages, "
+                + $"but the file has {_meta.Pages} pages in total");
         if (overflow > 0)
             Fill(offset + _meta.PageBytes, page.Room((int)bytes)[_meta.PageBytes..]);
         return page.Room((int)bytes);

@@ -123,8 +123,8 @@ public sealed class EtcdMemberFiles : IDisposable
         }
         if (State.Index < newest || State.Index > Log.LastIndex)
             throw new DataDirectoryException(
-                $"{_file.Path} ends at entry {State.Index} and does not fit the log, which covers entries {newest} to "
-                + $"{Log.LastIndex}. {RecoveryHints.Text}");
+                $"{_file.Path} ends at entry {State.Index} and does not fit the log, which continues from the "
+                + $"snapshot at {newest} to entry {Log.LastIndex}. {RecoveryHints.Text}");
     }
 
     private static (IDiskFile File, EtcdDatabaseReader Database, EtcdState State) Read(IDisk disk, string path)

@@ -30,7 +30,7 @@ public sealed partial class FasterBackend
     /// <summary>
     /// Collects at most one page from the start of the hybrid log: copies live records to the tail and advances the
     /// begin address. Dead records are dropped, and dead tombstones on their second visit. Files are deleted later,
-    /// when no checkpoint needs them. Writer only. Reads may run concurrently.
+    /// when no checkpoint needs them. Writer thread only. Reads may run concurrently.
     /// </summary>
     /// <param name="isLive">Called for each scanned record.</param>
     /// <param name="budgetBytes">The maximum number of bytes to scan. At least one record is scanned.</param>
@@ -57,7 +57,7 @@ public sealed partial class FasterBackend
 
     /// <summary>
     /// Pads the current page so that it can be collected as soon as it is written. The padding consists of parts of
-    /// nonexistent records, which all readers skip. Writer only.
+    /// nonexistent records, which all readers skip. Writer thread only.
     /// </summary>
     public void EndPage()
     {

@@ -65,10 +65,10 @@ public sealed partial class FasterBackend : IBackend, IRecordSource, IDisposable
         set => _device.Failed = value;
     }
 
-    /// <summary>Bytes that collection can reclaim: neither records in use nor page padding. Writer only.</summary>
+    /// <summary>Bytes of dead records, which the store's garbage collection can reclaim. Writer thread only.</summary>
     public long ReclaimableBytes => SizeInBytes - SizeInUseInBytes - _totals.PaddingBytes;
 
-    /// <summary>Number of records in the store, including those that were released. Writer only.</summary>
+    /// <summary>Number of records in the store, including dead ones that are not yet reclaimed. Writer thread only.</summary>
     public long StoredRecords => _totals.Records;
 
     /// <summary>Bytes appended since the store was created, by writes and by collection.</summary>

@@ -17,10 +17,10 @@ internal sealed class IndexPage
 
     private Slots _slots;
 
-    /// <summary>The number of low bits that all hashes in this page share. Writer only.</summary>
+    /// <summary>The number of low bits that all hashes in this page share. Writer thread only.</summary>
     internal int Depth { get; private set; }
 
-    /// <summary>Filled slots. Writer only.</summary>
+    /// <summary>Filled slots. Writer thread only.</summary>
     internal int Count { get; private set; }
 
     /// <summary>

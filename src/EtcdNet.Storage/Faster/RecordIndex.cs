@@ -15,7 +15,7 @@ internal sealed class RecordIndex
     private long _reuses;
 
     /// <summary>
-    /// Records below this address were collected. Their slots are reclaimed when a page fills up. Writer only.
+    /// Records below this address were collected. Their slots are reclaimed when a page fills up. Writer thread only.
     /// </summary>
     internal long BeginAddress { get; set; }
 
@@ -35,14 +35,14 @@ internal sealed class RecordIndex
         }
     }
 
-    /// <summary>The address that a new record <see cref="RecordLinks">links to</see>. Writer only.</summary>
+    /// <summary>The address that a new record <see cref="RecordLinks">links to</see>. Writer thread only.</summary>
     internal long LinkOf(ulong hash, ulong mask)
     {
         long address = PageOf(hash).Find(hash, mask, long.MaxValue).Address;
         return address > 0 && address >= BeginAddress ? address : RecordLinks.None;
     }
 
-    /// <summary>Adds a record, which must already be readable. Writer only.</summary>
+    /// <summary>Adds a record, which must already be readable. Writer thread only.</summary>
     internal void Add(ulong hash, RecordPlace place)
     {
         if (place.Address is <= 0 or >= 1L << 48 || place.Bytes <= 0 || (place.Address | (uint)place.Bytes) % 8 != 0)

@@ -14,7 +14,7 @@ namespace EtcdNet.Cluster.Tests.Faults;
 public sealed partial class ClientDeadlineTests
 {
     private static readonly TimeSpan s_deadline = TimeSpan.FromSeconds(1);
-    private static readonly TimeSpan s_watchdogInterval = TimeSpan.FromSeconds(6);
+    private static readonly TimeSpan s_responseTimeMax = TimeSpan.FromSeconds(6);
 
     [Fact]
     public async Task Every_unary_call_ends_with_its_deadline()
@@ -65,7 +65,7 @@ public sealed partial class ClientDeadlineTests
         // etcd answers some from what it has, and names the missing leader at others.
         bool isRight = !sample.NeedsQuorum || !ServerTarget.UnderTest.IsEtcdNet
             || (answer == (GrpcStatus.DeadlineExceeded, "context deadline exceeded") && took >= s_deadline);
-        return isRight && took < s_watchdogInterval ? "" : $"{method}: {answer} after {took}";
+        return isRight && took < s_responseTimeMax ? "" : $"{method}: {answer} after {took}";
     }
 
     private static async Task<string> PostAsync(ServerProcess server, string path, string method)
@@ -78,7 +78,7 @@ public sealed partial class ClientDeadlineTests
         using HttpResponseMessage answer = await http.SendAsync(request);
         string body = await answer.Content.ReadAsStringAsync();
         TimeSpan took = Stopwatch.GetElapsedTime(began);
-        bool isRight = answer.StatusCode == HttpStatusCode.GatewayTimeout && body.Contains("context deadline exceeded", StringComparison.Ordinal) && took < s_watchdogInterval;
+        bool isRight = answer.StatusCode == HttpStatusCode.GatewayTimeout && body.Contains("context deadline exceeded", StringComparison.Ordinal) && took < s_responseTimeMax;
         return isRight ? "" : $"{path}: {answer.StatusCode} {body} after {took}";
     }
 

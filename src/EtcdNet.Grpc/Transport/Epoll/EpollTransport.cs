@@ -41,7 +41,7 @@ internal sealed class EpollTransport() : GrpcTransport("epoll")
                 Draining = _draining.Token,
                 Closing = host.Closing,
                 OnError = host.RequestFailed,
-                FrequentHeader = new FrequentField("content-type", "application/grpc"),
+                FrequentHeader = new FrequentField("content-type", GrpcHost.ContentType),
                 FrequentTrailer = new FrequentField("grpc-status", "0"),
                 // grpc-go sends this ping after nearly every response to size its windows.
                 BandwidthProbe = new byte[] { 2, 4, 16, 16, 9, 14, 7, 7 },

@@ -4,13 +4,13 @@ using EtcdNet.Testing.Processes;
 namespace EtcdNet.Conformance.Tls;
 
 /// <summary>Who is let in: the same callers with the same files at a real etcd and at EtcdNet, on the listener for clients and on the one for members.</summary>
-public sealed class AuthorizationResultTests : IDisposable
+public sealed class ClientCertificateTests : IDisposable
 {
     private readonly TestCertificates _root = new("root");
     private readonly TestCertificates _middle;
     private readonly TestCertificates _stranger = new("root");
 
-    public AuthorizationResultTests() => _middle = new TestCertificates("middle", _root);
+    public ClientCertificateTests() => _middle = new TestCertificates("middle", _root);
 
     [Fact]
     public async Task The_same_certificates_are_accepted_as_by_etcd_and_each_refusal_has_its_line()
