@@ -4,24 +4,24 @@ using Google.Protobuf;
 
 namespace EtcdNet.Benchmarks;
 
-/// <summary>Writes many keys quickly: transactions of 100 puts, several under way at once.</summary>
+/// <summary>Writes many keys quickly, using concurrent transactions of 100 puts.</summary>
 internal sealed class Filler(EtcdClient client)
 {
-    /// <summary>Puts in a transaction.</summary>
     public const int PutsPerTxn = 100;
     private const int Concurrency = 8;
 
-    /// <summary>What all keys begin with.</summary>
+    /// <summary>The prefix of all keys.</summary>
     public static ByteString Prefix { get; } = ByteString.CopyFromUtf8("registry/po/");
 
     /// <summary>End of the range of all keys.</summary>
     public static ByteString PrefixEnd { get; } = ByteString.CopyFromUtf8("registry/po0");
 
-    /// <summary>The key of a number; all have 20 bytes.</summary>
+    /// <summary>Returns the 20-byte key for a number.</summary>
     public static ByteString Key(int number) => ByteString.CopyFromUtf8($"registry/po/{number:D8}");
 
     /// <summary>
-    /// Puts the keys of the numbers that <paramref name="keyOf"/> gives for 0…count-1, on the leases that <paramref name="leaseOf"/> gives for these.
+    /// Puts the keys that <paramref name="keyOf"/> selects for 0 to count-1, attached to the leases that
+    /// <paramref name="leaseOf"/> selects for each key.
     /// </summary>
     public async Task PutAsync(int count, int valueBytes, Func<int, int> keyOf, Func<int, long>? leaseOf = null)
     {
@@ -37,7 +37,7 @@ internal sealed class Filler(EtcdClient client)
                 if (from >= count)
                     return;
                 var txn = new TxnRequest();
-                // A key may stand in a transaction only once.
+                // A transaction may write a key only once.
                 foreach (int key in Enumerable.Range(from, Math.Min(PutsPerTxn, count - from)).Select(keyOf).Distinct())
                 {
                     Random.Shared.NextBytes(value);

@@ -6,14 +6,14 @@ using EtcdNet.Testing.Processes;
 namespace EtcdNet.Benchmarks;
 
 /// <summary>
-/// Overwrites the same keys again and again with a compaction every tenth of the way: what grows has to stop growing.
+/// Overwrites the same keys repeatedly, with regular compactions, to show that memory and disk use level off.
 /// Arguments: [overwrites, 1000000] [keys, 10000].
 /// </summary>
 internal static class GrowthRun
 {
     private const int Steps = 20;
 
-    /// <summary>Prints a line a step: memory, files and sizes.</summary>
+    /// <summary>Prints memory use, file count and sizes after each step.</summary>
     public static async Task RunAsync(string[] args)
     {
         int overwrites = args.Length > 0 ? int.Parse(args[0], CultureInfo.InvariantCulture) : 1_000_000;

@@ -9,8 +9,8 @@ using Google.Protobuf;
 namespace EtcdNet.Benchmarks;
 
 /// <summary>
-/// What puts have to wait while a thousand clients a second log in. Times with and without them take turns, so that other work on the machine
-/// counts for both.
+/// Measures put latency during 1,000 logins per second. Periods with and without logins alternate, so that background
+/// load affects both equally.
 /// </summary>
 internal static class LoginStorm
 {
@@ -32,7 +32,7 @@ internal static class LoginStorm
             await client.CallBytesAsync($"/etcdserverpb.Auth/{method}", GrpcFrames.Encode(request));
         AuthenticateResponse login = (await client.CallAsync<AuthenticateResponse>("/etcdserverpb.Auth/Authenticate", new AuthenticateRequest { Name = "root", Password = "root" })).Answer;
 
-        await PutAsync(server, login.Token, length / Rounds); // warm
+        await PutAsync(server, login.Token, length / Rounds); // warm-up
         var (quiet, stormy) = (new List<double>(), new List<double>());
         var (right, refused, late) = (0, 0, 0);
         for (int round = 0; round < Rounds; round++)
@@ -55,7 +55,7 @@ internal static class LoginStorm
         return times[(int)(times.Count * 0.99)];
     }
 
-    /// <summary>One client that puts now and then; gives what each put took in milliseconds.</summary>
+    /// <summary>Sends periodic puts from one client and returns their latencies in milliseconds.</summary>
     private static async Task<List<double>> PutAsync(ServerProcess server, string token, TimeSpan length)
     {
         using var client = new GrpcTestClient(server.ClientUrl);
@@ -76,7 +76,7 @@ internal static class LoginStorm
         return times;
     }
 
-    /// <summary>Logins at their times, whether or not earlier ones were answered.</summary>
+    /// <summary>Sends logins at a fixed rate without waiting for earlier responses.</summary>
     private static async Task<(int Right, int Refused, int Late)> LoginAsync(ServerProcess server, CancellationToken over)
     {
         using var client = new GrpcTestClient(server.ClientUrl);

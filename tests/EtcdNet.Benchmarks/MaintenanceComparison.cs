@@ -8,8 +8,8 @@ using Google.Protobuf;
 namespace EtcdNet.Benchmarks;
 
 /// <summary>
-/// What 2,000 puts a second have to wait while a large store is looked after: compaction, backup, defragmentation.
-/// What the machine itself holds up (<see cref="StallMeter"/>) is told apart. Arguments: [keys, 1000000] [etcdnet: only our own server].
+/// Measures the latency of 2,000 puts per second during compaction, backup and defragmentation of a large store.
+/// Machine stalls (<see cref="StallMeter"/>) are reported separately. Arguments: [keys, 1000000] [etcdnet: skip etcd].
 /// </summary>
 internal static class MaintenanceComparison
 {
@@ -39,7 +39,7 @@ internal static class MaintenanceComparison
         await filler.PutAsync(keys, ValueBytes, static i => i);
         await WhileAsync("(warm)", static () => ListenAsync(_quiet / 4));
         await WhileAsync("nothing else", static () => ListenAsync(_quiet));
-        // Half of all keys have a past that goes.
+        // Give half of the keys an old version for the compaction to remove.
         await filler.PutAsync(keys / 2, ValueBytes, static i => i * 2);
         long revision = (await client.StatusAsync()).Answer.Header.Revision;
         await WhileAsync("compaction", () => CallAsync(client, "KV/Compact", new CompactionRequest { Revision = revision, Physical = true }));
@@ -62,7 +62,7 @@ internal static class MaintenanceComparison
         }
     }
 
-    /// <summary>Nothing but the load, for a span of time.</summary>
+    /// <summary>Waits while only the put load runs.</summary>
     private static async Task ListenAsync(TimeSpan length)
     {
         using var timer = new PeriodicTimer(length);
@@ -76,7 +76,10 @@ internal static class MaintenanceComparison
             throw new InvalidOperationException(reply.Message);
     }
 
-    /// <summary>Into memory and with what the processors have left: a client on another machine uses neither the server's disk nor its processors.</summary>
+    /// <summary>
+    /// Saves a snapshot to memory at low CPU priority. This approximates a remote client, which uses neither the
+    /// server's disk nor its CPUs.
+    /// </summary>
     private static async Task SaveAsync(ServerProcess server)
     {
         string file = $"/dev/shm/etcdnet-{Environment.ProcessId}.db";

@@ -3,10 +3,13 @@ using System.Runtime.InteropServices;
 
 namespace EtcdNet.Benchmarks;
 
-/// <summary>Reads the cost of a process from the system.</summary>
+/// <summary>Reads the CPU and memory use of a process.</summary>
 internal static partial class ProcessMeter
 {
-    /// <summary>User and system time since the start of the process, in seconds. From its clock: the file system tells it in steps of 10 ms.</summary>
+    /// <summary>
+    /// Returns the total user and system time in seconds. Uses the process's CPU clock, because /proc has only 10 ms
+    /// resolution.
+    /// </summary>
     public static double CpuSeconds(int pid)
     {
         Span<long> time = stackalloc long[2];
@@ -19,15 +22,15 @@ internal static partial class ProcessMeter
     public static double ResidentMebibytes(int pid) => Status(pid, "VmRSS:");
 
     /// <summary>
-    /// Resident memory in MiB without mapped files, which the system may drop at any time and shares between processes: a program's code, in our case
-    /// that of the runtime too.
+    /// Resident memory in MiB, excluding mapped files such as program and runtime code, which the kernel can evict and
+    /// share between processes.
     /// </summary>
     public static double PrivateMebibytes(int pid) => Status(pid, "RssAnon:") + Status(pid, "RssShmem:");
 
-    /// <summary>Largest resident memory since the start of the process or <see cref="ResetPeak"/>, in MiB.</summary>
+    /// <summary>Peak resident memory in MiB since process start or the last <see cref="ResetPeak"/>.</summary>
     public static double PeakMebibytes(int pid) => Status(pid, "VmHWM:");
 
-    /// <summary>Sets the peak back to what is resident now.</summary>
+    /// <summary>Resets the peak to the current resident size.</summary>
     public static void ResetPeak(int pid) => File.WriteAllText($"/proc/{pid}/clear_refs", "5");
 
     private static double Status(int pid, string name)

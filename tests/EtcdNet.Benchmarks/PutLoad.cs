@@ -6,11 +6,10 @@ using Google.Protobuf;
 
 namespace EtcdNet.Benchmarks;
 
-/// <summary>Puts at an even rate, played by h2load in a process of its own until they are ended.</summary>
-/// <param name="server">Who gets them.</param>
-/// <param name="files">For what h2load reads and writes.</param>
-/// <param name="connections">How many clients.</param>
-/// <param name="perSecond">Puts of all together.</param>
+/// <summary>
+/// Sends puts at a constant rate from an h2load process until stopped. <c>perSecond</c> is the total rate of all
+/// connections.
+/// </summary>
 internal sealed class PutLoad(ServerProcess server, TempDirectory files, int connections, int perSecond) : IAsyncDisposable
 {
     private const int ValueBytes = 256;
@@ -19,10 +18,10 @@ internal sealed class PutLoad(ServerProcess server, TempDirectory files, int con
     private readonly string _log = files.At("puts.log");
     private Command? _load;
 
-    /// <summary>The clock of the load: microseconds since the epoch.</summary>
+    /// <summary>The current time in microseconds since the Unix epoch, as h2load logs it.</summary>
     public static long Now => (DateTimeOffset.UtcNow - DateTimeOffset.UnixEpoch).Ticks / TimeSpan.TicksPerMicrosecond;
 
-    /// <summary>Returns when the first puts were answered.</summary>
+    /// <summary>Starts the load and waits for the first responses.</summary>
     public async Task BeginAsync()
     {
         File.Delete(_log);
@@ -37,7 +36,9 @@ internal sealed class PutLoad(ServerProcess server, TempDirectory files, int con
         await Deadline.UntilAsync(() => Task.FromResult(File.Exists(_log) && new FileInfo(_log).Length > 0), TimeSpan.FromSeconds(30));
     }
 
-    /// <summary>Ends it and gives what the puts of a span of time had to wait: as it was, and without the time in which the machine stood still.</summary>
+    /// <summary>
+    /// Stops the load and returns the put latencies in a time span, both with and without machine stalls.
+    /// </summary>
     public async Task<(PutWaits All, PutWaits Own)> EndAsync(long began, long ended, StallMeter machine)
     {
         await Deadline.UntilAsync(() => Task.FromResult(Puts().Any(put => put.Start > ended)), TimeSpan.FromSeconds(60));
@@ -61,7 +62,10 @@ internal sealed class PutLoad(ServerProcess server, TempDirectory files, int con
         _load = null;
     }
 
-    /// <summary>Start in µs since the epoch, HTTP status, duration in µs; the last line may be cut.</summary>
+    /// <summary>
+    /// Parses h2load's log: start in µs since the epoch, HTTP status and duration in µs. The last line can be
+    /// truncated.
+    /// </summary>
     private IEnumerable<(long Start, long End)> Puts() =>
         from line in File.ReadLines(_log)
         let fields = line.Split('\t')
@@ -71,8 +75,5 @@ internal sealed class PutLoad(ServerProcess server, TempDirectory files, int con
     private static long Parse(string text) => long.Parse(text, CultureInfo.InvariantCulture);
 }
 
-/// <summary>What puts had to wait, in milliseconds.</summary>
-/// <param name="P50">Half of them at most.</param>
-/// <param name="P999">All but one in a thousand at most.</param>
-/// <param name="Gap">The longest time without any answer.</param>
+/// <summary>Put latencies in milliseconds. <c>Gap</c> is the longest time without any response.</summary>
 internal sealed record PutWaits(double P50, double P999, double Gap);

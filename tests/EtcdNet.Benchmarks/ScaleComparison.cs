@@ -8,8 +8,8 @@ using Google.Protobuf;
 namespace EtcdNet.Benchmarks;
 
 /// <summary>
-/// Very many keys of 256 B: memory, counts, limited ranges, history, values that are not in memory, restarts.
-/// Arguments: [keys, 1000000] [etcdnet: only our own server].
+/// Measures memory, counts, limited ranges, historical reads, cold reads and restarts with many keys and 256 B values.
+/// Arguments: [keys, 1000000] [etcdnet: skip etcd].
 /// </summary>
 internal static class ScaleComparison
 {
@@ -80,7 +80,9 @@ internal static class ScaleComparison
         return took[took.Count / 2];
     }
 
-    /// <summary>From the start of the process to a linearizable read, with everything found again.</summary>
+    /// <summary>
+    /// Returns the time from process start to the first linearizable read, and verifies that no keys were lost.
+    /// </summary>
     private static async Task<double> RestartAsync(ServerProcess server, EtcdClient client, int keys, bool kill)
     {
         if (kill)

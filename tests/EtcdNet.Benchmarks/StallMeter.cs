@@ -5,8 +5,8 @@ using Microsoft.Win32.SafeHandles;
 namespace EtcdNet.Benchmarks;
 
 /// <summary>
-/// Notes when the machine stands still, which on a shared one it does at times: a thread that only wants to run each millisecond comes late, or a disk that was
-/// given little does not get a block of 4 KiB done. What the meter does not see counts against the server.
+/// Records stalls of the machine itself, which are common on shared hosts. A stall is a late wake-up of a 1 ms timer,
+/// or a slow 4 KiB sync on a lightly loaded disk. Any other delay is attributed to the server.
 /// </summary>
 internal sealed partial class StallMeter : IDisposable
 {
@@ -15,7 +15,8 @@ internal sealed partial class StallMeter : IDisposable
     private const int DiskPauseMilliseconds = 5;
     private const long StallMicroseconds = 10_000;
 
-    // A disk that was just given more may be held up by that: then it is the server's doing. Below this, syncs are held up as often as on an idle disk.
+    // After more recent writes than this, a slow sync is attributed to the server. Below it, syncs stall as often as on
+    // an idle disk.
     private const long BytesBeforeMax = 10_000_000;
     private const long MicrosecondsBefore = 100_000;
 
@@ -23,8 +24,8 @@ internal sealed partial class StallMeter : IDisposable
     private readonly List<(long From, long To)> _stalls = [];
     private readonly Thread[] _threads;
 
-    /// <summary>Begins.</summary>
-    /// <param name="file">A file to write, on the disk of the server.</param>
+    /// <summary>Starts measuring.</summary>
+    /// <param name="file">A scratch file on the server's disk.</param>
     public StallMeter(string file)
     {
         _threads = [new Thread(WatchClock), new Thread(() => WatchDisk(file))];
@@ -32,7 +33,9 @@ internal sealed partial class StallMeter : IDisposable
             thread.Start();
     }
 
-    /// <summary>For how much of a span of time the machine stood still; all in microseconds, as <see cref="PutLoad.Now"/>.</summary>
+    /// <summary>
+    /// Returns the total stall time in a time span. All values are in microseconds, as in <see cref="PutLoad.Now"/>.
+    /// </summary>
     public long Within(long from, long to)
     {
         long sum = 0;
@@ -40,7 +43,7 @@ internal sealed partial class StallMeter : IDisposable
         {
             foreach ((long stallFrom, long stallTo) in _stalls.Order())
             {
-                // Both threads may have noted the same one.
+                // Both threads can record the same stall.
                 from = Math.Max(from, stallFrom);
                 sum += Math.Max(0, Math.Min(to, stallTo) - from);
                 from = Math.Max(from, stallTo);
@@ -97,7 +100,7 @@ internal sealed partial class StallMeter : IDisposable
             _stalls.Add((from, to));
     }
 
-    /// <summary>What all disks were given since the start of the system, to write or to discard.</summary>
+    /// <summary>Returns the bytes written to or discarded from all disks since boot.</summary>
     private static long BytesToDisks()
     {
         const int Written = 9, Discarded = 16, SectorBytes = 512;

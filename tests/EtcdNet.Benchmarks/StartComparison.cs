@@ -5,14 +5,14 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Benchmarks;
 
-/// <summary>How soon a new member takes its first put, and what it holds while it has nothing to do.</summary>
+/// <summary>Measures the time until a new member accepts its first put, and its idle memory use.</summary>
 internal static class StartComparison
 {
     // etcd waits for a random part of its election timeout.
     private const int Rounds = 9;
     private static readonly TimeSpan _idle = TimeSpan.FromSeconds(2);
 
-    /// <summary>Starts both servers in turns, and prints the medians.</summary>
+    /// <summary>Starts the two servers alternately and prints the medians.</summary>
     public static async Task RunAsync()
     {
         (ServerTarget etcd, ServerTarget etcdNet) = (ServerTarget.Baseline, ServerTarget.EtcdNet);

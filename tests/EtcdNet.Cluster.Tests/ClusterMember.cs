@@ -4,21 +4,20 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Cluster.Tests;
 
-/// <summary>One member of a <see cref="ProcessCluster"/>: its place, its process, and its disk when it has one of its own.</summary>
+/// <summary>A member of a <see cref="ProcessCluster"/>, with its process and optional dedicated disk.</summary>
 internal sealed class ClusterMember(int number, ServerProcess server, LoopDisk? disk) : IAsyncDisposable
 {
     private static readonly TimeSpan _statusLimit = TimeSpan.FromSeconds(3);
 
-    /// <summary>From 0; also its number in the network.</summary>
+    /// <summary>The zero-based member number, which is also its number in the network.</summary>
     public int Number => number;
 
-    /// <summary>The process.</summary>
     public ServerProcess Server { get; set; } = server;
 
-    /// <summary>Where its data is, when the cluster has disks.</summary>
+    /// <summary>The member's data disk, if the cluster uses dedicated disks.</summary>
     public LoopDisk? Disk => disk;
 
-    /// <summary>What it says of itself; null when it says nothing within three seconds.</summary>
+    /// <summary>Returns the member's status, or null if it does not respond within three seconds.</summary>
     public async Task<StatusResponse?> StatusAsync()
     {
         if (!Server.IsRunning)
@@ -28,7 +27,7 @@ internal sealed class ClusterMember(int number, ServerProcess server, LoopDisk? 
         return reply?.Value;
     }
 
-    /// <summary>Whether it answers a linearizable read.</summary>
+    /// <summary>Returns whether the member serves a linearizable read.</summary>
     public async Task<bool> ServesAsync()
     {
         if (!Server.IsRunning)
@@ -38,10 +37,10 @@ internal sealed class ClusterMember(int number, ServerProcess server, LoopDisk? 
         return reply?.Status == Protocol.GrpcStatus.OK;
     }
 
-    /// <summary>Ends the process for good.</summary>
+    /// <summary>Stops the process permanently.</summary>
     public async Task StopAsync()
     {
-        // A process that waits for its disk cannot even be killed.
+        // A process that is blocked on a frozen disk cannot be killed.
         if (disk is not null)
             await disk.ThawAsync();
         await Server.DisposeAsync();

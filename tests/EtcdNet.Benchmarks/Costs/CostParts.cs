@@ -1,11 +1,13 @@
 namespace EtcdNet.Benchmarks.Costs;
 
-/// <summary>Tells from a stack which part of the server has taken the time: that of the innermost function that belongs to one.</summary>
+/// <summary>
+/// Attributes a stack sample to a server component, using the innermost function that belongs to one.
+/// </summary>
 internal static class CostParts
 {
     private const string Rest = "the rest";
 
-    /// <summary>Each with what the names of its functions begin with.</summary>
+    /// <summary>The components and the prefixes of their function names.</summary>
     private static readonly (string Name, string[] Prefixes)[] _parts =
     [
         ("kernel: disk", ["fdatasync", "__libc_pwrite", "__libc_pread", "sync_file_range", "asm_common_interrupt"]),
@@ -21,10 +23,9 @@ internal static class CostParts
         ("log, store", ["EtcdNet_Storage_", "FASTER_"]),
     ];
 
-    /// <summary>All parts.</summary>
     public static IEnumerable<string> Names => _parts.Select(static part => part.Name).Append(Rest);
 
-    /// <summary>The part of a stack of <see cref="Perf"/>.</summary>
+    /// <summary>Returns the component for a stack from <see cref="Perf"/>.</summary>
     public static string Of(string stack) => stack.Split('\n', StringSplitOptions.TrimEntries)
         .Select(static line => line[(line.IndexOf(' ', StringComparison.Ordinal) + 1)..])
         .SelectMany(static function => _parts.Where(part => part.Prefixes.Any(prefix => function.StartsWith(prefix, StringComparison.Ordinal))))

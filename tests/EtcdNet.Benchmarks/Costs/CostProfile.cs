@@ -4,14 +4,19 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Benchmarks.Costs;
 
-/// <summary>Where the time of a request goes, what it allocates and how many threads it wakes. Needs perf, and the native executable with its symbols beside it.</summary>
+/// <summary>
+/// Reports CPU time by component, allocations and thread wake-ups per request. Requires perf and the native executable
+/// with its symbol file.
+/// </summary>
 internal static class CostProfile
 {
     private const int Rounds = 8;
     private static readonly string[] _usualRows = ["put-10x10", "txn-10x10", "range-10x10", "events-one-key", "lease-one-stream", "cluster-put-leader"];
 
-    /// <summary>Plays rows, and prints a column for each; of a cluster one for the leader and one for a follower.</summary>
-    /// <returns>The exit code: 2 for a word that is no row.</returns>
+    /// <summary>
+    /// Runs the given rows and prints a column for each. Cluster rows get a leader and a follower column.
+    /// </summary>
+    /// <returns>The exit code: 2 if a row is unknown or cannot be measured.</returns>
     public static async Task<int> RunAsync(string[] words)
     {
         if (words.Except(RowList.All.Select(static row => row.Word)).FirstOrDefault() is { } unknown)

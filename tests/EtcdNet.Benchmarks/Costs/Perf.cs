@@ -3,13 +3,16 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Benchmarks.Costs;
 
-/// <summary>Linux's profiler (Debian: linux-perf). To see into the kernel it has to run as root.</summary>
+/// <summary>Runs the Linux perf profiler (Debian package linux-perf). Kernel stacks require root.</summary>
 internal static class Perf
 {
     private static readonly TimeSpan _limit = TimeSpan.FromMinutes(5);
 
-    /// <summary>Samples processes while something is done. Gives the stacks of each: a line for a function, the innermost first.</summary>
-    /// <exception cref="InvalidOperationException">There are none.</exception>
+    /// <summary>
+    /// Samples processes while the work runs. Returns the stacks by process, with one function per line, innermost
+    /// first.
+    /// </summary>
+    /// <exception cref="InvalidOperationException">No samples were recorded.</exception>
     public static async Task<ILookup<int, string>> SampleAsync(IEnumerable<int> processes, Func<Task> work)
     {
         using var files = new TempDirectory();

@@ -3,7 +3,9 @@ using Google.Protobuf;
 
 namespace EtcdNet.Benchmarks.Http2;
 
-/// <summary>Many streams of one duplex method. Requests are answered by one message each; besides, events may come at any time.</summary>
+/// <summary>
+/// Drives many streams of one duplex method. Each request gets one response, and events can arrive at any time.
+/// </summary>
 internal sealed class DuplexLoad : IAsyncDisposable
 {
     private static readonly TimeSpan _limit = TimeSpan.FromMinutes(10);
@@ -20,10 +22,10 @@ internal sealed class DuplexLoad : IAsyncDisposable
         _read = read;
     }
 
-    /// <summary>Looks at a message: is it the answer to a request, and how many events are in it?</summary>
+    /// <summary>Reports whether a message is the response to a request and how many events it contains.</summary>
     public delegate (bool IsAnswer, int Events) AnswerReader(ReadOnlySpan<byte> message);
 
-    /// <summary>Events that have come so far.</summary>
+    /// <summary>The number of events received so far.</summary>
     public long Events => Interlocked.Read(ref _events);
 
     /// <summary>Connects and opens all streams.</summary>
@@ -37,9 +39,7 @@ internal sealed class DuplexLoad : IAsyncDisposable
         return load;
     }
 
-    /// <summary>
-    /// Sends requests, spread evenly over the streams (number i goes to stream i modulo their number), and waits for as many answers.
-    /// </summary>
+    /// <summary>Sends requests round-robin over the streams and waits for all responses.</summary>
     public async Task AskAsync(int count, Func<int, IMessage> request, int inFlightPerConnection)
     {
         var asking = new Asking(count, request);
@@ -49,8 +49,8 @@ internal sealed class DuplexLoad : IAsyncDisposable
         await WaitAsync(() => asking.Answers >= count);
     }
 
-    /// <summary>Waits until that many events have come.</summary>
-    /// <exception cref="InvalidOperationException">More came.</exception>
+    /// <summary>Waits for the given number of events.</summary>
+    /// <exception cref="InvalidOperationException">More events arrived than expected.</exception>
     public async Task UntilEventsAsync(long events)
     {
         await WaitAsync(() => Events >= events);
@@ -180,7 +180,7 @@ internal sealed class DuplexLoad : IAsyncDisposable
             SendNext(asking);
         }
 
-        /// <summary>The n-th request of this connection goes to its n-th stream, modulo.</summary>
+        /// <summary>Sends the next request, using this connection's streams round-robin.</summary>
         private void SendNext(Asking asking)
         {
             long turn = Interlocked.Increment(ref _next) - 1;

@@ -3,8 +3,8 @@ using System.Text;
 namespace EtcdNet.Benchmarks.Http2;
 
 /// <summary>
-/// The headers of a gRPC call to one method, in HPACK: the first call of a connection puts them into the server's dynamic table, the
-/// following ones name their places, as real clients do.
+/// HPACK header blocks for calls to one gRPC method. As with real clients, the first call on a connection fills the
+/// server's dynamic table and later calls send only indexes.
 /// </summary>
 internal sealed class HeaderBlocks(Uri server, string path)
 {
@@ -15,7 +15,7 @@ internal sealed class HeaderBlocks(Uri server, string path)
         0x83, 0x86, 0x44, .. Text(path), 0x41, .. Text(server.Authority), 0x5f, .. Text("application/grpc"), 0x40, .. Text("te"), .. Text("trailers"),
     ];
 
-    /// <summary>The block of every later call: the newest entry of the dynamic table has the place 62.</summary>
+    /// <summary>The block for all later calls. The newest dynamic table entry has index 62.</summary>
     public byte[] Next { get; } = [0x83, 0x86, 0x80 | 65, 0x80 | 64, 0x80 | 63, 0x80 | 62];
 
     private static byte[] Text(string text) =>

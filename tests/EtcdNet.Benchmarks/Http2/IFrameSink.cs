@@ -1,11 +1,11 @@
 namespace EtcdNet.Benchmarks.Http2;
 
-/// <summary>Told of what comes on the streams of a <see cref="LoadConnection"/>, one call at a time.</summary>
+/// <summary>Receives the stream events of a <see cref="LoadConnection"/>. Calls are never concurrent.</summary>
 internal interface IFrameSink
 {
-    /// <summary>Bytes of a response body.</summary>
+    /// <summary>Receives bytes of a response body.</summary>
     void OnData(int stream, ReadOnlySpan<byte> bytes);
 
-    /// <summary>The server has ended the stream, in peace or not.</summary>
+    /// <summary>Called when the server closes or resets the stream.</summary>
     void OnEnd(int stream);
 }

@@ -2,11 +2,11 @@ using EtcdNet.Protocol.Etcdserverpb;
 
 namespace EtcdNet.Benchmarks.Http2;
 
-/// <summary>Looks at the answers to renewals of leases.</summary>
+/// <summary>Checks lease keep-alive responses.</summary>
 internal static class LeaseAnswers
 {
-    /// <summary>An <see cref="DuplexLoad.AnswerReader"/>.</summary>
-    /// <exception cref="InvalidOperationException">The lease is gone.</exception>
+    /// <summary>Implements <see cref="DuplexLoad.AnswerReader"/>.</summary>
+    /// <exception cref="InvalidOperationException">The lease no longer exists.</exception>
     public static (bool IsAnswer, int Events) Read(ReadOnlySpan<byte> message)
     {
         var answer = LeaseKeepAliveResponse.Parser.ParseFrom(message);

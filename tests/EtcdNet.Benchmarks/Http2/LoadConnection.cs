@@ -7,8 +7,9 @@ using System.Net.Sockets;
 namespace EtcdNet.Benchmarks.Http2;
 
 /// <summary>
-/// An HTTP/2 connection that costs its owner next to nothing, so that two processors are the server's: frames are written by hand, header
-/// blocks of answers are not decoded, windows for answers are as large as can be. One reader at a time; writing is thread-safe.
+/// A minimal HTTP/2 client connection that leaves nearly all CPU time to the server. It writes frames directly, does
+/// not decode response headers and uses the largest receive windows. Only one thread may read at a time; writing is
+/// thread-safe.
 /// </summary>
 internal sealed class LoadConnection : IDisposable
 {
@@ -37,10 +38,10 @@ internal sealed class LoadConnection : IDisposable
         _headers = headers;
     }
 
-    /// <summary>Connects; all calls of the connection are of one method.</summary>
-    /// <param name="server">Where to.</param>
-    /// <param name="path">The method.</param>
-    /// <param name="tls">Who the client is; null: no TLS.</param>
+    /// <summary>
+    /// Opens a connection for calls to the method at <paramref name="path"/>. If <paramref name="tls"/> is null, the
+    /// connection is plaintext.
+    /// </summary>
     public static async Task<LoadConnection> ConnectAsync(Uri server, string path, SslClientAuthenticationOptions? tls = null)
     {
         var socket = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
@@ -54,14 +55,14 @@ internal sealed class LoadConnection : IDisposable
         }
         var connection = new LoadConnection(stream, new HeaderBlocks(server, path));
         connection._out.Write("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8);
-        // SETTINGS: initial window of the streams (4).
+        // SETTINGS_INITIAL_WINDOW_SIZE (4).
         connection.Append(FrameType.Settings, 0, 0, [0, 4, .. BigEndian(WindowMax)]);
         connection.Append(FrameType.WindowUpdate, 0, 0, BigEndian(WindowMax - DefaultWindow));
         await connection.FlushAsync();
         return connection;
     }
 
-    /// <summary>Begins a call; nothing leaves before <see cref="FlushAsync"/>.</summary>
+    /// <summary>Opens a stream. Nothing is sent until <see cref="FlushAsync"/> is called.</summary>
     public int Open()
     {
         lock (_gate)
@@ -74,7 +75,9 @@ internal sealed class LoadConnection : IDisposable
     }
 
     /// <summary>Sends a framed gRPC message of at most 16 KiB.</summary>
-    /// <exception cref="InvalidOperationException">More is on its way than the server's connection window takes: ask for less at a time.</exception>
+    /// <exception cref="InvalidOperationException">
+    /// The server's connection window is full. Use fewer concurrent requests.
+    /// </exception>
     public void Send(int stream, byte[] message, bool last)
     {
         ArgumentOutOfRangeException.ThrowIfGreaterThan(message.Length, FrameBytesMax);
@@ -87,7 +90,7 @@ internal sealed class LoadConnection : IDisposable
         }
     }
 
-    /// <summary>Sends what was written.</summary>
+    /// <summary>Sends the buffered frames.</summary>
     public async Task FlushAsync()
     {
         await _sending.WaitAsync();
@@ -105,7 +108,9 @@ internal sealed class LoadConnection : IDisposable
         }
     }
 
-    /// <summary>Waits for bytes and hands the whole frames to the sink; false when the connection is at its end.</summary>
+    /// <summary>
+    /// Reads from the connection and passes complete frames to the sink. Returns false when the connection has closed.
+    /// </summary>
     public async Task<bool> ReadAsync(IFrameSink sink)
     {
         int count = await _stream.ReadAsync(_received.AsMemory(_filled));
@@ -132,7 +137,7 @@ internal sealed class LoadConnection : IDisposable
         return bytes;
     }
 
-    /// <returns>True when something has to be sent at once.</returns>
+    /// <summary>Handles the buffered frames. Returns true if a reply must be sent immediately.</summary>
     private bool Handle(IFrameSink sink)
     {
         bool answers = false;
@@ -217,7 +222,7 @@ internal sealed class LoadConnection : IDisposable
     private enum FrameFlags : byte
     {
         None = 0,
-        // The same bit is the acknowledgement of SETTINGS and PING.
+        // For SETTINGS and PING, this bit is the ACK flag.
         EndStream = 1,
         EndHeaders = 4,
         Padded = 8,

@@ -3,16 +3,16 @@ using System.Buffers.Binary;
 
 namespace EtcdNet.Benchmarks.Http2;
 
-/// <summary>Puts the gRPC messages of one stream together again.</summary>
+/// <summary>Reassembles the gRPC messages of one stream.</summary>
 internal sealed class MessageReader
 {
     private const int PrefixLength = 5;
     private ArrayBufferWriter<byte>? _partial;
 
-    /// <summary>Told of the body of each message.</summary>
+    /// <summary>Receives the body of each message.</summary>
     public delegate void Handler(ReadOnlySpan<byte> message);
 
-    /// <summary>Takes bytes of the stream and hands over the messages that are complete.</summary>
+    /// <summary>Appends stream data and passes each complete message to the handler.</summary>
     public void Add(ReadOnlySpan<byte> bytes, Handler handler)
     {
         if (_partial is not null)

@@ -4,23 +4,24 @@ using Google.Protobuf;
 
 namespace EtcdNet.Benchmarks.Http2;
 
-/// <summary>Unary calls of one method, each with a request of its own. The bytes of the answers are counted and thrown away.</summary>
-/// <param name="server">Where to.</param>
-/// <param name="path">The method.</param>
-/// <param name="connections">Connections.</param>
-/// <param name="streams">Calls under way on each connection.</param>
+/// <summary>
+/// Sends unary calls to one method, with a separate request for each call and <c>streams</c> calls in flight per
+/// connection. Response bytes are counted and discarded.
+/// </summary>
 internal sealed class UnaryLoad(Uri server, string path, int connections, int streams)
 {
     private int _next;
     private int _failed;
     private long _bytes;
 
-    /// <summary>Bytes of all answers of the last run.</summary>
+    /// <summary>The total response size of the last run.</summary>
     public long Bytes => _bytes;
 
-    /// <summary>Makes the calls 0…<paramref name="count"/>-1, or until a request is null, and waits for all answers.</summary>
-    /// <returns>How long each call took, in milliseconds, ascending.</returns>
-    /// <exception cref="InvalidOperationException">A call ended without an answer, so with an error.</exception>
+    /// <summary>
+    /// Sends <paramref name="count"/> calls, or fewer if a request is null, and waits for all responses.
+    /// </summary>
+    /// <returns>The latencies in milliseconds, in ascending order.</returns>
+    /// <exception cref="InvalidOperationException">A call failed.</exception>
     public async Task<double[]> RunAsync(int count, Func<int, IMessage?> request)
     {
         (_next, _failed, _bytes) = (0, 0, 0);

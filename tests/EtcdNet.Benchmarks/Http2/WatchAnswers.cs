@@ -1,6 +1,6 @@
 namespace EtcdNet.Benchmarks.Http2;
 
-/// <summary>Looks at a WatchResponse without making objects of it.</summary>
+/// <summary>Inspects a WatchResponse without allocating.</summary>
 internal static class WatchAnswers
 {
     private const int Varint = 0;
@@ -9,10 +9,12 @@ internal static class WatchAnswers
     private const int CanceledField = 4;
     private const int EventsField = 11;
 
-    /// <summary>Path of the method.</summary>
+    /// <summary>The gRPC method path.</summary>
     public const string Path = "/etcdserverpb.Watch/Watch";
 
-    /// <summary>An <see cref="DuplexLoad.AnswerReader"/>: a watcher was made, and how many events are there.</summary>
+    /// <summary>
+    /// Implements <see cref="DuplexLoad.AnswerReader"/>: reports whether a watcher was created and counts the events.
+    /// </summary>
     /// <exception cref="InvalidOperationException">A watcher was cancelled.</exception>
     public static (bool IsAnswer, int Events) Read(ReadOnlySpan<byte> message)
     {

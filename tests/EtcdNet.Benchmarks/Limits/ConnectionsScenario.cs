@@ -9,7 +9,10 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Benchmarks.Limits;
 
-/// <summary>1,000 connections that have asked one thing each and are idle, then many handshakes; with client certificates or without TLS.</summary>
+/// <summary>
+/// Measures 1,000 idle connections that each sent one request, then many handshakes. Uses either mutual TLS or
+/// plaintext.
+/// </summary>
 internal sealed class ConnectionsScenario : ILimitsScenario, IDisposable
 {
     private const int Connections = 1000;

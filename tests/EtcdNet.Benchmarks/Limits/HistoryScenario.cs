@@ -5,7 +5,10 @@ using Google.Protobuf;
 
 namespace EtcdNet.Benchmarks.Limits;
 
-/// <summary>10,000 keys of one prefix, overwritten several times, watched from the first revision on, alone and by many at once under writes.</summary>
+/// <summary>
+/// Overwrites 10,000 keys several times and watches them from the first revision, first with one watcher and then with
+/// many watchers during writes.
+/// </summary>
 internal sealed class HistoryScenario : ILimitsScenario
 {
     private const int Keys = 10_000;
@@ -49,7 +52,7 @@ internal sealed class HistoryScenario : ILimitsScenario
     {
         await using DuplexLoad load = await DuplexLoad.OpenAsync(run.Url, WatchAnswers.Path, connections, streams, WatchAnswers.Read);
         var create = new WatchCreateRequest { Key = Filler.Prefix, RangeEnd = Filler.PrefixEnd, StartRevision = 2 };
-        // The answers to the creations come before the events, but are not waited for alone.
+        // The create responses arrive before the events, but are not timed separately.
         await load.AskAsync(connections * streams, _ => new WatchRequest { CreateRequest = create }, inFlightPerConnection: streams);
         await load.UntilEventsAsync((long)connections * streams * Events);
     }

@@ -1,18 +1,18 @@
 namespace EtcdNet.Benchmarks.Limits;
 
-/// <summary>Something of which there is very much.</summary>
+/// <summary>A benchmark scenario that pushes one dimension, such as watchers or leases, to a large size.</summary>
 internal interface ILimitsScenario
 {
-    /// <summary>The word on the command line.</summary>
+    /// <summary>The scenario's name on the command line.</summary>
     string Word { get; }
 
-    /// <summary>The line above the table.</summary>
+    /// <summary>The heading of the result table.</summary>
     string Title { get; }
 
-    /// <summary>Flags that its servers need besides the usual ones.</summary>
-    /// <param name="plain">Where the server listens without TLS.</param>
+    /// <summary>Returns the additional server flags that the scenario needs.</summary>
+    /// <param name="plain">The server's plaintext client URL.</param>
     IReadOnlyList<string> ArgumentsFor(Uri plain) => [];
 
-    /// <summary>Plays the scenario to a server that is empty and idle.</summary>
+    /// <summary>Runs the scenario against an empty, idle server.</summary>
     Task RunAsync(LimitsRun run);
 }

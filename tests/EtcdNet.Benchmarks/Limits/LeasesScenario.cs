@@ -6,7 +6,7 @@ using Google.Protobuf;
 
 namespace EtcdNet.Benchmarks.Limits;
 
-/// <summary>100,000 leases with a key on each.</summary>
+/// <summary>Measures 100,000 leases with one key each.</summary>
 internal sealed class LeasesScenario : ILimitsScenario
 {
     private const int Leases = 100_000;
@@ -65,7 +65,7 @@ internal sealed class LeasesScenario : ILimitsScenario
         }
     }
 
-    // Asks seldom, since a scrape is the dearest thing that happens meanwhile.
+    // Polls rarely, because a metrics scrape costs more than the work being measured.
     private static async Task UntilRevokedAsync(LimitsRun run, long revoked)
     {
         using var limit = new CancellationTokenSource(_expiryLimit);

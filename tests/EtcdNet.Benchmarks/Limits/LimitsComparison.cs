@@ -4,8 +4,8 @@ using EtcdNet.Testing.Processes;
 namespace EtcdNet.Benchmarks.Limits;
 
 /// <summary>
-/// Very many watchers, leases, keys, large values, a long history: what each step costs a real etcd and EtcdNet in time and memory.
-/// Arguments: [a scenario's word, or all] [rounds, 1] [etcdnet: only our own server].
+/// Compares the time and memory that etcd and EtcdNet need for many watchers, leases and keys, large values and a long
+/// history. Arguments: [scenario name, or all] [rounds, 1] [etcdnet: skip etcd].
 /// </summary>
 internal static class LimitsComparison
 {
@@ -22,10 +22,10 @@ internal static class LimitsComparison
         new HistoryScenario(),
     ];
 
-    /// <summary>The words of the scenarios, for the usage line.</summary>
+    /// <summary>The scenario names, for the usage line.</summary>
     public static string Words => string.Join('|', _all.Select(static scenario => scenario.Word));
 
-    /// <summary>Runs the scenarios whose word begins with the given one and prints a table for each.</summary>
+    /// <summary>Runs the scenarios whose names start with the first argument and prints a table for each.</summary>
     public static async Task RunAsync(string[] args)
     {
         string word = args is ["all", ..] or [] ? "" : args[0];

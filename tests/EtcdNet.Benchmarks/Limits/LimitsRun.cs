@@ -4,25 +4,24 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Benchmarks.Limits;
 
-/// <summary>One server, freshly started for one scenario, and what its steps cost.</summary>
+/// <summary>One run of a scenario on a fresh server, with the cost of each step.</summary>
 internal sealed class LimitsRun(ServerProcess server) : IDisposable
 {
-    /// <summary>The server.</summary>
     public ServerProcess Server { get; } = server;
 
-    /// <summary>Where it listens for clients.</summary>
+    /// <summary>The server's client URL.</summary>
     public Uri Url => Server.ClientUrl;
 
-    /// <summary>For what is not measured, and for requests that are too large for the load generator.</summary>
+    /// <summary>A client for unmeasured work and for requests that are too large for the load generator.</summary>
     public EtcdClient Client { get; } = new(server.ClientUrl);
 
-    /// <summary>The steps in their order.</summary>
+    /// <summary>The completed steps, in order.</summary>
     public List<Step> Steps { get; } = [];
 
-    /// <summary>Figures that are not the cost of a step, such as latencies in milliseconds.</summary>
+    /// <summary>Additional results, such as latencies in milliseconds.</summary>
     public List<(string Name, double Figure)> Figures { get; } = [];
 
-    /// <summary>Does something and notes what it cost.</summary>
+    /// <summary>Runs a step and records its cost.</summary>
     public async Task StepAsync(string name, Func<Task> work)
     {
         ProcessMeter.ResetPeak(Server.Id);
@@ -36,9 +35,7 @@ internal sealed class LimitsRun(ServerProcess server) : IDisposable
         Console.Error.WriteLine($"{Server.Target.Name,-14} {Steps[^1]}");
     }
 
-    /// <summary>Notes the middle and the end of a distribution.</summary>
-    /// <param name="name">What was measured.</param>
-    /// <param name="ascending">Milliseconds.</param>
+    /// <summary>Records the p50 and p99 of latencies, which must be in milliseconds and in ascending order.</summary>
     public void Latencies(string name, double[] ascending)
     {
         Figures.Add(($"{name}, p50 ms", ascending[ascending.Length / 2]));

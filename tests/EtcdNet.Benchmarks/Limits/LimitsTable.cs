@@ -3,7 +3,7 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Benchmarks.Limits;
 
-/// <summary>The runs of one scenario as a Markdown table: figure of the first server, of the second one, and their ratio.</summary>
+/// <summary>Formats the runs of one scenario as a Markdown table with each server's result and their ratio.</summary>
 internal sealed class LimitsTable(ILimitsScenario scenario, ServerTarget[] targets)
 {
     private readonly Dictionary<ServerTarget, List<LimitsRun>> _runs = targets.ToDictionary(static target => target, static _ => new List<LimitsRun>());

@@ -4,7 +4,9 @@ using Google.Protobuf;
 
 namespace EtcdNet.Benchmarks.Limits;
 
-/// <summary>1,000,000 keys of 256 B: all of them in one answer, counts, the first thousand.</summary>
+/// <summary>
+/// Measures ranges over 1,000,000 keys with 256 B values: all keys in one response, counts, and the first 1,000 keys.
+/// </summary>
 internal sealed class RangeScenario : ILimitsScenario
 {
     private const int Keys = 1_000_000;

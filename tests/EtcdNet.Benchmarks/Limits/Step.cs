@@ -1,15 +1,15 @@
 namespace EtcdNet.Benchmarks.Limits;
 
-/// <summary>What one step of a scenario cost the server.</summary>
-/// <param name="Name">What was done.</param>
-/// <param name="Seconds">From its begin to its end, the client's work included.</param>
-/// <param name="CpuSeconds">User and system time of the server.</param>
-/// <param name="ResidentMebibytes">Resident memory at its end.</param>
-/// <param name="PrivateMebibytes">The same without mapped files.</param>
-/// <param name="PeakMebibytes">Largest resident memory during the step.</param>
+/// <summary>The server's cost for one step of a scenario.</summary>
+/// <param name="Name">The step's name.</param>
+/// <param name="Seconds">Elapsed time, including the client's work.</param>
+/// <param name="CpuSeconds">The server's user and system time.</param>
+/// <param name="ResidentMebibytes">Resident memory after the step.</param>
+/// <param name="PrivateMebibytes">Resident memory without mapped files.</param>
+/// <param name="PeakMebibytes">Peak resident memory during the step.</param>
 internal sealed record Step(string Name, double Seconds, double CpuSeconds, double ResidentMebibytes, double PrivateMebibytes, double PeakMebibytes)
 {
-    /// <summary>The median of each figure of the same step over several rounds.</summary>
+    /// <summary>Returns the median of each value over several rounds of the same step.</summary>
     public static Step Median(IReadOnlyCollection<Step> rounds)
     {
         return new Step(

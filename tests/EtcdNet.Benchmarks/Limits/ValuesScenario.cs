@@ -4,7 +4,7 @@ using Google.Protobuf;
 
 namespace EtcdNet.Benchmarks.Limits;
 
-/// <summary>Values of 1.5 MB, the largest that etcd takes by default.</summary>
+/// <summary>Measures 1.5 MB values, the largest that etcd accepts by default.</summary>
 internal sealed class ValuesScenario : ILimitsScenario
 {
     private const int Values = 200;

@@ -4,7 +4,7 @@ using Google.Protobuf;
 
 namespace EtcdNet.Benchmarks.Limits;
 
-/// <summary>10,000 watchers on 1,000 streams.</summary>
+/// <summary>Measures 10,000 watchers on 1,000 streams.</summary>
 internal sealed class WatchersScenario(string word, int connections, WatchersScenario.Layout layout) : ILimitsScenario
 {
     private const int Streams = 1000;
@@ -15,13 +15,13 @@ internal sealed class WatchersScenario(string word, int connections, WatchersSce
     private const int Clients = 10;
     private static readonly ByteString _value = ByteString.CopyFrom(new byte[256]);
 
-    /// <summary>What the watchers look at.</summary>
+    /// <summary>The keys that the watchers watch.</summary>
     internal enum Layout
     {
-        /// <summary>All of them at the same prefix.</summary>
+        /// <summary>All watchers watch the same prefix.</summary>
         OnePrefix,
 
-        /// <summary>Each at a key of its own.</summary>
+        /// <summary>Each watcher watches a different key.</summary>
         OwnKeys,
     }
 

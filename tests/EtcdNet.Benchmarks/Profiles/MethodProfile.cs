@@ -1,20 +1,22 @@
 namespace EtcdNet.Benchmarks.Profiles;
 
-/// <summary>What the runtime has counted in one method, as it writes it with <c>DOTNET_WritePGOData</c>.</summary>
-/// <param name="Name">Class, with its type arguments but without assemblies, and method, whose own type arguments are not told.</param>
-/// <param name="CodeBytes">Size of its IL, which tells overloads apart.</param>
+/// <summary>The PGO data of one method, as the runtime writes it with <c>DOTNET_WritePGOData</c>.</summary>
+/// <param name="Name">
+/// The class name with type arguments but without assemblies, then the method name without type arguments.
+/// </param>
+/// <param name="CodeBytes">The IL size, which distinguishes overloads.</param>
 /// <param name="Probes">The counters.</param>
 internal sealed record MethodProfile(string Name, int CodeBytes, IReadOnlyList<Probe> Probes)
 {
     private const string Header = "@@@ ";
     private const string NameField = "MethodName: ";
 
-    /// <summary>How much was counted in it.</summary>
+    /// <summary>The sum of the method's counters.</summary>
     public long Weight => Probes.Where(static probe => probe.IsCount).Sum(static probe => (long)probe.Values[0]!);
 
     /// <summary>
-    /// Where the class may end and the method begin, the likeliest first. Explicit implementations have the interface's name in theirs, constructors
-    /// begin with a dot.
+    /// Returns the possible splits of the name into type and method, most likely first. The split is ambiguous because
+    /// explicit implementations include the interface name and constructors start with a dot.
     /// </summary>
     public IEnumerable<(string Type, string Method)> Splits()
     {
@@ -30,7 +32,7 @@ internal sealed record MethodProfile(string Name, int CodeBytes, IReadOnlyList<P
         }
     }
 
-    /// <summary>Reads a whole file.</summary>
+    /// <summary>Reads all methods from a PGO data file.</summary>
     public static IEnumerable<MethodProfile> Read(TextReader text)
     {
         string? line = text.ReadLine();
@@ -53,11 +55,11 @@ internal sealed record MethodProfile(string Name, int CodeBytes, IReadOnlyList<P
     }
 }
 
-/// <summary>One counter, or a sample of the types met at a call.</summary>
-/// <param name="Kind">The runtime's number for what it is.</param>
-/// <param name="Offset">Where in the IL.</param>
-/// <param name="Other">Where a jump leads.</param>
-/// <param name="Values">Numbers, or names of types; null where there was none.</param>
+/// <summary>A counter, or a sample of the types seen at a call site.</summary>
+/// <param name="Kind">The runtime's instrumentation kind.</param>
+/// <param name="Offset">The IL offset.</param>
+/// <param name="Other">The branch target.</param>
+/// <param name="Values">Numbers or type names; null for an empty slot.</param>
 internal sealed record Probe(int Kind, int Offset, int Other, IReadOnlyList<object?> Values)
 {
     private const int Number = 1;
@@ -66,13 +68,13 @@ internal sealed record Probe(int Kind, int Offset, int Other, IReadOnlyList<obje
 
     private const string Schema = "Schema ";
 
-    /// <summary>The lowest bits of the kind say what the values are.</summary>
+    /// <summary>The type of the values, stored in the low bits of the kind.</summary>
     public int ValueKind => Kind & 0xF;
 
-    /// <summary>Whether it counts how often a way was taken.</summary>
+    /// <summary>Whether the probe counts how often a code path ran.</summary>
     public bool IsCount => ValueKind == Number && Values.Count == 1;
 
-    /// <summary>Reads one; null when the line begins something else.</summary>
+    /// <summary>Reads a probe. Returns null if the line does not start one.</summary>
     public static Probe? TryRead(string line, TextReader text)
     {
         if (!line.StartsWith(Schema, StringComparison.Ordinal))

@@ -4,12 +4,12 @@ using EtcdNet.Testing.Processes;
 namespace EtcdNet.Benchmarks.Profiles;
 
 /// <summary>
-/// Has the managed build count which ways its code takes under most of the rows, and writes that down for the native compiler, which cannot find
-/// it out itself. Argument: the file to write.
+/// Generates the PGO profile for the native compiler by running most benchmark rows against an instrumented managed
+/// build. Argument: the output file.
 /// </summary>
 internal static class ProfileRun
 {
-    /// <summary>The rows played, by their words.</summary>
+    /// <summary>The names of the rows to run.</summary>
     private static readonly string[] _rows =
     [
         "put-10x10", "put-100x1", "txn-10x10", "range-10x10", "range-100x1", "range-1000-pairs", "range-tls", "cluster-put-all", "cluster-range-all",
@@ -17,7 +17,7 @@ internal static class ProfileRun
         "put-1000x1", "store-100000", "tool-put", "tool-range",
     ];
 
-    /// <summary>Plays the rows and writes the file.</summary>
+    /// <summary>Runs the rows and writes the profile.</summary>
     public static async Task RunAsync(string output)
     {
         string references = Path.Combine(ServerTarget.Artifacts(), "obj", "EtcdNet.Host", "native", "native", "etcdnet.ilc.rsp");
@@ -25,7 +25,7 @@ internal static class ProfileRun
             throw new FileNotFoundException("dotnet publish src/EtcdNet.Host comes first: it lists the assemblies that the native compiler reads", references);
         using var counted = new TempDirectory();
         Environment.SetEnvironmentVariable("DOTNET_WritePGOData", "1");
-        // Code that was compiled ahead does not count.
+        // Precompiled code is not instrumented.
         Environment.SetEnvironmentVariable("DOTNET_ReadyToRun", "0");
         Environment.SetEnvironmentVariable("DOTNET_TieredPGO_InstrumentOnlyHotCode", "0");
         foreach (Row row in RowList.Possible(static row => _rows.Contains(row.Word), Console.Error))
@@ -53,7 +53,9 @@ internal static class ProfileRun
         return [.. MethodProfile.Read(text)];
     }
 
-    /// <summary>The program itself, and a line <c>-r:PATH</c> for each other.</summary>
+    /// <summary>
+    /// Returns the assemblies in the compiler's response file: the program itself and each <c>-r:PATH</c> reference.
+    /// </summary>
     private static IEnumerable<string> Assemblies(string arguments) => File.ReadLines(arguments)
         .Where(static line => line.StartsWith("-r:", StringComparison.Ordinal) || line.EndsWith(".dll", StringComparison.Ordinal))
         .Select(static line => line.StartsWith("-r:", StringComparison.Ordinal) ? line[3..] : line)

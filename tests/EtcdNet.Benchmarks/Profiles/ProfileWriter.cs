@@ -7,8 +7,9 @@ using System.Reflection.PortableExecutable;
 namespace EtcdNet.Benchmarks.Profiles;
 
 /// <summary>
-/// Writes what the native compiler takes with <c>--mibc</c>: an assembly whose code is never run, but lists methods and what was counted in them.
-/// The method <c>AssemblyDictionary</c> names one method for each assembly of the program.
+/// Writes the profile that the native compiler reads with <c>--mibc</c>. It is an assembly whose IL never runs and only
+/// lists methods and their counters. Its <c>AssemblyDictionary</c> method references one method for each assembly of
+/// the program.
 /// </summary>
 internal sealed class ProfileWriter
 {
@@ -28,7 +29,7 @@ internal sealed class ProfileWriter
     /// <summary>Methods written so far.</summary>
     public int Count { get; private set; }
 
-    /// <summary>Adds a method, unless it was added already or the program has none like it.</summary>
+    /// <summary>Adds a method, unless it is a duplicate or has no match in the program.</summary>
     public void Add(MethodProfile profile)
     {
         if (!_seen.Add((profile.Name, profile.CodeBytes)))

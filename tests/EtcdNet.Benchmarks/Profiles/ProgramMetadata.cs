@@ -3,12 +3,12 @@ using System.Reflection.PortableExecutable;
 
 namespace EtcdNet.Benchmarks.Profiles;
 
-/// <summary>A type as it is defined in one of the assemblies.</summary>
+/// <summary>A type definition in one of the program's assemblies.</summary>
 internal sealed record DefinedType(string Assembly, MetadataReader Reader, PEReader File, TypeDefinitionHandle Handle)
 {
     private TypeDefinition Definition => Reader.GetTypeDefinition(Handle);
 
-    /// <summary>Whether signatures call it a value.</summary>
+    /// <summary>Whether signatures encode the type as a value type.</summary>
     public bool IsValue
     {
         get
@@ -25,7 +25,7 @@ internal sealed record DefinedType(string Assembly, MetadataReader Reader, PERea
         }
     }
 
-    /// <summary>Its methods of a name whose IL is that long.</summary>
+    /// <summary>Returns the methods with the given name and IL size.</summary>
     public IEnumerable<MethodDefinition> Methods(string name, int codeBytes)
     {
         foreach (MethodDefinitionHandle handle in Definition.GetMethods())
@@ -55,7 +55,7 @@ internal sealed class ProgramMetadata : IDisposable
         }
     }
 
-    /// <summary>All types of a name, nested ones with a plus.</summary>
+    /// <summary>Returns all types with the given name. Nested type names use a plus sign.</summary>
     public IReadOnlyList<DefinedType> Find(string name, string? assembly = null) =>
         !_types.TryGetValue(name, out List<DefinedType>? found) ? []
         : assembly is null ? found : found.FindAll(type => type.Assembly == assembly);

@@ -8,7 +8,10 @@ namespace EtcdNet.Benchmarks.Profiles;
 /// <summary>Writes references to types and methods of a program into the metadata of a profile.</summary>
 internal sealed class ReferenceWriter(MetadataBuilder output, ProgramMetadata program)
 {
-    /// <summary>Stands for any object in code that is shared by instantiations. The compiler looks for it in an assembly that does not exist.</summary>
+    /// <summary>
+    /// The placeholder for reference types in shared generic code. The compiler expects it in an assembly that does not
+    /// exist.
+    /// </summary>
     private const string Canon = "System.__Canon";
 
     private static readonly Dictionary<string, SignatureTypeCode> _primitives = Enum.GetValues<PrimitiveTypeCode>()
@@ -18,7 +21,9 @@ internal sealed class ReferenceWriter(MetadataBuilder output, ProgramMetadata pr
     private readonly Dictionary<(string Assembly, string Name), TypeReferenceHandle> _types = [];
     private readonly Dictionary<string, EntityHandle?> _names = [];
 
-    /// <summary>A type by its name with arguments; null when no assembly, or more than one, has it.</summary>
+    /// <summary>
+    /// Resolves a type name with its type arguments. Returns null unless exactly one assembly defines the type.
+    /// </summary>
     public EntityHandle? Type(string name)
     {
         if (_names.TryGetValue(name, out EntityHandle? known))
@@ -26,7 +31,10 @@ internal sealed class ReferenceWriter(MetadataBuilder output, ProgramMetadata pr
         return _names[name] = TypeName.TryParse(name, out TypeName? parsed) ? Type(parsed, null) : null;
     }
 
-    /// <summary>The methods of that name and size. Several assemblies may have the same source; of overloads that cannot be told apart there is none.</summary>
+    /// <summary>
+    /// Returns the methods that match the profile's name and IL size. Shared source can match in several assemblies.
+    /// Ambiguous overloads are skipped.
+    /// </summary>
     public IEnumerable<(EntityHandle Method, string Assembly)> Methods(MethodProfile profile)
     {
         foreach ((string type, string name) in profile.Splits())
@@ -42,7 +50,7 @@ internal sealed class ReferenceWriter(MetadataBuilder output, ProgramMetadata pr
         }
     }
 
-    /// <summary>The reference to a definition or reference of another file.</summary>
+    /// <summary>Returns a reference to a type that another assembly defines or references.</summary>
     public TypeReferenceHandle Type(MetadataReader reader, string assembly, EntityHandle handle)
     {
         if (handle.Kind == HandleKind.TypeDefinition)

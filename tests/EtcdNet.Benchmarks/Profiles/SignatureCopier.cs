@@ -3,12 +3,14 @@ using System.Reflection.Metadata.Ecma335;
 
 namespace EtcdNet.Benchmarks.Profiles;
 
-/// <summary>Copies a signature (ECMA-335, II.23.2) from one file to another. All but the numbers of types stays as it is.</summary>
+/// <summary>
+/// Copies a signature (ECMA-335, II.23.2) from one assembly to another, changing only the type tokens.
+/// </summary>
 internal sealed class SignatureCopier(DefinedType owner, ReferenceWriter references, BlobBuilder output)
 {
     private const int IsGeneric = 0x10;
 
-    /// <summary>A method's: what it returns and takes.</summary>
+    /// <summary>Copies a method signature: the return type and the parameters.</summary>
     public void CopyMethod(ref BlobReader source)
     {
         byte convention = source.ReadByte();

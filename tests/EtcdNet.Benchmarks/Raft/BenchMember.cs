@@ -2,7 +2,9 @@ using EtcdNet.Raft;
 
 namespace EtcdNet.Benchmarks.Raft;
 
-/// <summary>A member in async mode, as the server runs it; its two workers finish at once.</summary>
+/// <summary>
+/// A Raft member with asynchronous storage writes, as in the server. Appends and applies complete immediately.
+/// </summary>
 internal sealed class BenchMember
 {
     private readonly BenchStorage _storage;
@@ -16,7 +18,9 @@ internal sealed class BenchMember
 
     public RaftNode Raft { get; }
 
-    /// <summary>Does all work there is; messages for others go to <paramref name="network"/>.</summary>
+    /// <summary>
+    /// Processes all pending work and queues messages for other members in <paramref name="network"/>.
+    /// </summary>
     public void Work(Queue<Message> network)
     {
         while (Raft.HasReady)

@@ -3,7 +3,7 @@ using EtcdNet.Raft;
 namespace EtcdNet.Benchmarks.Raft;
 
 /// <summary>
-/// A log that keeps the slices it is given and copies nothing, so that a benchmark measures the core and not its storage.
+/// A log that stores entry slices without copying, so that benchmarks measure the Raft core and not storage.
 /// </summary>
 internal sealed class BenchStorage(ConfState configuration) : IRaftStorage
 {
@@ -30,7 +30,7 @@ internal sealed class BenchStorage(ConfState configuration) : IRaftStorage
         LastIndex += (ulong)entries.Count;
     }
 
-    /// <summary>Forgets whole slices at or below <paramref name="index"/>.</summary>
+    /// <summary>Drops the slices that end at or below <paramref name="index"/>.</summary>
     public void Compact(ulong index)
     {
         while (_slices.TryPeek(out var oldest) && oldest.Span[^1].Index <= index)

@@ -7,13 +7,13 @@ using BenchmarkDotNet.Toolchains.InProcess.Emit;
 
 namespace EtcdNet.Benchmarks.Raft;
 
-/// <summary>Runs the micro benchmarks of the Raft core and prints entries a second and bytes an entry.</summary>
+/// <summary>Runs the Raft core's microbenchmarks and prints entries per second and bytes allocated per entry.</summary>
 internal static class RaftBenchmarks
 {
     /// <summary>Returns the exit code: 0 when the benchmark ran.</summary>
     public static int Run()
     {
-        // In this process: the project that BenchmarkDotNet would generate does not build in a solution with artifacts output.
+        // Run in-process, because BenchmarkDotNet's generated project does not build with the artifacts output layout.
         var config = ManualConfig.CreateEmpty()
             .AddJob(Job.ShortRun.WithIterationCount(10).WithToolchain(InProcessEmitToolchain.Instance))
             .AddColumnProvider(DefaultColumnProviders.Instance)

@@ -4,8 +4,9 @@ using EtcdNet.Raft;
 namespace EtcdNet.Benchmarks.Raft;
 
 /// <summary>
-/// Pure speed of the core: a leader and two followers in one thread, storage and network in memory, entries of 300 bytes in batches
-/// of 64, from the proposal until all three have applied the batch. Payloads exist beforehand, so allocation is what Raft adds.
+/// Measures the Raft core with a leader and two followers on one thread, using in-memory storage and network. Batches
+/// of 64 entries of 300 bytes are timed from proposal until all members apply them. Payloads are preallocated, so all
+/// allocations come from Raft.
 /// </summary>
 [MemoryDiagnoser]
 public class ReplicationBenchmark

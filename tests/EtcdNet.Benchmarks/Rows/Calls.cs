@@ -3,26 +3,22 @@ using Google.Protobuf;
 
 namespace EtcdNet.Benchmarks.Rows;
 
-/// <summary>The requests of the rows, and what has to be there before them.</summary>
+/// <summary>The requests and setup steps of the benchmark rows.</summary>
 internal static class Calls
 {
-    /// <summary>Path of the method.</summary>
     public const string PutPath = "/etcdserverpb.KV/Put";
 
-    /// <summary>Path of the method.</summary>
     public const string RangePath = "/etcdserverpb.KV/Range";
 
-    /// <summary>Path of the method.</summary>
     public const string TxnPath = "/etcdserverpb.KV/Txn";
 
-    /// <summary>Path of the method.</summary>
     public const string KeepAlivePath = "/etcdserverpb.Lease/LeaseKeepAlive";
 
-    /// <summary>The lease with the first number; those of <see cref="GrantAsync"/> follow each other.</summary>
+    /// <summary>The ID of the first benchmark lease. Further leases have consecutive IDs.</summary>
     public const long FirstLease = 0x1000_0000;
 
     private const int ValueBytes = 256;
-    // The largest that etcd takes by default, rounded.
+    // About the largest value that etcd accepts by default.
     private const int LargeBytes = 1_500_000;
     private const int LeaseSeconds = 3600;
 
@@ -31,22 +27,22 @@ internal static class Calls
 
     private static readonly ByteString _large = ByteString.CopyFrom(new byte[LargeBytes]);
 
-    /// <summary>Overwrites a key, another one each round.</summary>
+    /// <summary>Overwrites one key, which differs in each round.</summary>
     public static Call Put(int round) => new(PutPath, new PutRequest { Key = Filler.Key(round), Value = Value });
 
-    /// <summary>The same through the gateway.</summary>
+    /// <summary>Overwrites one key through the JSON gateway.</summary>
     public static Call PutJson(int round) => Put(round) with { Path = "/v3/kv/put" };
 
     /// <summary>Overwrites a value of 1.5 MB.</summary>
     public static Call PutLarge(int round) => new(PutPath, new PutRequest { Key = Filler.Key(round), Value = _large });
 
-    /// <summary>Overwrites a key on a condition that holds.</summary>
+    /// <summary>Overwrites a key in a transaction whose comparison succeeds.</summary>
     public static Call Txn(int round) => new(TxnPath, Update(Filler.Key(round), Value));
 
     /// <summary>A linearizable read of one key.</summary>
     public static Call Get(int round) => new(RangePath, new RangeRequest { Key = Filler.Key(0) });
 
-    /// <summary>The same through the gateway.</summary>
+    /// <summary>Reads one key through the JSON gateway.</summary>
     public static Call GetJson(int round) => Get(round) with { Path = "/v3/kv/range" };
 
     /// <summary>A linearizable read of many keys.</summary>
@@ -55,7 +51,10 @@ internal static class Calls
     /// <summary>Renews a lease.</summary>
     public static Call KeepAlive(int round) => new(KeepAlivePath, new LeaseKeepAliveRequest { ID = FirstLease });
 
-    /// <summary>A transaction that overwrites a key if it is as the client knows it, and else reads it, as Kubernetes does. The condition always holds.</summary>
+    /// <summary>
+    /// Builds a Kubernetes-style update: put the key if its revision matches, otherwise read it. The comparison always
+    /// succeeds.
+    /// </summary>
     public static TxnRequest Update(ByteString key, ByteString value) => new()
     {
         Compare = { new Compare { Key = key, Target = Compare.Types.CompareTarget.Mod, Result = Compare.Types.CompareResult.Less, ModRevision = long.MaxValue } },
@@ -63,7 +62,7 @@ internal static class Calls
         Failure = { new RequestOp { RequestRange = new RangeRequest { Key = key } } },
     };
 
-    /// <summary>Fills a cluster with keys of 256 B.</summary>
+    /// <summary>Returns a setup step that writes keys with 256 B values.</summary>
     public static Func<Fleet, Task> Keys(int count) => async fleet =>
     {
         using var client = new Testing.Clients.EtcdClient(fleet.Plain);
@@ -73,7 +72,7 @@ internal static class Calls
     /// <summary>Puts the value of 1.5 MB that <see cref="Get"/> reads.</summary>
     public static async Task PutLargeAsync(Fleet fleet) => await H2Load.RunAsync(fleet.Plain, PutLarge(0), new Clients(1, 1), 1);
 
-    /// <summary>Makes leases.</summary>
+    /// <summary>Returns a setup step that grants leases.</summary>
     public static Func<Fleet, Task> Leases(int count) => async fleet =>
     {
         using var client = new Testing.Clients.EtcdClient(fleet.Plain);

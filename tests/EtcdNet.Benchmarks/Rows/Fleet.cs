@@ -5,7 +5,7 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Benchmarks.Rows;
 
-/// <summary>The members of one cluster, or a server alone, freshly started on loopback; all of them are paid for together. Not thread-safe.</summary>
+/// <summary>A fresh cluster or single server on loopback. Costs are summed over all members. Not thread-safe.</summary>
 internal sealed class Fleet : IAsyncDisposable
 {
     private const int LooksMax = 10;
@@ -23,23 +23,22 @@ internal sealed class Fleet : IAsyncDisposable
         _authority = isSecured ? new TestCertificates() : null;
     }
 
-    /// <summary>Which program runs.</summary>
+    /// <summary>The server program.</summary>
     public ServerTarget Target { get; }
 
     /// <summary>The members, the leader first.</summary>
     public IReadOnlyList<ServerProcess> Members => _members;
 
-    /// <summary>Where the members listen, the leader first.</summary>
+    /// <summary>The members' client URLs, leader first.</summary>
     public IReadOnlyList<Uri> Urls { get; private set; } = [];
 
-    /// <summary>Where the leader listens without TLS.</summary>
+    /// <summary>The leader's plaintext client URL.</summary>
     public Uri Plain => _members[0].ClientUrl;
 
-    /// <summary>Starts the members and waits until they have a leader.</summary>
-    /// <param name="target">Which program.</param>
-    /// <param name="members">How many.</param>
-    /// <param name="isSecured">Whether clients are asked to come over TLS; there is a plain listener besides.</param>
-    /// <param name="transport">The transport of EtcdNet. Null: the default.</param>
+    /// <summary>
+    /// Starts the members and waits for a leader. <c>isSecured</c> adds a TLS listener for the load. <c>transport</c>
+    /// selects EtcdNet's transport; null means the default.
+    /// </summary>
     public static async Task<Fleet> StartAsync(
         ServerTarget target, int members, bool isSecured, string? transport = null)
     {
@@ -57,7 +56,7 @@ internal sealed class Fleet : IAsyncDisposable
         return fleet;
     }
 
-    /// <summary>Plays a load and says what it cost, with what the members still do right after it.</summary>
+    /// <summary>Runs a load and returns its cost, including the work that members do shortly afterwards.</summary>
     public async Task<Measurement> MeasureAsync(int requests, Func<Task<Played>> play)
     {
         await UntilQuietAsync();
@@ -71,11 +70,14 @@ internal sealed class Fleet : IAsyncDisposable
             _members.Sum(static member => ProcessMeter.ResidentMebibytes(member.Id)));
     }
 
-    /// <summary>Reads the files of the stores. Some virtual machines drop pages that were idle for a minute, however much memory is free.</summary>
+    /// <summary>
+    /// Reads the store files into the page cache. Some virtual machines evict pages that are idle for a minute, even
+    /// when memory is free.
+    /// </summary>
     public Task WarmPageCacheAsync() => Command.RunAsync(
         "sh", ["-c", "find \"$@\" -name wal -prune -o -type f -exec cat {} + >/dev/null", "sh", .. _members.Select(static member => member.DataDirectory)], limit: TimeSpan.FromMinutes(5));
 
-    /// <summary>How many calls of a gRPC method the members have answered with OK.</summary>
+    /// <summary>Returns how many calls of a gRPC method the members have completed with status OK.</summary>
     public async Task<long> HandledAsync(string path)
     {
         string[] names = path.Split('/');
@@ -90,7 +92,7 @@ internal sealed class Fleet : IAsyncDisposable
         return handled;
     }
 
-    /// <summary>Has the members end in order, one after the other.</summary>
+    /// <summary>Shuts the members down gracefully, one at a time.</summary>
     public async Task StopAsync()
     {
         foreach (ServerProcess member in _members)
@@ -105,7 +107,10 @@ internal sealed class Fleet : IAsyncDisposable
         _authority?.Dispose();
     }
 
-    /// <summary>This process compiles what the last round has made hot, on a core that server and client need.</summary>
+    /// <summary>
+    /// Waits until this process is idle. JIT compilation after a round would compete with the server and the client for
+    /// CPU.
+    /// </summary>
     private static async Task UntilQuietAsync()
     {
         using var timer = new PeriodicTimer(_quiet);
@@ -128,7 +133,7 @@ internal sealed class Fleet : IAsyncDisposable
             member.Launch();
         foreach (ServerProcess member in _members)
             await member.WaitUntilReadyAsync();
-        // etcd says that it is ready before this listener is.
+        // etcd reports readiness before its TLS listener is up.
         if (secured is not null)
             await Deadline.UntilAsync(() => Task.FromResult(_members[0].Log.Contains("serving client traffic securely", StringComparison.Ordinal)), _startLimit);
         int leader = -1;
@@ -158,7 +163,7 @@ internal sealed class Fleet : IAsyncDisposable
         return -1;
     }
 
-    /// <summary>What a member serves at /metrics.</summary>
+    /// <summary>Returns a member's /metrics response.</summary>
     public static async Task<string> MetricsAsync(ServerProcess member)
     {
         using var http = new HttpClient();

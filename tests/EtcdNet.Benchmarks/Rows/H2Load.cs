@@ -3,22 +3,22 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Benchmarks.Rows;
 
-/// <summary>Who sends requests.</summary>
-/// <param name="Connections">Connections.</param>
-/// <param name="Streams">Requests under way on each.</param>
+/// <summary>The client concurrency: the number of connections and of in-flight requests on each.</summary>
 internal sealed record Clients(int Connections, int Streams)
 {
     /// <inheritdoc/>
     public override string ToString() => this is { Connections: 1, Streams: 1 } ? "one client" : $"{Connections:N0}×{Streams}";
 }
 
-/// <summary>Plays one request again and again with h2load, a process of its own that costs the processors little.</summary>
+/// <summary>Repeats one request with h2load, a separate process that uses little CPU.</summary>
 internal static class H2Load
 {
     private static readonly TimeSpan _limit = TimeSpan.FromMinutes(5);
 
-    /// <summary>Sends the requests and waits for all answers.</summary>
-    /// <exception cref="InvalidOperationException">A request failed over HTTP. gRPC leaves that status at 200 for every error.</exception>
+    /// <summary>Sends the requests and waits for all responses.</summary>
+    /// <exception cref="InvalidOperationException">
+    /// A request failed at the HTTP level. gRPC errors are not detected, because they have status 200.
+    /// </exception>
     public static async Task<Played> RunAsync(Uri server, Call call, Clients clients, int requests)
     {
         using var files = new TempDirectory();
@@ -37,7 +37,10 @@ internal static class H2Load
             : throw new InvalidOperationException($"h2load of {server}{call.Path} failed: {result.Output}{result.Error}");
     }
 
-    /// <summary>A line for each request: start in µs since the epoch, HTTP status, duration in µs.</summary>
+    /// <summary>
+    /// Parses h2load's log, which has one line per request: start in µs since the epoch, HTTP status and duration in
+    /// µs.
+    /// </summary>
     private static Played Read(string log)
     {
         (long Start, long Took)[] requests = [.. File.ReadLines(log).Select(static line => line.Split('\t')).Select(static fields => (Parse(fields[0]), Parse(fields[2])))];

@@ -6,12 +6,12 @@ using Google.Protobuf;
 namespace EtcdNet.Benchmarks.Rows;
 
 /// <summary>
-/// What API servers of Kubernetes ask for, all at once: of 100 requests 90 transactions that update objects of 2 KB, 2 lists of 500 objects at
-/// a revision and 8 renewals of leases, while 50 watchers look at ten kinds of objects.
+/// Simulates Kubernetes API servers with a concurrent mix: 90% transactions that update 2 KB objects, 2% lists of 500
+/// objects at a revision and 8% lease renewals, while 50 watchers watch ten object kinds.
 /// </summary>
 internal static class KubernetesLoad
 {
-    /// <summary>Leases that must be there.</summary>
+    /// <summary>The number of leases that the load needs.</summary>
     public const int Leases = StreamRow.Leases;
 
     private const int Kinds = 10;
@@ -21,7 +21,7 @@ internal static class KubernetesLoad
     private const int ObjectsPerTxn = 100;
     private static readonly ByteString _object = ByteString.CopyFrom(new byte[ObjectBytes]);
 
-    /// <summary>Makes the objects and the leases.</summary>
+    /// <summary>Creates the objects and the leases.</summary>
     public static async Task PrepareAsync(Fleet fleet)
     {
         await Calls.Leases(Leases)(fleet);
@@ -34,7 +34,6 @@ internal static class KubernetesLoad
         }
     }
 
-    /// <summary>Plays it.</summary>
     public static async Task<Measurement> RunAsync(Fleet fleet, int requests)
     {
         (int updates, int lists, int renewals) = (requests * 90 / 100, requests * 2 / 100, requests * 8 / 100);
@@ -53,7 +52,7 @@ internal static class KubernetesLoad
         }));
     }
 
-    /// <summary>Objects of all kinds in turn.</summary>
+    /// <summary>Returns an object key, cycling through the kinds.</summary>
     private static ByteString Key(int number) => ByteString.CopyFromUtf8($"{Prefix(number % Kinds)}/default/{number / Kinds % ObjectsPerKind:D5}");
 
     private static string Prefix(int kind) => $"/registry/kind{kind}";

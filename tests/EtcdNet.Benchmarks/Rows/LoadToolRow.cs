@@ -4,12 +4,10 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Benchmarks.Rows;
 
-/// <summary>Work played by etcd's own load tool (<c>tools/benchmark</c> in its sources), and so by its client library.</summary>
-/// <param name="word">Name on the command line.</param>
-/// <param name="title">Name in the tables; the clients are added.</param>
-/// <param name="requests">Requests of a run.</param>
-/// <param name="clients">Who sends them.</param>
-/// <param name="command">The tool's command, with its own arguments.</param>
+/// <summary>
+/// A row whose load comes from etcd's benchmark tool (<c>tools/benchmark</c>), and therefore from etcd's client
+/// library. <c>command</c> is the tool's subcommand with its arguments.
+/// </summary>
 internal sealed partial class LoadToolRow(string word, string title, int requests, Clients clients, params string[] command)
     : Row(word, $"{title}, {clients}, etcd's load tool", requests)
 {
@@ -34,7 +32,7 @@ internal sealed partial class LoadToolRow(string word, string title, int request
         {
             CommandResult result = await Command.RunAsync(LoadTool.Program, arguments, limit: _limit);
             report = result.Output;
-            // Failed requests leave its exit code at 0.
+            // The tool exits with 0 even if requests fail.
             return result.ExitCode == 0 && !report.Contains("Error distribution", StringComparison.Ordinal)
                 ? new Played(Seconds(report, "Total:"), [])
                 : throw new InvalidOperationException($"the load tool failed at {fleet.Target.Name}: {report}{result.Error}");

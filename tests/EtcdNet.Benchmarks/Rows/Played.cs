@@ -1,14 +1,14 @@
 namespace EtcdNet.Benchmarks.Rows;
 
-/// <summary>Requests that were all answered.</summary>
-/// <param name="Seconds">From the first request to the last answer.</param>
-/// <param name="Milliseconds">How long each took, ascending; empty where it was not taken.</param>
+/// <summary>The timings of a completed load.</summary>
+/// <param name="Seconds">The time from the first request to the last response.</param>
+/// <param name="Milliseconds">The latencies in ascending order; empty if they were not recorded.</param>
 internal sealed record Played(double Seconds, double[] Milliseconds)
 {
-    /// <summary>The time within which this share of the requests was answered.</summary>
+    /// <summary>Returns the latency at the given quantile.</summary>
     public double Within(double share) => Milliseconds.Length == 0 ? double.NaN : Milliseconds[(int)(Milliseconds.Length * share)];
 
-    /// <summary>Several loads that were played at the same time.</summary>
+    /// <summary>Combines the timings of concurrent loads.</summary>
     public static Played Together(IReadOnlyCollection<Played> loads) =>
         new(loads.Max(static load => load.Seconds), [.. loads.SelectMany(static load => load.Milliseconds).Order()]);
 }

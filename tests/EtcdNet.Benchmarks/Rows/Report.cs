@@ -6,7 +6,7 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Benchmarks.Rows;
 
-/// <summary>Results with the machine and the programs that they are from.</summary>
+/// <summary>Benchmark results, with the machine and server versions that produced them.</summary>
 internal sealed record Report(string Machine, string Etcd, string EtcdNet, IReadOnlyList<Result> Results)
 {
     private static readonly JsonSerializerOptions _json = new() { WriteIndented = true, Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping };
@@ -15,7 +15,8 @@ internal sealed record Report(string Machine, string Etcd, string EtcdNet, IRead
     public static Report Empty(ServerTarget etcd, ServerTarget etcdNet) => new(Describe(), Describe(etcd), Describe(etcdNet), []);
 
     /// <summary>
-    /// Takes in what a file holds from the same machine and programs, so that the rows can be measured in several goes; another file is left out.
+    /// Loads earlier results from a file, so that rows can be measured in several runs. Ignores results from a
+    /// different machine or different server versions.
     /// </summary>
     public Report With(string? file)
     {
@@ -34,7 +35,7 @@ internal sealed record Report(string Machine, string Etcd, string EtcdNet, IRead
         };
     }
 
-    /// <summary>Writes everything to a file.</summary>
+    /// <summary>Saves the report as JSON.</summary>
     public void Save(string file) => File.WriteAllText(file, JsonSerializer.Serialize(this, _json) + "\n");
 
     private static string Describe()

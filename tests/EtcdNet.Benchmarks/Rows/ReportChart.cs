@@ -4,7 +4,9 @@ using System.Text;
 
 namespace EtcdNet.Benchmarks.Rows;
 
-/// <summary>A report as an SVG picture: a bar for each ratio, the shorter the better, with a mark at what it has to be.</summary>
+/// <summary>
+/// Renders a report as an SVG chart with one bar per ratio and a mark at its target. Shorter bars are better.
+/// </summary>
 internal static class ReportChart
 {
     private const int LabelWidth = 420;
@@ -14,7 +16,7 @@ internal static class ReportChart
     private const int HeadHeight = 5 * LineHeight;
     private const int Width = LabelWidth + (int)(UnitWidth * RatioMax) + 70;
 
-    /// <summary>The whole file.</summary>
+    /// <summary>Returns the SVG document.</summary>
     public static string Of(Report report)
     {
         Result[] results = [.. report.Results.Where(static result => result.Bound is not null).OrderBy(static result => result.IsMemory)];
@@ -41,7 +43,7 @@ internal static class ReportChart
 
     private static void Add(StringBuilder svg, Result result, int top)
     {
-        // Where more is better, the inverse is drawn.
+        // If higher values are better, draw the inverse.
         (double ratio, double bound) = result.MoreIsBetter ? (1 / result.Ratio, 1 / result.Bound!.Value) : (result.Ratio, result.Bound!.Value);
         double end = X(Math.Min(ratio, RatioMax));
         string colour = result.IsReached == true ? "#2e8b57" : "#d2691e";

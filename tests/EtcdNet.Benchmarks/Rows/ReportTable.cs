@@ -3,10 +3,10 @@ using System.Text;
 
 namespace EtcdNet.Benchmarks.Rows;
 
-/// <summary>A report as Markdown: work, memory, growth.</summary>
+/// <summary>Renders a report as Markdown tables for workloads, memory and scaling.</summary>
 internal static class ReportTable
 {
-    /// <summary>The whole text.</summary>
+    /// <summary>Returns the Markdown text.</summary>
     public static string Of(Report report)
     {
         var text = new StringBuilder($"- {report.Machine}\n- {report.Etcd}\n- {report.EtcdNet}\n");
@@ -36,7 +36,7 @@ internal static class ReportTable
         }
     }
 
-    /// <summary>The figure of one transport, its ratio, and its target.</summary>
+    /// <summary>Formats one transport's result, ratio and target.</summary>
     private static string Cells(Result row, double figure, double? bound)
     {
         double ratio = figure / row.Etcd;
@@ -45,7 +45,9 @@ internal static class ReportTable
         return $"{Format(figure)} | {Format(ratio)} | {target}";
     }
 
-    /// <summary>Growth: each step beside the one before, of which it may be as many times dearer as its logarithm is larger.</summary>
+    /// <summary>
+    /// Compares each scaling step with the previous one. The cost may grow at most with the logarithm of the size.
+    /// </summary>
     private static void AddGrowth(StringBuilder text, Result[] steps)
     {
         for (int i = 0; i < steps.Length; i++)
@@ -64,6 +66,6 @@ internal static class ReportTable
         }
     }
 
-    /// <summary>Three digits that count.</summary>
+    /// <summary>Formats a number with about three significant digits.</summary>
     public static string Format(double figure) => figure.ToString(figure switch { < 10 => "0.00", < 100 => "0.0", _ => "#,0" }, CultureInfo.InvariantCulture);
 }

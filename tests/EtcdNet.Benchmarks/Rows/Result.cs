@@ -1,15 +1,15 @@
 namespace EtcdNet.Benchmarks.Rows;
 
-/// <summary>One figure of a row: the medians of both servers, and whether their ratio is as it has to be.</summary>
-/// <param name="Row">Word of the row.</param>
-/// <param name="Title">The row in words.</param>
-/// <param name="Figure">What was measured, with its unit.</param>
-/// <param name="Etcd">Of the server that is compared with.</param>
-/// <param name="EtcdNet">Of EtcdNet with the epoll transport.</param>
-/// <param name="Bound">What the ratio has to be; null: nothing is asked of it.</param>
-/// <param name="MoreIsBetter">Whether the bound is a lower one.</param>
-/// <param name="Rounds">Runs of which these are the medians.</param>
-/// <param name="Scale">Of what there was how much, in rows that belong together.</param>
+/// <summary>One metric of a row: the medians for etcd and EtcdNet, and the target for their ratio.</summary>
+/// <param name="Row">The row's name.</param>
+/// <param name="Title">The row's title.</param>
+/// <param name="Figure">The metric, with its unit.</param>
+/// <param name="Etcd">The baseline server's median.</param>
+/// <param name="EtcdNet">EtcdNet's median with the epoll transport.</param>
+/// <param name="Bound">The target ratio, or null.</param>
+/// <param name="MoreIsBetter">Whether the target is a minimum.</param>
+/// <param name="Rounds">The number of runs.</param>
+/// <param name="Scale">The row's position in a scaling series, if any.</param>
 internal sealed record Result(string Row, string Title, string Figure, double Etcd, double EtcdNet, double? Bound, bool MoreIsBetter, int Rounds, Scale? Scale)
 {
     /// <summary>The figure of EtcdNet with the kestrel transport.</summary>
@@ -21,16 +21,16 @@ internal sealed record Result(string Row, string Title, string Figure, double Et
     /// <summary><see cref="Kestrel"/> divided by etcd's figure.</summary>
     public double KestrelRatio => Kestrel / Etcd;
 
-    /// <summary>EtcdNet's figure in terms of etcd's.</summary>
+    /// <summary>EtcdNet's result divided by etcd's.</summary>
     public double Ratio => EtcdNet / Etcd;
 
-    /// <summary>Whether the bound is kept; null without one.</summary>
+    /// <summary>Whether the target is met; null if there is no target.</summary>
     public bool? IsReached => Bound is { } bound ? (MoreIsBetter ? Ratio >= bound : Ratio <= bound) : null;
 
-    /// <summary>Whether it is about memory, which has a table of its own.</summary>
+    /// <summary>Whether this is a memory result, which goes in a separate table.</summary>
     public bool IsMemory => Figure == Rows.Figure.Resident.Name;
 
-    /// <summary>The medians of the rounds.</summary>
+    /// <summary>Creates a result from the medians of the rounds.</summary>
     public static Result Of(
         Row row, Bound bound, IReadOnlyCollection<Measurement> etcd, IReadOnlyCollection<Measurement> epoll,
         IReadOnlyCollection<Measurement> kestrel) => new(

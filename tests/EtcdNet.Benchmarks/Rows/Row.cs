@@ -1,50 +1,44 @@
 namespace EtcdNet.Benchmarks.Rows;
 
-/// <summary>A kind of work, and what it may cost.</summary>
-/// <param name="word">Its name on the command line.</param>
-/// <param name="title">Its name in the tables.</param>
-/// <param name="requests">How many requests are in a run.</param>
+/// <summary>A benchmark workload and its performance targets. Each workload is a row in the result tables.</summary>
 internal abstract class Row(string word, string title, int requests)
 {
-    /// <summary>Its name on the command line.</summary>
+    /// <summary>The row's name on the command line.</summary>
     public string Word { get; } = word;
 
-    /// <summary>Its name in the tables.</summary>
+    /// <summary>The row's title in tables.</summary>
     public string Title { get; } = title;
 
-    /// <summary>Requests of a run.</summary>
+    /// <summary>The number of requests per run.</summary>
     public int Requests { get; } = requests;
 
-    /// <summary>What is looked at besides the memory.</summary>
+    /// <summary>The metrics to report in addition to memory, with their targets.</summary>
     public required IReadOnlyList<Bound> Bounds { get; init; }
 
-    /// <summary>Members of the cluster.</summary>
+    /// <summary>The cluster size.</summary>
     public int Members { get; init; } = 1;
 
-    /// <summary>Whether clients come over TLS.</summary>
+    /// <summary>Whether clients use TLS.</summary>
     public bool IsSecured { get; init; }
 
-    /// <summary>Of what there is more and more in rows that belong together, and how much in this one.</summary>
+    /// <summary>The row's position in a scaling series, if any.</summary>
     public Scale? Scale { get; init; }
 
-    /// <summary>Rows that are compared with each other have the same.</summary>
+    /// <summary>The name of the group of rows that are compared with each other.</summary>
     public virtual string Series => Scale?.Of ?? Word;
 
-    /// <summary>Memory that the machine needs for it.</summary>
+    /// <summary>The minimum amount of memory that the machine needs.</summary>
     public int GibibytesMin { get; init; }
 
-    /// <summary>Why it cannot be measured on this machine; null when it can.</summary>
+    /// <summary>The reason that the row cannot run on this machine, or null.</summary>
     public virtual string? Obstacle => GC.GetGCMemoryInfo().TotalAvailableMemoryBytes >> 30 < GibibytesMin ? $"it needs {GibibytesMin} GiB of memory" : null;
 
-    /// <summary>Fills a fresh cluster with what the runs need.</summary>
+    /// <summary>Populates a fresh cluster before the runs.</summary>
     public Func<Fleet, Task> Prepare { get; init; } = static _ => Task.CompletedTask;
 
-    /// <summary>Plays the work once.</summary>
-    /// <param name="fleet">To whom.</param>
-    /// <param name="round">Number of the run.</param>
-    /// <param name="requests">How much of it.</param>
+    /// <summary>Runs the workload once.</summary>
     public abstract Task<Measurement> RunAsync(Fleet fleet, int round, int requests);
 }
 
-/// <summary>A step on the way to very much of something.</summary>
+/// <summary>A step in a scaling series: the dimension that grows and its size in this step.</summary>
 internal sealed record Scale(string Of, int Size);

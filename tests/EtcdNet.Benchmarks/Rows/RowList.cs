@@ -1,11 +1,12 @@
 namespace EtcdNet.Benchmarks.Rows;
 
-/// <summary>All rows in the order of the tables. The numbers of requests make runs of about a second.</summary>
+/// <summary>All rows, in table order. The request counts are chosen so that a run takes about a second.</summary>
 internal static class RowList
 {
     private const int LargestStore = 10_000_000;
 
-    // As in the figures that etcd publishes for 1,000 clients. In a shorter run the time to connect them would count for much.
+    // Matches etcd's published benchmark for 1,000 clients. In a shorter run, connection setup would distort the
+    // result.
     private const int ThousandClientsRequests = 100_000;
 
     private static readonly Clients _one = new(1, 1);
@@ -13,10 +14,11 @@ internal static class RowList
     private static readonly Clients _hundred = new(100, 1);
     private static readonly Clients _tenTimesTen = new(10, 10);
 
-    /// <summary>The rows.</summary>
     public static IReadOnlyList<Row> All { get; } = [.. Requests(), .. Ranges(), .. Clusters(), .. Streams(), .. Others(), .. LoadToolRows(), .. Stores()];
 
-    /// <summary>Those of the chosen rows that can be measured on this machine. The others are named, with the reason.</summary>
+    /// <summary>
+    /// Returns the selected rows that can run on this machine, and prints why the others are skipped.
+    /// </summary>
     public static Row[] Possible(Func<Row, bool> isChosen, TextWriter error)
     {
         Row[] chosen = [.. All.Where(isChosen)];
@@ -106,7 +108,7 @@ internal static class RowList
         {
             Bounds = [.. Cpu(), new Bound(Figure.P99, 0.5), new Bound(Figure.Rate, 2.5)],
         },
-        // Next to no work for the server: the rate is the tool's own limit.
+        // The server has almost no work here, so the rate shows the tool's own limit.
         new LoadToolRow("tool-limit", "Range of a missing key", ThousandClientsRequests, new Clients(100, 10), "range", "missing")
         {
             Bounds = [.. Cpu(), new Bound(Figure.Rate, null)],
@@ -124,6 +126,6 @@ internal static class RowList
 
     private static Scale Connections(int count) => new("connections", count);
 
-    /// <summary>A target for the processor time. No row may cost more than the default with epoll.</summary>
+    /// <summary>Returns a CPU time target. With epoll, no row may exceed the default ratio.</summary>
     private static Bound[] Cpu(double epoll = 0.7, double? kestrel = null) => [new Bound(Figure.Cpu, epoll, kestrel)];
 }

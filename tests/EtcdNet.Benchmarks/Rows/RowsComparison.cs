@@ -3,9 +3,9 @@ using EtcdNet.Testing.Processes;
 namespace EtcdNet.Benchmarks.Rows;
 
 /// <summary>
-/// Every kind of work to a real etcd and to EtcdNet on both transports: fresh servers for each row, the same load to
-/// each in turns, the processor time and the memory of the servers alone. The arguments are in
-/// <see cref="RowsOptions"/>.
+/// Runs each workload against etcd and against EtcdNet with both transports. Each row gets fresh servers that receive
+/// the same load alternately. Only the servers' CPU time and memory are counted. See <see cref="RowsOptions"/> for the
+/// arguments.
 /// </summary>
 internal static class RowsComparison
 {
@@ -45,7 +45,10 @@ internal static class RowsComparison
         return 0;
     }
 
-    /// <summary>The rows of a series, such as the steps of a growth, are compared with each other, so they take turns as the two servers do: the machine's speed changes from minute to minute.</summary>
+    /// <summary>
+    /// Measures a series of rows. Rows are interleaved like the servers, because they are compared with each other and
+    /// the machine's speed varies over time.
+    /// </summary>
     private static async Task<Result[][]> MeasureAsync(Row[] rows, ServerTarget etcd, ServerTarget etcdNet, RowsOptions options)
     {
         var players = new List<Player>();
@@ -83,7 +86,7 @@ internal static class RowsComparison
         for (int round = 1; round <= rounds; round++)
         {
             Console.Error.Write('.');
-            // Who comes first changes.
+            // Reverse the order in every other round.
             foreach (Player player in round % 2 == 0 ? Enumerable.Reverse(players) : players)
                 player.Rounds.Add(await player.Row.RunAsync(player.Fleet, round, player.Requests));
         }

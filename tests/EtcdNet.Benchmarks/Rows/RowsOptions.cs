@@ -2,7 +2,7 @@ using System.Globalization;
 
 namespace EtcdNet.Benchmarks.Rows;
 
-/// <summary>What is asked for on the command line.</summary>
+/// <summary>The command-line options of the <c>rows</c> command.</summary>
 internal sealed record RowsOptions(IReadOnlyList<Row> Rows, int Rounds, string? Json, string? Svg, bool IsQuick)
 {
     /// <summary>The usage line.</summary>
@@ -10,7 +10,7 @@ internal sealed record RowsOptions(IReadOnlyList<Row> Rows, int Rounds, string? 
 
     private const int DefaultRounds = 5;
 
-    /// <summary>Reads the arguments; null when there is something wrong with them, which is then said.</summary>
+    /// <summary>Parses the arguments. Prints an error and returns null if they are invalid.</summary>
     public static RowsOptions? Read(string[] args, TextWriter error)
     {
         var options = new RowsOptions([], DefaultRounds, null, null, false);

@@ -5,35 +5,33 @@ using EtcdNet.Protocol.Etcdserverpb;
 
 namespace EtcdNet.Benchmarks.Rows;
 
-/// <summary>Work that needs open streams or many different requests, played by the client in <see cref="Http2"/>.</summary>
-/// <param name="word">Name on the command line.</param>
-/// <param name="title">Name in the tables.</param>
-/// <param name="requests">Requests of a run.</param>
-/// <param name="run">Plays that many requests.</param>
+/// <summary>
+/// A row that needs open streams or many different requests, and therefore uses the client in <see cref="Http2"/>.
+/// </summary>
 internal sealed class StreamRow(string word, string title, int requests, Func<Fleet, int, Task<Measurement>> run) : Row(word, title, requests)
 {
     private const int Connections = 10;
 
-    /// <summary>Leases that are renewed in turn.</summary>
+    /// <summary>The number of leases, which are renewed round-robin.</summary>
     public const int Leases = 100;
 
     /// <inheritdoc/>
     public override Task<Measurement> RunAsync(Fleet fleet, int round, int requests) => run(fleet, requests);
 
-    /// <summary>Ten clients, each with ten renewals under way on its only stream.</summary>
+    /// <summary>Renews leases from ten clients, each with ten requests in flight on a single stream.</summary>
     public static async Task<Measurement> RenewAsync(Fleet fleet, int requests)
     {
         await using DuplexLoad load = await DuplexLoad.OpenAsync(fleet.Plain, Calls.KeepAlivePath, Connections, 1, LeaseAnswers.Read);
         return await fleet.MeasureAsync(requests, () => TimeAsync(() => load.AskAsync(requests, Renewal, inFlightPerConnection: 10)));
     }
 
-    /// <summary>Ten watchers on each stream; the begin and the end of the streams is part of it.</summary>
+    /// <summary>Creates ten watchers per stream. The measurement includes opening and closing the streams.</summary>
     public static Task<Measurement> CreateWatchersAsync(Fleet fleet, int requests) => fleet.MeasureAsync(requests, () => TimeAsync(async () =>
     {
         await using DuplexLoad load = await WatchAsync(fleet, requests, streams: requests / Connections / 10, static number => number);
     }));
 
-    /// <summary>Puts to keys that are watched, each by as many.</summary>
+    /// <summary>Returns a workload that puts to watched keys, with the same number of watchers on each key.</summary>
     public static Func<Fleet, int, Task<Measurement>> Events(int watchers, int keys) => async (fleet, events) =>
     {
         await using DuplexLoad load = await WatchAsync(fleet, watchers, streams: 10, number => number % keys);
@@ -45,7 +43,7 @@ internal sealed class StreamRow(string word, string title, int requests, Func<Fl
         }));
     };
 
-    /// <summary>Puts and gets of random keys at the same time.</summary>
+    /// <summary>Returns a workload of concurrent puts and gets on random keys.</summary>
     public static Func<Fleet, int, Task<Measurement>> Mixed(int keys) => async (fleet, requests) =>
     {
         await fleet.WarmPageCacheAsync();
@@ -54,7 +52,7 @@ internal sealed class StreamRow(string word, string title, int requests, Func<Fl
             new UnaryLoad(fleet.Plain, Calls.RangePath, Connections, 5).RunAsync(requests / 2, _ => new RangeRequest { Key = Filler.Key(Random.Shared.Next(keys)) }))));
     };
 
-    /// <summary>Nothing, for so many seconds; a request is a second of a member.</summary>
+    /// <summary>Measures an idle cluster. Each second of each member counts as one request.</summary>
     public static Task<Measurement> IdleAsync(Fleet fleet, int seconds)
     {
         int length = Math.Max(1, seconds);
@@ -65,10 +63,10 @@ internal sealed class StreamRow(string word, string title, int requests, Func<Fl
         }));
     }
 
-    /// <summary>The renewal of one of the leases.</summary>
+    /// <summary>Returns the keep-alive request for one of the leases.</summary>
     public static LeaseKeepAliveRequest Renewal(int number) => new() { ID = Calls.FirstLease + (number % Leases) };
 
-    /// <summary>Takes only the time that all of it needs.</summary>
+    /// <summary>Measures only the total duration of the work, without latencies.</summary>
     public static async Task<Played> TimeAsync(Func<Task> work)
     {
         long started = Stopwatch.GetTimestamp();

@@ -2,18 +2,18 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Benchmarks.Rows;
 
-/// <summary>One request again and again, played by <see cref="H2Load"/>.</summary>
-/// <param name="word">Name on the command line.</param>
-/// <param name="title">Name in the tables; the clients are added.</param>
-/// <param name="requests">Requests of a run.</param>
-/// <param name="clients">Who sends them.</param>
-/// <param name="call">The request of a round.</param>
+/// <summary>
+/// A row that repeats one request using <see cref="H2Load"/>. <c>call</c> returns the request for a round.
+/// </summary>
 internal sealed class UnaryRow(string word, string title, int requests, Clients clients, Func<int, Call> call) : Row(word, $"{title}, {clients}", requests)
 {
-    /// <summary>Whether each member gets its share from such clients of its own, and not the leader everything.</summary>
+    /// <summary>
+    /// Whether the requests are divided among all members, each with its own clients, instead of sent only to the
+    /// leader.
+    /// </summary>
     public bool AsksAll { get; init; }
 
-    /// <summary>Programs beside it that do nothing but keep a processor busy.</summary>
+    /// <summary>The number of CPU-bound processes that run during the measurement.</summary>
     public int BusyLoops { get; init; }
 
     /// <inheritdoc/>
@@ -36,7 +36,7 @@ internal sealed class UnaryRow(string word, string title, int requests, Clients 
                 await loop.DisposeAsync();
         }
 
-        // The gateway gives errors a status of their own, gRPC does not.
+        // The gateway reports errors in the HTTP status, but gRPC does not.
         long done = request.IsJson ? share * servers.Length : await fleet.HandledAsync(request.Path) - handled;
         return done == share * servers.Length
             ? result

@@ -3,12 +3,15 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Cluster.Tests.Deployment;
 
-/// <summary><c>compose.cluster.yaml</c> as processes: three members, HAProxy and Prometheus with the files of <c>docker/</c>, only ports and names replaced.</summary>
+/// <summary>
+/// Runs <c>compose.cluster.yaml</c> as plain processes: three members, HAProxy and Prometheus. Uses the files in
+/// <c>docker/</c> with only ports and names replaced.
+/// </summary>
 public sealed class ClusterTests
 {
     private static readonly TimeSpan _limit = TimeSpan.FromSeconds(60);
 
-    /// <summary>The series of members that the alert rules read.</summary>
+    /// <summary>The member metrics that the alert rules use.</summary>
     public static IReadOnlyList<string> SeriesOfAlerts { get; } =
     [
         "etcd_disk_backend_commit_duration_seconds_bucket", "etcd_disk_wal_fsync_duration_seconds_bucket", "etcd_mvcc_db_total_size_in_bytes",
@@ -67,7 +70,7 @@ public sealed class ClusterTests
         Write(directory, "alerts.yml", DockerFolder.Read("alerts.yml"));
         string text = Replace(DockerFolder.Read("prometheus.yml"), "haproxy:8404", statistics);
         text = Replace(text, "localhost:9090", metrics);
-        // Not the ten seconds that nobody here wants to wait.
+        // Shorten the ten-second intervals to speed up the test.
         text = Replace(text, "_interval: 10s", "_interval: 500ms");
         for (int i = 0; i < 3; i++)
             text = Replace(text, $"etcd{i + 1}:2381", $"127.0.0.1:{probed[i]}");
@@ -86,7 +89,7 @@ public sealed class ClusterTests
         return directory.At(name);
     }
 
-    /// <summary>As HAProxy's own statistics say it.</summary>
+    /// <summary>Waits until HAProxy's statistics show the given number of members as up.</summary>
     private static Task MembersUpAsync(string statistics, int count) => Deadline.UntilAsync(
         async () => (await GetAsync(statistics, "/stats;csv")).Split('\n').Count(static line => line.StartsWith("members,etcd", StringComparison.Ordinal) && line.Contains(",UP,", StringComparison.Ordinal)) == count,
         _limit,
@@ -101,7 +104,7 @@ public sealed class ClusterTests
         return result.GetArrayLength() == 0 ? 0 : double.Parse(result[0].GetProperty("value")[1].GetString()!, System.Globalization.CultureInfo.InvariantCulture);
     }
 
-    /// <summary>Nothing while nobody answers.</summary>
+    /// <summary>Returns the response body, or an empty string if the request fails.</summary>
     private static async Task<string> GetAsync(string endpoint, string path)
     {
         using var http = new HttpClient(new SocketsHttpHandler { UseProxy = false }) { Timeout = TimeSpan.FromSeconds(10) };
