@@ -2,16 +2,18 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Cluster.Tests;
 
-/// <summary>Debian's etcdctl, as an operator types it.</summary>
+/// <summary>Runs Debian's etcdctl.</summary>
 internal static class EtcdCtl
 {
     private static readonly Dictionary<string, string> _environment = new() { ["ETCDCTL_API"] = "3" };
 
-    /// <summary>Runs a command; gives whatever came of it.</summary>
+    /// <summary>Runs a command and returns its result, even if it fails.</summary>
     public static Task<CommandResult> TryAsync(string endpoints, params string[] arguments) =>
         Command.RunAsync("/usr/bin/etcdctl", ["--endpoints", endpoints, "--command-timeout", "15s", .. arguments], null, _environment, TimeSpan.FromSeconds(60));
 
-    /// <summary>Runs a command until it succeeds; gives its standard output. For commands that may be repeated.</summary>
+    /// <summary>
+    /// Retries a command until it succeeds and returns its standard output. The command must be safe to repeat.
+    /// </summary>
     public static async Task<string> UntilDoneAsync(string endpoints, params string[] arguments)
     {
         CommandResult? result = null;

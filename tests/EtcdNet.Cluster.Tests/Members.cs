@@ -4,7 +4,10 @@ using EtcdNet.Testing.Clients;
 
 namespace EtcdNet.Cluster.Tests;
 
-/// <summary>Changes of the membership, tried until they are done; a change that was done without an answer is recognised.</summary>
+/// <summary>
+/// Membership changes that retry until they succeed, and that detect when an earlier attempt succeeded without a
+/// response.
+/// </summary>
 internal static class Members
 {
     private const string Service = "/etcdserverpb.Cluster/";
@@ -16,7 +19,7 @@ internal static class Members
         return reply.Status == GrpcStatus.NotFound ? Done(new MemberRemoveResponse()) : reply;
     });
 
-    /// <summary>Adds a member; gives all of them.</summary>
+    /// <summary>Adds a member and returns the new member list.</summary>
     public static async Task<IReadOnlyList<Member>> AddAsync(ProcessCluster cluster, string peerUrl, bool isLearner)
     {
         var request = new MemberAddRequest { IsLearner = isLearner };
@@ -29,14 +32,14 @@ internal static class Members
         return await ListAsync(cluster);
     }
 
-    /// <summary>Makes a learner a voter, as soon as it has caught up.</summary>
+    /// <summary>Promotes a learner once it has caught up.</summary>
     public static Task PromoteAsync(ProcessCluster cluster, ulong id) => cluster.AskAnyAsync(async client =>
     {
         var reply = await client.Grpc.CallAsync<MemberPromoteResponse>(Service + "MemberPromote", new MemberPromoteRequest { ID = id });
         return reply.Message.Contains("can only promote a learner", StringComparison.Ordinal) ? Done(new MemberPromoteResponse()) : reply;
     });
 
-    /// <summary>All members, linearizable.</summary>
+    /// <summary>Lists the members with a linearizable read.</summary>
     public static async Task<IReadOnlyList<Member>> ListAsync(ProcessCluster cluster) =>
         (await cluster.AskAnyAsync(client => client.Grpc.CallAsync<MemberListResponse>(Service + "MemberList", new MemberListRequest { Linearizable = true }))).Members;
 

@@ -7,8 +7,8 @@ using EtcdNet.Testing.Processes;
 namespace EtcdNet.Cluster.Tests;
 
 /// <summary>
-/// Several members in processes of their own: on free ports of 127.0.0.1, or each in a network namespace and on a disk of its own,
-/// so that networks and disks can be broken. Not thread-safe.
+/// A cluster of server processes. They run either on free loopback ports or, for fault injection, with a network
+/// namespace and a disk each. Not thread-safe.
 /// </summary>
 internal sealed class ProcessCluster : IAsyncDisposable
 {
@@ -19,10 +19,10 @@ internal sealed class ProcessCluster : IAsyncDisposable
 
     private ProcessCluster(Func<ServerTarget, string[]> arguments) => _arguments = arguments;
 
-    /// <summary>The members, in the order in which they came.</summary>
+    /// <summary>The members, in the order in which they joined.</summary>
     public IReadOnlyList<ClusterMember> Members => _members;
 
-    /// <summary>The network, when the cluster has one of its own.</summary>
+    /// <summary>The namespace network of an isolated cluster.</summary>
     public NamespaceNetwork Network => NetworkOrNone ?? throw new InvalidOperationException("this cluster runs on 127.0.0.1");
 
     /// <summary>host:port of every member, separated by commas.</summary>
@@ -30,13 +30,13 @@ internal sealed class ProcessCluster : IAsyncDisposable
 
     private NamespaceNetwork? NetworkOrNone { get; set; }
 
-    /// <summary>Members on 127.0.0.1, started and healthy.</summary>
+    /// <summary>Starts a cluster on 127.0.0.1 and waits until it is healthy.</summary>
     public static Task<ProcessCluster> OnLoopbackAsync(int count, params string[] arguments) =>
         OnLoopbackAsync([.. Enumerable.Repeat(ServerTarget.UnderTest, count)], _ => arguments);
 
-    /// <summary>The same with a program for each member.</summary>
-    /// <param name="targets">The programs.</param>
-    /// <param name="arguments">What each kind of program is given.</param>
+    /// <summary>
+    /// Starts a cluster on 127.0.0.1 with one member per target. <c>arguments</c> returns the extra flags for a target.
+    /// </summary>
     public static async Task<ProcessCluster> OnLoopbackAsync(IReadOnlyList<ServerTarget> targets, Func<ServerTarget, string[]> arguments)
     {
         var cluster = new ProcessCluster(arguments);
@@ -45,7 +45,9 @@ internal sealed class ProcessCluster : IAsyncDisposable
         return cluster;
     }
 
-    /// <summary>Members in namespaces and on disks of their own, started and healthy.</summary>
+    /// <summary>
+    /// Starts a cluster with a network namespace and a disk per member, and waits until it is healthy.
+    /// </summary>
     public static async Task<ProcessCluster> IsolatedAsync(int count, Func<int, IReadOnlyDictionary<string, string>> environment, params string[] arguments)
     {
         var network = await NamespaceNetwork.CreateAsync(count);
@@ -56,10 +58,10 @@ internal sealed class ProcessCluster : IAsyncDisposable
         return cluster;
     }
 
-    /// <summary>Makes a member that is to join; it is not started.</summary>
-    /// <param name="place">Where it will be.</param>
-    /// <param name="initialCluster">As MemberAdd's answer says it.</param>
-    /// <param name="target">The program; the one under test unless set.</param>
+    /// <summary>
+    /// Creates a joining member without starting it. <c>initialCluster</c> must match the MemberAdd response.
+    /// <c>target</c> defaults to the server under test.
+    /// </summary>
     public ClusterMember Join(ServerPlace place, string initialCluster, ServerTarget? target = null)
     {
         target ??= ServerTarget.UnderTest;
@@ -69,7 +71,9 @@ internal sealed class ProcessCluster : IAsyncDisposable
         return member;
     }
 
-    /// <summary>A member that has lost its data comes again under the same name at the same place; it is not started.</summary>
+    /// <summary>
+    /// Deletes a member's data and recreates it with the same name and addresses, without starting it.
+    /// </summary>
     public async Task RejoinAsync(ClusterMember member)
     {
         ServerProcess old = member.Server;
@@ -82,14 +86,14 @@ internal sealed class ProcessCluster : IAsyncDisposable
             old.Target, place with { InitialCluster = all, Environment = old.Environment }, old.DataDirectory, [.. _arguments(old.Target), "--initial-cluster-state", "existing"]);
     }
 
-    /// <summary>A member that was removed for good: its process ends.</summary>
+    /// <summary>Stops a removed member and drops it from the list.</summary>
     public async Task DropAsync(ClusterMember member)
     {
         _members.Remove(member);
         await member.DisposeAsync();
     }
 
-    /// <summary>The member that leads, when a majority agrees on it.</summary>
+    /// <summary>Returns the leader that a majority agrees on, or null.</summary>
     public async Task<ClusterMember?> FindLeaderAsync()
     {
         var statuses = await Task.WhenAll(_members.Select(static async member => (Member: member, Status: await member.StatusAsync())));
@@ -98,7 +102,7 @@ internal sealed class ProcessCluster : IAsyncDisposable
         return agreed?.FirstOrDefault(static entry => entry.Status!.Header.MemberId == entry.Status.Leader).Member;
     }
 
-    /// <summary>The leader, as soon as there is one.</summary>
+    /// <summary>Waits for a leader and returns it.</summary>
     public async Task<ClusterMember> LeaderAsync()
     {
         ClusterMember? leader = null;
@@ -106,7 +110,7 @@ internal sealed class ProcessCluster : IAsyncDisposable
         return leader!;
     }
 
-    /// <summary>Hands the leadership to a member.</summary>
+    /// <summary>Transfers leadership to a member.</summary>
     public async Task LeadAsync(ClusterMember target)
     {
         string id = (await target.StatusAsync())!.Header.MemberId.ToString("x", CultureInfo.InvariantCulture);
@@ -119,7 +123,7 @@ internal sealed class ProcessCluster : IAsyncDisposable
             _healthLimit);
     }
 
-    /// <summary>A member that does not lead.</summary>
+    /// <summary>Returns a random follower.</summary>
     public async Task<ClusterMember> FollowerAsync(Random random)
     {
         ClusterMember leader = await LeaderAsync();
@@ -150,7 +154,7 @@ internal sealed class ProcessCluster : IAsyncDisposable
         }
     }
 
-    /// <summary>A call to whichever member answers it with OK, tried until one does.</summary>
+    /// <summary>Retries a call on each member in turn until one returns OK.</summary>
     public async Task<T> AskAnyAsync<T>(Func<EtcdClient, Task<GrpcReply<T>>> call)
         where T : class
     {
@@ -189,7 +193,7 @@ internal sealed class ProcessCluster : IAsyncDisposable
         }
     }
 
-    /// <summary>Keeps the logs of all members for whoever looks into a failure; gives the folder.</summary>
+    /// <summary>Saves the logs of all members for troubleshooting and returns the directory.</summary>
     public string KeepLogs(string name)
     {
         string folder = Path.Combine(ServerTarget.Artifacts(), "cluster-logs", name);
@@ -202,7 +206,7 @@ internal sealed class ProcessCluster : IAsyncDisposable
     /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
-        // All processes first: each has its own view of what is mounted, with the disks of the others in it.
+        // Stop all processes first, because each one's mount namespace also holds the other members' disks.
         foreach (ClusterMember member in _members)
             await member.StopAsync();
         foreach (ClusterMember member in _members)

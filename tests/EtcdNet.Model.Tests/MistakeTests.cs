@@ -8,7 +8,10 @@ using Xunit.Abstractions;
 
 namespace EtcdNet.Model.Tests;
 
-/// <summary>A check is worth what it finds: each mistake made on purpose is found within some scripts, and shrunk to a few readable steps.</summary>
+/// <summary>
+/// Tests the model checker with deliberate bugs. Each must be found within a limited number of scripts and shrunk to a
+/// few steps.
+/// </summary>
 public sealed class MistakeTests(ITestOutputHelper output)
 {
     private const int ScriptsMax = 60;

@@ -5,8 +5,9 @@ using Xunit.Abstractions;
 namespace EtcdNet.Model.Tests;
 
 /// <summary>
-/// Random requests, watchers and restarts against a list of all versions. Environment: ETCDNET_MODEL_OPERATIONS (default 200,000), ETCDNET_SEED. Millions
-/// of operations: <c>dotnet run -c Release --project tests/EtcdNet.Model</c>.
+/// Compares random requests, watchers and restarts with the reference model. Configure with ETCDNET_MODEL_OPERATIONS
+/// (default 200,000) and ETCDNET_SEED. For millions of operations, use <c>dotnet run -c Release --project
+/// tests/EtcdNet.Model</c>.
 /// </summary>
 public sealed class ModelTests(ITestOutputHelper output)
 {

@@ -1,9 +1,9 @@
 namespace EtcdNet.Model;
 
-/// <summary>The real thing and the list of all versions disagree.</summary>
+/// <summary>Thrown when the implementation and the reference model disagree.</summary>
 public sealed class MismatchException(string message) : Exception(message)
 {
-    /// <summary>Throws unless something holds.</summary>
+    /// <summary>Throws if the condition is false.</summary>
     internal static void Unless(bool holds, Func<string> message)
     {
         if (!holds)

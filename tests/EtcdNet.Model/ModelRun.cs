@@ -3,10 +3,9 @@ using EtcdNet.Model.Script;
 
 namespace EtcdNet.Model;
 
-/// <summary>Many random scripts, on several threads.</summary>
+/// <summary>Runs many random scripts on several threads.</summary>
 public sealed class ModelRun
 {
-    /// <summary>Steps of a script.</summary>
     public const int StepsPerScript = 2000;
 
     private readonly Lock _gate = new();
@@ -17,25 +16,26 @@ public sealed class ModelRun
     private int _failedSeed;
     private Failure? _failure;
 
-    /// <param name="seed">Seed of the first script; each further one has the next number.</param>
-    /// <param name="operations">Steps in all, rounded up to whole scripts.</param>
+    /// <summary>Creates a run.</summary>
+    /// <param name="seed">The first script's seed. Later scripts use consecutive seeds.</param>
+    /// <param name="operations">The total number of steps, rounded up to complete scripts.</param>
     public ModelRun(int seed, long operations)
     {
         _seed = seed;
         _scripts = checked((int)((operations + StepsPerScript - 1) / StepsPerScript));
     }
 
-    /// <summary>What was seen.</summary>
+    /// <summary>Statistics about what the run covered.</summary>
     public Tally Tally { get; } = new();
 
     /// <summary>Steps done so far.</summary>
     public long Operations => (long)Volatile.Read(ref _done) * StepsPerScript;
 
-    /// <summary>Told after every script.</summary>
+    /// <summary>Called after each script.</summary>
     public Action<ModelRun>? Progress { get; init; }
 
-    /// <summary>Runs all scripts, or up to the first failure.</summary>
-    /// <returns>Null when everything agreed; else the seed, the shortest script that fails, and how.</returns>
+    /// <summary>Runs the scripts until all pass or one fails.</summary>
+    /// <returns>Null on success; otherwise a report with the seed, the shrunk script and the failure.</returns>
     public string? Run(int threads)
     {
         Thread[] workers = [.. Enumerable.Range(0, threads).Select(_ => new Thread(Work))];
@@ -46,7 +46,7 @@ public sealed class ModelRun
         return _failure is null ? null : Report(_failedSeed, _failure, static script => Session.Run(script), out _);
     }
 
-    /// <summary>The failure of one script as a report: its seed, its shortest form, and what went wrong.</summary>
+    /// <summary>Shrinks a failing script and returns a report with its seed, its steps and the failure.</summary>
     public static string Report(int seed, Failure failure, Func<IReadOnlyList<Step>, Failure?> run, out List<Step> script)
     {
         script = Generator.Script(seed, StepsPerScript).GetRange(0, failure.Step + 1);

@@ -9,7 +9,7 @@ using Google.Protobuf;
 
 namespace EtcdNet.Model;
 
-/// <content>Comparing everything there is.</content>
+/// <summary><content>Comparison of the full state with the model.</content></summary>
 public sealed partial class Session
 {
     private static readonly ByteString _zero = ByteString.CopyFrom(0);

@@ -7,13 +7,15 @@ using Google.Protobuf;
 
 namespace EtcdNet.Model;
 
-/// <summary>Where a script went wrong.</summary>
-/// <param name="Step">Number of the step at which it showed.</param>
-/// <param name="Kind">A disagreement, or the exception and where it came from: a script that is made shorter must go on failing in the same way.</param>
-/// <param name="Reason">What was expected and what came.</param>
+/// <summary>A script failure.</summary>
+/// <param name="Step">The index of the failing step.</param>
+/// <param name="Kind">
+/// A mismatch, or the exception type and origin. A shrunk script must fail with the same kind.
+/// </param>
+/// <param name="Reason">The expected and actual results.</param>
 public sealed record Failure(int Step, string Kind, string Reason);
 
-/// <summary>Runs a script on the list of all versions and on the replicas, and compares every answer.</summary>
+/// <summary>Runs a script on the reference model and on the replicas, and compares every response.</summary>
 public sealed partial class Session : IDisposable
 {
     private const long MinLeaseTtl = 2;
@@ -30,12 +32,12 @@ public sealed partial class Session : IDisposable
         _watchers = new Watchers?[replicas.Length];
     }
 
-    /// <summary>Runs a script from an empty store to its end.</summary>
+    /// <summary>Runs a script, starting from an empty store.</summary>
     /// <param name="script">The steps.</param>
-    /// <param name="naive">Makes what knows the answers; another one than usual shows that the check finds mistakes.</param>
-    /// <param name="alter">Puts something between the script and a replica, for the same purpose.</param>
-    /// <param name="tally">Counts what happens.</param>
-    /// <returns>Null when everything agreed.</returns>
+    /// <param name="naive">Creates the model. Tests use it to inject bugs.</param>
+    /// <param name="alter">Wraps each replica. Tests use it to inject bugs.</param>
+    /// <param name="tally">Collects statistics.</param>
+    /// <returns>The failure, or null on success.</returns>
     public static Failure? Run(
         IReadOnlyList<Step> script, Func<long, NaiveStore>? naive = null, Func<IReplica, IReplica>? alter = null, Tally? tally = null)
     {
@@ -106,7 +108,7 @@ public sealed partial class Session : IDisposable
 
     private void Write(InternalRaftRequest request)
     {
-        // Watchers that are behind a compaction would lose what they have not read yet.
+        // Let the watchers catch up first, or the compaction would remove events that they have not read.
         if (request.Compaction is not null && _watchers.Any(static watchers => watchers is not null))
         {
             Flush();
@@ -117,7 +119,7 @@ public sealed partial class Session : IDisposable
             _tally.AddRefusal();
         else if (request.Compaction is not null)
             _tally.AddCompaction();
-        // What the services refuse never becomes an entry.
+        // Requests that fail validation never reach the log.
         Answer admitted = Answer.Of(() => Admit(request));
         if (admitted.Refusal is not null)
         {

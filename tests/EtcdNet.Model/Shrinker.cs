@@ -5,8 +5,8 @@ using Google.Protobuf.Reflection;
 namespace EtcdNet.Model;
 
 /// <summary>
-/// Makes a failing script as short and as simple as it gets while it still fails: first by leaving out steps (Zeller's ddmin: halves, quarters, …, single
-/// ones), then by leaving out parts of what is left.
+/// Minimizes a failing script. It first removes chunks of steps of decreasing size (Zeller's ddmin), then simplifies
+/// the remaining requests.
 /// </summary>
 public sealed class Shrinker(Func<IReadOnlyList<Step>, Failure?> run)
 {
@@ -14,11 +14,11 @@ public sealed class Shrinker(Func<IReadOnlyList<Step>, Failure?> run)
     private List<Step> _script = [];
     private Failure? _failure;
 
-    /// <summary>Scripts tried.</summary>
+    /// <summary>The number of scripts tried.</summary>
     public int Tries { get; private set; }
 
     /// <summary>Shrinks a script that is known to fail.</summary>
-    /// <exception cref="ArgumentException">It does not fail when it is run again.</exception>
+    /// <exception cref="ArgumentException">The failure is not reproducible.</exception>
     public (List<Step> Script, Failure Failure) Shrink(IReadOnlyList<Step> script)
     {
         if (!Fails([.. script]))
@@ -51,7 +51,7 @@ public sealed class Shrinker(Func<IReadOnlyList<Step>, Failure?> run)
                     Fails([.. _script.Take(start), .. _script.Skip(start + count)]);
                 if (from <= 0)
                     break;
-                // A failure cuts the script behind it, so the next chunk may begin further in front.
+                // A failure truncates the script, so the next chunk may have to start earlier.
                 from = Math.Min(from, _script.Count);
             }
             if (chunk <= 1)
@@ -72,7 +72,7 @@ public sealed class Shrinker(Func<IReadOnlyList<Step>, Failure?> run)
         }
     }
 
-    // The same message without one item of a list, without one field, or with one of its inner messages made simpler.
+    // Yields variants of the message with one list item removed, one field cleared or one nested message simplified.
     private static IEnumerable<IMessage> Simpler(IMessage message)
     {
         foreach (FieldDescriptor field in message.Descriptor.Fields.InFieldNumberOrder())
@@ -106,7 +106,7 @@ public sealed class Shrinker(Func<IReadOnlyList<Step>, Failure?> run)
         }
     }
 
-    // Bytes, and how far the revisions in it lie from the newest one.
+    // The weight is the size in bytes plus the distance of each relative revision from the current one.
     private static long Weight(IMessage message)
     {
         long weight = message.CalculateSize();
@@ -133,7 +133,7 @@ public sealed class Shrinker(Func<IReadOnlyList<Step>, Failure?> run)
         return copy;
     }
 
-    // What comes behind the failure is of no interest.
+    // Runs a candidate. If it fails in the same way, keeps it without the steps after the failure.
     private bool Fails(List<Step> script)
     {
         Tries++;

@@ -1,6 +1,6 @@
 namespace EtcdNet.Model;
 
-/// <summary>What a run has really come to see; a check that saw nothing proves nothing. Thread-safe.</summary>
+/// <summary>Counts what a run exercised, so that tests can confirm that it covered enough. Thread-safe.</summary>
 public sealed class Tally
 {
     private long _revisions;
@@ -12,28 +12,28 @@ public sealed class Tally
     private long _compactions;
     private long _collectedBytes;
 
-    /// <summary>Revisions made.</summary>
+    /// <summary>Revisions created.</summary>
     public long Revisions => Interlocked.Read(ref _revisions);
 
-    /// <summary>Requests that had to be refused.</summary>
+    /// <summary>Requests that were rejected.</summary>
     public long Refusals => Interlocked.Read(ref _refusals);
 
-    /// <summary>Events that watchers got.</summary>
+    /// <summary>Events that watchers received.</summary>
     public long Events => Interlocked.Read(ref _events);
 
-    /// <summary>Stops in good order.</summary>
+    /// <summary>Graceful restarts.</summary>
     public long Restarts => Interlocked.Read(ref _restarts);
 
-    /// <summary>Power cuts.</summary>
+    /// <summary>Simulated power losses.</summary>
     public long PowerCuts => Interlocked.Read(ref _powerCuts);
 
-    /// <summary>Starts that found a checkpoint.</summary>
+    /// <summary>Restarts that recovered from a checkpoint.</summary>
     public long FromCheckpoint => Interlocked.Read(ref _fromCheckpoint);
 
-    /// <summary>Compactions that were not refused.</summary>
+    /// <summary>Successful compactions.</summary>
     public long Compactions => Interlocked.Read(ref _compactions);
 
-    /// <summary>Bytes of the store that were collected.</summary>
+    /// <summary>Store bytes scanned by space reclamation.</summary>
     public long CollectedBytes => Interlocked.Read(ref _collectedBytes);
 
     /// <inheritdoc/>

@@ -2,7 +2,7 @@ using EtcdNet.Simulation.Mutations;
 
 namespace EtcdNet.Simulation.Tests;
 
-/// <summary>The simulation notices every deliberate bug. The seeds are the same in every run.</summary>
+/// <summary>Checks that the simulation detects every deliberate bug, using fixed seeds.</summary>
 public sealed class MutationTests
 {
     public static TheoryData<string> Names => [.. MutationTable.All.Select(static mutation => mutation.Name)];

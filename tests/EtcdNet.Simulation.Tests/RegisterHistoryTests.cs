@@ -2,7 +2,7 @@ using EtcdNet.Testing.Simulated;
 
 namespace EtcdNet.Simulation.Tests;
 
-/// <summary>The judge of client histories itself.</summary>
+/// <summary>Tests the linearizability checker.</summary>
 public sealed class RegisterHistoryTests
 {
     private const long Unknown = long.MaxValue;
@@ -77,7 +77,9 @@ public sealed class RegisterHistoryTests
         }
     }
 
-    /// <summary>Each operation takes effect at one moment; its call is before that, its return after it.</summary>
+    /// <summary>
+    /// Generates a valid history, in which each operation takes effect at one instant between its call and its return.
+    /// </summary>
     private static List<RegisterOperation> RealHistory(Random random)
     {
         var history = new List<RegisterOperation> { Read(0, 0, 1) };

@@ -1,6 +1,9 @@
 namespace EtcdNet.Simulation.Tests;
 
-/// <summary>The same seeds in every run, so that a failure is never a matter of luck. More: dotnet run --project tests/EtcdNet.Simulation -- --seeds N.</summary>
+/// <summary>
+/// Runs the simulation with fixed seeds, so that results are reproducible. To run more seeds, use <c>dotnet run
+/// --project tests/EtcdNet.Simulation -- --seeds N</c>.
+/// </summary>
 public sealed class SeedTests
 {
     [Theory]

@@ -4,8 +4,8 @@ using EtcdNet.Raft;
 namespace EtcdNet.Simulation;
 
 /// <summary>
-/// Sees everything that happens and checks Raft's promises against it (Raft paper, figure 3): one leader a term, logs that
-/// agree, leaders that are complete, the same entries applied everywhere, each once.
+/// Observes all members and checks Raft's safety properties (Raft paper, figure 3): election safety, log matching,
+/// leader completeness and state machine safety. Also checks that no request is applied twice.
 /// </summary>
 internal sealed class Oracle(World world)
 {
@@ -17,7 +17,7 @@ internal sealed class Oracle(World world)
     private ulong _committedAtElection;
     private readonly Dictionary<(int Member, int Life), ulong> _terms = [];
 
-    /// <summary>Every entry that any member applied; the one with index 1 first.</summary>
+    /// <summary>All entries that any member has applied, starting at index 1.</summary>
     public IEnumerable<Entry> AppliedEntries => _applied.Select(static applied => applied.Entry);
 
     public ulong LastApplied => (ulong)_applied.Count;
@@ -25,8 +25,8 @@ internal sealed class Oracle(World world)
     public int Elections => _leaders.Count;
 
     /// <summary>
-    /// Log matching: an entry with one index and term has one content and one predecessor, wherever it is written; by
-    /// induction everything before it agrees too.
+    /// Checks log matching: entries with the same index and term have the same content and predecessor. By induction,
+    /// all earlier entries match too.
     /// </summary>
     public void Written(SimMember member, Message append)
     {
@@ -47,7 +47,9 @@ internal sealed class Oracle(World world)
         }
     }
 
-    /// <summary>State machine safety: at one index all members apply the same entry; and no request is applied twice.</summary>
+    /// <summary>
+    /// Checks state machine safety: all members apply the same entry at each index, and no request is applied twice.
+    /// </summary>
     public void Applied(SimMember member, IReadOnlyList<Entry> entries)
     {
         foreach (Entry entry in entries)
@@ -68,7 +70,9 @@ internal sealed class Oracle(World world)
         }
     }
 
-    /// <summary>Election safety and leader completeness; terms never go back within a life.</summary>
+    /// <summary>
+    /// Checks election safety and leader completeness, and that a member's term never decreases between restarts.
+    /// </summary>
     public void Observe(SimMember member)
     {
         RaftNode node = member.Node;
@@ -96,7 +100,7 @@ internal sealed class Oracle(World world)
         }
     }
 
-    /// <summary>Members that have applied the same entries are in the same state.</summary>
+    /// <summary>Checks that members that have applied the same entries have the same state.</summary>
     public void CompareState(SimMember member)
     {
         ulong index = member.Machine.ConsistentIndex;
@@ -111,8 +115,8 @@ internal sealed class Oracle(World world)
     }
 
     /// <summary>
-    /// A leader has everything that was committed in earlier terms. The term in which an entry was committed is at most that
-    /// of whoever is seen to apply it.
+    /// Checks that a leader has all entries committed in earlier terms. An entry's commit term is at most the term of
+    /// any member that applies it.
     /// </summary>
     private void CheckComplete(SimMember member)
     {
@@ -135,7 +139,7 @@ internal sealed class Oracle(World world)
         ulong content = Hash(entry.Data.Span);
         if (_requests.TryAdd(content, entry.Index))
             return;
-        // Two deletes of one key may be the same bytes when their members' clocks are wrong; values are never used twice.
+        // Two deletes of one key can be identical if member clocks are wrong. Puts cannot, because values are unique.
         InternalRaftRequest request = InternalRaftRequest.Parser.ParseFrom(entry.Data.Span);
         if (request.Put is not null || request.Txn is not null)
             throw new SimulationFailure($"exactly once: the request of entry {_requests[content]} is applied again as entry {entry.Index}");

@@ -4,9 +4,9 @@ using EtcdNet.Simulation.Mutations;
 namespace EtcdNet.Simulation;
 
 /// <summary>
-/// SEED: tells the story of one run. --seeds N [--from SEED]: many runs, in parallel; prints the seeds that fail.
-/// --mutations: how many seeds it takes to notice each deliberate bug; --mutation NAME: plants one of them in what is run.
-/// --steps MICROSECONDS: length of the phase of faults.
+/// The simulation's command line. SEED prints the trace of one run. --seeds N [--from SEED] runs many seeds in parallel
+/// and prints the failures. --mutations reports how many seeds it takes to detect each deliberate bug, and --mutation
+/// NAME injects one. --steps MICROSECONDS sets the length of the fault phase.
 /// </summary>
 internal static class Program
 {

@@ -3,13 +3,13 @@ using EtcdNet.Simulation.Mutations;
 
 namespace EtcdNet.Simulation;
 
-/// <summary>One run, or many.</summary>
+/// <summary>Runs simulations for one or many seeds.</summary>
 internal static class Runs
 {
-    /// <summary>Length of the phase of faults, microseconds of the simulated world.</summary>
+    /// <summary>The length of the fault phase in simulated microseconds.</summary>
     public const long DefaultLength = 3_000_000;
 
-    /// <summary>Null when all promises were kept, else what was broken.</summary>
+    /// <summary>Runs one seed. Returns the failure message, or null on success.</summary>
     public static string? Run(int seed, long length, Mutation? mutation = null)
     {
         try
@@ -27,7 +27,7 @@ internal static class Runs
         }
     }
 
-    /// <summary>Writes the story of one run; 0 when all promises were kept.</summary>
+    /// <summary>Runs one seed and writes its trace. Returns 0 on success.</summary>
     public static int Tell(int seed, long length, TextWriter output, Mutation? mutation = null)
     {
         var world = new World(seed, told: true, mutation);
@@ -46,7 +46,7 @@ internal static class Runs
         return 0;
     }
 
-    /// <summary>Runs seeds on all cores; the failures in order of their seeds.</summary>
+    /// <summary>Runs seeds on all cores and returns the failures in seed order.</summary>
     public static IReadOnlyList<(int Seed, string Failure)> Many(int from, int count, long length, Mutation? mutation = null)
     {
         var failures = new ConcurrentBag<(int Seed, string Failure)>();

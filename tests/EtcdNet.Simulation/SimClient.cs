@@ -6,8 +6,8 @@ using Google.Protobuf;
 namespace EtcdNet.Simulation;
 
 /// <summary>
-/// A client that does one thing after the other at members of its choice, and writes down what it did and what it was told.
-/// Every value it writes is new in the whole run.
+/// A client that sends sequential operations to random members and records the history. Every value that it writes is
+/// unique within the run.
 /// </summary>
 internal sealed class SimClient(World world, int number)
 {
@@ -27,7 +27,7 @@ internal sealed class SimClient(World world, int number)
 
     public string Name => $"c{number}";
 
-    /// <summary>Begins an operation, if the last one has ended.</summary>
+    /// <summary>Starts a random operation, unless one is in progress.</summary>
     public void Act()
     {
         if (IsWaiting || world.AnyMemberForClients() is not { } member)
@@ -50,7 +50,7 @@ internal sealed class SimClient(World world, int number)
         }
     }
 
-    /// <summary>Begins a certain operation.</summary>
+    /// <summary>Starts a specific operation.</summary>
     public void Begin(SimMember member, int key, RegisterAction action, long value = 0, long expected = 0)
     {
         (_member, _life, _key, _action, _value, _expected, _invoked) = (member, member.Life, key, action, value, expected, world.Schedule.Now);
@@ -71,7 +71,7 @@ internal sealed class SimClient(World world, int number)
 
         member.PlanLoop(0);
         Poll();
-        // Clients are less patient than members sometimes.
+        // The client sometimes times out before the member does.
         world.Schedule.After(world.Patience, () =>
         {
             if (IsWaiting && operation == _operation)
@@ -79,7 +79,7 @@ internal sealed class SimClient(World world, int number)
         });
     }
 
-    /// <summary>Looks whether there is an answer.</summary>
+    /// <summary>Completes the current operation if its response is ready.</summary>
     public void Poll()
     {
         if (_member is null)
@@ -100,7 +100,7 @@ internal sealed class SimClient(World world, int number)
         }
     }
 
-    /// <summary>The member is gone, and with it the connection.</summary>
+    /// <summary>Handles a member's exit, which breaks the connection.</summary>
     public void MemberEnded(SimMember member)
     {
         if (_member == member && _life != member.Life)
@@ -141,7 +141,7 @@ internal sealed class SimClient(World world, int number)
 
     private void FinishProposal(IMessage answer)
     {
-        // A swap that did not find what it expected has only read.
+        // A failed swap counts as a read.
         if (answer is TxnResponse { Succeeded: false } txn)
             (_action, _value) = (RegisterAction.Read, ValueIn(txn.Responses[0].ResponseRange));
         End(Outcome.Done);

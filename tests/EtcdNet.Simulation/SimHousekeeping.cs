@@ -4,7 +4,9 @@ using EtcdNet.Server.Consensus.Loop;
 
 namespace EtcdNet.Simulation;
 
-/// <summary>The applier's spare-time work on simulated storage: small slices of compaction, checkpoints, a short log.</summary>
+/// <summary>
+/// The applier's background work on simulated storage: incremental compaction, checkpoints and log trimming.
+/// </summary>
 internal sealed class SimHousekeeping(SimMember member, MemberCore core, World world) : IHousekeeping
 {
     private readonly EntryTrimmer _trimmer = new(member.Store.Entries, core.State, world.Settings.CatchUpEntries, slack: world.Settings.CheckpointEntries / 4);

@@ -13,8 +13,8 @@ using Serilog.Core;
 namespace EtcdNet.Simulation;
 
 /// <summary>
-/// One machine with a member on it: the real loop, log writer and applier, each run by events of the world. It can lose its
-/// power at any moment and at any operation on its disk; then only what its disk holds is left.
+/// A simulated machine that runs the real Raft loop, log writer and applier from scheduled events. It can lose power at
+/// any time or at any disk operation, after which only durable data remains.
 /// </summary>
 internal sealed class SimMember
 {
@@ -36,7 +36,7 @@ internal sealed class SimMember
         SimStore.Create(Disk, new WalMetadata(id, World.ClusterId), _walOptions, founding);
     }
 
-    /// <summary>For the story: m1, m2, …</summary>
+    /// <summary>The member's number in the trace: m1, m2 and so on.</summary>
     public int Number { get; }
 
     public ulong Id { get; }
@@ -45,37 +45,37 @@ internal sealed class SimMember
 
     public SimClock Clock { get; }
 
-    /// <summary>Null while it is down.</summary>
+    /// <summary>The running member, or null while it is down.</summary>
     public MemberCore? Core { get; private set; }
 
     public SimStore Store { get; private set; } = null!;
 
     public SimWatchSink Watchers { get; private set; } = null!;
 
-    /// <summary>Counts the starts: events of an earlier life mean nothing.</summary>
+    /// <summary>The incarnation number, used to ignore events scheduled before a restart.</summary>
     public int Life { get; private set; }
 
     public bool IsUp => Core is not null;
 
-    /// <summary>It was told that it is no member any more, and has ended.</summary>
+    /// <summary>Whether the member has stopped because it was removed from the cluster.</summary>
     public bool HasLeft { get; private set; }
 
     public RaftNode Node => Core!.Loop.Node;
 
     public StateMachine.StateMachine Machine => Store.Machine;
 
-    /// <summary>Extra microseconds of each write.</summary>
+    /// <summary>The extra latency of each disk write, in microseconds.</summary>
     public int DiskDelay { get; set; }
 
-    /// <summary>The disk answers nothing before that moment.</summary>
+    /// <summary>The time until which the disk is stalled.</summary>
     public long DiskStalledUntil { get; set; }
 
-    /// <summary>The process does not run before that moment.</summary>
+    /// <summary>The time until which the process is paused.</summary>
     public long PausedUntil { get; set; }
 
     public override string ToString() => $"m{Number}";
 
-    /// <summary>Starts from what is on the disk.</summary>
+    /// <summary>Starts the member and recovers its state from disk.</summary>
     public void Start()
     {
         Life++;
@@ -89,7 +89,7 @@ internal sealed class SimMember
         PlanLoop(0);
     }
 
-    /// <summary>The power is gone.</summary>
+    /// <summary>Simulates power loss.</summary>
     public void Crash(TornWrites torn)
     {
         Disk.Crash(_world.Random, torn);
@@ -97,7 +97,7 @@ internal sealed class SimMember
         _world.Say(this, $"loses power ({torn})");
     }
 
-    /// <summary>The process is gone; what it wrote stays.</summary>
+    /// <summary>Kills the process. Unsynced writes stay in the page cache.</summary>
     public void Kill()
     {
         Disk.Kill();
@@ -105,7 +105,7 @@ internal sealed class SimMember
         _world.Say(this, $"is killed");
     }
 
-    /// <summary>Lets the power fail at a later operation on the disk: before that one is done.</summary>
+    /// <summary>Schedules power loss just before a later disk operation.</summary>
     public void CrashAtDiskOperation(int countdown, TornWrites torn)
     {
         _whenDiskFails = () => Crash(torn);
@@ -117,8 +117,8 @@ internal sealed class SimMember
     }
 
     /// <summary>
-    /// Lets a later sync of a file fail. The process ends, and the kernel goes on showing what may never reach the medium, unless it
-    /// needs the memory.
+    /// Makes a later file sync fail. The process exits, and the page cache keeps serving the possibly unwritten data
+    /// until it is evicted.
     /// </summary>
     public void FailSync(int countdown)
     {
@@ -138,7 +138,7 @@ internal sealed class SimMember
         };
     }
 
-    /// <summary>The member ends by itself, since it was removed.</summary>
+    /// <summary>Stops the member because it was removed from the cluster.</summary>
     public void Leave()
     {
         if (!IsUp)
@@ -150,7 +150,7 @@ internal sealed class SimMember
         _world.OnLeft(this);
     }
 
-    /// <summary>Something is in the loop's mailbox.</summary>
+    /// <summary>Schedules an iteration of the Raft loop.</summary>
     public void PlanLoop(long delay) => Plan(Part.Loop, delay + _world.Random.Next(50));
 
     /// <summary>Lets the running checkpoint finish after a delay, concurrently with the member's other parts.</summary>
@@ -217,7 +217,9 @@ internal sealed class SimMember
         _world.Mutation.OnStart(this);
     }
 
-    /// <summary>It goes on for a while, so that the others may hear from it that the change is committed.</summary>
+    /// <summary>
+    /// Schedules the member's exit after a delay, so that it can tell its peers that the change is committed.
+    /// </summary>
     public void PlanLeaving(string why)
     {
         _world.Say(this, $"{why} and will leave");
@@ -290,7 +292,7 @@ internal sealed class SimMember
         _world.PollClients();
         if (Core!.Housekeeping.HasWork)
             PlanApplier();
-        // That something was applied may also wait for the loop's next turn.
+        // Sometimes leave the apply notification for the loop's next scheduled iteration.
         if (_world.Random.Next(3) != 0)
             PlanLoop(0);
     }
@@ -347,7 +349,9 @@ internal sealed class SimMember
         }
     }
 
-    /// <summary>Runs a part of the member. A planned failure of the disk ends it; any other error is a bug.</summary>
+    /// <summary>
+    /// Runs a part of the member. An injected disk failure stops the member; any other error is a bug.
+    /// </summary>
     private bool Guard(Action part)
     {
         try

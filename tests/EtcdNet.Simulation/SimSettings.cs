@@ -1,11 +1,11 @@
 namespace EtcdNet.Simulation;
 
-/// <summary>What a run is like, drawn from its seed. Times in microseconds of the simulated world.</summary>
+/// <summary>The parameters of a run, derived from its seed. Times are in simulated microseconds.</summary>
 internal sealed record SimSettings
 {
     public required int Seed { get; init; }
 
-    /// <summary>Voters at the beginning.</summary>
+    /// <summary>The initial number of voters.</summary>
     public required int Members { get; init; }
 
     /// <summary>Members that may join later.</summary>
@@ -56,10 +56,10 @@ internal sealed record SimSettings
     /// <summary>Average time between two faults.</summary>
     public required int FaultInterval { get; init; }
 
-    /// <summary>Chance that something goes wrong at once when a member has voted or begins to lead.</summary>
+    /// <summary>The probability of a fault right after a member votes or becomes leader.</summary>
     public required double Malice { get; init; }
 
-    /// <summary>Malice only cuts, and does not crash.</summary>
+    /// <summary>Whether targeted faults are limited to partitions, without crashes.</summary>
     public bool IsDuel { get; private init; }
 
     /// <summary>One member is cut off repeatedly.</summary>
@@ -68,7 +68,7 @@ internal sealed record SimSettings
     /// <summary>Weights of the kinds of faults.</summary>
     public required FaultWeights Weights { get; init; }
 
-    /// <summary>Length of a tick; 10 ms, so that a run of seconds has hundreds of them.</summary>
+    /// <summary>The tick interval. At 10 ms, a run of a few seconds has hundreds of ticks.</summary>
     public const int TickTime = 10_000;
 
     public static SimSettings Draw(int seed, Random random)
@@ -76,7 +76,7 @@ internal sealed record SimSettings
         int[] sizes = [1, 2, 3, 3, 3, 3, 4, 5, 5, 6, 7];
         int members = sizes[random.Next(sizes.Length)];
         bool calmNetwork = random.Next(3) == 0;
-        // Leaders that hardly live long enough to begin: where the rules about terms are decided.
+        // Stormy runs have very short-lived leaders, which exercises the term rules.
         bool stormy = random.Next(4) == 0;
         var drawn = new SimSettings
         {
@@ -128,8 +128,8 @@ internal sealed record SimSettings
     };
 
     /// <summary>
-    /// A world in which nothing happens but that leaders are cut off when they begin, or when they have committed for the
-    /// first time, while the one before comes back: the way in which logs part and meet again (Raft paper, figure 8).
+    /// Returns settings whose only fault is to isolate a leader at its election or first commit, while the previous
+    /// leader reconnects. This makes logs diverge and merge (Raft paper, figure 8).
     /// </summary>
     private SimSettings AsDuel(Random random) => this with
     {
@@ -146,7 +146,7 @@ internal sealed record SimSettings
     };
 }
 
-/// <summary>How often which kind of fault happens in a run; some runs do without some kinds.</summary>
+/// <summary>The relative frequency of each kind of fault. A weight can be zero.</summary>
 internal sealed record FaultWeights(int Crash, int Partition, int Disk, int Membership, int Transfer, int Clock, int Pause, int Compact)
 {
     public int Sum => Crash + Partition + Disk + Membership + Transfer + Clock + Pause + Compact;

@@ -43,7 +43,7 @@ internal sealed class SimStore : IStateStore
 
     public StateMachine.StateMachine Machine { get; private set; } = null!;
 
-    /// <summary>Snapshots on their way out.</summary>
+    /// <summary>The number of outgoing snapshots in progress.</summary>
     public int Pins { get; private set; }
 
     /// <summary>A checkpoint has begun and its manifest is not written yet.</summary>
@@ -54,7 +54,9 @@ internal sealed class SimStore : IStateStore
 
     private IRecordSource Records => (MemoryBackend)Machine.Backend.Current;
 
-    /// <summary>Makes the log of a new member; founders begin with the entries that add them.</summary>
+    /// <summary>
+    /// Creates a new member's WAL. Initial members start with the entries that bootstrap the cluster.
+    /// </summary>
     public static void Create(SimDisk disk, WalMetadata identity, WalOptions options, IReadOnlyList<Entry> founding)
     {
         disk.CreateDirectory(LogDirectory);
@@ -65,8 +67,8 @@ internal sealed class SimStore : IStateStore
             wal.Save(new HardState(1, 0, (ulong)founding.Count), founding);
     }
 
-    /// <summary>Brings back what is on the disk.</summary>
-    /// <exception cref="SimulationFailure">It cannot be: something that was promised is lost.</exception>
+    /// <summary>Recovers the store from disk.</summary>
+    /// <exception cref="SimulationFailure">Data that should be durable is missing.</exception>
     public static SimStore Open(SimDisk disk, WalOptions options, Mutation mutation)
     {
         var store = new SimStore(disk, mutation);
@@ -81,7 +83,7 @@ internal sealed class SimStore : IStateStore
     /// <inheritdoc/>
     public IOutgoingSnapshot? Capture(ConfState configuration)
     {
-        // A pass of the compactor has taken records out of the memory that the image still counts.
+        // During a compaction pass, the image would reference records that are already removed from memory.
         if (Machine.ConsistentIndex == 0 || Machine.Compactor.IsRunning)
             return null;
         Pins++;
@@ -100,7 +102,9 @@ internal sealed class SimStore : IStateStore
         return new Received(this, image, machine);
     }
 
-    /// <summary>Captures the applied state for a checkpoint. Applier, outside of a pass of the compactor.</summary>
+    /// <summary>
+    /// Captures the applied state for a checkpoint. The applier calls this between compaction passes.
+    /// </summary>
     public void BeginCheckpoint()
     {
         StateImage image = Machine.Capture();

@@ -5,7 +5,7 @@ using EtcdNet.StateMachine.Cluster;
 
 namespace EtcdNet.Simulation;
 
-/// <summary>Carries the messages of one member's life over the simulated network.</summary>
+/// <summary>Sends the messages of one member incarnation over the simulated network.</summary>
 internal sealed class SimTransport(World world, SimMember sender) : IPeerTransport
 {
     private readonly int _life = sender.Life;
@@ -21,7 +21,7 @@ internal sealed class SimTransport(World world, SimMember sender) : IPeerTranspo
             return;
         bool once = message.Type == MessageType.Prop && !world.Mutation.DoublesProposals;
         world.Network.Send(sender.Id, message.To, () => Deliver(receiver, message), once);
-        // A transport notices some failures, late.
+        // Like a real transport, report only some failures, and with a delay.
         if (!receiver.IsUp && world.Random.Next(4) == 0)
             world.Schedule.After(world.Random.Next(30_000), () => Report(inbox => inbox.ReportUnreachable(receiver.Id)));
     }
@@ -30,7 +30,7 @@ internal sealed class SimTransport(World world, SimMember sender) : IPeerTranspo
     public void SendSnapshot(Message message, IOutgoingSnapshot state)
     {
         world.Say(sender, $"sends a snapshot of entry {state.Metadata.Index} to {world.NameOf(message.To)}");
-        // The member goes on while its state is being read, at times for longer than its log stays in memory.
+        // The member keeps running while its snapshot is read, sometimes for longer than its entries stay in memory.
         world.Schedule.After(world.Random.Next(world.Random.Next(2) == 0 ? 30_000 : 800_000), () =>
         {
             if (!IsAlive)
@@ -59,7 +59,7 @@ internal sealed class SimTransport(World world, SimMember sender) : IPeerTranspo
             }, once: true);
         }
 
-        // The connection breaks when nothing comes back.
+        // The transfer times out if no response arrives.
         world.Schedule.After(300_000, () => Answer(false));
 
         void Answer(bool ok)
@@ -105,7 +105,7 @@ internal sealed class SimTransport(World world, SimMember sender) : IPeerTranspo
                 receiver.PlanLoop(0);
                 break;
             case ReceiveResult.Removed:
-                // The sender hears of it as the answer to its request.
+                // The sender learns of its removal from the response.
                 world.Network.Send(receiver.Id, sender.Id, () =>
                 {
                     if (IsAlive && !_toldToLeave)

@@ -4,7 +4,7 @@ using EtcdNet.StateMachine.Mvcc;
 
 namespace EtcdNet.Simulation;
 
-/// <summary>What a member tells its watchers.</summary>
+/// <summary>Delivers a member's events to its watchers.</summary>
 internal sealed class SimWatchSink(SimMember member) : IWatchSink
 {
     private readonly List<SimWatcher> _watchers = [];
@@ -16,7 +16,7 @@ internal sealed class SimWatchSink(SimMember member) : IWatchSink
             watcher.Take(revision, events);
     }
 
-    /// <summary>The state was replaced: what lies between is in the history.</summary>
+    /// <summary>Lets watchers read missed events from history after a snapshot replaces the state.</summary>
     public void OnRestored()
     {
         foreach (SimWatcher watcher in _watchers)
@@ -33,8 +33,8 @@ internal sealed class SimWatchSink(SimMember member) : IWatchSink
 }
 
 /// <summary>
-/// A client that watches all keys from the beginning, at one member after the other. It must see every event once and in
-/// order, except for those that were compacted away while it was behind.
+/// A client that watches all keys from the first revision and moves between members. It must see every event once and
+/// in order, except events that were compacted while it lagged.
 /// </summary>
 internal sealed class SimWatcher(int number)
 {
@@ -45,10 +45,10 @@ internal sealed class SimWatcher(int number)
     private int _life;
     private long _next = 2;
 
-    /// <summary>Where it watches now; null when it has to look for somebody.</summary>
+    /// <summary>The member being watched, or null if the watcher has to reconnect.</summary>
     public SimMember? Member => _member is { IsUp: true } at && at.Life == _life ? at : null;
 
-    /// <summary>Goes to a member.</summary>
+    /// <summary>Moves the watcher to a member.</summary>
     public void Attach(SimMember? member)
     {
         Member?.Watchers.Remove(this);
@@ -59,7 +59,7 @@ internal sealed class SimWatcher(int number)
         member.Watchers.Add(this);
     }
 
-    /// <summary>Events of one revision; those that were read from the history already come again.</summary>
+    /// <summary>Receives the events of one revision, ignoring revisions that were already read from history.</summary>
     public void Take(long revision, IReadOnlyList<StoreEvent> events)
     {
         if (revision < _next)
@@ -85,7 +85,7 @@ internal sealed class SimWatcher(int number)
             _read.Clear();
             while (cursor.ReadNext(_read, int.MaxValue) < to)
             {
-                // The cursor goes on where it stopped.
+                // The cursor resumes where it stopped.
             }
         }
         catch (EtcdException e)
@@ -97,7 +97,7 @@ internal sealed class SimWatcher(int number)
         _next = to + 1;
     }
 
-    /// <summary>Compares what was seen with what happened.</summary>
+    /// <summary>Compares the received events with the complete history.</summary>
     public void Check(IReadOnlyList<StoreEvent> all)
     {
         List<StoreEvent> expected = [.. all.Where(happened => happened.Revision.Main < _next

@@ -1,4 +1,4 @@
 namespace EtcdNet.Simulation;
 
-/// <summary>A promise was broken, or a member met an error that it must never meet.</summary>
+/// <summary>Thrown when an invariant is violated or a member hits an unexpected error.</summary>
 internal sealed class SimulationFailure(string what) : Exception(what);

@@ -8,7 +8,7 @@ using EtcdNet.Testing.Simulated;
 
 namespace EtcdNet.Simulation;
 
-/// <content>The end: faults are over, everybody agrees, everything that was promised is there.</content>
+/// <summary><content>The final phase: faults stop, members converge and all guarantees are checked.</content></summary>
 internal sealed partial class World
 {
     private const long RecoveryTime = 60_000_000;
@@ -25,7 +25,7 @@ internal sealed partial class World
             (member.DiskDelay, member.DiskStalledUntil, member.PausedUntil) = (0, 0, 0);
             member.Clock.Rate = 1;
             member.Disk.BeforeChange = null;
-            // One that was removed and has ended may be the only one that knows the removal to be committed.
+            // Restart removed members too, because one may be the only member that knows its removal was committed.
             if (!member.IsUp)
                 member.Start();
         }
@@ -36,11 +36,11 @@ internal sealed partial class World
         ServeEverybody(end);
         RunUntil(() => Leader() is { } leader && Members(leader).All(static member => member.Core?.Pending.Bytes == 0), end, "account for every proposal");
         RunUntil(() => Leader() is { } leader && Agrees(leader) && Members(leader).All(IsCompacted), end, "agree in the end");
-        // A change that was asked for while there were faults may have removed another one meanwhile.
+        // A membership change proposed during the fault phase may have removed another member by now.
         MoveWatchers();
     }
 
-    /// <summary>A member that was removed, and does not know it or stands still, tells its watchers nothing any more.</summary>
+    /// <summary>Moves watchers off stopped or removed members, which no longer deliver events.</summary>
     private void MoveWatchers()
     {
         foreach (SimWatcher watcher in _watchers)
@@ -51,8 +51,8 @@ internal sealed partial class World
     }
 
     /// <summary>
-    /// A member that was removed and has ended may be the only one that knows its removal to be committed. While there are
-    /// faults that is their luck; afterwards it is started again until the others know as well.
+    /// Restarts a removed member after the fault phase, because it may be the only one that knows its removal was
+    /// committed. This repeats until the others know too.
     /// </summary>
     public void OnLeft(SimMember member)
     {
@@ -65,7 +65,7 @@ internal sealed partial class World
         });
     }
 
-    /// <summary>Every member takes a write, and every key is read at some member.</summary>
+    /// <summary>Sends a write to every member and reads every key from a random member.</summary>
     private void ServeEverybody(long end)
     {
         SimMember[] members = [.. Members(Leader()!)];
@@ -79,10 +79,10 @@ internal sealed partial class World
     {
         SimClient client = _clients[Random.Next(_clients.Count)];
         int answered = Answered;
-        // A member that was removed and does not know it yet may still bring about an election or two.
+        // Retry, because a member that is unaware of its removal can still trigger a few elections.
         for (int attempt = 0; Answered == answered; attempt++)
         {
-            // A change that was asked for earlier may still remove it.
+            // A change proposed earlier can still remove this member.
             if (!member.IsUp || (Leader() is { } leader && !Members(leader).Contains(member)))
                 return;
             client.Begin(member, key, action, attempt > 0 && value != 0 ? NewValue() : value);
@@ -99,7 +99,7 @@ internal sealed partial class World
             long until = Schedule.Now + CheckInterval;
             while (Schedule.Step(until))
             {
-                // Until the next look.
+                // Run events until the next check.
             }
 
             LeaveJoint();
@@ -112,7 +112,7 @@ internal sealed partial class World
             Propose(leader, new ConfChangeV2(), "leave the joint configuration");
     }
 
-    /// <summary>The one that leads the newest term, if nobody else believes to lead.</summary>
+    /// <summary>Returns the leader if exactly one running member considers itself leader, or null.</summary>
     private SimMember? Leader()
     {
         SimMember[] leaders = [.. _members.Where(static member => member.IsUp && member.Node.Role == RaftRole.Leader)];
@@ -167,7 +167,10 @@ internal sealed partial class World
         }
     }
 
-    /// <summary>A machine that never stopped and only got the agreed entries must be where the members are, and tells what watchers had to see.</summary>
+    /// <summary>
+    /// Applies the committed entries to a fresh state machine, and uses it to verify the final state and the events
+    /// that watchers saw.
+    /// </summary>
     private void CheckReference(SimMember leader)
     {
         var events = new List<StoreEvent>();

@@ -3,7 +3,7 @@ using EtcdNet.Testing;
 
 namespace EtcdNet.Simulation;
 
-/// <content>What goes wrong.</content>
+/// <summary><content>Fault injection.</content></summary>
 internal sealed partial class World
 {
     private void PlanFault() => Schedule.After(Random.Next(2 * Settings.FaultInterval), () =>
@@ -59,7 +59,7 @@ internal sealed partial class World
 
     private SimMember? Victim()
     {
-        // Leaders are the interesting ones.
+        // Prefer leaders, whose faults have the most effect.
         SimMember[] leaders = [.. _members.Where(static member => member.IsUp && member.Core!.State.IsLeader)];
         return leaders.Length > 0 && Random.Next(2) == 0 ? leaders[Random.Next(leaders.Length)] : AnyUp();
     }
@@ -77,7 +77,7 @@ internal sealed partial class World
 
         if (Random.Next(6) == 0)
         {
-            // The whole building: everybody forgets what was not synced, at the same moment.
+            // Simulate a site-wide power loss: all members lose unsynced data at once.
             foreach (SimMember member in _members.Where(static member => member.IsUp).ToArray())
             {
                 member.Crash(AnyTorn());
@@ -108,7 +108,9 @@ internal sealed partial class World
         PlanRestart(victim);
     }
 
-    /// <summary>A moment at which a fault does the most harm: a vote is being stored, a leader begins, or commits for the first time.</summary>
+    /// <summary>
+    /// May inject a fault at a critical moment: while a vote is stored, or at a leader's election or first commit.
+    /// </summary>
     public void Tempt(SimMember member, bool cutAtOnce = false)
     {
         if (!_faults || Random.NextDouble() >= Settings.Malice)
@@ -118,13 +120,13 @@ internal sealed partial class World
             return;
         if (cutAtOnce && (Settings.IsDuel || Random.Next(2) == 0))
         {
-            // What it writes now only it has, until it comes back; and now the one comes back that was cut off before
-            // (Raft paper, figure 8).
+            // Isolate the member so that its new entries stay local, and reconnect the previously isolated one (Raft
+            // paper, figure 8).
             if (_cutOff is not null && Random.Next(4) != 0)
                 Network.Mend(_cutOff.Id);
             _cutOff = member;
             CutGroups([member]);
-            // Time for others to lead: an election takes one to two of these.
+            // Give the others time to elect a leader, which takes one to two election timeouts.
             Schedule.After(Random.Next(1, 10) * Settings.ElectionTicks * SimSettings.TickTime, () =>
             {
                 Network.Mend(member.Id);
@@ -158,7 +160,9 @@ internal sealed partial class World
         });
     }
 
-    /// <summary>The member has ended and starts again at once; its next sync may fail too, and the power soon after.</summary>
+    /// <summary>
+    /// Restarts a member soon after a failed sync. Its next sync may fail too, and power loss may follow.
+    /// </summary>
     public void OnSyncFailed(SimMember member)
     {
         Schedule.After(Random.Next(20_000), () =>
@@ -183,7 +187,7 @@ internal sealed partial class World
     private void PlanRestart(SimMember member, bool soon = false)
     {
         if (!soon && Random.Next(4) == 0)
-            return; // stays down until somebody starts it
+            return; // stays down until a later event starts it
         Schedule.After(Random.Next(soon ? 20_000 : 400_000), () =>
         {
             if (_faults && !member.IsUp && !member.HasLeft)
@@ -193,7 +197,7 @@ internal sealed partial class World
 
     private void Restart(SimMember member)
     {
-        // The clock on the wall may have been set while the machine was down.
+        // The wall clock may have changed while the machine was down.
         if (Random.Next(3) == 0)
             member.Clock.WallError = TimeSpan.FromMilliseconds(Random.Next(-500, 500));
         member.Start();
@@ -304,7 +308,7 @@ internal sealed partial class World
     {
         try
         {
-            // Nobody waits for the answer; the member forgets it when its time is over.
+            // Ignore the result. The member drops the proposal when it times out.
             _ = member.Core!.Proposer.ProposeAsync(request, default);
         }
         catch (StateMachine.Errors.EtcdException)

@@ -3,7 +3,7 @@ using EtcdNet.StateMachine.Cluster;
 
 namespace EtcdNet.Simulation;
 
-/// <content>Who belongs to the cluster changes while it runs.</content>
+/// <summary><content>Membership changes during a run.</content></summary>
 internal sealed partial class World
 {
     private const int MembersMax = 7;
@@ -84,7 +84,7 @@ internal sealed partial class World
     private void Propose(SimMember asked, ConfChange change, string what)
     {
         Say(asked, $"is asked to {what}");
-        // Nobody waits for the answer; the member forgets it when its time is over.
+        // Ignore the result. The member drops the proposal when it times out.
         _ = asked.Core!.Proposer.ProposeConfChangeAsync(change, default);
         asked.PlanLoop(0);
     }
@@ -98,7 +98,7 @@ internal sealed partial class World
 
     private SimMember? NewMember()
     {
-        // One that was proposed before and did not get in is tried again.
+        // Reuse a member whose earlier addition did not succeed.
         if (_members.Find(member => member.IsUp && member.Machine.ConsistentIndex == 0 && member.Node.LastIndex == 0) is { } waiting)
             return waiting;
         if (!_spareIds.TryDequeue(out ulong id))

@@ -8,8 +8,8 @@ using EtcdNet.Testing.Simulated;
 namespace EtcdNet.Simulation;
 
 /// <summary>
-/// A cluster, its clients and everything that can go wrong, all decided by one seed. First a phase of faults, in which only
-/// safety counts; then the faults end, and everybody must agree and be served.
+/// A simulated cluster with clients and faults, fully determined by one seed. During the fault phase only safety is
+/// checked. Afterwards, the members must converge and serve clients.
 /// </summary>
 internal sealed partial class World
 {
@@ -64,24 +64,24 @@ internal sealed partial class World
 
     public Oracle Oracle { get; }
 
-    /// <summary>What the clients did to each key.</summary>
+    /// <summary>The operation history of each key.</summary>
     public List<RegisterOperation>[] Histories { get; }
 
-    /// <summary>Values that members refused to write: they must never appear.</summary>
+    /// <summary>Values from rejected writes, which must never appear in the store.</summary>
     public HashSet<long> RefusedValues { get; } = [];
 
-    /// <summary>Operations that were answered.</summary>
+    /// <summary>The number of operations that completed successfully.</summary>
     public int Answered { get; set; }
 
-    /// <summary>Somebody reads the story.</summary>
+    /// <summary>Whether tracing is enabled.</summary>
     public bool IsTold => _story is not null;
 
-    /// <summary>One line an event; empty unless it was asked for.</summary>
+    /// <summary>The trace, with one line per event. Empty unless tracing is enabled.</summary>
     public string Story => _story?.ToString() ?? "";
 
-    /// <summary>Runs everything.</summary>
-    /// <param name="microseconds">Length of the phase of faults.</param>
-    /// <exception cref="SimulationFailure">A promise was broken.</exception>
+    /// <summary>Runs the simulation.</summary>
+    /// <param name="microseconds">The length of the fault phase.</param>
+    /// <exception cref="SimulationFailure">An invariant was violated.</exception>
     public void Run(long microseconds)
     {
         foreach (SimMember member in _members.ToArray())
@@ -94,7 +94,7 @@ internal sealed partial class World
             PlanStraggling();
         while (Schedule.Step(microseconds))
         {
-            // Each event plans those that follow from it.
+            // Each event schedules its successors.
         }
 
         Recover();
@@ -105,7 +105,7 @@ internal sealed partial class World
 
     public string NameOf(ulong id) => id == 0 ? "nobody" : Find(id)?.ToString() ?? $"{id:x}";
 
-    /// <summary>A member that runs, mostly one that can serve; learners serve clients too.</summary>
+    /// <summary>Picks a running member, preferring one that can serve requests. Learners also serve clients.</summary>
     public SimMember? AnyMemberForClients()
     {
         SimMember[] up = [.. _members.Where(static member => member.IsUp)];
@@ -121,12 +121,14 @@ internal sealed partial class World
         return chosen;
     }
 
-    /// <summary>How long a client waits. Without faults it is worth to wait until the member asks its leader again.</summary>
+    /// <summary>
+    /// The client timeout. After the fault phase it is long enough for the member to retry with its leader.
+    /// </summary>
     public long Patience => _faults ? Random.Next(50_000, RequestTimeout) : 10 * RequestTimeout;
 
     public long NewValue() => ++_lastValue;
 
-    /// <summary>Something has moved on: some client may have its answer.</summary>
+    /// <summary>Lets all clients check for responses.</summary>
     public void PollClients()
     {
         foreach (SimClient client in _clients)
@@ -179,7 +181,7 @@ internal sealed partial class World
     });
 }
 
-/// <summary>A line of the story, built only when somebody reads it.</summary>
+/// <summary>A trace line that is formatted only if tracing is enabled.</summary>
 [InterpolatedStringHandler]
 internal ref struct StoryLine
 {

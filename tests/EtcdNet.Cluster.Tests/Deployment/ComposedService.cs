@@ -4,13 +4,13 @@ using YamlDotNet.RepresentationModel;
 namespace EtcdNet.Cluster.Tests.Deployment;
 
 /// <summary>
-/// A member of a compose file without its container: the program that the image runs, with the environment of the file, in a network namespace,
-/// and with folders of the test where the file has volumes. Not thread-safe.
+/// Runs a member of a compose file without a container: the image's program with the file's environment, in a network
+/// namespace, with test directories as volumes. Not thread-safe.
 /// </summary>
 /// <param name="file">The compose file.</param>
-/// <param name="place">Its namespace, and its name among the services.</param>
-/// <param name="data">What is /var/lib/etcd.</param>
-/// <param name="tls">What is /tls.</param>
+/// <param name="place">The namespace and the service name.</param>
+/// <param name="data">The directory that replaces /var/lib/etcd.</param>
+/// <param name="tls">The directory that replaces /tls.</param>
 internal sealed class ComposedService(string file, ServerPlace place, string data, string tls) : IAsyncDisposable
 {
     private const string Program = "etcdnet";
@@ -20,7 +20,7 @@ internal sealed class ComposedService(string file, ServerPlace place, string dat
     private string[] _check = [];
     private Command? _program;
 
-    /// <summary><c>docker compose up -d</c>: starts it anew with these variables.</summary>
+    /// <summary>Starts or restarts the service with the given variables, like <c>docker compose up -d</c>.</summary>
     public async Task UpAsync(IReadOnlyDictionary<string, string> variables)
     {
         await DisposeAsync();
@@ -34,7 +34,7 @@ internal sealed class ComposedService(string file, ServerPlace place, string dat
         _program = Start(Program);
     }
 
-    /// <summary>As <c>--wait</c> does.</summary>
+    /// <summary>Waits for the health check to pass, like <c>--wait</c>.</summary>
     public async Task UntilHealthyAsync()
     {
         string said = "";
@@ -56,7 +56,7 @@ internal sealed class ComposedService(string file, ServerPlace place, string dat
         }
     }
 
-    /// <summary><c>docker compose exec</c>.</summary>
+    /// <summary>Runs a command in the service's environment, like <c>docker compose exec</c>.</summary>
     public async Task<CommandResult> ExecAsync(params string[] command)
     {
         await using Command run = Start(command);
@@ -71,7 +71,7 @@ internal sealed class ComposedService(string file, ServerPlace place, string dat
         _program = null;
     }
 
-    /// <summary>A path of the container, as it is outside.</summary>
+    /// <summary>Maps container paths to host paths.</summary>
     private string Here(string text) => text.Replace("/var/lib/etcd", data, StringComparison.Ordinal).Replace("/tls/", tls + "/", StringComparison.Ordinal);
 
     private Command Start(params string[] command)

@@ -4,20 +4,18 @@ using YamlDotNet.RepresentationModel;
 
 namespace EtcdNet.Cluster.Tests.Deployment;
 
-/// <summary>The folder <c>docker/</c> of the repository.</summary>
+/// <summary>Reads the files in the repository's <c>docker/</c> directory.</summary>
 internal static partial class DockerFolder
 {
     private static string Root { get; } = Path.Combine(Directory.GetParent(ServerTarget.Artifacts())!.FullName, "docker");
 
-    /// <summary>Path of a file.</summary>
     public static string PathOf(string name) => Path.Combine(Root, name);
 
-    /// <summary>Text of a file.</summary>
     public static string Read(string name) => File.ReadAllText(PathOf(name));
 
     /// <summary>
-    /// The variables that a compose file uses, with their defaults, which may depend on others. One that switches something on is empty by
-    /// default, whatever takes its place elsewhere.
+    /// Returns the variables that a compose file uses and their defaults, which can depend on other variables. A
+    /// variable that acts as a switch defaults to empty, even if another use has a fallback value.
     /// </summary>
     public static IEnumerable<(string Name, string Default)> VariablesOf(string name, IReadOnlyDictionary<string, string>? values = null)
     {
@@ -31,11 +29,11 @@ internal static partial class DockerFolder
         return uses.Where(Counts).Select(static use => (use.Name, use.Default)).Distinct();
     }
 
-    /// <summary>The variables that the Dockerfile sets for the server and for etcdctl.</summary>
+    /// <summary>Returns the variables that the Dockerfile sets for the server and for etcdctl.</summary>
     public static Dictionary<string, string> ImageEnvironment() => ImageVariable().Matches(Read("Dockerfile"))
         .ToDictionary(static match => match.Groups[1].Value, static match => match.Groups[2].Value);
 
-    /// <summary>A compose file with other values for some variables and the defaults for the rest.</summary>
+    /// <summary>Parses a compose file, using the given variable values and the defaults for the rest.</summary>
     public static YamlMappingNode Compose(string name, IReadOnlyDictionary<string, string> values)
     {
         string text = Interpolate(Read(name), values, static _ => { });
@@ -45,10 +43,10 @@ internal static partial class DockerFolder
         return (YamlMappingNode)yaml.Documents.Single().RootNode;
     }
 
-    /// <summary>A node under others; what a mapping takes over from another one (<c>&lt;&lt;</c>) counts.</summary>
+    /// <summary>Returns the node at a path, following YAML merge keys (<c>&lt;&lt;</c>).</summary>
     public static YamlNode Under(this YamlNode node, params string[] path) => path.Aggregate(node, static (at, name) => ((YamlMappingNode)at).Merged()[name]);
 
-    /// <summary>The fields of a mapping with those that it takes over.</summary>
+    /// <summary>Returns the fields of a mapping, including merged fields.</summary>
     public static Dictionary<string, YamlNode> Merged(this YamlMappingNode mapping)
     {
         var fields = mapping.Children.TryGetValue("<<", out YamlNode? basis) ? ((YamlMappingNode)basis).Merged() : [];
@@ -57,7 +55,9 @@ internal static partial class DockerFolder
         return fields;
     }
 
-    /// <summary>As compose does it, from the inside out: a default may have variables in it.</summary>
+    /// <summary>
+    /// Substitutes variables innermost first, as Compose does, because a default can contain variables.
+    /// </summary>
     private static string Interpolate(string text, IReadOnlyDictionary<string, string> values, Action<(string Name, string Default, bool IsSwitch)> used)
     {
         while (Variable().Match(text) is { Success: true } match)

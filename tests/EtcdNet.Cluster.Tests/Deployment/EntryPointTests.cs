@@ -4,7 +4,10 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Cluster.Tests.Deployment;
 
-/// <summary>What containers would run, without them (<see cref="ComposedService"/>), with the commands of README.md.</summary>
+/// <summary>
+/// Runs the container entry points without containers (see <see cref="ComposedService"/>), using the commands from
+/// docker/README.md.
+/// </summary>
 public sealed partial class EntryPointTests : IDisposable
 {
     private readonly TempDirectory _directory = new();
@@ -60,7 +63,7 @@ public sealed partial class EntryPointTests : IDisposable
         Assert.Contains("user name is empty", (await ClientAsync()).Error, StringComparison.Ordinal);
         Assert.NotEqual(0, (await member.ExecAsync("curl", "-sf", "--noproxy", "*", "http://127.0.0.1:2379/version")).ExitCode);
 
-        // Somebody beside the container, without its environment.
+        // A client outside the container, which does not have the container's environment.
         Task<CommandResult> ClientAsync(params string[] arguments) => member.ExecAsync(
             ["env", "-i", "ETCDCTL_API=3", "/usr/bin/etcdctl", "--endpoints", "https://127.0.0.1:2379", "--cacert", $"{Tls}/ca.crt", .. arguments, "put", "greeting", "hello"]);
     }
@@ -94,7 +97,7 @@ public sealed partial class EntryPointTests : IDisposable
             Assert.Equal((0, 3), (health.ExitCode, (health.Output + health.Error).Split("is healthy").Length - 1));
             Assert.Equal("000", await StatusAsync("https://etcd3:2379/version"));
             Assert.Equal("200", await StatusAsync("https://etcd3:2379/version", "--cert", client[3], "--key", client[5]));
-            // Members have their own name: on their port whoever is let in may do everything.
+            // The peer port accepts only the members' certificate name, because any accepted peer has full access.
             Assert.Equal("000", await StatusAsync("https://etcd3:2380/version", "--cert", client[3], "--key", client[5]));
             Assert.Equal("200", await StatusAsync("https://etcd3:2380/version", "--cert", $"{Tls}/members/server.crt", "--key", $"{Tls}/members/server.key"));
             Assert.Equal("200", await StatusAsync("http://etcd3:2381/readyz"));
@@ -114,7 +117,7 @@ public sealed partial class EntryPointTests : IDisposable
 
     private ComposedService Service(string file, ServerPlace place) => new(file, place, _directory.At($"{place.Name}-data"), $"{Tls}/members");
 
-    /// <summary>By the script, which writes beside itself.</summary>
+    /// <summary>Generates certificates with a copy of the script, which writes to its own directory.</summary>
     private async Task MakeCertificatesAsync()
     {
         File.Copy(DockerFolder.PathOf("certificates.sh"), _directory.At("certificates.sh"));

@@ -6,7 +6,9 @@ using YamlDotNet.RepresentationModel;
 
 namespace EtcdNet.Cluster.Tests.Deployment;
 
-/// <summary>The files of <c>docker/</c> are right in the eyes of the programs that read them, and documented.</summary>
+/// <summary>
+/// Checks that the files in <c>docker/</c> are documented and that the programs that read them accept them.
+/// </summary>
 public sealed partial class FileTests
 {
     private static readonly string[] _composeFiles = ["compose.yaml", "compose.cluster.yaml"];
@@ -19,7 +21,9 @@ public sealed partial class FileTests
     [Fact]
     public async Task Prometheus_takes_its_files() => await AssertSucceedsAsync("promtool", "check", "config", DockerFolder.PathOf("prometheus.yml"));
 
-    /// <summary>A cluster of one or two members has no member to spare even when all is well.</summary>
+    /// <summary>
+    /// A healthy cluster of one or two members cannot tolerate a failure either, but must not trigger the alert.
+    /// </summary>
     [Theory]
     [InlineData(1, 1, false)]
     [InlineData(2, 2, false)]
@@ -77,7 +81,7 @@ public sealed partial class FileTests
     [MemberData(nameof(ComposeFiles))]
     public async Task Compose_takes_its_files(string file)
     {
-        // Compose is not in Debian's stable suite; what it would refuse first is also checked below, without it.
+        // Compose is not in Debian stable. The checks below catch the most likely errors without it.
         string compose = Path.Combine(ServerTarget.Artifacts(), "docker-compose", "usr", "libexec", "docker", "cli-plugins", "docker-compose");
         if (File.Exists(compose))
         {
@@ -113,7 +117,7 @@ public sealed partial class FileTests
         foreach (var (name, value) in variables)
         {
             Assert.Contains(readme, line => line.StartsWith($"| `{name}` | {value} | ", StringComparison.Ordinal));
-            // What others change is left to them by whoever copies the file.
+            // The example leaves a variable empty if its default depends on other variables.
             Assert.Contains($"{name}={(secure.Contains((name, value)) ? value : "")}", example);
         }
     }
@@ -146,11 +150,13 @@ public sealed partial class FileTests
         string[] known = DockerFolder.Read("alerts.yml").Split('\n').Where(static line => line.Contains("expr:", StringComparison.Ordinal))
             .SelectMany(static line => Series().Matches(line).Select(static match => match.Value)).Distinct().ToArray();
         Assert.Contains("etcd_server_has_leader", known);
-        // ClusterTests scrapes them.
+        // ClusterTests verifies that members export these series.
         Assert.Equal(ClusterTests.SeriesOfAlerts.Order(StringComparer.Ordinal), known.Order(StringComparer.Ordinal));
     }
 
-    /// <summary>Compose takes the file, and its services get the environment that the other tests give them.</summary>
+    /// <summary>
+    /// Asserts that Compose accepts the file and computes the same service environment as the tests do.
+    /// </summary>
     private static async Task AssertReadAlikeAsync(string compose, string file, Dictionary<string, string> variables)
     {
         CommandResult config = await Command.RunAsync(compose, ["-f", DockerFolder.PathOf(file), "config", "--format", "json"], null, variables);

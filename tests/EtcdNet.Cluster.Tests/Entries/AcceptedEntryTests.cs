@@ -7,7 +7,10 @@ using Google.Protobuf;
 
 namespace EtcdNet.Cluster.Tests.Entries;
 
-/// <summary>What one member accepts goes into the log, and every member has to read it there, today and when it starts again.</summary>
+/// <summary>
+/// Checks that every member can apply each request that a member accepts into the log, including on replay after a
+/// restart.
+/// </summary>
 public sealed class AcceptedEntryTests
 {
     private const string Put = "/etcdserverpb.KV/Put";
@@ -15,7 +18,7 @@ public sealed class AcceptedEntryTests
     private const string Alarm = "/etcdserverpb.Maintenance/Alarm";
     private const string AuthStatus = "/etcdserverpb.Auth/AuthStatus";
 
-    // No request of etcd has a field with this number.
+    // No etcd request uses this field number.
     private const int Unknown = 1000;
 
     private static readonly (string What, string Path, byte[] Request)[] _accepted =
@@ -56,7 +59,7 @@ public sealed class AcceptedEntryTests
         await cluster.AgreeAsync();
     }
 
-    /// <summary>A put in so many transactions, as JSON.</summary>
+    /// <summary>Posts a put nested in the given number of transactions to the JSON gateway.</summary>
     private static async Task<HttpStatusCode> PostNestedAsync(Uri server, int depth)
     {
         string json = """{"success":[{"request_put":{"key":"anNvbg==","value":"dmFsdWU="}}]}""";

@@ -5,7 +5,10 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Cluster.Tests.Entries;
 
-/// <summary>Three members that are asked for anything, must all live after it, and must all be in the same state, killed and started again as well.</summary>
+/// <summary>
+/// A three-member cluster for sending arbitrary requests. All members must stay alive and reach the same state,
+/// including after a kill and restart.
+/// </summary>
 internal sealed class EntryCluster : IAsyncDisposable
 {
     private static readonly TimeSpan _limit = TimeSpan.FromSeconds(60);
@@ -21,17 +24,14 @@ internal sealed class EntryCluster : IAsyncDisposable
 
     public static async Task<EntryCluster> StartAsync(params string[] arguments) => new(await ProcessCluster.OnLoopbackAsync(3, arguments));
 
-    /// <summary>Asks a member.</summary>
-    /// <param name="member">Its number.</param>
-    /// <param name="path">The RPC.</param>
-    /// <param name="request">The request's bytes.</param>
+    /// <summary>Sends a serialized request to a member.</summary>
     public Task<GrpcReply<byte[]>> AskAsync(int member, string path, byte[] request) =>
         _clients[member].Grpc.CallBytesAsync(path, GrpcFrames.Encode(request, compressed: false));
 
-    /// <summary>A member whose process has ended, or null.</summary>
+    /// <summary>Returns a member whose process has exited, or null.</summary>
     public ClusterMember? FindDead() => Processes.Members.FirstOrDefault(static member => !member.Server.IsRunning);
 
-    /// <summary>Waits until all members have applied the same entries, and holds their whole states against each other.</summary>
+    /// <summary>Waits until all members have applied the same entries and have the same state hash.</summary>
     public async Task AgreeAsync()
     {
         string seen = "";
@@ -70,7 +70,7 @@ internal sealed class EntryCluster : IAsyncDisposable
         }
     }
 
-    /// <summary>Kills a member and starts it again, so that it applies its log once more.</summary>
+    /// <summary>Kills and restarts a member, so that it replays its log.</summary>
     public async Task ReplayAsync(int member)
     {
         ServerProcess server = Processes.Members[member].Server;

@@ -11,8 +11,8 @@ using Xunit.Abstractions;
 namespace EtcdNet.Cluster.Tests.Entries;
 
 /// <summary>
-/// Whatever a member accepts, every member applies: those that follow, and one that is killed and applies its log again. All end in the same
-/// state. <c>ETCDNET_ENTRY_ROUNDS</c> says how long it goes on.
+/// Checks with random requests that every accepted request is applied by all members, including one that replays its
+/// log after a kill, and that all reach the same state. <c>ETCDNET_ENTRY_ROUNDS</c> sets the number of rounds.
 /// </summary>
 public sealed class EntryPropertyTests(ITestOutputHelper output)
 {
@@ -73,7 +73,7 @@ public sealed class EntryPropertyTests(ITestOutputHelper output)
         return reply.Value;
     }
 
-    /// <summary>An alarm would refuse everything that follows.</summary>
+    /// <summary>Clears the alarms, which would otherwise cause later requests to be rejected.</summary>
     private static async Task DisarmAsync(EntryCluster cluster, AlarmResponse response)
     {
         foreach (AlarmMember alarm in response.Alarms)
@@ -83,7 +83,7 @@ public sealed class EntryPropertyTests(ITestOutputHelper output)
         }
     }
 
-    /// <summary>A learner at a port of this machine where nobody is; it is given another one, and away with it.</summary>
+    /// <summary>Adds a learner with an unused loopback port, updates its URL and removes it.</summary>
     private async Task TryMemberAsync(EntryCluster cluster, EdgeRequests requests)
     {
         byte[] answer = await ChangeAsync(MemberAdd, () => new MemberAddRequest { IsLearner = true, PeerURLs = { FreeUrl() } });
@@ -91,7 +91,7 @@ public sealed class EntryPropertyTests(ITestOutputHelper output)
         await ChangeAsync(MemberUpdate, () => new MemberUpdateRequest { ID = id, PeerURLs = { FreeUrl() } });
         await ChangeAsync(MemberRemove, () => new MemberRemoveRequest { ID = id });
 
-        // Members are only changed while the others are known to be well, which takes a moment after one was killed.
+        // Membership changes require healthy peers, so they can fail for a moment after a kill.
         async Task<byte[]> ChangeAsync(string path, Func<IMessage> request)
         {
             byte[]? accepted = null;

@@ -10,7 +10,9 @@ using Google.Protobuf;
 
 namespace EtcdNet.Cluster.Tests.Faults;
 
-/// <summary>A member without a quorum answers every call when its deadline passes, and not when its own patience ends (7 s).</summary>
+/// <summary>
+/// Checks that a member without a quorum fails each call at the client's deadline, not at its own 7 s request timeout.
+/// </summary>
 public sealed partial class ClientDeadlineTests
 {
     private static readonly TimeSpan s_deadline = TimeSpan.FromSeconds(1);
@@ -34,7 +36,7 @@ public sealed partial class ClientDeadlineTests
         Assert.True(all.Length == 0, all);
     }
 
-    /// <summary>What the server itself counts: its table of calls.</summary>
+    /// <summary>Returns the unary methods that the server lists in its metrics.</summary>
     private static async Task<string[]> UnaryMethodsAsync(ServerProcess server)
     {
         using var http = new HttpClient { BaseAddress = server.ClientUrl };
@@ -42,7 +44,9 @@ public sealed partial class ClientDeadlineTests
         return [.. Started().Matches(metrics).Select(static row => $"/{row.Groups[2].Value}/{row.Groups[1].Value}")];
     }
 
-    /// <summary>What is wrong with the answer; empty for nothing.</summary>
+    /// <summary>
+    /// Calls a method and describes what is wrong with the response. Returns an empty string if it is correct.
+    /// </summary>
     private static async Task<string> CallAsync(GrpcTestClient client, string method)
     {
         if (!SampleRequests.All.TryGetValue(method, out var sample))
@@ -57,12 +61,12 @@ public sealed partial class ClientDeadlineTests
         }
         catch (Exception reset) when (!ServerTarget.UnderTest.IsEtcdNet && CallFailure.IsBroken(reset))
         {
-            // etcd mostly resets the stream: a client with a deadline has left by then.
+            // etcd usually resets the stream, by which time a client with a deadline has already given up.
             answer = (GrpcStatus.DeadlineExceeded, "context deadline exceeded");
         }
 
         TimeSpan took = Stopwatch.GetElapsedTime(began);
-        // etcd answers some from what it has, and names the missing leader at others.
+        // etcd serves some calls from local state and fails others with a no-leader error.
         bool isRight = !sample.NeedsQuorum || !ServerTarget.UnderTest.IsEtcdNet
             || (answer == (GrpcStatus.DeadlineExceeded, "context deadline exceeded") && took >= s_deadline);
         return isRight && took < s_responseTimeMax ? "" : $"{method}: {answer} after {took}";

@@ -9,12 +9,15 @@ using Xunit.Abstractions;
 
 namespace EtcdNet.Cluster.Tests.Faults;
 
-/// <summary>How long nobody can write after the process of the leader has died. The timeouts are the default ones.</summary>
+/// <summary>Measures how long writes are unavailable after the leader's process dies, with default timeouts.</summary>
 public sealed class FailoverTests(ITestOutputHelper output)
 {
     private const int Rounds = 10;
 
-    /// <summary>The aim is 300 ms on an idle machine; a build machine is not idle. etcd waits for its election timeout: more than a second.</summary>
+    /// <summary>
+    /// The goal is 300 ms on an idle machine; the limit allows for busy build machines. etcd takes over a second,
+    /// because it waits for the election timeout.
+    /// </summary>
     private static readonly TimeSpan _medianLimit = TimeSpan.FromSeconds(1);
 
     [Fact]
@@ -51,14 +54,17 @@ public sealed class FailoverTests(ITestOutputHelper output)
         Assert.True(median <= _medianLimit || !ServerTarget.UnderTest.IsEtcdNet, $"median {median}");
     }
 
-    /// <summary>A put every 20 ms, at the two that live in turns; the first that is acknowledged counts.</summary>
+    /// <summary>
+    /// Kills the leader, sends a put to alternating survivors every 20 ms, and returns the time to the first
+    /// acknowledgment.
+    /// </summary>
     private static async Task<TimeSpan> FailOverAsync(ClusterMember[] living, ClusterMember leader, int round)
     {
         EtcdClient[] clients = [.. living.Select(static member => new EtcdClient(member.Server.ClientUrl))];
         using var limit = new CancellationTokenSource(TimeSpan.FromSeconds(60));
         try
         {
-            // The connections are there before.
+            // Open the connections before measuring.
             foreach (EtcdClient client in clients)
                 _ = (await client.PutAsync("before", "1")).Answer;
             var put = new PutRequest { Key = ByteString.CopyFromUtf8(Key(round)), Value = ByteString.CopyFromUtf8("acknowledged") };
@@ -93,7 +99,7 @@ public sealed class FailoverTests(ITestOutputHelper output)
         }
         catch (Exception error) when (CallFailure.IsBroken(error))
         {
-            // The next attempt is on its way.
+            // Another attempt follows.
         }
     }
 

@@ -6,12 +6,15 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Cluster.Tests.Faults;
 
-/// <summary>Everything that is done to a cluster of three. While one member is away the other two must go on being of use.</summary>
+/// <summary>
+/// The faults injected into a three-member cluster. While one member is unavailable, the other two must keep serving
+/// clients.
+/// </summary>
 internal sealed class FaultList(ProcessCluster cluster, Endpoints endpoints, WallClocks clocks)
 {
     private const int SomeWrites = 40;
 
-    /// <summary>All, by name. Each returns when what it broke is mended.</summary>
+    /// <summary>All faults by name. Each one undoes its damage before it returns.</summary>
     public IReadOnlyList<(string Name, Func<LoadProgress, Random, Task> Run)> All =>
     [
         ("kill -9 of the leader", async (progress, _) => await KillAsync(await cluster.LeaderAsync(), progress)),
@@ -35,7 +38,7 @@ internal sealed class FaultList(ProcessCluster cluster, Endpoints endpoints, Wal
         ("the leadership is moved", MoveLeaderAsync),
     ];
 
-    /// <summary>The duration of a fault: nothing is waited for, it just goes on.</summary>
+    /// <summary>Lets a fault last for a fixed time.</summary>
     private static async Task LastAsync(TimeSpan time)
     {
         using var timer = new PeriodicTimer(time);
@@ -77,7 +80,9 @@ internal sealed class FaultList(ProcessCluster cluster, Endpoints endpoints, Wal
         }
     }
 
-    /// <summary>Clients still reach everybody: the leader that is alone must not answer them with what it has.</summary>
+    /// <summary>
+    /// Partitions the leader from its peers but not from clients. The isolated leader must not serve stale data.
+    /// </summary>
     private async Task CutOffAsync(LoadProgress progress, Random random, bool both, bool outgoing)
     {
         int leader = (await cluster.LeaderAsync()).Number;
@@ -129,7 +134,10 @@ internal sealed class FaultList(ProcessCluster cluster, Endpoints endpoints, Wal
             await cluster.Network.UnslowAsync(member.Number);
     }
 
-    /// <summary>Writes may be refused for all until somebody has made room and said so; none may be lost.</summary>
+    /// <summary>
+    /// Fills a member's disk. Writes may fail cluster-wide until space is freed and the alarm is cleared, but none may
+    /// be lost.
+    /// </summary>
     private async Task FullDiskAsync(LoadProgress progress, Random random)
     {
         ClusterMember member = cluster.Members[random.Next(cluster.Members.Count)];
@@ -141,13 +149,13 @@ internal sealed class FaultList(ProcessCluster cluster, Endpoints endpoints, Wal
 
         async Task<bool> DisarmedAsync()
         {
-            // The full disk may have ended it, and it may take some seconds to end.
+            // The full disk may have stopped the member, and its exit can take several seconds.
             if (!member.Server.IsRunning)
                 await member.Server.StartAsync();
             AlarmResponse alarms = await cluster.AskAnyAsync(client => AlarmAsync(client, new AlarmRequest()));
             foreach (AlarmMember alarm in alarms.Alarms)
                 await cluster.AskAnyAsync(client => AlarmAsync(client, new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Deactivate, MemberID = alarm.MemberID, Alarm = alarm.Alarm }));
-            // The member looks at its disk once a second; until it has seen that there is room it raises the alarm anew.
+            // The member checks its disk once per second and raises the alarm again until it sees free space.
             return await TakesWritesAsync(member) && (await cluster.AskAnyAsync(client => AlarmAsync(client, new AlarmRequest()))).Alarms.Count == 0;
         }
     }
@@ -174,7 +182,8 @@ internal sealed class FaultList(ProcessCluster cluster, Endpoints endpoints, Wal
         try
         {
             await LastAsync(TimeSpan.FromSeconds(5));
-            // The disk still does not answer: a leader has handed over, a follower is not needed.
+            // Writes must succeed while the disk is still stalled: a leader transfers leadership, and a follower is not
+            // needed.
             await progress.MoreWritesAsync(SomeWrites);
         }
         finally
@@ -183,12 +192,15 @@ internal sealed class FaultList(ProcessCluster cluster, Endpoints endpoints, Wal
         }
     }
 
-    /// <summary>Clients of the others should not notice: they are told to stay away, and the line of the phase says what they saw.</summary>
+    /// <summary>
+    /// Stalls a follower's disk while clients use only the other members. They should not be affected; the phase
+    /// summary shows what they saw.
+    /// </summary>
     private async Task StallFollowerAsync(LoadProgress progress, Random random)
     {
         ClusterMember follower = await cluster.FollowerAsync(random);
         endpoints.Set(cluster.Members.Where(member => member != follower).Select(static member => member.Server.ClientUrl));
-        // Each client has changed its member once more before the disk stops.
+        // Wait until each client has switched members before the disk stalls.
         await progress.MoreWritesAsync(500);
         await StallAsync(follower, progress);
         endpoints.Set(cluster.Members.Select(static member => member.Server.ClientUrl));
@@ -212,7 +224,7 @@ internal sealed class FaultList(ProcessCluster cluster, Endpoints endpoints, Wal
         foreach (ClusterMember member in cluster.Members)
         {
             int code = await member.Server.TerminateAsync();
-            // The real one dies of the signal after it has stopped in peace.
+            // etcd dies from the signal after a graceful shutdown, so its exit code is not 0.
             if (code != 0 && member.Server.Target.IsEtcdNet)
                 throw new InvalidOperationException($"{member} ended with {code} after SIGTERM");
             await member.Server.StartAsync();
@@ -220,7 +232,9 @@ internal sealed class FaultList(ProcessCluster cluster, Endpoints endpoints, Wal
         }
     }
 
-    /// <summary>A member without its data must not come back as itself: it is removed, and joins as a new one.</summary>
+    /// <summary>
+    /// Wipes a member. It must not return under its old ID, so it is removed and joins as a new member.
+    /// </summary>
     private async Task WipeAsync(LoadProgress progress, Random random)
     {
         ClusterMember member = await cluster.FollowerAsync(random);

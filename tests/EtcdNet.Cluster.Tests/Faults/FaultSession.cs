@@ -8,8 +8,8 @@ using Google.Protobuf;
 namespace EtcdNet.Cluster.Tests.Faults;
 
 /// <summary>
-/// A cluster under load for a long time: phases of one fault each, judged at their ends; watchers and leases live through all of them.
-/// Not thread-safe.
+/// Keeps a cluster under load through phases with one fault each, and verifies the history after each phase. Watchers
+/// and lease holders run across all phases. Not thread-safe.
 /// </summary>
 internal sealed class FaultSession : IAsyncDisposable
 {
@@ -34,21 +34,20 @@ internal sealed class FaultSession : IAsyncDisposable
         _holders.ForEach(static holder => holder.Start());
     }
 
-    /// <summary>The cluster.</summary>
     public ProcessCluster Cluster { get; }
 
-    /// <summary>Where the clients go.</summary>
+    /// <summary>The endpoints that clients use.</summary>
     public Endpoints Endpoints { get; }
 
-    /// <summary>Operations that were judged.</summary>
+    /// <summary>The number of operations verified.</summary>
     public long Operations { get; private set; }
 
-    /// <summary>Leases that ended as they must, and renewals before.</summary>
+    /// <summary>The number of leases that expired correctly and the number of renewals.</summary>
     public (int Ended, int Renewals) Leases => (_holders.Sum(static holder => holder.Ended), _holders.Sum(static holder => holder.Renewals));
 
     /// <summary>
-    /// One phase: clients begin, the fault happens and ends, the cluster becomes healthy, clients go on and stop, everything is judged.
-    /// Gives one line about it.
+    /// Runs one phase: starts clients, injects the fault, waits for recovery, stops the clients and verifies the
+    /// history. Returns a one-line summary.
     /// </summary>
     public async Task<string> RunPhaseAsync(string name, Func<LoadProgress, Random, Task> fault)
     {
@@ -91,7 +90,7 @@ internal sealed class FaultSession : IAsyncDisposable
 
     private async Task JudgeAsync(List<ClientOperation> operations)
     {
-        // A register of the test's own ends the phase: what comes after it belongs to the next one.
+        // Write a marker key to end the phase. Later revisions belong to the next phase.
         long value = Registers.NextValue();
         string key = $"{Registers.Prefix}end/{_phase}/{value}";
         var end = new PutRequest { Key = ByteString.CopyFromUtf8(key), Value = ByteString.CopyFromUtf8($"{value}") };
@@ -106,12 +105,12 @@ internal sealed class FaultSession : IAsyncDisposable
         await CompareHashesAsync(last);
         Operations += operations.Count;
         _judged = last;
-        // What was judged may go; a member that was away for long then has to be brought up by other means than single events.
+        // Compact the verified history, so that a member that was down for long cannot catch up from individual events.
         if (_phase % 3 == 0)
             await Cluster.AskAnyAsync(client => CompactAsync(client, last));
     }
 
-    /// <summary>Tried again without harm: it puts only when the key is not there.</summary>
+    /// <summary>Puts the key only if it does not exist, which makes retries safe.</summary>
     private static async Task<GrpcReply<RangeResponse>> PutOnceAsync(EtcdClient client, PutRequest put)
     {
         var txn = new TxnRequest();
@@ -126,13 +125,13 @@ internal sealed class FaultSession : IAsyncDisposable
     private static async Task<GrpcReply<CompactionResponse>> CompactAsync(EtcdClient client, long revision)
     {
         var reply = await client.CompactAsync(new CompactionRequest { Revision = revision });
-        // An earlier attempt did it without telling.
+        // An earlier attempt succeeded, but its response was lost.
         return reply.Message.Contains("required revision has been compacted", StringComparison.Ordinal)
             ? new GrpcReply<CompactionResponse>(Protocol.GrpcStatus.OK, "", new CompactionResponse())
             : reply;
     }
 
-    /// <summary>The events since the last phase, the same from every member.</summary>
+    /// <summary>Reads the events since the last phase and verifies that all members report the same ones.</summary>
     private async Task<List<StoreEvent>> TruthAsync(long last)
     {
         List<StoreEvent>? truth = null;
@@ -159,7 +158,7 @@ internal sealed class FaultSession : IAsyncDisposable
             throw new HistoryException($"the members differ at revision {revision}: {hashes}");
         }
 
-        // A compaction may be done here and not there yet; then there is nothing to compare.
+        // Hashes are comparable only after all members have finished the same compaction.
         async Task<bool> AreEqualAsync()
         {
             var answers = new List<HashKVResponse>();

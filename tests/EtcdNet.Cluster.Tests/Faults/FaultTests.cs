@@ -6,9 +6,10 @@ using Xunit.Abstractions;
 namespace EtcdNet.Cluster.Tests.Faults;
 
 /// <summary>
-/// Three members in network namespaces and on disks of their own, six clients, two watchers and three leases, and one fault after the
-/// other: each once, then in random order until ETCDNET_FAULT_MINUTES (2) are over; tests/cluster-faults takes longer.
-/// ETCDNET_FAULT_ONLY: only faults whose name contains it. The real etcd passes too (ETCDNET_TEST_TARGET=etcd).
+/// Injects faults one at a time into three members with their own network namespaces and disks, under load from six
+/// clients, two watchers and three leases. Each fault runs once, then in random order until ETCDNET_FAULT_MINUTES
+/// (default 2) have passed; tests/cluster-faults runs longer. ETCDNET_FAULT_ONLY selects faults by substring. etcd also
+/// passes (ETCDNET_TEST_TARGET=etcd).
 /// </summary>
 public sealed class FaultTests(ITestOutputHelper output)
 {

@@ -7,8 +7,8 @@ using Google.Protobuf;
 namespace EtcdNet.Cluster.Tests.Faults;
 
 /// <summary>
-/// The process of the leader stands still (SIGSTOP): its connections stay open and take bytes. What other members asked it there has to be asked again
-/// of the next leader, and what it does when it goes on must not hurt.
+/// Freezes the leader with SIGSTOP, so its connections stay open and accept data. Requests forwarded to it must be
+/// retried on the next leader, and it must do no harm when it resumes.
 /// </summary>
 public sealed class FrozenLeaderTests
 {
@@ -35,7 +35,7 @@ public sealed class FrozenLeaderTests
             long frozen = Stopwatch.GetTimestamp();
             var left = other.LeaseTimeToLiveAsync(new LeaseTimeToLiveRequest { ID = Lease });
             var promoted = other.Grpc.CallAsync<MemberPromoteResponse>("/etcdserverpb.Cluster/MemberPromote", new MemberPromoteRequest { ID = 1 });
-            // By the clock of the old leader the lease is over when it goes on.
+            // Wait until the lease has expired according to the old leader's clock.
             using var timer = new PeriodicTimer(TimeSpan.FromMilliseconds(500));
             while (Stopwatch.GetElapsedTime(frozen).TotalSeconds < TimeToLive + 1)
             {

@@ -6,7 +6,9 @@ using Google.Protobuf;
 
 namespace EtcdNet.Cluster.Tests.Faults;
 
-/// <summary>A member whose store is damaged beyond its own repair starts with the state of another one, and stays the member that it was.</summary>
+/// <summary>
+/// Checks that a member with an unrecoverable store fetches a peer's snapshot at startup and keeps its identity.
+/// </summary>
 public sealed class LostStoreTests
 {
     private const int LargeValue = 1_400_000;
@@ -20,7 +22,7 @@ public sealed class LostStoreTests
         ClusterMember leader = await cluster.LeaderAsync();
         ClusterMember member = cluster.Members.First(other => other != leader);
         using var client = new EtcdClient(leader.Server.ClientUrl);
-        // So much that the log does not reach back to its beginning any more.
+        // Write enough that the first WAL segment is deleted.
         await PutAsync(client, 110, LargeValue);
         await Deadline.UntilAsync(() => Task.FromResult(!WalFiles(member).Any(static name => name.Contains("0000000000000000-", StringComparison.Ordinal))), TimeSpan.FromSeconds(60));
         ulong id = (await member.StatusAsync())!.Header.MemberId;
@@ -77,7 +79,7 @@ public sealed class LostStoreTests
     private static IEnumerable<string> WalFiles(ClusterMember member) =>
         Directory.EnumerateFiles(Path.Combine(member.Server.DataDirectory, "member", "wal")).Select(static path => Path.GetFileName(path));
 
-    /// <summary>Ones where there were others, every mebibyte.</summary>
+    /// <summary>Corrupts the store files by overwriting a few bytes in every MiB.</summary>
     private static void Damage(ClusterMember member)
     {
         foreach (string path in Directory.EnumerateFiles(Path.Combine(member.Server.DataDirectory, "member", "store"), "log.*", SearchOption.AllDirectories))

@@ -3,7 +3,7 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Cluster.Tests.Faults;
 
-/// <summary>Graceful restarts, as Go clients that log in with a password experience them.</summary>
+/// <summary>Tests graceful restarts with Go clients that use password authentication.</summary>
 public sealed class RollingRestartTests
 {
     private static readonly TimeSpan s_limit = TimeSpan.FromSeconds(60);

@@ -4,8 +4,8 @@ using EtcdNet.Testing.Processes;
 namespace EtcdNet.Cluster.Tests.Faults;
 
 /// <summary>
-/// The wall clock of each member, which can be set while it runs: a small library is preloaded. A program that does not use the C
-/// library (etcd) is not touched by it.
+/// Shifts the wall clock of running members through a preloaded library. Has no effect on programs that do not use
+/// libc, such as etcd.
 /// </summary>
 internal sealed class WallClocks : IDisposable
 {
@@ -31,11 +31,11 @@ internal sealed class WallClocks : IDisposable
 
     private string Library => _directory.At("wallclock.so");
 
-    /// <summary>What the environment of a member needs.</summary>
+    /// <summary>Returns the environment variables that enable the library for a member.</summary>
     public IReadOnlyDictionary<string, string> EnvironmentOf(int member) =>
         new Dictionary<string, string> { ["LD_PRELOAD"] = Library, ["ETCDNET_TEST_CLOCK"] = FileOf(member) };
 
-    /// <summary>The clock of the member jumps to so much beside the true time.</summary>
+    /// <summary>Sets the offset of a member's clock from the real time.</summary>
     public void Set(int member, TimeSpan offset)
     {
         var bytes = new byte[sizeof(long)];

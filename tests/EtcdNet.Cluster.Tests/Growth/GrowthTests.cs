@@ -8,7 +8,9 @@ using Xunit.Abstractions;
 
 namespace EtcdNet.Cluster.Tests.Growth;
 
-/// <summary>A cluster grows from one member to five and shrinks to three by etcdctl, while clients read, write and watch.</summary>
+/// <summary>
+/// Grows a cluster from one member to five and shrinks it to three with etcdctl, while clients read, write and watch.
+/// </summary>
 public sealed partial class GrowthTests(ITestOutputHelper output)
 {
     [Fact]
@@ -35,7 +37,7 @@ public sealed partial class GrowthTests(ITestOutputHelper output)
             await AssertSeenByOperatorsAsync(cluster);
             output.WriteLine(await session.RunPhaseAsync("5 → 3", async (progress, _) =>
             {
-                // Once the leader itself, once another.
+                // Remove the leader first, then a follower.
                 await RemoveAsync(session, await cluster.LeaderAsync(), progress);
                 ClusterMember leader = await cluster.LeaderAsync();
                 await RemoveAsync(session, cluster.Members.First(member => member != leader), progress);
@@ -63,7 +65,7 @@ public sealed partial class GrowthTests(ITestOutputHelper output)
         await UseAsync(session, added, progress);
     }
 
-    /// <summary>As etcdctl tells to do it: the new member is started with what "member add" prints.</summary>
+    /// <summary>Adds a member and starts it with the settings that <c>etcdctl member add</c> prints.</summary>
     private static async Task<ClusterMember> AddAsync(ProcessCluster cluster, bool isLearner)
     {
         var place = ServerPlace.OnLoopback(string.Create(CultureInfo.InvariantCulture, $"m{cluster.Members.Max(static member => member.Number) + 1}"));
@@ -79,7 +81,7 @@ public sealed partial class GrowthTests(ITestOutputHelper output)
             CommandResult result = await EtcdCtl.TryAsync(cluster.Endpoints, ["member", "add", place.Name, $"--peer-urls={place.PeerUrl}", .. kind]);
             if (result.ExitCode != 0)
             {
-                // An earlier try did it without telling.
+                // An earlier attempt may have succeeded without a response.
                 initialCluster = string.Join(',', cluster.Members.Select(static member => $"{member}={member.Server.PeerUrl}").Append($"{place.Name}={place.PeerUrl}"));
                 return result.Error.Contains("Peer URLs already exists", StringComparison.Ordinal);
             }
@@ -109,11 +111,11 @@ public sealed partial class GrowthTests(ITestOutputHelper output)
             async () =>
             {
                 CommandResult result = await EtcdCtl.TryAsync(rest, "member", "remove", id);
-                // A removal that was done without an answer is not found the second time.
+                // If an earlier attempt succeeded without a response, the retry reports "not found".
                 return result.ExitCode == 0 || result.Error.Contains("not found", StringComparison.OrdinalIgnoreCase);
             },
             TimeSpan.FromSeconds(60));
-        // Who is removed stops by itself.
+        // A removed member exits on its own.
         await Deadline.UntilAsync(() => Task.FromResult(!member.Server.IsRunning), TimeSpan.FromSeconds(60));
         await cluster.DropAsync(member);
         await progress.MoreWritesAsync(20);

@@ -3,7 +3,7 @@ using EtcdNet.Testing.Simulated;
 
 namespace EtcdNet.Cluster.Tests.Judging;
 
-/// <summary>The judge of client histories itself: it must see each kind of wrong, and nothing in what is right.</summary>
+/// <summary>Tests that the history checker detects each kind of violation and accepts correct histories.</summary>
 public sealed class HistoryJudgeTests
 {
     private const long Unknown = long.MaxValue;
@@ -115,7 +115,9 @@ public sealed class HistoryJudgeTests
     private static void AssertFound(string what, ClientOperation[] operations, StoreEvent[] events) =>
         Assert.Contains(what, Assert.Throws<HistoryException>(() => new HistoryJudge().Judge(operations, events)).Message, StringComparison.Ordinal);
 
-    /// <summary>Each operation takes effect at one moment between its call and its return.</summary>
+    /// <summary>
+    /// Generates a valid history, in which each operation takes effect at one instant between its call and its return.
+    /// </summary>
     private static (List<ClientOperation> Operations, List<StoreEvent> Events) RealHistory(Random random)
     {
         var (operations, events, values) = (new List<ClientOperation>(), new List<StoreEvent>(), new Dictionary<string, long>());

@@ -1,20 +1,19 @@
 namespace EtcdNet.Cluster.Tests.Load;
 
-/// <summary>The members that clients know; it changes while they work. Any thread.</summary>
+/// <summary>The set of endpoints that clients use, which can change while they run. Thread-safe.</summary>
 internal sealed class Endpoints
 {
     private volatile Uri[] _all;
 
-    /// <summary>These to begin with.</summary>
     public Endpoints(IEnumerable<Uri> all) => _all = [.. all];
 
-    /// <summary>One after the other.</summary>
+    /// <summary>Selects an endpoint round-robin.</summary>
     public Uri Choose(int turn)
     {
         Uri[] all = _all;
         return all[(turn & int.MaxValue) % all.Length];
     }
 
-    /// <summary>From now on these.</summary>
+    /// <summary>Replaces the endpoints.</summary>
     public void Set(IEnumerable<Uri> all) => _all = [.. all];
 }

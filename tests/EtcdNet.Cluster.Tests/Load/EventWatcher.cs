@@ -8,8 +8,8 @@ using Google.Protobuf;
 namespace EtcdNet.Cluster.Tests.Load;
 
 /// <summary>
-/// Watches all registers for as long as it lives, as a client library does: when its stream ends or falls silent it goes on at another
-/// member, from the revision after the last event that it has.
+/// Watches all registers like a client library: if the stream closes or goes silent, it resumes on another member from
+/// the revision after its last event.
 /// </summary>
 internal sealed class EventWatcher(string name, int firstTurn, Endpoints endpoints) : IAsyncDisposable
 {
@@ -18,13 +18,12 @@ internal sealed class EventWatcher(string name, int firstTurn, Endpoints endpoin
     private Task _running = Task.CompletedTask;
     private int _turn = firstTurn;
 
-    /// <summary>What it was told.</summary>
+    /// <summary>The events received.</summary>
     public EventSequence Events { get; } = new(name);
 
-    /// <summary>Begins.</summary>
     public void Start() => _running = RunAsync();
 
-    /// <summary>Waits until it has seen a revision, and compares what it has been told.</summary>
+    /// <summary>Waits until the watcher reaches a revision, then compares its events with the expected ones.</summary>
     public async Task CatchUpAsync(long revision, IReadOnlyList<StoreEvent> truth)
     {
         await Deadline.UntilAsync(() => Task.FromResult(_running.IsCompleted || Events.Last >= revision), TimeSpan.FromSeconds(60), $"{name} at revision {revision}");
@@ -33,7 +32,10 @@ internal sealed class EventWatcher(string name, int firstTurn, Endpoints endpoin
         Events.TakeAndCompare(revision, truth);
     }
 
-    /// <summary>Reads all events of a span of revisions from one member; it must hold them and end with a register.</summary>
+    /// <summary>
+    /// Reads all events in a revision range from one member. The range must not be compacted and must end with a
+    /// register event.
+    /// </summary>
     public static async Task<List<StoreEvent>> ReadAsync(Uri member, long first, long last)
     {
         var all = new List<StoreEvent>();
@@ -61,7 +63,7 @@ internal sealed class EventWatcher(string name, int firstTurn, Endpoints endpoin
         }
         catch (HistoryException)
         {
-            // Told by CatchUpAsync.
+            // CatchUpAsync reports this error.
         }
 
         _stop.Dispose();

@@ -8,13 +8,12 @@ using Google.Protobuf;
 namespace EtcdNet.Cluster.Tests.Load;
 
 /// <summary>
-/// Takes a lease, hangs a key on it, keeps it alive for a while, lets go, and waits for the key to disappear; again and again.
-/// A lease must live for its time after the last renewal that was acknowledged, counted from when that was asked for; and when nobody
-/// renews it, it must end.
+/// Repeatedly grants a lease, attaches a key, renews the lease for a while and then waits for the key to disappear. A
+/// lease must last for its TTL from when the last acknowledged renewal was sent, and must expire once renewals stop.
 /// </summary>
 internal sealed class LeaseHolder(int number, int seed, Endpoints endpoints) : IAsyncDisposable
 {
-    /// <summary>Leader changes give a lease its whole time again; this is far beyond.</summary>
+    /// <summary>The time limit for expiry. It is generous, because each leader change resets the TTL.</summary>
     private static readonly TimeSpan _forEver = TimeSpan.FromSeconds(120);
     private static readonly TimeSpan _callLimit = TimeSpan.FromSeconds(3);
     private readonly Random _random = new(seed);
@@ -27,16 +26,15 @@ internal sealed class LeaseHolder(int number, int seed, Endpoints endpoints) : I
     private Task _running = Task.CompletedTask;
     private int _turn = seed;
 
-    /// <summary>Leases that were renewed and then ended as they must.</summary>
+    /// <summary>The number of leases that were renewed and then expired correctly.</summary>
     public int Ended { get; private set; }
 
-    /// <summary>Renewals that were acknowledged.</summary>
+    /// <summary>The number of acknowledged renewals.</summary>
     public int Renewals { get; private set; }
 
-    /// <summary>Begins.</summary>
     public void Start() => _running = RunAsync();
 
-    /// <summary>Throws what went wrong.</summary>
+    /// <summary>Rethrows the background task's failure, if any.</summary>
     public Task CheckAsync() => _running.IsCompleted ? _running : Task.CompletedTask;
 
     /// <inheritdoc/>
@@ -49,7 +47,7 @@ internal sealed class LeaseHolder(int number, int seed, Endpoints endpoints) : I
         }
         catch (HistoryException)
         {
-            // Told by CheckAsync.
+            // CheckAsync reports this error.
         }
 
         _timer.Dispose();
@@ -71,13 +69,13 @@ internal sealed class LeaseHolder(int number, int seed, Endpoints endpoints) : I
         }
         catch (OperationCanceledException) when (_stop.IsCancellationRequested)
         {
-            // The end of the test.
+            // The test has finished.
         }
     }
 
     private async Task<(long Id, long AskedAt)?> TakeAsync()
     {
-        // A fresh key: a put without an answer may still arrive and hang an old key on an old lease.
+        // Use a new key, because a delayed put could still attach an old key to an old lease.
         _key = ByteString.CopyFromUtf8($"{_prefix}{++_taken}");
         long asked = Stopwatch.GetTimestamp();
         var granted = await CallAsync<LeaseGrantResponse>("/etcdserverpb.Lease/LeaseGrant", new LeaseGrantRequest { TTL = (long)_timeToLive.TotalSeconds });
@@ -87,7 +85,10 @@ internal sealed class LeaseHolder(int number, int seed, Endpoints endpoints) : I
         return put is null ? null : (granted.ID, asked);
     }
 
-    /// <summary>Gives when the last renewal that was acknowledged was asked for; 0 when the lease ended although it was meant to live.</summary>
+    /// <summary>
+    /// Renews the lease for a while. Returns the send time of the last acknowledged renewal, or 0 if the lease expired
+    /// in the meantime.
+    /// </summary>
     private async Task<long> KeepAsync(long lease, long asked)
     {
         long renewed = asked;
@@ -151,7 +152,7 @@ internal sealed class LeaseHolder(int number, int seed, Endpoints endpoints) : I
         }
     }
 
-    /// <summary>Null when the call failed; the next one goes elsewhere.</summary>
+    /// <summary>Sends a call. On failure, returns null and switches to another member.</summary>
     private async Task<T?> CallAsync<T>(string path, IMessage request)
         where T : class, IMessage<T>, new()
     {

@@ -3,7 +3,7 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Cluster.Tests.Load;
 
-/// <summary>How far the clients are. Any thread.</summary>
+/// <summary>Tracks the progress of the load clients. Thread-safe.</summary>
 internal sealed class LoadProgress
 {
     private static readonly TimeSpan _limit = TimeSpan.FromSeconds(60);
@@ -12,16 +12,16 @@ internal sealed class LoadProgress
     private long _lastWrite = Stopwatch.GetTimestamp();
     private long _longestGap;
 
-    /// <summary>Reads that were answered.</summary>
+    /// <summary>The number of completed reads.</summary>
     public long Reads => Interlocked.Read(ref _reads);
 
-    /// <summary>Writes that were acknowledged.</summary>
+    /// <summary>The number of acknowledged writes.</summary>
     public long Writes => Interlocked.Read(ref _writes);
 
-    /// <summary>The longest time in which no client got a write through.</summary>
+    /// <summary>The longest time without a successful write.</summary>
     public TimeSpan LongestGap => Stopwatch.GetElapsedTime(0, Interlocked.Read(ref _longestGap));
 
-    /// <summary>An operation succeeded.</summary>
+    /// <summary>Records a successful operation.</summary>
     public void Acknowledged(bool isWrite)
     {
         if (!isWrite)
@@ -39,8 +39,10 @@ internal sealed class LoadProgress
         }
     }
 
-    /// <summary>Returns when so many more writes are acknowledged: the cluster is of use to clients right now.</summary>
-    /// <exception cref="TimeoutException">They were not within a minute.</exception>
+    /// <summary>
+    /// Waits for the given number of additional acknowledged writes, which shows that the cluster is available.
+    /// </summary>
+    /// <exception cref="TimeoutException">The writes did not complete within a minute.</exception>
     public async Task MoreWritesAsync(int count)
     {
         long wanted = Writes + count;

@@ -10,8 +10,8 @@ using Google.Protobuf;
 namespace EtcdNet.Cluster.Tests.Load;
 
 /// <summary>
-/// One client: an operation after the other on shared registers, at one member until a call fails, then at the next. It never
-/// repeats a write whose outcome it does not know. One task.
+/// A client that runs sequential operations on shared registers and switches members when a call fails. It never
+/// retries a write with an unknown outcome. Not thread-safe.
 /// </summary>
 internal sealed class RegisterClient(string name, int seed, Endpoints endpoints, Registers registers, LoadProgress progress) : IDisposable
 {
@@ -22,10 +22,10 @@ internal sealed class RegisterClient(string name, int seed, Endpoints endpoints,
     private int _calls;
     private EtcdClient? _client;
 
-    /// <summary>What it did; read it when <see cref="RunAsync"/> has ended.</summary>
+    /// <summary>The recorded operations. Read them only after <see cref="RunAsync"/> completes.</summary>
     public List<ClientOperation> Operations { get; } = [];
 
-    /// <summary>Works until it is told to stop; the call in progress is awaited.</summary>
+    /// <summary>Runs operations until canceled, and lets the call in progress finish.</summary>
     public async Task RunAsync(CancellationToken stop)
     {
         using var timer = new PeriodicTimer(_pace);
@@ -41,7 +41,7 @@ internal sealed class RegisterClient(string name, int seed, Endpoints endpoints,
 
     private async Task StepAsync()
     {
-        // Now and then elsewhere without need, so that every member gets its share.
+        // Switch members periodically to spread the load.
         if (++_calls % 100 == 0)
             MoveOn();
         _client ??= new EtcdClient(endpoints.Choose(_turn));
@@ -116,14 +116,14 @@ internal sealed class RegisterClient(string name, int seed, Endpoints endpoints,
             : Done(key, asked with { Action = RegisterAction.Read, Value = ValueOf(answer.Responses[0].ResponseRange) }, answer.Header);
     }
 
-    /// <summary>Null when the server could not do it, or does not know whether it did.</summary>
-    /// <exception cref="HistoryException">An answer that no fault explains.</exception>
+    /// <summary>Returns the response, or null if the call failed or its outcome is unknown.</summary>
+    /// <exception cref="HistoryException">The call failed with an error that no injected fault explains.</exception>
     private T? Answer<T>(GrpcReply<T> reply)
         where T : class => reply.Status switch
         {
             GrpcStatus.OK => reply.Answer,
             GrpcStatus.Unavailable or GrpcStatus.DeadlineExceeded or GrpcStatus.ResourceExhausted or GrpcStatus.Canceled => null,
-            // The real one's words for a write that comes while the leadership is moved, or while the member is removed.
+            // etcd returns these errors for a write during a leadership transfer or member removal.
             GrpcStatus.Unknown when reply.Message is "raft proposal dropped" or "raft: stopped" => null,
             _ => throw new HistoryException($"{name} was refused with {reply.Status}: {reply.Message}"),
         };

@@ -3,12 +3,12 @@ using System.Globalization;
 namespace EtcdNet.Cluster.Tests.Load;
 
 /// <summary>
-/// The keys that clients of one phase share. A key is used for a number of operations and then replaced by a fresh one, so that
-/// judging stays quick; every value is written by one operation only. Any thread.
+/// The keys that the clients of one phase share. Each key is replaced after a fixed number of operations to keep
+/// verification fast, and each value is written only once. Thread-safe.
 /// </summary>
 internal sealed class Registers(int phase)
 {
-    /// <summary>Everything under it is a register; watchers watch it.</summary>
+    /// <summary>The prefix of all register keys, which the watchers watch.</summary>
     public const string Prefix = "r/";
 
     private const int Slots = 8;
@@ -17,10 +17,10 @@ internal sealed class Registers(int phase)
     private readonly int[] _used = new int[Slots];
     private readonly long[] _lastSeen = new long[Slots];
 
-    /// <summary>A value that nobody has written yet.</summary>
+    /// <summary>Returns a new unique value.</summary>
     public static long NextValue() => Interlocked.Increment(ref _value);
 
-    /// <summary>A key, and which one it is for <see cref="Saw"/>.</summary>
+    /// <summary>Picks a key and returns it with its slot for <see cref="Saw"/>.</summary>
     public (string Key, int Slot) Choose(Random random)
     {
         int slot = random.Next(Slots);
@@ -28,9 +28,9 @@ internal sealed class Registers(int phase)
         return (string.Create(CultureInfo.InvariantCulture, $"{Prefix}{phase}/{slot}/{generation}"), slot);
     }
 
-    /// <summary>A value that some client has seen lately: what a swap may expect.</summary>
+    /// <summary>Returns a recently seen value for use as the expected value of a swap.</summary>
     public long Guess(int slot) => Volatile.Read(ref _lastSeen[slot]);
 
-    /// <summary>A client has seen or written it.</summary>
+    /// <summary>Records a value that a client read or wrote.</summary>
     public void Saw(int slot, long value) => Volatile.Write(ref _lastSeen[slot], value);
 }

@@ -8,15 +8,15 @@ using Google.Protobuf;
 namespace EtcdNet.Cluster.Tests.Mixed;
 
 /// <summary>
-/// Members of a cluster of etcd and EtcdNet that are so far behind that they need the leader's whole state, whichever runs which. Afterwards
-/// nobody can tell them from the others.
+/// Tests snapshot catch-up in mixed etcd and EtcdNet clusters, in both directions. Afterwards the lagging member must
+/// have the same state as the others.
 /// </summary>
 public sealed class CatchUpTests
 {
     private const int EntriesKept = 5;
     private const string Auth = "/etcdserverpb.Auth/";
 
-    // Where no etcd can be a member beside ours, the states that are sent are all ours.
+    // If the available etcd is too old for a mixed cluster, all members run EtcdNet.
     private static readonly ServerTarget _etcd =
         (ServerTarget.Oracle.AtLeast(3, 5) ? ServerTarget.Oracle : ServerTarget.EtcdNet) with { Name = "the other kind" };
 
@@ -25,7 +25,7 @@ public sealed class CatchUpTests
     {
         await using ProcessCluster cluster = await StartAsync(_etcd, ServerTarget.EtcdNet, _etcd);
         ClusterMember etcd = cluster.Members[0], ours = cluster.Members[1], other = cluster.Members[2];
-        // Each etcd leads once: for half a minute after a snapshot it keeps its whole log.
+        // Each etcd member leads only once, because etcd keeps its entire log for 30 seconds after sending a snapshot.
         (ClusterMember Leader, ClusterMember Away)[] turns = [(etcd, ours), (ours, etcd), (ours, other), (other, ours)];
         try
         {
@@ -33,7 +33,7 @@ public sealed class CatchUpTests
             foreach ((ClusterMember leader, ClusterMember away) in turns)
                 await MissAsync(cluster, away, leader);
 
-            // What they took over is there after a start, however they ended.
+            // The installed snapshots must survive both a graceful restart and a kill.
             foreach (ClusterMember member in cluster.Members)
             {
                 await (member.Number == 0 ? member.Server.TerminateAsync() : member.Server.KillAsync());
@@ -54,7 +54,7 @@ public sealed class CatchUpTests
     public async Task A_learner_begins_with_the_state_of_the_leader_and_can_replace_it(bool isOurs)
     {
         (ServerTarget leading, ServerTarget learning) = isOurs ? (_etcd, ServerTarget.EtcdNet) : (ServerTarget.EtcdNet, _etcd);
-        // One of each: an etcd does not join a cluster of a later version.
+        // Start with one member of each kind, because etcd does not join a cluster with a newer version.
         await using ProcessCluster cluster = await StartAsync(leading, learning);
         ClusterMember leader = cluster.Members[0];
         await cluster.LeadAsync(leader);
@@ -77,7 +77,9 @@ public sealed class CatchUpTests
     private static Task<ProcessCluster> StartAsync(params ServerTarget[] targets) => ProcessCluster.OnLoopbackAsync(
         targets, static _ => ["--snapshot-count", $"{EntriesKept}", "--experimental-snapshot-catchup-entries", $"{EntriesKept}"]);
 
-    /// <summary>Something of everything that a state has.</summary>
+    /// <summary>
+    /// Creates a lease, a key, users, roles and a permission, so that the snapshot covers each kind of state.
+    /// </summary>
     private static async Task FillAsync(ProcessCluster cluster)
     {
         using var client = new EtcdClient((await cluster.LeaderAsync()).Server.ClientUrl);
@@ -94,7 +96,9 @@ public sealed class CatchUpTests
             Auth + "RoleGrantPermission", new AuthRoleGrantPermissionRequest { Name = "bob", Perm = permission }));
     }
 
-    /// <summary>A member is away while more happens than the others keep in their logs, and comes back to that leader.</summary>
+    /// <summary>
+    /// Stops a member, writes more entries than the others retain, and restarts it under the given leader.
+    /// </summary>
     private static async Task MissAsync(ProcessCluster cluster, ClusterMember member, ClusterMember leader)
     {
         await member.Server.KillAsync();
@@ -125,7 +129,7 @@ public sealed class CatchUpTests
         Assert.Contains("leased", states[0], StringComparison.Ordinal);
     }
 
-    /// <summary>What a member answers when it is asked for what it has itself.</summary>
+    /// <summary>Describes a member's local state for comparison.</summary>
     private static async Task<string> DescribeAsync(ClusterMember member, long revision)
     {
         using var client = new EtcdClient(member.Server.ClientUrl);
@@ -139,7 +143,7 @@ public sealed class CatchUpTests
             lease.GrantedTTL, string.Join(' ', lease.Keys.Select(static key => key.ToStringUtf8())), status.Errors, status.IsLearner);
     }
 
-    /// <summary>Passwords and rights are known to every member.</summary>
+    /// <summary>Verifies that every member has the passwords and permissions.</summary>
     private static async Task CheckUsersAsync(ProcessCluster cluster)
     {
         using (var client = new EtcdClient((await cluster.LeaderAsync()).Server.ClientUrl))
@@ -151,7 +155,7 @@ public sealed class CatchUpTests
         }
     }
 
-    /// <summary>Whether a member has said since its last start that it went on from a leader's state.</summary>
+    /// <summary>Returns whether the member has logged a snapshot installation since it last started.</summary>
     private static bool TookState(ClusterMember member) => member.Server.LogSinceStart.Contains(
         member.Server.Target.IsEtcdNet ? "the state was replaced by the leader's snapshot" : "applied snapshot", StringComparison.Ordinal);
 

@@ -5,7 +5,9 @@ using Google.Protobuf;
 
 namespace EtcdNet.Cluster.Tests.Mixed;
 
-/// <summary>EtcdNet meets a cluster of etcd for the first time: it belongs to it, or leaves it as it was and says why.</summary>
+/// <summary>
+/// Checks that EtcdNet either joins an etcd cluster or exits with an explanation and leaves the cluster unchanged.
+/// </summary>
 public sealed class MeetingTests
 {
     private static readonly TimeSpan _limit = TimeSpan.FromSeconds(60);
@@ -29,13 +31,13 @@ public sealed class MeetingTests
             Assert.False(Directory.Exists(ours.DataDirectory));
         }
 
-        // What was written into its log it meets again now.
+        // Restart etcd so that it replays everything that was written to its log.
         await etcd.KillAsync();
         await etcd.StartAsync();
         await PutAsync(etcd, "after");
         if (!etcd.Target.AtLeast(3, 5))
             return;
-        // Before this entry come those that etcd up to 3.5 writes in the form of the v2 API.
+        // This entry follows the v2-format entries that etcd 3.5 and earlier write.
         using var client = new EtcdClient(ours.ClientUrl);
         var read = new RangeRequest { Key = ByteString.CopyFromUtf8("after"), Serializable = true };
         await Deadline.UntilAsync(async () => (await client.RangeAsync(read)).Answer.Count == 1, _limit);
@@ -64,7 +66,7 @@ public sealed class MeetingTests
         ServerProcess Founder(ServerTarget target, int number) => ServerProcess.Create(target, places[number] with { InitialCluster = all });
     }
 
-    /// <summary>Adds a learner to a cluster of one; it is not started.</summary>
+    /// <summary>Adds a learner to a single-member cluster without starting it.</summary>
     private static async Task<ServerProcess> InviteAsync(ServerProcess etcd)
     {
         var place = ServerPlace.OnLoopback("ours");

@@ -8,12 +8,13 @@ using Xunit.Abstractions;
 namespace EtcdNet.Cluster.Tests.Mixed;
 
 /// <summary>
-/// Members of etcd and of EtcdNet in one cluster, found together, lead in turns, die, come and go, under load; after each step all have
-/// the same history and the same hash. ETCDNET_MIXED_MINUTES (0) goes on with random steps for so long.
+/// Bootstraps a mixed etcd and EtcdNet cluster, then changes leaders, kills members and changes membership under load.
+/// After each step, all members must have the same history and hash. ETCDNET_MIXED_MINUTES (default 0) adds random
+/// steps for that long.
 /// </summary>
 public sealed class MixedClusterTests(ITestOutputHelper output)
 {
-    // Where no etcd can be a member beside ours, the session is still that of a cluster.
+    // If the available etcd is too old for a mixed cluster, all members run EtcdNet.
     private static readonly ServerTarget _etcd =
         (ServerTarget.Oracle.AtLeast(3, 5) ? ServerTarget.Oracle : ServerTarget.EtcdNet) with { Name = "the other kind" };
 
@@ -23,7 +24,7 @@ public sealed class MixedClusterTests(ITestOutputHelper output)
         int seed = TestSeed.Next();
         int minutes = TestSeed.Setting("ETCDNET_MIXED_MINUTES", 0);
         Tell($"seed {seed}, {minutes} minutes, with {_etcd.Binary}");
-        // The logs are short: who joins or comes back mostly needs the leader's state.
+        // Keep the logs short, so that joining and restarted members usually need a snapshot.
         await using ProcessCluster cluster = await ProcessCluster.OnLoopbackAsync(
             [_etcd, ServerTarget.UnderTest, _etcd], static _ => ["--snapshot-count", "100", "--experimental-snapshot-catchup-entries", "100"]);
         await using var session = new FaultSession(cluster, seed);
@@ -32,7 +33,7 @@ public sealed class MixedClusterTests(ITestOutputHelper output)
         [
             ("EtcdNet is killed and leads", async progress =>
             {
-                // What etcd up to 3.5 writes at its start is in the log, and is applied again.
+                // The restart replays the entries that etcd 3.5 and earlier write at startup.
                 await mixed.RestartAsync(ours: true, static server => server.KillAsync(), progress);
                 await mixed.LeadAsync(ours: true, progress);
             }),

@@ -5,7 +5,7 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Cluster.Tests.Mixed;
 
-/// <summary>What operators do to a cluster in which some members run etcd and some EtcdNet. All of it under load.</summary>
+/// <summary>Administrative operations on a mixed etcd and EtcdNet cluster under load.</summary>
 internal sealed class MixedSession(FaultSession session, ServerTarget etcd, Random random)
 {
     private const int MembersMax = 5;
@@ -13,15 +13,15 @@ internal sealed class MixedSession(FaultSession session, ServerTarget etcd, Rand
 
     private ProcessCluster Cluster => session.Cluster;
 
-    /// <summary>Whether a member is of the kind under test.</summary>
+    /// <summary>Returns whether a member runs the server under test.</summary>
     public bool IsOurs(ClusterMember member) => member.Server.Target != etcd;
 
-    /// <summary>A random step, by what it is and whom it is done to.</summary>
+    /// <summary>Picks a random operation and the kind of member that it applies to.</summary>
     public (string Name, Func<LoadProgress, Task> Run) Next()
     {
         bool ours = random.Next(2) == 0;
         string kind = ours ? "EtcdNet" : "etcd";
-        // Both kinds stay in it.
+        // Always keep at least one member of each kind.
         bool isFull = Cluster.Members.Count >= MembersMax;
         bool canShrink = Cluster.Members.Count > 3 && Cluster.Members.Count(member => IsOurs(member) == ours) > 1;
         return random.Next(5) switch
@@ -35,14 +35,14 @@ internal sealed class MixedSession(FaultSession session, ServerTarget etcd, Rand
         };
     }
 
-    /// <summary>The leadership goes to a member of that kind.</summary>
+    /// <summary>Transfers leadership to a member of the given kind.</summary>
     public async Task LeadAsync(bool ours, LoadProgress progress)
     {
         await Cluster.LeadAsync(Any(ours));
         await progress.MoreWritesAsync(50);
     }
 
-    /// <summary>A member of that kind goes, the others take writes, and it comes back.</summary>
+    /// <summary>Stops a member of the given kind, waits for more writes and restarts it.</summary>
     public async Task RestartAsync(bool ours, Func<ServerProcess, Task> end, LoadProgress progress)
     {
         ClusterMember member = Any(ours);
@@ -51,7 +51,7 @@ internal sealed class MixedSession(FaultSession session, ServerTarget etcd, Rand
         await member.Server.StartAsync();
     }
 
-    /// <summary>A new member of that kind.</summary>
+    /// <summary>Adds and starts a member of the given kind.</summary>
     public async Task JoinAsync(bool ours, bool isLearner, LoadProgress progress)
     {
         var place = ServerPlace.OnLoopback(string.Create(CultureInfo.InvariantCulture, $"m{Cluster.Members.Max(static member => member.Number) + 1}"));
@@ -67,7 +67,7 @@ internal sealed class MixedSession(FaultSession session, ServerTarget etcd, Rand
         await progress.MoreWritesAsync(50);
     }
 
-    /// <summary>A member of that kind leaves for good, and its process ends by itself.</summary>
+    /// <summary>Removes a member of the given kind and waits for its process to exit.</summary>
     public async Task RemoveAsync(bool ours, LoadProgress progress)
     {
         ClusterMember member = Any(ours);

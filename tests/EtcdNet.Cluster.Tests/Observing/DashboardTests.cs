@@ -6,14 +6,17 @@ using EtcdNet.Testing.Processes;
 namespace EtcdNet.Cluster.Tests.Observing;
 
 /// <summary>
-/// What our own dashboard asks, the known ones (etcd's "etcd by Prometheus", Pigsty's "etcd overview") and the alerts of etcd's mixin, asked of
-/// a real Prometheus that scrapes three members: every panel has data.
+/// Runs dashboard and alert queries against a Prometheus server that scrapes three members, and checks that each
+/// returns data. Covers the EtcdNet dashboard, etcd's "etcd by Prometheus", Pigsty's "etcd overview" and the alerts of
+/// etcd's mixin.
 /// </summary>
 public sealed class DashboardTests
 {
     private static readonly TimeSpan s_limit = TimeSpan.FromSeconds(120);
 
-    /// <summary>Panel and question. A question about three members has three answers unless it sums them up.</summary>
+    /// <summary>
+    /// The panels, their queries and the expected number of series: one per member, unless the query aggregates them.
+    /// </summary>
     private static readonly (string Panel, string Expression, int Answers)[] s_panels =
     [
         // etcd by Prometheus
@@ -38,7 +41,7 @@ public sealed class DashboardTests
         ("Leader elections", "changes(etcd_server_leader_changes_seen_total[1d])", 3),
         ("Peer round trip time", Quantile("etcd_network_peer_round_trip_time_seconds"), 3),
 
-        // etcd overview: what it asks besides
+        // Additional queries of "etcd overview"
         ("Cluster version", "count by (cluster_version) (etcd_cluster_version)", 1),
         ("Member version", "count by (server_version) (etcd_server_version)", 1),
         ("Member ids", "etcd_server_id", 3),
@@ -56,7 +59,7 @@ public sealed class DashboardTests
         ("Ranges", "rate(etcd_mvcc_range_total[1m])", 3),
         ("Clients", "sum by (instance) (rate(etcd_server_client_requests_total[1m]))", 3),
 
-        // the mixin's alerts: the sides of their comparisons
+        // Operands of the mixin's alert conditions
         ("Slow RPCs", "sum by (instance) (rate(grpc_server_handling_seconds_bucket{grpc_type='unary',grpc_method!='Defragment'}[1m]))", 3),
         ("Failed RPCs", "sum by (instance, grpc_service, grpc_method) (rate(grpc_server_handled_total{grpc_method='Put'}[1m]))", 3),
         ("Known members", "count by (Local) (etcd_network_known_peers) == 3", 3),
@@ -101,7 +104,7 @@ public sealed class DashboardTests
         return [.. without];
     }
 
-    /// <summary>Each question of <c>docker/dashboard.json</c>, with what Grafana puts in the place of its variables.</summary>
+    /// <summary>Returns the queries in <c>docker/dashboard.json</c> with the Grafana variables substituted.</summary>
     private static IEnumerable<(string Panel, string Expression)> OwnPanels() =>
         from panel in JsonDocument.Parse(DockerFolder.Read("dashboard.json")).RootElement.GetProperty("panels").EnumerateArray()
         where panel.TryGetProperty("targets", out _)
@@ -109,7 +112,7 @@ public sealed class DashboardTests
         let expression = target.GetProperty("expr").GetString()!
         select (panel.GetProperty("title").GetString()!, expression.Replace("$job", "etcd", StringComparison.Ordinal).Replace("$__rate_interval", "1m", StringComparison.Ordinal));
 
-    /// <summary>One request after the other, so that there is something to show.</summary>
+    /// <summary>Sends requests continuously, so that the panels have data.</summary>
     private static async Task WriteAsync(Uri server, CancellationToken stop)
     {
         using var client = new EtcdClient(server);

@@ -3,8 +3,8 @@ using EtcdNet.Testing.Processes;
 namespace EtcdNet.Cluster.Tests.Observing;
 
 /// <summary>
-/// The metrics that known dashboards and alerts ask for, with their types and labels, as a member shows them before it had anything to
-/// do: a rate over a series that begins with its first event misses that event.
+/// Checks the types and labels of the metrics that common dashboards and alerts use. They must exist before any
+/// activity, because a rate misses the first event of a series that starts with that event.
 /// </summary>
 public sealed class KnownMetricsTests
 {
@@ -51,11 +51,11 @@ public sealed class KnownMetricsTests
     [Fact]
     public async Task They_are_there_from_the_start()
     {
-        // Healthy means that each member has answered Status: there was one kind of client, and one method was called.
+        // The health check has called Status on each member, so the per-client and per-method series exist.
         await using ProcessCluster cluster = await ProcessCluster.OnLoopbackAsync(3, "--metrics", "extensive");
         string text = "";
         using var http = new HttpClient { BaseAddress = cluster.Members[0].Server.ClientUrl };
-        // A member measures its way to the others a little after it has found them.
+        // A member measures peer round-trip times shortly after it connects.
         await Deadline.UntilAsync(
             async () => (text = await http.GetStringAsync("/metrics")).Contains("\netcd_network_peer_round_trip_time_seconds_count{", StringComparison.Ordinal), s_limit);
         string[] lines = text.Split('\n');

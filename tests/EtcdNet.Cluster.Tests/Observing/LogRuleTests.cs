@@ -6,17 +6,17 @@ using EtcdNet.Testing.Processes;
 namespace EtcdNet.Cluster.Tests.Observing;
 
 /// <summary>
-/// Rules that hold for every line that three members write from their first start over a failover to their stop, so that an operator can
-/// search them.
+/// Checks the rules that keep logs searchable on every line that three members write during startup, failover and
+/// shutdown.
 /// </summary>
 public sealed partial class LogRuleTests
 {
     private static readonly string[] s_severe = ["warn", "error", "fatal"];
 
-    /// <summary>Said of a slow machine, which a test may run on.</summary>
+    /// <summary>Warnings that are expected on a slow test machine.</summary>
     private static readonly string[] s_slowness = ["apply request took too long", "raft loop stalled", "request stats"];
 
-    /// <summary>The only names for the id of a member.</summary>
+    /// <summary>The only field names allowed for member IDs.</summary>
     private static readonly string[] s_memberFields = ["local-member-id", "remote-peer-id", "leader-member-id", "previous-leader-member-id"];
 
     [Fact]
@@ -31,7 +31,7 @@ public sealed partial class LogRuleTests
             ids[header.ClusterId] = ["cluster-id"];
         }
         Assert.Equal(4, ids.Count);
-        // A comparison of strings would cut them off before their text.
+        // Assert.Equal would truncate the lines before their message.
         string warnings = string.Join('\n', cluster.Members.SelectMany(static member => Lines(member.Server.Log)).Where(IsAlarming).Select(static line => line.GetRawText()));
         Assert.True(warnings.Length == 0, warnings);
 
@@ -81,7 +81,7 @@ public sealed partial class LogRuleTests
     [GeneratedRegex("^[1-9a-f][0-9a-f]{0,15}$")]
     private static partial Regex Hex();
 
-    /// <summary>Nothing was cut, or the leader stayed.</summary>
+    /// <summary>Matches messages that report a no-op: zero bytes truncated, or an unchanged leader.</summary>
     [GeneratedRegex(@"\b0 bytes|leader (?:from )?(?:0\b|(\w+) to \1\b)")]
     private static partial Regex Nothing();
 }

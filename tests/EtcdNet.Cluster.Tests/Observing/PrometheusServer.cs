@@ -10,7 +10,8 @@ internal sealed class PrometheusServer : IAsyncDisposable
     private readonly HttpClient _http;
     private readonly Command _process;
 
-    /// <param name="targets">host:port of what it scrapes, as job etcd.</param>
+    /// <summary>Starts Prometheus.</summary>
+    /// <param name="targets">The host:port targets of the job "etcd".</param>
     public PrometheusServer(IEnumerable<string> targets)
     {
         string list = string.Join(", ", targets.Select(static target => $"'{target}'"));
@@ -28,7 +29,7 @@ internal sealed class PrometheusServer : IAsyncDisposable
         ]);
     }
 
-    /// <summary>Values of the series that an expression finds now; null while the server is not up yet.</summary>
+    /// <summary>Returns the current values of a query's series, or null if Prometheus is not ready.</summary>
     public async Task<double[]?> QueryAsync(string expression)
     {
         try

@@ -3,12 +3,12 @@ using Google.Protobuf;
 
 namespace EtcdNet.Model.Naive;
 
-/// <summary>What a request led to: a message, a refusal, or neither for requests without an answer.</summary>
-/// <param name="Message">The answer.</param>
-/// <param name="Refusal">Code and text of the refusal.</param>
+/// <summary>The outcome of a request. Both fields are null for a request that has no response.</summary>
+/// <param name="Message">The response.</param>
+/// <param name="Refusal">The error code and message.</param>
 public readonly record struct Answer(IMessage? Message, string? Refusal)
 {
-    /// <summary>Runs a request that may be refused.</summary>
+    /// <summary>Runs a request and captures its response or error.</summary>
     public static Answer Of(Func<IMessage?> request)
     {
         try
@@ -21,10 +21,10 @@ public readonly record struct Answer(IMessage? Message, string? Refusal)
         }
     }
 
-    /// <summary>A refusal.</summary>
+    /// <summary>Creates the outcome of a rejected request.</summary>
     public static Answer Of(EtcdException refused) => new(null, $"{(int)refused.Code} {refused.Message}");
 
-    /// <summary>True when the two are the same, byte for byte.</summary>
+    /// <summary>Returns whether two outcomes are identical, byte for byte.</summary>
     public bool IsSameAs(Answer other)
     {
         if (Refusal != other.Refusal || Message is null != other.Message is null)

@@ -2,16 +2,18 @@ using Google.Protobuf;
 
 namespace EtcdNet.Model.Naive;
 
-/// <summary>Keys in the order of their bytes, and what a key and a range end of a request name.</summary>
+/// <summary>Compares keys in byte order and evaluates etcd key ranges.</summary>
 public sealed class KeyOrder : IComparer<ByteString>
 {
-    /// <summary>The only one.</summary>
     public static KeyOrder Instance { get; } = new();
 
     /// <inheritdoc/>
     public int Compare(ByteString? x, ByteString? y) => x!.Span.SequenceCompareTo(y!.Span);
 
-    /// <summary>No end: the one key. A zero byte: everything from the key on.</summary>
+    /// <summary>
+    /// Returns whether a range contains a key. An empty end selects a single key, and a zero byte selects all keys from
+    /// the start key onward.
+    /// </summary>
     public static bool Contains(ByteString key, ByteString rangeEnd, ByteString candidate)
     {
         if (rangeEnd.IsEmpty)

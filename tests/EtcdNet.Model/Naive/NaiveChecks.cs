@@ -4,7 +4,7 @@ using Google.Protobuf;
 
 namespace EtcdNet.Model.Naive;
 
-/// <summary>What etcd says against a request without looking at the state.</summary>
+/// <summary>Models etcd's stateless request validation.</summary>
 internal static class NaiveChecks
 {
     private const int TxnOpsMax = 128;
@@ -62,8 +62,9 @@ internal static class NaiveChecks
         }
     }
 
-    // No key may be put twice, nor put and deleted, in what can run together. etcd's two blind spots are kept: it looks at nested transactions in
-    // order, before the puts beside them, and a deletion without an end covers nothing.
+    // Operations that can run together must not put a key twice, or both put and delete it. Two etcd quirks are
+    // preserved: nested transactions are checked in order and before their sibling puts, and an open-ended delete
+    // covers no keys.
     private static (HashSet<ByteString> Puts, List<DeleteRangeRequest> Deletes) Writes(IReadOnlyCollection<RequestOp> branch)
     {
         var puts = new HashSet<ByteString>();

@@ -13,7 +13,7 @@ namespace EtcdNet.Model.Naive;
 /// <content>Ranges and hashes.</content>
 public partial class NaiveStore
 {
-    /// <summary>The pairs of a range that exist at a revision, in byte order.</summary>
+    /// <summary>Returns the key-value pairs in a range at a revision, in key order.</summary>
     public IEnumerable<KeyValue> Live(ByteString key, ByteString rangeEnd, long revision)
     {
         if (rangeEnd.IsEmpty)
@@ -30,8 +30,9 @@ public partial class NaiveStore
     }
 
     /// <summary>
-    /// etcd's HashKV: CRC-32C over "key" and over revision and bytes of every row up to a revision, in order. Of the rows up to the compact revision
-    /// only the newest of each key that exists at the hashed revision counts; when there is no such row at all, those that compaction leaves count.
+    /// Computes etcd's HashKV: a CRC-32C over "key" and then the revision and bytes of each row up to a revision. Rows
+    /// up to the compact revision count only if they are the newest version of a key that exists at the hashed
+    /// revision. If no key exists at that revision, the rows that survive compaction count.
     /// </summary>
     public uint Hash(long revision)
     {
@@ -55,7 +56,7 @@ public partial class NaiveStore
         return ~hash;
     }
 
-    /// <summary>Whether there is more than what was asked for.</summary>
+    /// <summary>Returns whether the range has more results than the limit.</summary>
     protected virtual bool HasMore(long limit, int found) => limit > 0 && found > limit;
 
     private static uint Append(uint hash, Change row)
@@ -95,7 +96,7 @@ public partial class NaiveStore
         && (request.MinCreateRevision == 0 || pair.CreateRevision >= request.MinCreateRevision)
         && (request.MaxCreateRevision == 0 || pair.CreateRevision <= request.MaxCreateRevision);
 
-    // Pairs that are equal in what they are sorted by stay in the order of their keys.
+    // The sort is stable, so ties stay in key order.
     private static IEnumerable<KeyValue> Sort(List<KeyValue> pairs, SortTarget target, bool descending)
     {
         if (target == SortTarget.Key)

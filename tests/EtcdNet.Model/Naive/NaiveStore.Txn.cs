@@ -46,7 +46,7 @@ public partial class NaiveStore
         return answer;
     }
 
-    // Every compare is judged, and everything that can refuse is asked, on the state before the transaction.
+    // All comparisons and error checks use the state from before the transaction.
     private TxnResponse Transact(TxnRequest txn)
     {
         NaiveChecks.Check(txn);
@@ -76,7 +76,7 @@ public partial class NaiveStore
         List<KeyValue> found = [.. Live(compare.Key, compare.RangeEnd, Current)];
         if (found.Count > 0)
             return found.All(pair => Holds(compare, pair));
-        // A key that is not there has no value to compare, and 0 for everything else.
+        // For a missing key, value comparisons fail and all other fields are 0.
         return compare.Target != Target.Value && Holds(compare, new KeyValue());
     }
 
@@ -99,7 +99,7 @@ public partial class NaiveStore
         };
     }
 
-    // What an earlier operation of the transaction deletes is not there for a later put that wants to keep value or lease.
+    // A put with ignore_value or ignore_lease fails if an earlier operation in the transaction deletes its key.
     private void CheckPuts(TxnRequest txn, Dictionary<TxnRequest, bool> branches, List<DeleteRangeRequest> deleted)
     {
         foreach (RequestOp op in Branch(txn, branches))

@@ -7,31 +7,31 @@ using Google.Protobuf;
 namespace EtcdNet.Model.Naive;
 
 /// <summary>
-/// etcd's rules in the most stupid form: every version of every key there ever was, kept for ever, and every answer made by looking at them.
-/// It says what a request must be answered, refusals included. Not thread-safe.
+/// The reference model of etcd's semantics. It keeps every version of every key and computes the expected response or
+/// error by scanning them. Not thread-safe.
 /// </summary>
-/// <remarks>The virtual parts are there to be made wrong: a check is only worth something when it is shown to find mistakes.</remarks>
+/// <remarks>Tests override the virtual members to inject bugs and confirm that the checker finds them.</remarks>
 public partial class NaiveStore(long minLeaseTtl)
 {
     private readonly List<Change> _all = [];
-    // The same changes key by key, so that millions of requests take minutes.
+    // The same changes indexed by key, which keeps runs with millions of requests fast.
     private readonly SortedDictionary<ByteString, List<Change>> _byKey = new(KeyOrder.Instance);
     private readonly SortedDictionary<long, NaiveLease> _leases = [];
     private int _sub;
 
-    /// <summary>Newest revision.</summary>
+    /// <summary>The current revision.</summary>
     public long Current { get; private set; } = 1;
 
-    /// <summary>Last compaction; −1 for none.</summary>
+    /// <summary>The compact revision, or -1 before the first compaction.</summary>
     public long Compacted { get; private set; } = -1;
 
     /// <summary>The leases by id.</summary>
     public IReadOnlyDictionary<long, NaiveLease> Leases => _leases;
 
-    // Inside a transaction that has changed something its own revision is the newest.
+    // Once a transaction has written something, it reads at its own revision.
     private long Now => _sub > 0 ? Current + 1 : Current;
 
-    /// <summary>Applies a request that changes something, as one entry of the log.</summary>
+    /// <summary>Applies a write request as one log entry.</summary>
     public Answer Apply(InternalRaftRequest request)
     {
         Answer answer = Answer.Of(() => Dispatch(request));
@@ -41,21 +41,21 @@ public partial class NaiveStore(long minLeaseTtl)
         return answer;
     }
 
-    /// <summary>Answers a range.</summary>
+    /// <summary>Evaluates a range request.</summary>
     public Answer Range(RangeRequest request) => Answer.Of(() =>
     {
         NaiveChecks.Check(request);
         return RangeNow(request);
     });
 
-    /// <summary>Answers a transaction that only reads.</summary>
+    /// <summary>Evaluates a read-only transaction.</summary>
     public Answer Read(TxnRequest request) => Answer.Of(() => Transact(request));
 
-    /// <summary>The keys that hang on a lease, in byte order.</summary>
+    /// <summary>Returns the keys attached to a lease, in byte order.</summary>
     public IEnumerable<ByteString> KeysOf(long lease) =>
         Live(ByteString.CopyFrom(0), ByteString.CopyFrom(0), Current).Where(pair => pair.Lease == lease).Select(static pair => pair.Key);
 
-    /// <summary>The changes of a range in a window of revisions, in order.</summary>
+    /// <summary>Returns the changes to a key range within a revision range, in order.</summary>
     public IEnumerable<Change> Changes(ByteString key, ByteString rangeEnd, long from, long to)
     {
         for (int i = FirstAtOrAfter(from); i < _all.Count && _all[i].At.Main <= to; i++)
@@ -65,13 +65,13 @@ public partial class NaiveStore(long minLeaseTtl)
         }
     }
 
-    /// <summary>Whether a revision can no longer be read.</summary>
+    /// <summary>Returns whether a revision has been compacted.</summary>
     protected virtual bool IsGone(long revision) => revision < Compacted;
 
-    /// <summary>The version number of a new pair.</summary>
+    /// <summary>Returns the version that a put assigns.</summary>
     protected virtual long NextVersion(KeyValue? old) => (old?.Version ?? 0) + 1;
 
-    /// <summary>The lease of a pair that is put without one.</summary>
+    /// <summary>Returns the lease that a key has after a put without a lease.</summary>
     protected virtual long LeaseOfPlainPut(KeyValue? old) => 0;
 
     private IMessage? Dispatch(InternalRaftRequest request)
@@ -168,12 +168,15 @@ public partial class NaiveStore(long minLeaseTtl)
     }
 }
 
-/// <summary>A key was put or deleted.</summary>
-/// <param name="At">When.</param>
-/// <param name="Key">Which.</param>
-/// <param name="Pair">What it became; null when it was deleted.</param>
-/// <param name="Before">What it was at the main revision before, as watchers are told; null when it did not exist then, or when a put created it.</param>
+/// <summary>A put or delete of one key.</summary>
+/// <param name="At">The revision.</param>
+/// <param name="Key">The key.</param>
+/// <param name="Pair">The new pair, or null for a delete.</param>
+/// <param name="Before">
+/// The pair at the previous main revision, as reported to watchers. Null if the key did not exist then or this put
+/// created it.
+/// </param>
 public sealed record Change(Revision At, ByteString Key, KeyValue? Pair, KeyValue? Before);
 
-/// <summary>A lease: seconds granted, and seconds left at its last checkpoint (0: there was none).</summary>
+/// <summary>A lease's granted TTL and its remaining TTL at the last checkpoint (0 if none), in seconds.</summary>
 public sealed record NaiveLease(long Ttl, long RemainingTtl);

@@ -13,8 +13,8 @@ using Google.Protobuf;
 namespace EtcdNet.Model.Replicas;
 
 /// <summary>
-/// A member without Raft and threads: the real write-ahead log, the store on FASTER, checkpoints and recovery, on a simulated disk that loses what was
-/// not synced.
+/// A member without Raft or threads. It uses the real WAL, FASTER store, checkpoints and recovery on a simulated disk
+/// that loses unsynced data.
 /// </summary>
 public sealed class DurableReplica : IReplica
 {
@@ -28,9 +28,11 @@ public sealed class DurableReplica : IReplica
     private StateMachine.StateMachine? _machine;
     private Task<CheckpointResult>? _checkpoint;
 
-    /// <summary>A new member.</summary>
-    /// <param name="minLeaseTtl">Smallest TTL, seconds.</param>
-    /// <param name="largestEntry">Bytes of the largest entry to come; segments of the log are as small as that allows.</param>
+    /// <summary>Creates an empty replica.</summary>
+    /// <param name="minLeaseTtl">The minimum lease TTL in seconds.</param>
+    /// <param name="largestEntry">
+    /// The size of the largest entry in bytes. WAL segments are as small as this allows.
+    /// </param>
     /// <param name="tally">Counts recoveries and collected bytes.</param>
     public DurableReplica(long minLeaseTtl, int largestEntry, Tally tally)
     {
@@ -130,10 +132,10 @@ public sealed class DurableReplica : IReplica
         }
         catch (DiskFailedException)
         {
-            // Nothing can be closed in good order any more.
+            // A clean close is impossible after power loss.
         }
 
-        _checkpoint = null; // if it had come to its end by then, good; else it never was
+        _checkpoint = null; // an unfinished checkpoint is lost
         _disk.Crash(random);
     }
 

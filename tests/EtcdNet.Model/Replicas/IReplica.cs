@@ -4,30 +4,33 @@ using EtcdNet.StateMachine;
 
 namespace EtcdNet.Model.Replicas;
 
-/// <summary>A real state machine on a real store, driven a step at a time.</summary>
+/// <summary>A real state machine and store that the test drives one step at a time.</summary>
 public interface IReplica : IDisposable
 {
-    /// <summary>For messages.</summary>
+    /// <summary>The name used in failure messages.</summary>
     string Name { get; }
 
-    /// <summary>The state machine; another object after every restart.</summary>
+    /// <summary>The state machine. Each restart creates a new instance.</summary>
     StateMachine.StateMachine Machine { get; }
 
-    /// <summary>Where its records are.</summary>
+    /// <summary>The storage backend.</summary>
     IBackend Backend { get; }
 
     /// <summary>Commits requests together, as one batch, and applies them.</summary>
     IReadOnlyList<Answer> Commit(IReadOnlyList<InternalRaftRequest> group);
 
-    /// <summary>A slice of compaction.</summary>
+    /// <summary>Runs one compaction step.</summary>
     void Prune(int keys);
 
-    /// <summary>A slice of taking back space, where there is such a thing.</summary>
+    /// <summary>Runs one space reclamation step, if the backend supports it.</summary>
     void Collect(long bytes);
 
-    /// <summary>Begins a checkpoint, unless one is running, and may wait for it.</summary>
+    /// <summary>Starts a checkpoint unless one is running, and optionally waits for it.</summary>
     void Checkpoint(bool wait);
 
-    /// <summary>Stops and starts again; with a power cut when there is a generator that says what is lost of what was not synced.</summary>
+    /// <summary>
+    /// Restarts the replica. If <paramref name="powerCut"/> is not null, simulates power loss and uses it to choose
+    /// which unsynced data is lost.
+    /// </summary>
     void Restart(Random? powerCut);
 }

@@ -5,7 +5,10 @@ using EtcdNet.Storage.Records;
 
 namespace EtcdNet.Model.Replicas;
 
-/// <summary>A state machine on <see cref="MemoryBackend"/>. It compacts at once and restarts from an image of this moment.</summary>
+/// <summary>
+/// A state machine on <see cref="MemoryBackend"/>. It compacts in one step and restarts from an image of its current
+/// state.
+/// </summary>
 public sealed class MemoryReplica(long minLeaseTtl) : IReplica
 {
     private readonly MemoryBackend _backend = new();
@@ -45,7 +48,8 @@ public sealed class MemoryReplica(long minLeaseTtl) : IReplica
     /// <inheritdoc/>
     public void Restart(Random? powerCut)
     {
-        // Within a pass the image counts records that this backend, unlike a real one, has dropped already.
+        // Finish compacting first. During a pass, the image references records that this backend, unlike a real one,
+        // has already dropped.
         Prune(1);
         StateImage image = Machine.Capture();
         _machine = new StateMachine.StateMachine(_backend, minLeaseTtl);
@@ -58,7 +62,7 @@ public sealed class MemoryReplica(long minLeaseTtl) : IReplica
     }
 }
 
-/// <summary>What replicas share.</summary>
+/// <summary>Helpers shared by the replicas.</summary>
 internal static class Replica
 {
     internal static Answer Apply(StateMachine.StateMachine machine, ulong index, InternalRaftRequest request)

@@ -5,7 +5,9 @@ using EtcdNet.Server.Services;
 
 namespace EtcdNet.Model.Replicas;
 
-/// <summary>The client's end of one Watch call, with the transport left out. Takes the bytes that real transports get.</summary>
+/// <summary>
+/// The client side of a Watch call, without a transport. It receives the same bytes as a real transport.
+/// </summary>
 internal sealed class WatchCall : IRequestStream<WatchRequest>, IResponseStream<WatchResponse>, IRawResponseStream, IDisposable
 {
     private static readonly TimeSpan _limit = TimeSpan.FromSeconds(60);
@@ -59,7 +61,7 @@ internal sealed class WatchCall : IRequestStream<WatchRequest>, IResponseStream<
     /// <inheritdoc/>
     public ValueTask FlushAsync(CancellationToken cancellation) => ValueTask.CompletedTask;
 
-    /// <summary>Leaves, and waits until the server has noticed.</summary>
+    /// <summary>Cancels the call and waits for the server to finish it.</summary>
     public void Dispose()
     {
         _leave.Cancel();
@@ -69,7 +71,7 @@ internal sealed class WatchCall : IRequestStream<WatchRequest>, IResponseStream<
 
     internal void Send(WatchRequest request) => _requests.Writer.TryWrite(request);
 
-    /// <summary>Waits for the next response; null when nothing came for a minute.</summary>
+    /// <summary>Waits for the next response. Returns null after one minute.</summary>
     internal WatchResponse? Take()
     {
         long end = Environment.TickCount64 + (long)_limit.TotalMilliseconds;

@@ -10,8 +10,8 @@ using Google.Protobuf;
 namespace EtcdNet.Model.Replicas;
 
 /// <summary>
-/// The watchers on one replica, through the real hub and the real streams, and what the list of all versions says they have to see: each change of their
-/// range once, in order. They end with the replica's restart.
+/// Runs watchers on one replica through the real hub and streams, and checks against the model that each sees every
+/// change in its range once and in order. A replica restart closes the watchers.
 /// </summary>
 internal sealed class Watchers : IDisposable
 {
@@ -22,21 +22,21 @@ internal sealed class Watchers : IDisposable
     private readonly WatchHub _hub;
     private readonly WatchCall[] _calls;
     private readonly Dictionary<long, Watched> _watched = [];
-    // Ended by a compaction: their ids stay taken until they are cancelled.
+    // Watchers canceled by compaction. Their IDs stay in use until the client cancels them.
     private readonly HashSet<long> _ended = [];
 
     internal Watchers(IReplica replica, NaiveStore naive, Tally tally)
     {
         (_naive, _tally, _name) = (naive, tally, replica.Name);
         var headers = new Headers();
-        // Small limits, so that watchers fall behind and catch up all the time.
+        // Use small limits, so that watchers frequently fall behind and catch up.
         var options = new WatchOptions
         {
             FragmentBytes = 200, QueuedResponsesMax = 4, RecentRevisionsMax = 8, InboxRevisionsMax = 16, CatchUpEventsMax = 7, ResponseRevisionsMax = 20,
         };
         _hub = new WatchHub(replica.Machine.Store, options);
         replica.Machine.Store.WatchSink = _hub;
-        // No call here requires a leader, so nobody asks for one.
+        // No call here requires a leader, so the monitor is never queried.
         _monitor = new LeaderMonitor(null!, TimeProvider.System, TimeSpan.FromSeconds(1));
         var service = new WatchService(_hub, replica.Machine.Store, headers, _monitor, TimeProvider.System, guard: null, CancellationToken.None);
         _calls = [new WatchCall(service), new WatchCall(service)];
@@ -49,7 +49,7 @@ internal sealed class Watchers : IDisposable
         _monitor.Dispose();
     }
 
-    /// <summary>Creates a watcher, or is refused as etcd refuses.</summary>
+    /// <summary>Creates a watcher, or verifies that it is rejected as in etcd.</summary>
     internal void Create(WatchCreateRequest create)
     {
         WatchCall call = CallOf(create.WatchId);
@@ -75,7 +75,7 @@ internal sealed class Watchers : IDisposable
         _watched.Add(create.WatchId, new Watched(create, from) { VagueUntil = _naive.Compacted });
     }
 
-    /// <summary>Waits until every watcher has seen everything, and compares.</summary>
+    /// <summary>Waits until every watcher has caught up, and compares its events with the model.</summary>
     internal void Check()
     {
         foreach ((long id, Watched watched) in _watched)
@@ -96,7 +96,9 @@ internal sealed class Watchers : IDisposable
         }
     }
 
-    /// <summary>A check, after which no watcher has to read the past any more: a compaction cannot overtake it.</summary>
+    /// <summary>
+    /// Checks the watchers and waits until none is reading history, so that a compaction cannot cancel them.
+    /// </summary>
     internal void Settle()
     {
         Check();
@@ -104,7 +106,7 @@ internal sealed class Watchers : IDisposable
         MismatchException.Unless(settled, () => $"{_name}: {_hub.SlowWatcherTotal} watchers did not catch up in a minute");
     }
 
-    /// <summary>Ends a watcher after a check; nothing may come behind.</summary>
+    /// <summary>Checks and cancels a watcher, and verifies that no extra events arrive.</summary>
     internal void Cancel(long id)
     {
         _watched.TryGetValue(id, out Watched? watched);
@@ -112,7 +114,7 @@ internal sealed class Watchers : IDisposable
             Check();
         CallOf(id).Send(new WatchRequest { CancelRequest = new WatchCancelRequest { WatchId = id } });
         if (watched is null && !_ended.Remove(id))
-            return; // nothing is answered, as etcd does
+            return; // like etcd, the server sends no response
         WatchResponse answer = Await(CallOf(id), response => response.Canceled);
         MismatchException.Unless(answer.WatchId == id, () => $"{_name}: the end of watcher {id} was expected, not {Text.Of(answer)}");
         if (watched is null)
@@ -121,7 +123,6 @@ internal sealed class Watchers : IDisposable
         _watched.Remove(id);
     }
 
-    /// <summary>Ends all.</summary>
     internal void CancelAll()
     {
         foreach (long id in _watched.Keys.ToList())
@@ -155,7 +156,7 @@ internal sealed class Watchers : IDisposable
         }
     }
 
-    // Of several changes of a key in the compact revision itself only the last one is sure to be there.
+    // If a key changes several times in the compact revision, only the last change is guaranteed to survive.
     private bool IsChangedAgain(Change change) =>
         _naive.Changes(change.Key, ByteString.Empty, change.At.Main, change.At.Main).Last().At != change.At;
 
@@ -187,7 +188,7 @@ internal sealed class Watchers : IDisposable
             () => $"{_name}: the header is older than the events in {Text.Of(response)}");
     }
 
-    // The physical compaction may have come to it or not: earlier changes of the same key, and previous pairs, may be there or not.
+    // Physical compaction may not have reached this key yet, so earlier changes and previous pairs are optional.
     private void AddVague(Watched watched, Event change)
     {
         Change last = _naive.Changes(change.Kv.Key, ByteString.Empty, change.Kv.ModRevision, change.Kv.ModRevision).Last();
@@ -201,10 +202,10 @@ internal sealed class Watchers : IDisposable
     {
         public WatchCreateRequest Request { get; } = request;
 
-        /// <summary>First revision that was not compared yet.</summary>
+        /// <summary>The first revision that has not been compared yet.</summary>
         public long Next { get; set; } = next;
 
-        /// <summary>Revision up to which a compaction may show.</summary>
+        /// <summary>The last revision whose events compaction can affect.</summary>
         public long VagueUntil { get; init; }
 
         public List<Event> Received { get; } = [];

@@ -4,8 +4,8 @@ using Google.Protobuf;
 namespace EtcdNet.Model.Script;
 
 /// <summary>
-/// Random scripts. Each has a temper of its own: how many keys, how large the values, how often it compacts, restarts and watches. The same seed gives the
-/// same script.
+/// Generates random scripts, deterministically from a seed. Scripts vary in key count, value size and how often they
+/// compact, restart and watch.
 /// </summary>
 public sealed class Generator
 {
@@ -15,7 +15,6 @@ public sealed class Generator
     private readonly int _restartsPerMille;
     private readonly bool _watches;
 
-    /// <summary>A generator for one script.</summary>
     public Generator(int seed)
     {
         _random = new Random(seed);
@@ -24,7 +23,7 @@ public sealed class Generator
         _watches = _random.Next(3) > 0;
     }
 
-    /// <summary>A script of so many steps.</summary>
+    /// <summary>Generates a script with the given number of steps.</summary>
     public static List<Step> Script(int seed, int length)
     {
         var generator = new Generator(seed);

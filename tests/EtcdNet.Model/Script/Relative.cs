@@ -4,29 +4,29 @@ using Target = EtcdNet.Protocol.Etcdserverpb.Compare.Types.CompareTarget;
 namespace EtcdNet.Model.Script;
 
 /// <summary>
-/// Revisions in a script are told from the newest one ("now−3"), so that a step means the same when steps before it are left out.
-/// They stand in the fields of the requests as very large numbers.
+/// Encodes revisions relative to the current one ("now-3"), so that a step keeps its meaning when earlier steps are
+/// removed. Request fields store them as very large numbers.
 /// </summary>
 internal static class Relative
 {
     private const long Base = 1L << 60;
     private const long Reach = 1L << 40;
 
-    /// <summary>The number that stands for a revision so far from the newest one.</summary>
+    /// <summary>Encodes an offset from the current revision.</summary>
     internal static long Now(long offset) => Base + offset;
 
-    /// <summary>Whether a number stands for a relative revision, and which.</summary>
+    /// <summary>Decodes a relative revision. Returns false if the value is absolute.</summary>
     internal static bool IsRelative(long value, out long offset)
     {
         offset = value - Base;
         return Math.Abs(offset) < Reach;
     }
 
-    /// <summary>The revision that is meant; never below 1.</summary>
+    /// <summary>Returns the absolute revision. A relative revision resolves to at least 1.</summary>
     internal static long Resolve(long value, long current) =>
         IsRelative(value, out long offset) ? Math.Max(1, current + offset) : value;
 
-    /// <summary>A copy with real revisions.</summary>
+    /// <summary>Returns a copy with absolute revisions.</summary>
     internal static RangeRequest Resolve(RangeRequest template, long current)
     {
         RangeRequest range = template.Clone();
@@ -38,7 +38,7 @@ internal static class Relative
         return range;
     }
 
-    /// <summary>A copy with real revisions.</summary>
+    /// <summary>Returns a copy with absolute revisions.</summary>
     internal static TxnRequest Resolve(TxnRequest template, long current)
     {
         TxnRequest txn = template.Clone();
@@ -59,7 +59,7 @@ internal static class Relative
         return txn;
     }
 
-    /// <summary>A copy with real revisions.</summary>
+    /// <summary>Returns a copy with absolute revisions.</summary>
     internal static InternalRaftRequest Resolve(InternalRaftRequest template, long current)
     {
         InternalRaftRequest request = template.Clone();
@@ -70,7 +70,7 @@ internal static class Relative
         return request;
     }
 
-    /// <summary>A copy with real revisions.</summary>
+    /// <summary>Returns a copy with absolute revisions.</summary>
     internal static WatchCreateRequest Resolve(WatchCreateRequest template, long current)
     {
         WatchCreateRequest create = template.Clone();

@@ -5,7 +5,7 @@ using Target = EtcdNet.Protocol.Etcdserverpb.Compare.Types.CompareTarget;
 
 namespace EtcdNet.Model.Script;
 
-/// <summary>Random requests over few keys and leases, so that they meet each other.</summary>
+/// <summary>Generates random requests over a small set of keys and leases, so that requests often interact.</summary>
 internal sealed class RequestMaker
 {
     private const int Leases = 6;
@@ -147,13 +147,13 @@ internal sealed class RequestMaker
         };
         byte[] value = new byte[length];
         _random.NextBytes(value);
-        // Short values come from few letters, so that they are equal now and then.
+        // Use a small alphabet, so that short values are sometimes equal.
         for (int i = 0; i < Math.Min(length, 4); i++)
             value[i] = (byte)('a' + (value[i] % 4));
         return UnsafeByteOperations.UnsafeWrap(value);
     }
 
-    // Prefixes of each other, neighbours, zero bytes and the highest bytes: where ranges go wrong.
+    // Generate keys that stress range boundaries: shared prefixes, neighbors, 0x00 and 0xff bytes.
     private string NewKey()
     {
         const string letters = "abc\0\xff";

@@ -3,52 +3,52 @@ using Google.Protobuf;
 
 namespace EtcdNet.Model.Script;
 
-/// <summary>What a step does.</summary>
+/// <summary>The kinds of script steps.</summary>
 public enum StepKind
 {
-    /// <summary>An entry of the log: <see cref="InternalRaftRequest"/>.</summary>
+    /// <summary>Applies an <see cref="InternalRaftRequest"/> as a log entry.</summary>
     Write,
 
-    /// <summary>From here on so many entries at a time reach the log and the state machine of the durable replica.</summary>
+    /// <summary>Sets how many entries the durable replica logs and applies per batch.</summary>
     Group,
 
     /// <summary>A <see cref="RangeRequest"/>.</summary>
     Read,
 
-    /// <summary>A <see cref="TxnRequest"/> that only reads.</summary>
+    /// <summary>A read-only <see cref="TxnRequest"/>.</summary>
     ReadTxn,
 
-    /// <summary>A <see cref="WatchCreateRequest"/>; its id is the client's choice.</summary>
+    /// <summary>A <see cref="WatchCreateRequest"/> with a client-assigned ID.</summary>
     Watch,
 
-    /// <summary>Cancels the watcher of an id.</summary>
+    /// <summary>Cancels the watcher with the given ID.</summary>
     CancelWatch,
 
-    /// <summary>Waits until the watchers have seen everything, and compares.</summary>
+    /// <summary>Waits until the watchers have caught up, and compares their events with the model.</summary>
     CheckWatchers,
 
-    /// <summary>A slice of the compactor: so many keys.</summary>
+    /// <summary>Runs a compaction step over the given number of keys.</summary>
     Prune,
 
-    /// <summary>A slice of taking back space: so many KiB.</summary>
+    /// <summary>Runs a space reclamation step over the given number of KiB.</summary>
     Collect,
 
-    /// <summary>Begins a checkpoint; 1: waits for it too.</summary>
+    /// <summary>Starts a checkpoint, and waits for it if the number is 1.</summary>
     Checkpoint,
 
-    /// <summary>Stops in good order and starts again.</summary>
+    /// <summary>Restarts gracefully.</summary>
     Restart,
 
-    /// <summary>Loses power and starts again; the number seeds what of the unsynced sectors is lost.</summary>
+    /// <summary>Restarts after power loss. The number seeds the choice of lost unsynced sectors.</summary>
     PowerCut,
 
-    /// <summary>Compares everything at a revision: all pairs, the history behind it, hashes, leases, sizes.</summary>
+    /// <summary>Compares the full state at a revision: pairs, later history, hashes, leases and sizes.</summary>
     Compare,
 }
 
-/// <summary>One step of a script. It makes sense after any other steps, so a script can be made shorter.</summary>
-/// <param name="Kind">What is done.</param>
-/// <param name="Request">With what, where the kind needs it. Not to be changed.</param>
+/// <summary>One step of a script. A step is valid after any other steps, which allows shrinking.</summary>
+/// <param name="Kind">The action.</param>
+/// <param name="Request">The request, if the kind needs one. Must not be modified.</param>
 /// <param name="Number">See <see cref="StepKind"/>.</param>
 public sealed record Step(StepKind Kind, IMessage? Request = null, long Number = 0)
 {

@@ -5,7 +5,9 @@ using Google.Protobuf.Reflection;
 
 namespace EtcdNet.Model.Script;
 
-/// <summary>Messages for people: one line, defaults left out, bytes as text, relative revisions as "now-3".</summary>
+/// <summary>
+/// Formats protobuf messages on one line, without default values, with bytes as text and relative revisions as "now-3".
+/// </summary>
 internal static class Text
 {
     private const int BytesShown = 40;

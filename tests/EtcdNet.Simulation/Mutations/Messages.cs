@@ -2,7 +2,7 @@ using EtcdNet.Raft;
 
 namespace EtcdNet.Simulation.Mutations;
 
-/// <summary>Messages with something changed.</summary>
+/// <summary>Helpers for modifying Raft messages.</summary>
 internal static class Messages
 {
     public static Message Copy(
@@ -15,7 +15,9 @@ internal static class Messages
             Responses = responses ?? message.Responses,
         };
 
-    /// <summary>Gives the member its own answers of a type at once instead of after the write.</summary>
+    /// <summary>
+    /// Delivers the member's self-addressed responses of one type immediately instead of after the write.
+    /// </summary>
     public static Message AnswerEarly(SimMember member, Message message, MessageType type)
     {
         bool isEarly = false;

@@ -1,9 +1,9 @@
 namespace EtcdNet.Simulation.Mutations;
 
-/// <summary>All deliberate bugs, and how many seeds it takes to notice each.</summary>
+/// <summary>Lists all deliberate bugs and measures how many seeds it takes to detect each.</summary>
 internal static class MutationTable
 {
-    /// <summary>More seeds than any of them needs.</summary>
+    /// <summary>The seed limit, which is more than any mutation needs.</summary>
     public const int SeedsMax = 2000;
 
     public static IReadOnlyList<Mutation> All { get; } =
@@ -20,7 +20,7 @@ internal static class MutationTable
     public static Mutation Find(string name) =>
         All.FirstOrDefault(mutation => mutation.Name == name) ?? throw new ArgumentException($"there is no mutation {name}", nameof(name));
 
-    /// <summary>The first seed, counted from 1, that notices the bug; null when none does.</summary>
+    /// <summary>Returns the first seed, starting at 1, that detects the bug, or null.</summary>
     public static (int Seed, string Failure)? FirstToNotice(Mutation mutation, long length)
     {
         const int atOnce = 16;
@@ -33,7 +33,7 @@ internal static class MutationTable
         return null;
     }
 
-    /// <summary>Prints the table; true when every bug was noticed.</summary>
+    /// <summary>Prints the table. Returns true if every bug was detected.</summary>
     public static bool Print(long length, TextWriter output)
     {
         bool all = true;

@@ -50,7 +50,7 @@ internal sealed class CountsLearners : Mutation
             return;
         var all = new MajorityQuorum([.. configuration.Voters.Ids, .. configuration.Learners]);
         ulong[] matched = [.. node.Tracker.Members.Select(static progress => progress.Match).OrderDescending()];
-        // As many acknowledgements as the voters alone would need, whoever gave them.
+        // Require as many acknowledgments as a voter majority, but accept them from any member.
         ulong counted = matched[Math.Min(all.Count, configuration.Voters.Incoming.Count) / 2];
         if (node.Log.TermOrZero(counted) == node.Term)
             node.Log.CommitTo(counted);
@@ -124,7 +124,7 @@ internal sealed class HeartbeatsCommitTooMuch : Mutation
     public override Message OnSend(SimMember member, Message message) =>
         message.Type == MessageType.Heartbeat ? Messages.Copy(message, commit: member.Node.CommitIndex) : message;
 
-    // A real follower would stop at once on a commit index behind its log; this one believes what it can.
+    // A real follower would panic on a commit index beyond its log, so clamp the index.
     public override Message OnReceive(SimMember member, Message message) => message.Type == MessageType.Heartbeat
         ? Messages.Copy(message, commit: Math.Min(message.Commit, member.Node.LastIndex))
         : message;
