@@ -1,8 +1,8 @@
 namespace EtcdNet.Testing;
 
 /// <summary>
-/// A clock that moves only when a test says so. Timers fire on the thread that calls <see cref="Advance"/>, in order of their
-/// due times, and each sees its own due time as the present.
+/// A clock that tests advance manually. Timers fire in due-time order on the thread that calls <see cref="Advance"/>,
+/// and each callback sees its due time as the current time.
 /// </summary>
 public sealed class ManualTimeProvider : TimeProvider
 {
@@ -13,7 +13,7 @@ public sealed class ManualTimeProvider : TimeProvider
     /// <inheritdoc/>
     public override long TimestampFrequency => TimeSpan.TicksPerSecond;
 
-    /// <summary>Timers that will fire some day.</summary>
+    /// <summary>The number of scheduled timers.</summary>
     public int ActiveTimers
     {
         get
@@ -41,7 +41,7 @@ public sealed class ManualTimeProvider : TimeProvider
         return timer;
     }
 
-    /// <summary>Lets time pass.</summary>
+    /// <summary>Advances the clock and fires the timers that become due.</summary>
     public void Advance(TimeSpan by)
     {
         long end;
@@ -79,7 +79,7 @@ public sealed class ManualTimeProvider : TimeProvider
 
         public bool Change(TimeSpan dueTime, TimeSpan period)
         {
-            // As the system's timers.
+            // Enforce the same limits as system timers.
             ArgumentOutOfRangeException.ThrowIfGreaterThan(dueTime.TotalMilliseconds, uint.MaxValue - 1, nameof(dueTime));
             ArgumentOutOfRangeException.ThrowIfGreaterThan(period.TotalMilliseconds, uint.MaxValue - 1, nameof(period));
             lock (owner._gate)

@@ -5,7 +5,7 @@ namespace EtcdNet.Testing;
 /// <content>Files and their handles.</content>
 public sealed partial class SimDisk
 {
-    // What readers see, what is on the medium, and which sectors differ. The length counts as data.
+    // Holds a file's cached contents, its durable contents and the sectors that differ. The length is treated as data.
     private sealed class SimFile
     {
         private byte[] _now = [];
@@ -14,10 +14,10 @@ public sealed partial class SimDisk
         private int _durableLength;
         private readonly SortedSet<int> _dirty = [];
 
-        // Their sync failed: readers see them, the kernel takes them for written, and nobody knows what the medium has.
+        // Sectors whose sync failed. They are readable and marked clean, but their on-disk contents are unknown.
         private readonly SortedSet<int> _unknown = [];
         private bool _isLengthUnknown;
-        private bool _shared; // with a clone or with each other: the arrays are copied before the first change
+        private bool _shared; // copy-on-write: the arrays are shared with a clone or each other
 
         internal int Length => _length;
 
@@ -58,7 +58,8 @@ public sealed partial class SimDisk
             _dirty.ExceptWith(_unknown);
             foreach (int sector in _dirty)
                 CopySector(_now, _durable, sector);
-            // A size whose sync failed counts as written too; the medium learns only of what is written within it.
+            // After a failed sync the size is also considered clean, so the durable size grows only to cover later
+            // writes.
             int end = _dirty.Count == 0 ? 0 : Math.Min(_length, (_dirty.Max + 1) * SectorBytes);
             _durableLength = _isLengthUnknown ? Math.Max(_durableLength, end) : _length;
             _dirty.Clear();
@@ -288,7 +289,7 @@ public sealed partial class SimDisk
 
         public void Dispose() => _closed = true;
 
-        // Nothing is taken off what is free: the test says how much that is.
+        // Allocation does not reduce the free space, which the test controls.
         private bool HasRoomFor(long length) => length - file.Length <= disk.FreeBytes(path);
 
         private void Check(string operation, Action? failed = null)

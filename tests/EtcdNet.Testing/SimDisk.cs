@@ -2,25 +2,25 @@ using EtcdNet.Storage.Disk;
 
 namespace EtcdNet.Testing;
 
-/// <summary>What a power cut does to a write that was not synced.</summary>
+/// <summary>How power loss affects unsynced writes.</summary>
 public enum TornWrites
 {
-    /// <summary>Everything that was not synced is gone.</summary>
+    /// <summary>All unsynced changes are lost.</summary>
     LoseAll,
 
-    /// <summary>Each 512-byte sector of it is kept or lost on its own, and each unsynced name change too.</summary>
+    /// <summary>Each unsynced 512-byte sector and directory entry is kept or lost independently.</summary>
     LoseSectors,
 }
 
 /// <summary>
-/// A disk in memory that forgets what was not synced when it is told to crash. Files are separate from names: a new name
-/// is lost unless the directory was synced. Faults can be planted. Threads may share it.
+/// An in-memory disk with fault injection that loses unsynced data in a simulated crash. A new directory entry is
+/// durable only after its directory is synced. Thread-safe.
 /// </summary>
 /// <remarks>
-/// A file's sync that fails does what Linux does: readers still see the bytes, the kernel takes them for written, so that no later
-/// sync writes them, and a power cut may find them missing. What is written there afterwards fares no better, as on ext4, until the
-/// cache was dropped. A directory's that fails leaves the names to the next one: file systems
-/// with a journal take no change after that until they are mounted again.
+/// A failed file sync behaves as on Linux: the data stays readable but is marked clean, so later syncs skip it and
+/// power loss can discard it. As on ext4, later writes to those sectors are affected too, until the cache is dropped.
+/// After a failed directory sync, the next sync persists the entries, because journaling file systems reject changes
+/// until they are remounted.
 /// </remarks>
 public sealed partial class SimDisk : IDisk
 {
@@ -35,13 +35,13 @@ public sealed partial class SimDisk : IDisk
     private DiskFailedException? _failure;
     private int _incarnation;
 
-    /// <summary>Called before every change with the operation's name and the path; may throw to plant a fault.</summary>
+    /// <summary>Called with the operation name and path before each change. Throw from it to inject a fault.</summary>
     public Action<string, string>? BeforeChange { get; set; }
 
-    /// <summary>Changes made so far, faults included.</summary>
+    /// <summary>The number of changes so far, including failed ones.</summary>
     public long Changes { get; private set; }
 
-    /// <summary>The failure after which every change is refused; null while there was none.</summary>
+    /// <summary>The failure that made the disk reject all further changes, or null.</summary>
     public DiskFailedException? StoppedBy
     {
         get
@@ -51,7 +51,7 @@ public sealed partial class SimDisk : IDisk
         }
     }
 
-    /// <summary>Operations that were tried after <see cref="StoppedBy"/>, and refused.</summary>
+    /// <summary>The operations that were rejected after <see cref="StoppedBy"/> was set.</summary>
     public IReadOnlyList<(string Operation, string Path)> Refused
     {
         get
@@ -61,28 +61,30 @@ public sealed partial class SimDisk : IDisk
         }
     }
 
-    /// <summary>What <see cref="FreeBytes"/> answers.</summary>
+    /// <summary>The value that <see cref="FreeBytes"/> returns.</summary>
     public long Free { get; set; } = long.MaxValue;
 
-    /// <summary>Answers <see cref="FreeBytes"/> instead, when directories are on volumes of their own.</summary>
+    /// <summary>Overrides <see cref="FreeBytes"/> per directory, to simulate separate volumes.</summary>
     public Func<string, long>? FreeIn { get; set; }
 
-    /// <summary>What <see cref="FreeFiles"/> answers.</summary>
+    /// <summary>The value that <see cref="FreeFiles"/> returns.</summary>
     public long FilesLeft { get; set; } = long.MaxValue;
 
-    /// <summary>For a deliberate bug: <see cref="IDiskFile.DropCache"/> does nothing.</summary>
+    /// <summary>Makes <see cref="IDiskFile.DropCache"/> do nothing, to simulate a bug.</summary>
     public bool KeepsCache { get; set; }
 
     /// <summary>
-    /// Asked with the path whenever a part of a file is written out. A task is a failure: the kernel takes the bytes for written at once and tells
-    /// nobody else of it, and the caller learns of it when the task has ended.
+    /// Called with the path on each writeback of a file range. Returning a task injects a failure: the data is
+    /// immediately marked clean, and only this caller gets the error, after the task completes.
     /// </summary>
     public Func<string, Task?>? FailsWriteOut { get; set; }
 
     /// <summary>Called before every read of a file with its path and offset; may throw an <see cref="IOException"/>.</summary>
     public Action<string, long>? BeforeRead { get; set; }
 
-    /// <summary>Power cut: open files are dead, what was not synced is lost as far as the seed says.</summary>
+    /// <summary>
+    /// Simulates power loss. Invalidates open files and discards unsynced data as <paramref name="torn"/> specifies.
+    /// </summary>
     public void Crash(Random random, TornWrites torn = TornWrites.LoseSectors)
     {
         lock (_lock)
@@ -103,7 +105,7 @@ public sealed partial class SimDisk : IDisk
                     _durableNames[path] = survivor;
             }
 
-            // A journal takes both halves of a renaming or none.
+            // A journal makes renames atomic.
             foreach ((string path, SimFile file) in _names.Where(pair => named.Contains(pair.Value) && !_durableNames.ContainsValue(pair.Value)).ToList())
                 _durableNames[path] = file;
             _names = new Dictionary<string, SimFile>(_durableNames, StringComparer.Ordinal);
@@ -111,8 +113,8 @@ public sealed partial class SimDisk : IDisk
     }
 
     /// <summary>
-    /// kill -9 of the process: open files are dead and locks are free, but the kernel still holds what was written and not
-    /// synced, and a power cut may still take it.
+    /// Simulates kill -9. Invalidates open files and releases locks. Unsynced data stays in the page cache, where power
+    /// loss can still discard it.
     /// </summary>
     public void Kill()
     {
@@ -128,7 +130,7 @@ public sealed partial class SimDisk : IDisk
     }
 
     /// <summary>
-    /// The kernel needs memory: of the pages that it takes for written some are dropped, and the next reader sees what the medium has.
+    /// Simulates memory pressure by evicting some clean pages, so that readers see the on-disk contents.
     /// </summary>
     public void DropCleanPages(Random random)
     {
@@ -139,7 +141,7 @@ public sealed partial class SimDisk : IDisk
         }
     }
 
-    /// <summary>A copy of what is on it now; nothing counts as unsynced there.</summary>
+    /// <summary>Returns a copy of the disk in which all current contents are durable.</summary>
     public SimDisk Clone()
     {
         lock (_lock)
@@ -152,14 +154,14 @@ public sealed partial class SimDisk : IDisk
         }
     }
 
-    /// <summary>Changes bytes behind everybody's back (bit rot).</summary>
+    /// <summary>Modifies a file's bytes directly, to simulate bit rot.</summary>
     public void Corrupt(string path, Action<byte[]> change)
     {
         lock (_lock)
             _names[path].Corrupt(change);
     }
 
-    /// <summary>Puts a file in place behind everybody's back, as somebody who copies files does.</summary>
+    /// <summary>Creates or replaces a file directly and durably, as if an operator had copied it.</summary>
     public void Put(string path, byte[] bytes)
     {
         lock (_lock)
@@ -170,7 +172,7 @@ public sealed partial class SimDisk : IDisk
         }
     }
 
-    /// <summary>Removes a file behind everybody's back.</summary>
+    /// <summary>Deletes a file directly and durably.</summary>
     public void Lose(string path)
     {
         lock (_lock)
@@ -187,7 +189,7 @@ public sealed partial class SimDisk : IDisk
             return [.. _names.Keys.Order(StringComparer.Ordinal)];
     }
 
-    /// <summary>Bytes of a file.</summary>
+    /// <summary>Returns a file's contents.</summary>
     public byte[] Bytes(string path)
     {
         lock (_lock)
@@ -228,7 +230,7 @@ public sealed partial class SimDisk : IDisk
     }
 
     /// <inheritdoc/>
-    /// <remarks>Directories are durable at once: the rules that are tested are those of files.</remarks>
+    /// <remarks>Directories are durable immediately, because the tests cover only file durability.</remarks>
     public void CreateDirectory(string path)
     {
         lock (_lock)

@@ -4,9 +4,9 @@ using System.Text;
 namespace EtcdNet.Testing.Bolt;
 
 /// <summary>
-/// Reads a bbolt file and believes nothing: every page must be one of the meta pages, the freelist, free, or a node of exactly one
-/// tree; checksums, numbers, positions, the order of keys and the depth of leaves must be right. Written from the description of the
-/// format, and shares no code with the writer. The whole file is in memory.
+/// A strict, in-memory reader of bbolt files. Every page must be a meta page, the freelist, a free page or a node of
+/// exactly one tree. Checksums, page IDs, offsets, key order and leaf depth are all validated. It follows the format
+/// description and shares no code with the writer.
 /// </summary>
 public sealed class BoltReader
 {
@@ -41,14 +41,14 @@ public sealed class BoltReader
         Require(orphan < 0, $"page {orphan} belongs to nobody");
     }
 
-    /// <summary>What is in the buckets, by their names.</summary>
+    /// <summary>The contents of each bucket, by bucket name.</summary>
     public IReadOnlyDictionary<string, BoltPair[]> Buckets => _buckets;
 
-    /// <summary>Levels of the deepest tree.</summary>
+    /// <summary>The depth of the deepest tree.</summary>
     public int Depth { get; private set; }
 
-    /// <summary>Reads a whole file.</summary>
-    /// <exception cref="InvalidDataException">It is not a right bbolt file.</exception>
+    /// <summary>Reads and validates a file.</summary>
+    /// <exception cref="InvalidDataException">The file is not a valid bbolt database.</exception>
     public static BoltReader Read(byte[] file) => new(file);
 
     private (ulong Root, ulong Freelist, ulong Pages, ulong Transaction) ReadMeta()
@@ -108,7 +108,7 @@ public sealed class BoltReader
             int key = element + I32(flags == Leaf ? element + 4 : element);
             int keyBytes = I32(flags == Leaf ? element + 8 : element + 4);
             int valueBytes = flags == Leaf ? I32(element + 12) : 0;
-            // Data stand without gaps, in the order of the elements.
+            // Element data must be contiguous and in element order.
             Require(key == expected && keyBytes > 0 && valueBytes >= 0, $"element {i} of page {id} of {name} is out of place");
             expected = key + keyBytes + valueBytes;
             Require(expected <= start + bytes, $"element {i} of page {id} of {name} leaves its page");
@@ -155,5 +155,5 @@ public sealed class BoltReader
     }
 }
 
-/// <summary>A pair of a bbolt bucket.</summary>
+/// <summary>A key-value pair in a bbolt bucket.</summary>
 public sealed record BoltPair(byte[] Key, byte[] Value);

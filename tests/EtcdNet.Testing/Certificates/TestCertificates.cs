@@ -6,7 +6,9 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Testing.Certificates;
 
-/// <summary>A certificate authority of the test's own, and what it signed, as PEM files in a directory of its own.</summary>
+/// <summary>
+/// A test CA that writes its own certificate and the certificates that it issues as PEM files in a temporary directory.
+/// </summary>
 public sealed class TestCertificates : IDisposable
 {
     private readonly TempDirectory _directory = new();
@@ -14,7 +16,7 @@ public sealed class TestCertificates : IDisposable
     private readonly string _chain;
     private int _revocations;
 
-    /// <summary>Makes the authority, signed by itself or by another one.</summary>
+    /// <summary>Creates a self-signed CA, or an intermediate CA if an issuer is given.</summary>
     public TestCertificates(string name = "authority", TestCertificates? issuer = null, CertificateWishes? wishes = null)
     {
         wishes ??= new CertificateWishes();
@@ -40,16 +42,18 @@ public sealed class TestCertificates : IDisposable
         File.WriteAllText(Authority, _authority.ExportCertificatePem());
     }
 
-    /// <summary>File of the authority's certificate.</summary>
+    /// <summary>The path of the CA certificate.</summary>
     public string Authority => _directory.At("ca.pem");
 
-    /// <summary>The authority's certificate.</summary>
+    /// <summary>The CA certificate.</summary>
     public X509Certificate2 Certificate => _authority;
 
-    /// <summary>A path among the files.</summary>
+    /// <summary>Returns the path of a file in the CA's directory.</summary>
     public string At(string name) => _directory.At(name);
 
-    /// <summary>Makes a certificate, for 127.0.0.1 unless wished otherwise; gives the files of it, with those that lead to its root, and of its key.</summary>
+    /// <summary>
+    /// Issues a certificate, by default for 127.0.0.1. Returns the paths of the certificate chain and the key.
+    /// </summary>
     public (string Certificate, string Key) Issue(string name, CertificateWishes? wishes = null)
     {
         wishes ??= new CertificateWishes();
@@ -72,7 +76,7 @@ public sealed class TestCertificates : IDisposable
         return files;
     }
 
-    /// <summary>Signs the certificate of another authority as well, which has a second issuer then; gives it as PEM.</summary>
+    /// <summary>Cross-signs another CA's certificate and returns the result as PEM.</summary>
     public string CrossSign(TestCertificates other)
     {
         var request = new CertificateRequest(other._authority.SubjectName, other._authority.PublicKey, HashAlgorithmName.SHA256);
@@ -83,7 +87,9 @@ public sealed class TestCertificates : IDisposable
         return signed.ExportCertificatePem();
     }
 
-    /// <summary>Writes the list of revoked certificates; the file is always the same.</summary>
+    /// <summary>
+    /// Writes a CRL that revokes the given certificates and returns its path, which is always the same.
+    /// </summary>
     public string Revoke(params string[] certificateFiles)
     {
         var list = new CertificateRevocationListBuilder();
@@ -94,7 +100,7 @@ public sealed class TestCertificates : IDisposable
         return At("crl.pem");
     }
 
-    /// <summary>Puts a whole file in the place of another, as those who rotate certificates should.</summary>
+    /// <summary>Replaces a file atomically, as certificate rotation should.</summary>
     public static void Replace(string path, string text)
     {
         File.WriteAllText($"{path}.new", text);
@@ -108,7 +114,7 @@ public sealed class TestCertificates : IDisposable
         _directory.Dispose();
     }
 
-    /// <summary>Says which of several authorities of one name signs.</summary>
+    /// <summary>Adds the authority key identifier, which distinguishes CAs with the same name.</summary>
     private void Identify(CertificateRequest request)
     {
         if (_authority.Extensions.OfType<X509SubjectKeyIdentifierExtension>().FirstOrDefault() is { } identifier)
@@ -140,45 +146,47 @@ public sealed class TestCertificates : IDisposable
     private static X509EnhancedKeyUsageExtension UsagesOf(CertificateWishes wishes) => new([.. wishes.Purposes.Select(static purpose => new Oid(purpose))], critical: false);
 }
 
-/// <summary>How a certificate is to be made.</summary>
+/// <summary>Options for creating a test certificate.</summary>
 public sealed record CertificateWishes
 {
-    /// <summary>Purpose of certificates of servers.</summary>
+    /// <summary>The OID of the serverAuth extended key usage.</summary>
     public const string Server = "1.3.6.1.5.5.7.3.1";
 
-    /// <summary>Purpose of certificates of clients.</summary>
+    /// <summary>The OID of the clientAuth extended key usage.</summary>
     public const string Client = "1.3.6.1.5.5.7.3.2";
 
-    /// <summary>The common name; null: the name of the file.</summary>
+    /// <summary>The common name. Defaults to the file name.</summary>
     public string? CommonName { get; init; }
 
     /// <summary>The complete subject, instead of <see cref="CommonName"/>.</summary>
     public X500DistinguishedName? Subject { get; init; }
 
-    /// <summary>Host names and addresses.</summary>
+    /// <summary>The subject alternative names: host names and IP addresses.</summary>
     public IReadOnlyList<string> Names { get; init; } = ["127.0.0.1"];
 
-    /// <summary>Object identifiers; none: good for everything.</summary>
+    /// <summary>The extended key usage OIDs. An empty list allows all uses.</summary>
     public IReadOnlyList<string> Purposes { get; init; } = [];
 
-    /// <summary>Where it says that the certificate of its authority can be fetched; null: it does not.</summary>
+    /// <summary>The CA issuers URL for the authority information access extension, or null to omit it.</summary>
     public string? AuthorityUrl { get; init; }
 
-    /// <summary>Begin of its validity.</summary>
+    /// <summary>The start of the validity period.</summary>
     public DateTimeOffset From { get; init; } = DateTimeOffset.UtcNow.AddHours(-1);
 
-    /// <summary>End of its validity.</summary>
+    /// <summary>The end of the validity period.</summary>
     public DateTimeOffset To { get; init; } = DateTimeOffset.UtcNow.AddDays(1);
 
-    /// <summary>An RSA key instead of an EC key.</summary>
+    /// <summary>Whether to use an RSA key instead of an EC key.</summary>
     public bool IsRsa { get; init; }
 
-    /// <summary>Whether the certificates that lead to the root are in the file.</summary>
+    /// <summary>Whether the file includes the intermediate certificates.</summary>
     public bool WithIntermediates { get; init; } = true;
 
-    /// <summary>Of an authority: whether it and what it signs name its key, as they do when usual tools made them.</summary>
+    /// <summary>
+    /// For a CA: whether it and the certificates that it issues have key identifiers, which common tools add.
+    /// </summary>
     public bool HasKeyIdentifier { get; init; } = true;
 
-    /// <summary>Of an authority: whether it says that it is one.</summary>
+    /// <summary>For a CA: the value of the CA flag in its basic constraints.</summary>
     public bool MaySign { get; init; } = true;
 }

@@ -3,10 +3,10 @@ using Google.Protobuf;
 
 namespace EtcdNet.Testing.Clients;
 
-/// <summary>The RPCs of etcd that the tests use, typed. Thread-safe.</summary>
+/// <summary>A typed client for the etcd RPCs that the tests use. Thread-safe.</summary>
 public sealed class EtcdClient(Uri server) : IDisposable
 {
-    /// <summary>The client underneath, for raw calls.</summary>
+    /// <summary>The underlying client, for raw calls.</summary>
     public GrpcTestClient Grpc { get; } = new(server);
 
     /// <summary>KV/Range.</summary>
@@ -20,7 +20,7 @@ public sealed class EtcdClient(Uri server) : IDisposable
     public Task<GrpcReply<PutResponse>> PutAsync(PutRequest request, CancellationToken cancellation = default) =>
         Grpc.CallAsync<PutResponse>("/etcdserverpb.KV/Put", request, cancellation);
 
-    /// <summary>KV/Put of a text.</summary>
+    /// <summary>KV/Put with a string key and value.</summary>
     public Task<GrpcReply<PutResponse>> PutAsync(string key, string value) =>
         PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8(key), Value = ByteString.CopyFromUtf8(value) });
 

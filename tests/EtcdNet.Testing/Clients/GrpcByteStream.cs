@@ -2,7 +2,9 @@ using EtcdNet.Protocol;
 
 namespace EtcdNet.Testing.Clients;
 
-/// <summary>A streaming call in progress, as bytes. One reader at a time; sending is independent of reading.</summary>
+/// <summary>
+/// An untyped streaming call. Only one read may be in progress at a time; sending is independent of reading.
+/// </summary>
 public sealed class GrpcByteStream : IDisposable
 {
     private static readonly TimeSpan _readLimit = TimeSpan.FromSeconds(15);
@@ -18,7 +20,7 @@ public sealed class GrpcByteStream : IDisposable
         _response = response;
     }
 
-    /// <summary>The status of the call, once <see cref="ReadAsync"/> has given null.</summary>
+    /// <summary>The call's final status, available after <see cref="ReadAsync"/> returns null.</summary>
     public (GrpcStatus Status, string Message)? End { get; private set; }
 
     /// <summary>Sends a framed message.</summary>
@@ -27,8 +29,8 @@ public sealed class GrpcByteStream : IDisposable
     /// <summary>Half-closes: nothing more will be sent.</summary>
     public void CompleteRequests() => _requests.Complete();
 
-    /// <summary>The body of the next answer, or null at the end of the call.</summary>
-    /// <exception cref="TimeoutException">Nothing came within the limit, 15 s by default.</exception>
+    /// <summary>Reads the next response body. Returns null at the end of the call.</summary>
+    /// <exception cref="TimeoutException">No response arrived within the limit (default 15 s).</exception>
     public async Task<byte[]?> ReadAsync(TimeSpan? limit = null)
     {
         using var cancel = new CancellationTokenSource(limit ?? _readLimit);
@@ -47,7 +49,7 @@ public sealed class GrpcByteStream : IDisposable
         }
     }
 
-    /// <summary>Ends the call; the server sees a cancellation when it was not over.</summary>
+    /// <summary>Closes the call. If it is still in progress, the server sees a cancellation.</summary>
     public void Dispose()
     {
         _requests.Complete();

@@ -6,15 +6,18 @@ using Google.Protobuf;
 
 namespace EtcdNet.Testing.Clients;
 
-/// <summary>The bytes of gRPC over HTTP/2: a message is a flag byte, its length in four big-endian bytes, and its body; the status comes as trailers.</summary>
+/// <summary>
+/// gRPC framing over HTTP/2. A message consists of a flag byte, a four-byte big-endian length and the body. The status
+/// is sent in trailers.
+/// </summary>
 public static class GrpcFrames
 {
     private const int PrefixLength = 5;
 
-    /// <summary>A message with its prefix.</summary>
+    /// <summary>Serializes a message and adds the gRPC prefix.</summary>
     public static byte[] Encode(IMessage message) => Encode(message.ToByteArray(), compressed: false);
 
-    /// <summary>Any body with a prefix.</summary>
+    /// <summary>Adds the gRPC prefix to arbitrary bytes.</summary>
     public static byte[] Encode(ReadOnlySpan<byte> body, bool compressed)
     {
         var frame = new byte[PrefixLength + body.Length];
@@ -35,11 +38,13 @@ public static class GrpcFrames
             throw new InvalidDataException($"bad prefix of a gRPC message: {read} bytes, flag {prefix[0]}");
         var body = new byte[BinaryPrimitives.ReadUInt32BigEndian(prefix.AsSpan(1))];
         await stream.ReadExactlyAsync(body, cancellation);
-        // A server may answer a compressed request in the same way.
+        // A server may compress its response to a compressed request.
         return prefix[0] == 0 ? body : Unpack(body);
     }
 
-    /// <summary>The status of a finished response: in the trailers, or in the headers when there was no body.</summary>
+    /// <summary>
+    /// Returns the status of a completed response, from the trailers or, if there was no body, from the headers.
+    /// </summary>
     public static (GrpcStatus Status, string Message) Status(HttpResponseMessage response)
     {
         var (status, message) = (Find(response, "grpc-status"), Find(response, "grpc-message"));

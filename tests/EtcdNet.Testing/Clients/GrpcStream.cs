@@ -3,12 +3,14 @@ using Google.Protobuf;
 
 namespace EtcdNet.Testing.Clients;
 
-/// <summary>A streaming call in progress, typed. One reader at a time; sending is independent of reading.</summary>
+/// <summary>
+/// A typed streaming call. Only one read may be in progress at a time; sending is independent of reading.
+/// </summary>
 public sealed class GrpcStream<TRequest, TResponse>(GrpcByteStream bytes) : IDisposable
     where TRequest : class, IMessage<TRequest>
     where TResponse : class, IMessage<TResponse>, new()
 {
-    /// <summary>The status of the call, once <see cref="ReadAsync"/> has given null.</summary>
+    /// <summary>The call's final status, available after <see cref="ReadAsync"/> returns null.</summary>
     public (GrpcStatus Status, string Message)? End => bytes.End;
 
     /// <summary>Sends a message.</summary>
@@ -17,8 +19,8 @@ public sealed class GrpcStream<TRequest, TResponse>(GrpcByteStream bytes) : IDis
     /// <summary>Half-closes: nothing more will be sent.</summary>
     public void CompleteRequests() => bytes.CompleteRequests();
 
-    /// <summary>The next answer, or null at the end of the call.</summary>
-    /// <exception cref="TimeoutException">Nothing came within the limit, 15 s by default.</exception>
+    /// <summary>Reads the next response. Returns null at the end of the call.</summary>
+    /// <exception cref="TimeoutException">No response arrived within the limit (default 15 s).</exception>
     public async Task<TResponse?> ReadAsync(TimeSpan? limit = null)
     {
         if (await bytes.ReadAsync(limit) is not { } body)
@@ -28,10 +30,10 @@ public sealed class GrpcStream<TRequest, TResponse>(GrpcByteStream bytes) : IDis
         return value;
     }
 
-    /// <summary>The next answer, which must come before the call ends.</summary>
+    /// <summary>Reads the next response, and throws if the call ends first.</summary>
     public async Task<TResponse> NextAsync(TimeSpan? limit = null) =>
         await ReadAsync(limit) ?? throw new GrpcCallException(End!.Value.Status, End.Value.Message);
 
-    /// <summary>Ends the call; the server sees a cancellation when it was not over.</summary>
+    /// <summary>Closes the call. If it is still in progress, the server sees a cancellation.</summary>
     public void Dispose() => bytes.Dispose();
 }

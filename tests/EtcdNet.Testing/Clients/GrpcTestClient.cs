@@ -9,22 +9,21 @@ using Google.Protobuf;
 namespace EtcdNet.Testing.Clients;
 
 /// <summary>
-/// A gRPC client over HTTP/2, small enough to be trusted, with access to the raw bytes so that a test can send what no
-/// real client would. Thread-safe.
+/// A minimal gRPC client over HTTP/2. It exposes raw bytes, so that tests can send malformed requests. Thread-safe.
 /// </summary>
 public sealed class GrpcTestClient : IDisposable
 {
     private static readonly TimeSpan _callLimit = TimeSpan.FromSeconds(30);
     private readonly HttpClient _http;
 
-    /// <summary>A client with connections of its own to one server.</summary>
+    /// <summary>Creates a client with its own connections to one server.</summary>
     public GrpcTestClient(Uri server, SslClientAuthenticationOptions? tls = null)
     {
         var handler = new SocketsHttpHandler
         {
             EnableMultipleHttp2Connections = true,
             UseProxy = false,
-            // One character a byte, so that a test can send headers that are no text.
+            // Encode headers as Latin-1, so that tests can send arbitrary bytes.
             RequestHeaderEncodingSelector = static (_, _) => Encoding.Latin1,
             ConnectCallback = ConnectAsync,
             SslOptions = tls ?? new SslClientAuthenticationOptions(),
@@ -38,12 +37,12 @@ public sealed class GrpcTestClient : IDisposable
         };
     }
 
-    /// <summary>A unary call. <paramref name="path"/> is <c>/package.Service/Method</c>.</summary>
+    /// <summary>Sends a unary call. <paramref name="path"/> is <c>/package.Service/Method</c>.</summary>
     public Task<GrpcReply<TResponse>> CallAsync<TResponse>(string path, IMessage request, CancellationToken cancellation = default)
         where TResponse : class, IMessage<TResponse>, new() =>
         CallRawAsync<TResponse>(path, GrpcFrames.Encode(request), null, cancellation);
 
-    /// <summary>A unary call with any bytes as its body and additional headers.</summary>
+    /// <summary>Sends a unary call with an arbitrary body and additional headers.</summary>
     public async Task<GrpcReply<TResponse>> CallRawAsync<TResponse>(
         string path,
         byte[] body,
@@ -59,7 +58,7 @@ public sealed class GrpcTestClient : IDisposable
         return new GrpcReply<TResponse>(reply.Status, reply.Message, value);
     }
 
-    /// <summary>A unary call of bytes: the framed request goes in, the body of the answer comes out. It may take 30 s unless told.</summary>
+    /// <summary>Sends a framed unary request and returns the response body. The default timeout is 30 s.</summary>
     public async Task<GrpcReply<byte[]>> CallBytesAsync(
         string path,
         byte[] body,
@@ -81,13 +80,13 @@ public sealed class GrpcTestClient : IDisposable
         return new GrpcReply<byte[]>(status, message, status == GrpcStatus.OK ? answer : null);
     }
 
-    /// <summary>Opens a call whose requests and answers are streams.</summary>
+    /// <summary>Opens a typed streaming call.</summary>
     public GrpcStream<TRequest, TResponse> Open<TRequest, TResponse>(string path, IReadOnlyDictionary<string, string>? headers = null)
         where TRequest : class, IMessage<TRequest>
         where TResponse : class, IMessage<TResponse>, new() =>
         new(OpenBytes(path, headers));
 
-    /// <summary>Opens a streaming call of bytes.</summary>
+    /// <summary>Opens an untyped streaming call.</summary>
     public GrpcByteStream OpenBytes(string path, IReadOnlyDictionary<string, string>? headers = null)
     {
         var content = new StreamedRequests();
@@ -98,7 +97,10 @@ public sealed class GrpcTestClient : IDisposable
     /// <summary>Closes the connections; calls in progress fail.</summary>
     public void Dispose() => _http.Dispose();
 
-    /// <summary>HttpClient asks each new socket for its other end. When that is gone by then, a bare SocketException would come instead of what callers expect.</summary>
+    /// <summary>
+    /// Connects and caches the remote endpoint. HttpClient reads it later, which would throw an unwrapped
+    /// SocketException if the server has disconnected by then.
+    /// </summary>
     private static async ValueTask<Stream> ConnectAsync(SocketsHttpConnectionContext context, CancellationToken cancellation)
     {
         var socket = new Socket(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };

@@ -5,8 +5,8 @@ using Google.Protobuf;
 namespace EtcdNet.Testing.Clients;
 
 /// <summary>
-/// One client that sends one request after the other, in a process of its own (h2load): what a busy test adds to its own waiting is not
-/// taken for the server's.
+/// Sends sequential requests from a separate h2load process, so that delays in a busy test process are not counted as
+/// server latency.
 /// </summary>
 public sealed class SteadyWriter : IAsyncDisposable
 {
@@ -16,7 +16,7 @@ public sealed class SteadyWriter : IAsyncDisposable
 
     private SteadyWriter(TempDirectory files, Command h2load) => (_files, _h2load) = (files, h2load);
 
-    /// <summary>Starts to send.</summary>
+    /// <summary>Starts sending requests.</summary>
     public static SteadyWriter Start(Uri server, string path, IMessage request, int count)
     {
         var files = new TempDirectory();
@@ -29,16 +29,16 @@ public sealed class SteadyWriter : IAsyncDisposable
         return new SteadyWriter(files, Command.Start("h2load", arguments));
     }
 
-    /// <summary>Lets it come to its end.</summary>
-    /// <returns>How long each request took, in milliseconds, ascending.</returns>
+    /// <summary>Waits for all requests to complete.</summary>
+    /// <returns>The latencies in milliseconds, in ascending order.</returns>
     public async Task<double[]> FinishAsync(TimeSpan limit)
     {
         await _h2load.FinishAsync(limit);
         return Read();
     }
 
-    /// <summary>Ends it in the middle of a request.</summary>
-    /// <returns>How long each finished request took, in milliseconds, ascending.</returns>
+    /// <summary>Stops the load immediately.</summary>
+    /// <returns>The latencies of completed requests in milliseconds, in ascending order.</returns>
     public async Task<double[]> StopAsync()
     {
         await EndAsync();

@@ -3,7 +3,9 @@ using System.Threading.Channels;
 
 namespace EtcdNet.Testing.Clients;
 
-/// <summary>The body of a call that goes on: frames are sent when they come, until the caller completes it.</summary>
+/// <summary>
+/// The request body of a streaming call. It sends frames as they are added, until the caller completes it.
+/// </summary>
 internal sealed class StreamedRequests : HttpContent
 {
     private readonly Channel<byte[]> _frames = Channel.CreateUnbounded<byte[]>();

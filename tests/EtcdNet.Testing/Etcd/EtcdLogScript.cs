@@ -7,7 +7,7 @@ using Google.Protobuf;
 
 namespace EtcdNet.Testing.Etcd;
 
-/// <summary>The write-ahead log of an etcd, record by record, so that a test can say what the etcd went through.</summary>
+/// <summary>Builds an etcd WAL record by record, so that tests can construct any member history.</summary>
 public sealed class EtcdLogScript
 {
     private const int MetadataType = 1;
@@ -23,7 +23,7 @@ public sealed class EtcdLogScript
     private ulong _last;
     private HardState? _state;
 
-    /// <summary>A log from its beginning.</summary>
+    /// <summary>Creates an empty log.</summary>
     public EtcdLogScript(ulong memberId, ulong clusterId)
     {
         _metadata = new Metadata { NodeID = memberId, ClusterID = clusterId }.ToByteString();
@@ -31,17 +31,17 @@ public sealed class EtcdLogScript
         Snapshot(0, 0);
     }
 
-    /// <summary>Bytes that the last file has reserved behind its records.</summary>
+    /// <summary>The number of preallocated bytes after the records in the last file.</summary>
     public int Reserved { get; init; } = 8192;
 
-    /// <summary>Its files by name.</summary>
+    /// <summary>The WAL files by name.</summary>
     public IReadOnlyList<KeyValuePair<string, byte[]>> Files =>
         [.. _files.Select((file, i) => KeyValuePair.Create(file.Name, (byte[])[.. file.Bytes.ToArray(), .. new byte[i == _files.Count - 1 ? Reserved : 0]]))];
 
-    /// <summary>Where the next record is going to stand in the last file.</summary>
+    /// <summary>The offset of the next record in the last file.</summary>
     public int Position => (int)_files[^1].Bytes.Length;
 
-    /// <summary>An entry; one that was there before is replaced, with all behind it.</summary>
+    /// <summary>Appends an entry. It supersedes any existing entries at the same or a higher index.</summary>
     public EtcdLogScript Entry(ulong index, ulong term, ReadOnlySpan<byte> data = default, EntryType type = Protocol.Raftpb.EntryType.EntryNormal)
     {
         Append(EntryType, new Entry { Type = type, Term = term, Index = index, Data = ByteString.CopyFrom(data) }.ToByteString());
@@ -49,7 +49,7 @@ public sealed class EtcdLogScript
         return this;
     }
 
-    /// <summary>Term, vote and commit index.</summary>
+    /// <summary>Appends a hard state record: term, vote and commit index.</summary>
     public EtcdLogScript State(ulong term, ulong vote, ulong commit)
     {
         _state = new HardState { Term = term, Vote = vote, Commit = commit };
@@ -57,7 +57,9 @@ public sealed class EtcdLogScript
         return this;
     }
 
-    /// <summary>A state was stored: the member's own, or one that came from the leader and takes the place of the entries.</summary>
+    /// <summary>
+    /// Appends a snapshot record, for either a local snapshot or one from the leader that replaces the entries.
+    /// </summary>
     public EtcdLogScript Snapshot(ulong index, ulong term)
     {
         Append(SnapshotType, new Protocol.Walpb.Snapshot { Index = index, Term = term }.ToByteString());
@@ -65,7 +67,7 @@ public sealed class EtcdLogScript
         return this;
     }
 
-    /// <summary>Goes on in another file.</summary>
+    /// <summary>Starts a new WAL file.</summary>
     public EtcdLogScript Cut(ulong? firstIndex = null)
     {
         ulong first = firstIndex ?? (_files.Count == 0 ? 0 : _last + 1);
@@ -77,7 +79,7 @@ public sealed class EtcdLogScript
         return this;
     }
 
-    /// <summary>Puts the files into a directory.</summary>
+    /// <summary>Writes the files to a directory.</summary>
     public void Store(SimDisk disk, string directory)
     {
         foreach ((string name, byte[] bytes) in Files)

@@ -2,14 +2,17 @@ using EtcdNet.Testing.Simulated;
 
 namespace EtcdNet.Testing.Histories;
 
-/// <summary>What a client of a server process did to one key, and what it was told.</summary>
+/// <summary>A client operation on one key, with its result.</summary>
 /// <param name="Key">The key.</param>
-/// <param name="Register">The operation as one on a register: 0 is "no such key"; a delete writes 0, a delete of nothing and a refused swap are reads.</param>
-/// <param name="Revision">The revision in the header of the answer; 0 without an answer.</param>
-/// <param name="IsSerializable">A read that may be old, but not wrong.</param>
+/// <param name="Register">
+/// The equivalent register operation. A missing key is 0, so a delete writes 0. A delete of a missing key and a failed
+/// swap are reads.
+/// </param>
+/// <param name="Revision">The revision in the response header, or 0 if there was no response.</param>
+/// <param name="IsSerializable">Whether this is a serializable read, which may be stale.</param>
 public sealed record ClientOperation(string Key, RegisterOperation Register, long Revision, bool IsSerializable = false)
 {
-    /// <summary>It may have changed the key.</summary>
+    /// <summary>Whether the operation may have changed the key.</summary>
     public bool IsWrite => Register.Action != RegisterAction.Read;
 
     /// <inheritdoc/>
@@ -19,5 +22,5 @@ public sealed record ClientOperation(string Key, RegisterOperation Register, lon
 /// <summary>One change of the store, as a watcher sees it. The value 0 is a deletion.</summary>
 public readonly record struct StoreEvent(long Revision, string Key, long Value);
 
-/// <summary>What clients saw cannot have been, or a write is lost.</summary>
+/// <summary>Thrown when a client history is inconsistent or a write was lost.</summary>
 public sealed class HistoryException(string message) : Exception(message);

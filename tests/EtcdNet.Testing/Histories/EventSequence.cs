@@ -1,8 +1,8 @@
 namespace EtcdNet.Testing.Histories;
 
 /// <summary>
-/// What one watcher was told over all its connections: each event once, in order, nothing left out. Add is for one thread at a time;
-/// the properties are for any.
+/// The events that one watcher received across all its connections, which must be complete, in order and without
+/// duplicates. Only one thread may call Add at a time; the properties are thread-safe.
 /// </summary>
 public sealed class EventSequence(string who)
 {
@@ -13,8 +13,8 @@ public sealed class EventSequence(string who)
     /// <summary>Revision of the newest event; 0 before the first.</summary>
     public long Last => Interlocked.Read(ref _last);
 
-    /// <summary>Takes what came in one message.</summary>
-    /// <exception cref="HistoryException">An event came again or out of order.</exception>
+    /// <summary>Adds the events of one response.</summary>
+    /// <exception cref="HistoryException">An event is duplicated or out of order.</exception>
     public void Add(IEnumerable<StoreEvent> events)
     {
         lock (_gate)
@@ -29,8 +29,10 @@ public sealed class EventSequence(string who)
         }
     }
 
-    /// <summary>Compares what came since the last call, up to a revision, with what the store says has happened. What came after it stays.</summary>
-    /// <exception cref="HistoryException">They differ.</exception>
+    /// <summary>
+    /// Removes the events up to a revision and compares them with the store's history. Later events are kept.
+    /// </summary>
+    /// <exception cref="HistoryException">The events differ.</exception>
     public void TakeAndCompare(long last, IReadOnlyList<StoreEvent> truth)
     {
         lock (_gate)

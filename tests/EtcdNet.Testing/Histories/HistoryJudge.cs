@@ -3,17 +3,17 @@ using EtcdNet.Testing.Simulated;
 namespace EtcdNet.Testing.Histories;
 
 /// <summary>
-/// Judges what clients saw of a replicated store, in two ways that know nothing of each other: each key must be linearizable by
-/// itself (<see cref="RegisterHistory"/>), and every answer must agree with the store's own history of events and with real time:
-/// revisions only grow between an answer and the next question. The second way costs n log n and also judges across keys.
+/// Verifies a client history with two independent checks. First, each key must be linearizable
+/// (<see cref="RegisterHistory"/>). Second, every response must match the store's event history, and revisions must not
+/// decrease in real time. The second check takes O(n log n) and also covers ordering across keys.
 /// </summary>
 public sealed class HistoryJudge
 {
     private readonly HashSet<(string Key, long Value)> _open = [];
     private long _revision;
 
-    /// <summary>Judges the operations that began and ended since the last call, and the events since then, in order.</summary>
-    /// <exception cref="HistoryException">Something is wrong; the message names the operations.</exception>
+    /// <summary>Verifies the operations that ran since the last call against the ordered events since then.</summary>
+    /// <exception cref="HistoryException">The history is invalid. The message names the operations.</exception>
     public void Judge(IReadOnlyList<ClientOperation> operations, IReadOnlyList<StoreEvent> events)
     {
         CheckOrder(events);
@@ -25,7 +25,10 @@ public sealed class HistoryJudge
             _revision = events[^1].Revision;
     }
 
-    /// <summary>Each change has a place of its own. A transaction of these clients changes one key, so revisions do not repeat.</summary>
+    /// <summary>
+    /// Checks that revisions strictly increase. These clients change one key per transaction, so revisions do not
+    /// repeat.
+    /// </summary>
     private void CheckOrder(IReadOnlyList<StoreEvent> events)
     {
         long last = _revision;
@@ -37,7 +40,9 @@ public sealed class HistoryJudge
         }
     }
 
-    /// <summary>What was acknowledged is there as it was acknowledged; what is there was asked for, and happened once.</summary>
+    /// <summary>
+    /// Checks that every acknowledged write is in the store, and that every change was requested and happened once.
+    /// </summary>
     private void CheckWrites(IReadOnlyList<ClientOperation> operations, IReadOnlyList<StoreEvent> events)
     {
         Dictionary<long, StoreEvent> byRevision = events.ToDictionary(static change => change.Revision);
@@ -58,14 +63,14 @@ public sealed class HistoryJudge
 
         foreach (StoreEvent change in events.Where(change => !explained.Contains(change.Revision)))
         {
-            // A deletion may be any of several without an answer.
+            // A deletion can match any delete of that key with an unknown outcome.
             bool wanted = change.Value == 0 ? _open.Contains((change.Key, 0)) : _open.Remove((change.Key, change.Value));
             if (!wanted)
                 throw new HistoryException($"nobody asked for {change}, or it happened twice");
         }
     }
 
-    /// <summary>An answer knows of everything that was answered before it was asked for.</summary>
+    /// <summary>Checks that each response reflects all operations that completed before its request was sent.</summary>
     private void CheckRealTime(IReadOnlyList<ClientOperation> operations)
     {
         ClientOperation[] answered = [.. operations.Where(static operation => operation is { Revision: > 0, IsSerializable: false })];
@@ -85,7 +90,9 @@ public sealed class HistoryJudge
         }
     }
 
-    /// <summary>A read saw what the store held at the revision that it names; a swap found what it expected.</summary>
+    /// <summary>
+    /// Checks that each read returned the value at its revision and that each swap found its expected value.
+    /// </summary>
     private static void CheckReads(IReadOnlyList<ClientOperation> operations, IReadOnlyList<StoreEvent> events)
     {
         Dictionary<string, StoreEvent[]> byKey = events.GroupBy(static change => change.Key).ToDictionary(static group => group.Key, static group => group.ToArray());

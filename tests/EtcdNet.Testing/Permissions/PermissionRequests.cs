@@ -5,26 +5,28 @@ using Google.Protobuf;
 namespace EtcdNet.Testing.Permissions;
 
 /// <summary>
-/// Random requests of all RPCs over few keys. What administrators do is asked for in a way that changes nothing when it is allowed, and by others also in earnest.
+/// Generates random requests for all RPCs over a small set of keys. Administrative requests from root users have no
+/// effect; other users also send requests that would have one. <c>peerUrl</c> is the only peer URL that requests
+/// contain.
 /// </summary>
-/// <param name="random">Decides.</param>
-/// <param name="peerUrl">The one URL of a member that requests name.</param>
 internal sealed class PermissionRequests(Random random, string peerUrl)
 {
     private const int DepthMax = 3;
 
-    /// <summary>Where ranges begin and end.</summary>
+    /// <summary>The keys used as range boundaries.</summary>
     public static IReadOnlyList<ByteString> Keys { get; } = [.. new[] { "\0", "a", "a\0", "aa", "ab", "b", "ba", "c", "cc", "d", "~" }.Select(ByteString.CopyFromUtf8)];
 
-    /// <summary>Leases that keys hang on.</summary>
+    /// <summary>The IDs of the leases that keys are attached to.</summary>
     public static IReadOnlyList<long> Leases { get; } = [11, 12, 13];
 
     private static readonly ByteString _zero = ByteString.CopyFrom(0);
 
-    /// <summary>Any key.</summary>
+    /// <summary>Returns a random key.</summary>
     public ByteString Key() => Keys[random.Next(Keys.Count)];
 
-    /// <summary>An end for a range that holds at least its key: none, a later key, or the end of all keys.</summary>
+    /// <summary>
+    /// Returns a random end for a range that includes the key: empty, a later key or the end of the key space.
+    /// </summary>
     public ByteString EndOf(ByteString key)
     {
         ByteString[] later = [.. Keys.Where(one => one.Span.SequenceCompareTo(key.Span) > 0)];
@@ -36,9 +38,7 @@ internal sealed class PermissionRequests(Random random, string peerUrl)
         };
     }
 
-    /// <summary>The next request of a user.</summary>
-    /// <param name="user">Who asks.</param>
-    /// <param name="isRoot">It may do everything.</param>
+    /// <summary>Returns the next request for a user. <c>isRoot</c> says whether the user has the root role.</summary>
     public IMessage Next(string? user, bool isRoot) => random.Next(100) switch
     {
         < 25 => Range(),

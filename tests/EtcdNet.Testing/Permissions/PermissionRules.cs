@@ -6,15 +6,15 @@ using Google.Protobuf.Collections;
 namespace EtcdNet.Testing.Permissions;
 
 /// <summary>
-/// Who may do what, as src/etcd-behaviour.md says it (Permissions) and in the plainest way: a range is a number of keys, and each has to be allowed by
-/// some permission. No intervals, no trees, nothing shared with the servers.
+/// A reference model of the permission rules in docs/internals/etcd-semantics.md. It treats a range as a set of keys
+/// that must each be covered by a permission, and shares no code with the server.
 /// </summary>
-/// <param name="ends">Keys at which ranges begin and end: between two of them no rule can tell one key from another.</param>
+/// <param name="ends">All range boundaries. Keys between two adjacent boundaries have the same permissions.</param>
 public sealed class PermissionRules(IEnumerable<ByteString> ends)
 {
     private static readonly ByteString _zero = ByteString.CopyFrom(0);
 
-    // Each key and the one right after it.
+    // Each boundary key and its immediate successor.
     private readonly ByteString[] _keys = [.. ends.SelectMany(static key => new[] { key, After(key) }).Distinct()];
 
     /// <summary>The roles of each user.</summary>
@@ -26,10 +26,10 @@ public sealed class PermissionRules(IEnumerable<ByteString> ends)
     /// <summary>The keys of each lease.</summary>
     public Dictionary<long, List<ByteString>> Leases { get; } = [];
 
-    /// <summary>True when a user may make a request; null is nobody.</summary>
+    /// <summary>Returns whether a user may send a request. A null user is anonymous.</summary>
     public bool Allows(string? user, IMessage request)
     {
-        // Who asks for nothing is not asked for a name.
+        // An empty transaction does not require authentication.
         if (request is TxnRequest asked && AsksForNothing(asked))
             return true;
         if (user is null || !Users.TryGetValue(user, out HashSet<string>? roles))

@@ -4,34 +4,33 @@ using Google.Protobuf;
 
 namespace EtcdNet.Testing.Permissions;
 
-/// <summary>A server that is asked in the name of users.</summary>
+/// <summary>A server that accepts requests on behalf of different users.</summary>
 public interface IPermissionTarget
 {
-    /// <summary>Makes a call; the type of the request names it.</summary>
-    /// <param name="user">Who asks; null for nobody. Passwords are the names.</param>
-    /// <param name="request">What is asked.</param>
-    /// <returns>The answer, or the text of the error.</returns>
+    /// <summary>Calls the RPC that matches the request type.</summary>
+    /// <param name="user">The user, or null for an anonymous call. Each password equals the user name.</param>
+    /// <param name="request">The request.</param>
+    /// <returns>The response or the error message.</returns>
     Task<(IMessage? Answer, string Error)> AskAsync(string? user, IMessage request);
 }
 
-/// <summary>A request that a server judges otherwise than the rules.</summary>
-/// <param name="Request">What was asked.</param>
-/// <param name="IsAllowed">By the rules.</param>
-/// <param name="Text">The whole of it, for people.</param>
+/// <summary>
+/// A request on which the server and the permission model disagree. <c>IsAllowed</c> is the model's decision, and
+/// <c>Text</c> is a readable description.
+/// </summary>
 public sealed record PermissionDifference(IMessage Request, bool IsAllowed, string Text);
 
 /// <summary>
-/// Random users, roles and permissions, and random requests of all RPCs that are judged by them, each compared with <see cref="PermissionRules"/>.
+/// Creates random users, roles and permissions, sends random requests, and compares each authorization decision with
+/// <see cref="PermissionRules"/>. <c>peerUrl</c> is used in membership requests and must be a port of the test or of
+/// the server itself.
 /// </summary>
-/// <param name="target">Who is asked.</param>
-/// <param name="random">Decides.</param>
-/// <param name="peerUrl">For requests that name a member: a port of the test or of the server itself.</param>
 public sealed class PermissionSession(IPermissionTarget target, Random random, string peerUrl)
 {
     private const int RequestsPerRound = 500;
     private static readonly string[] _denials = ["permission denied", "user name is empty"];
 
-    // Refused before anybody is asked who calls.
+    // These errors come from validation, which runs before authorization.
     private static readonly string[] _invalid = ["etcdserver: duplicate key given in txn request"];
 
     private static readonly string[] _users = ["root", "deputy", "u1", "u2", "u3", "u4"];
@@ -40,10 +39,10 @@ public sealed class PermissionSession(IPermissionTarget target, Random random, s
     private readonly PermissionRequests _requests = new(random, peerUrl);
     private bool _leasesAreOld;
 
-    /// <summary>Answers that agreed, by request and decision.</summary>
+    /// <summary>The number of responses, by request type and decision.</summary>
     public Dictionary<string, int> Outcomes { get; } = [];
 
-    /// <summary>Makes users and roles and turns authentication on.</summary>
+    /// <summary>Creates the users and roles and enables authentication.</summary>
     public async Task BeginAsync()
     {
         foreach (string user in _users)
@@ -61,9 +60,8 @@ public sealed class PermissionSession(IPermissionTarget target, Random random, s
         await DoAsync(null, new AuthEnableRequest());
     }
 
-    /// <summary>Makes requests.</summary>
-    /// <param name="count">How many have to be judged.</param>
-    /// <returns>Where the server and the rules differ.</returns>
+    /// <summary>Sends requests until at least <paramref name="count"/> have been compared.</summary>
+    /// <returns>The requests on which the server and the model disagree.</returns>
     public async Task<IReadOnlyList<PermissionDifference>> RunAsync(int count)
     {
         var differences = new List<PermissionDifference>();
@@ -104,7 +102,7 @@ public sealed class PermissionSession(IPermissionTarget target, Random random, s
         ? ""
         : $" [{string.Join("; ", _rules.Users[user].SelectMany(role => _rules.Roles.GetValueOrDefault(role, [])).Select(static one => $"{one.PermType} {one.Key.ToStringUtf8()}..{one.RangeEnd.ToStringUtf8()}"))}]";
 
-    /// <summary>Some roles get other permissions, and some users other roles.</summary>
+    /// <summary>Randomly changes the permissions of roles and the roles of users.</summary>
     private async Task ChangeRolesAsync()
     {
         foreach (string role in _roles.Where(_ => random.Next(2) == 0))
@@ -114,7 +112,7 @@ public sealed class PermissionSession(IPermissionTarget target, Random random, s
                 roles.Remove(role);
             await DoAsync("root", new AuthRoleAddRequest { Name = role });
             List<Permission> permissions = _rules.Roles[role] = [];
-            // Of two permissions with one first key etcd may keep the older one as well.
+            // Use each start key once, because etcd may keep both of two permissions that have the same start key.
             foreach (ByteString key in PermissionRequests.Keys.Where(_ => random.Next(5) == 0))
             {
                 var permission = new Permission { Key = key, RangeEnd = _requests.EndOf(key), PermType = (Permission.Types.Type)random.Next(3) };

@@ -3,14 +3,14 @@ using System.Threading.Channels;
 
 namespace EtcdNet.Testing.Processes;
 
-/// <summary>What a finished client program said.</summary>
+/// <summary>The exit code and output of a finished program.</summary>
 public sealed record CommandResult(int ExitCode, string Output, string Error)
 {
     /// <summary>The lines of the standard output.</summary>
     public string[] Lines => Output.Split('\n', StringSplitOptions.RemoveEmptyEntries);
 }
 
-/// <summary>A client program that runs beside the test; its standard output is read line by line.</summary>
+/// <summary>A child process whose standard output is read line by line.</summary>
 public sealed class Command : IAsyncDisposable
 {
     private readonly Process _process;
@@ -31,7 +31,10 @@ public sealed class Command : IAsyncDisposable
     /// <summary>The standard input of the program.</summary>
     public StreamWriter Input => _process.StandardInput;
 
-    /// <summary>Runs a program to its end. A program that outlives <paramref name="limit"/> (default 30 s) is killed and the test fails.</summary>
+    /// <summary>
+    /// Runs a program to completion. If it exceeds <paramref name="limit"/> (default 30 s), it is killed and the test
+    /// fails.
+    /// </summary>
     public static async Task<CommandResult> RunAsync(
         string program,
         IEnumerable<string> arguments,
@@ -61,8 +64,8 @@ public sealed class Command : IAsyncDisposable
         return new Command(Process.Start(start)!);
     }
 
-    /// <summary>The next line of the standard output.</summary>
-    /// <exception cref="TimeoutException">No line came within the limit (default 10 s).</exception>
+    /// <summary>Reads the next line of standard output.</summary>
+    /// <exception cref="TimeoutException">No line arrived within the limit (default 10 s).</exception>
     public async Task<string> ReadLineAsync(TimeSpan? limit = null)
     {
         try
@@ -75,7 +78,7 @@ public sealed class Command : IAsyncDisposable
         }
     }
 
-    /// <summary>The lines of the standard output that have arrived and were not read yet.</summary>
+    /// <summary>Returns the unread lines of standard output without waiting.</summary>
     public IReadOnlyList<string> TakeLines()
     {
         var lines = new List<string>();
@@ -84,7 +87,7 @@ public sealed class Command : IAsyncDisposable
         return lines;
     }
 
-    /// <summary>Waits for the end of the program and gives the output that was not read yet.</summary>
+    /// <summary>Waits for the program to exit and returns its unread output.</summary>
     public async Task<CommandResult> FinishAsync(TimeSpan limit)
     {
         try
@@ -102,7 +105,7 @@ public sealed class Command : IAsyncDisposable
         return new CommandResult(_process.ExitCode, string.Concat(rest.Select(l => l + "\n")), await _error);
     }
 
-    /// <summary>kill -9, without waiting. A program that has ended is left alone.</summary>
+    /// <summary>Sends SIGKILL without waiting, unless the program has already exited.</summary>
     public void Kill()
     {
         if (!_process.HasExited)

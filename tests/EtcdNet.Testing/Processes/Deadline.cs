@@ -3,7 +3,10 @@ using System.Runtime.CompilerServices;
 
 namespace EtcdNet.Testing.Processes;
 
-/// <summary>Waiting for a condition of another process. It never sleeps for a fixed time: it ends when the condition holds, or says what was awaited.</summary>
+/// <summary>
+/// Waits for a condition in another process by polling instead of sleeping for a fixed time. A timeout reports the
+/// condition.
+/// </summary>
 public static class Deadline
 {
     /// <summary>Polls <paramref name="condition"/> every 20 ms until it is true.</summary>

@@ -4,8 +4,8 @@ using System.Net.Sockets;
 namespace EtcdNet.Testing.Processes;
 
 /// <summary>
-/// Finds TCP ports of the loopback interface that nobody listens on, below the range from which the kernel takes the ports of outgoing
-/// connections: a server that is stopped and started again must find its port free, though clients have come and gone meanwhile.
+/// Finds unused loopback TCP ports below the ephemeral range, so that outgoing connections cannot take a server's port
+/// while it restarts.
 /// </summary>
 public static class FreePorts
 {
@@ -14,7 +14,8 @@ public static class FreePorts
     private static int _next = Random.Shared.Next(Count);
 
     /// <summary>
-    /// Takes <paramref name="count"/> different ports. A process is given no port twice before all have come; other processes begin elsewhere.
+    /// Returns <paramref name="count"/> distinct ports. Each process starts at a random port and cycles through the
+    /// entire range before it reuses one.
     /// </summary>
     public static int[] Take(int count)
     {
@@ -31,7 +32,7 @@ public static class FreePorts
         return [.. ports];
     }
 
-    /// <summary>The first of so many ports in a row.</summary>
+    /// <summary>Finds consecutive free ports and returns the first.</summary>
     public static int TakeRow(int count)
     {
         while (true)
@@ -44,7 +45,8 @@ public static class FreePorts
 
     private static bool IsFree(int port)
     {
-        // It must not listen: a process that another test is starting holds a copy of it for a moment, which would keep the port taken.
+        // Bind without listening. A process that another test is forking briefly inherits the socket, and a listening
+        // socket would keep the port in use.
         using var probe = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
         try
         {

@@ -1,9 +1,8 @@
 namespace EtcdNet.Testing.Processes;
 
 /// <summary>
-/// A disk of its own for one member: ext4 in a file in memory, mounted through a loop device. It can run full, and it can stall: while
-/// it is frozen every write and every fsync on it waits, as on a device that does not answer; other disks do not notice. Needs root,
-/// here and in CI. Not thread-safe.
+/// A dedicated disk for one member: an in-memory ext4 image on a loop device. Tests can fill it, or freeze it so that
+/// writes and fsyncs block, without affecting other disks. Requires root, also in CI. Not thread-safe.
 /// </summary>
 public sealed class LoopDisk : IAsyncDisposable
 {
@@ -13,7 +12,7 @@ public sealed class LoopDisk : IAsyncDisposable
 
     private LoopDisk(int memoryMebibytes) => _memoryMebibytes = memoryMebibytes;
 
-    /// <summary>Where a member may keep its data.</summary>
+    /// <summary>The member's data directory on this disk.</summary>
     public string DataDirectory => Path.Combine(Root, "data");
 
     private string Root => _directory.At("disk");
@@ -24,7 +23,7 @@ public sealed class LoopDisk : IAsyncDisposable
 
     private string Ballast => Path.Combine(Root, "ballast");
 
-    /// <summary>Makes one of so many MiB; it takes only the room that is used.</summary>
+    /// <summary>Creates a sparse disk of the given size in MiB.</summary>
     public static async Task<LoopDisk> CreateAsync(int mebibytes)
     {
         var disk = new LoopDisk(mebibytes + 64);
@@ -35,7 +34,8 @@ public sealed class LoopDisk : IAsyncDisposable
             await RunAsync("mount", "-t", "tmpfs", "-o", $"size={disk._memoryMebibytes}m", "etcdnet-test", disk.Memory);
             using (var file = File.Create(disk.Image))
                 file.SetLength((long)mebibytes << 20);
-            // The host never loses power in a test: a journal would only cost time. Blocks are as large as pages of the memory below.
+            // The host never loses power in a test, so a journal would only cost time. The block size matches the tmpfs
+            // page size.
             await RunAsync("mkfs.ext4", "-q", "-F", "-m", "0", "-b", "4096", "-O", "^has_journal", disk.Image);
             await disk.MountAsync();
             return disk;
@@ -48,14 +48,14 @@ public sealed class LoopDisk : IAsyncDisposable
         }
     }
 
-    /// <summary>From now on nothing is written: writes and syncs wait for <see cref="ThawAsync"/>.</summary>
+    /// <summary>Blocks all writes and syncs until <see cref="ThawAsync"/> is called.</summary>
     public async Task FreezeAsync()
     {
         await RunAsync("fsfreeze", "--freeze", Root);
         _frozen = true;
     }
 
-    /// <summary>What waited goes on.</summary>
+    /// <summary>Unblocks writes and syncs.</summary>
     public async Task ThawAsync()
     {
         if (!_frozen)
@@ -65,8 +65,8 @@ public sealed class LoopDisk : IAsyncDisposable
     }
 
     /// <summary>
-    /// The device fails wherever it was never written before: a write to a file succeeds, since the kernel only remembers it, and its sync
-    /// ends with an error.
+    /// Makes the device fail on blocks that were never written. File writes still succeed in the page cache, but their
+    /// sync fails.
     /// </summary>
     public async Task WearOutAsync()
     {
@@ -74,17 +74,19 @@ public sealed class LoopDisk : IAsyncDisposable
         await RunAsync("mount", "-o", $"remount,size={memory.TotalSize - memory.TotalFreeSpace}", Memory);
     }
 
-    /// <summary>The device takes writes everywhere again.</summary>
+    /// <summary>Makes all blocks writable again.</summary>
     public Task RepairAsync() => RunAsync("mount", "-o", $"remount,size={_memoryMebibytes}m", Memory);
 
-    /// <summary>The kernel forgets the files, as in a restart of the machine: from now on readers see what the device has.</summary>
+    /// <summary>
+    /// Remounts the disk to drop its page cache, as a reboot would. Readers then see what the device contains.
+    /// </summary>
     public async Task RemountAsync()
     {
         await RunAsync("umount", Root);
         await MountAsync();
     }
 
-    /// <summary>Somebody else takes all room that is left.</summary>
+    /// <summary>Fills all remaining space with a ballast file.</summary>
     public void Fill()
     {
         using var file = Preallocate();
@@ -98,12 +100,12 @@ public sealed class LoopDisk : IAsyncDisposable
             }
             catch (IOException)
             {
-                // As it must be: smaller pieces may still fit.
+                // Expected. Smaller writes may still fit.
             }
         }
     }
 
-    /// <summary>What somebody else took is free again.</summary>
+    /// <summary>Deletes the ballast file.</summary>
     public void Free() => File.Delete(Ballast);
 
     /// <inheritdoc/>
@@ -118,7 +120,7 @@ public sealed class LoopDisk : IAsyncDisposable
 
     private Task MountAsync() => RunAsync("mount", "-o", "loop,noatime", Image, Root);
 
-    /// <summary>Most of the room without writing.</summary>
+    /// <summary>Creates the ballast file and preallocates most of the free space.</summary>
     private FileStream Preallocate()
     {
         for (long left = 8 << 20; ; left *= 2)
@@ -132,7 +134,7 @@ public sealed class LoopDisk : IAsyncDisposable
             }
             catch (IOException) when (most > 0)
             {
-                // The member was quicker to take some of it.
+                // The member used some of the space first, so retry with less.
             }
         }
     }

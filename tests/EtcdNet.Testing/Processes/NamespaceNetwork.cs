@@ -4,8 +4,8 @@ using System.Text;
 namespace EtcdNet.Testing.Processes;
 
 /// <summary>
-/// Members in network namespaces of their own, joined by a bridge of the host: each has an address, and what passes between
-/// any two of them can be cut, made lossy or slow while clients on the host still reach all. Needs root, here and in CI. Not thread-safe.
+/// A bridged network with one namespace and address per member. Traffic between members can be blocked, dropped or
+/// delayed while clients on the host can still reach all of them. Requires root, also in CI. Not thread-safe.
 /// </summary>
 public sealed class NamespaceNetwork : IAsyncDisposable
 {
@@ -24,7 +24,7 @@ public sealed class NamespaceNetwork : IAsyncDisposable
         _prefix = string.Create(CultureInfo.InvariantCulture, $"{Subnet}.{(Environment.ProcessId + (number * 97)) % 250}");
     }
 
-    /// <summary>Makes a network for so many members, numbered from 0.</summary>
+    /// <summary>Creates a network for the given number of members, numbered from 0.</summary>
     public static async Task<NamespaceNetwork> CreateAsync(int count)
     {
         var network = new NamespaceNetwork(count, Interlocked.Increment(ref _made));
@@ -40,30 +40,30 @@ public sealed class NamespaceNetwork : IAsyncDisposable
         }
     }
 
-    /// <summary>Place of a member; its ports are etcd's.</summary>
+    /// <summary>Returns a member's addresses, using etcd's default ports.</summary>
     public ServerPlace PlaceOf(int member, string name) =>
         new(name, $"{AddressOf(member)}:2379", $"http://{AddressOf(member)}:2380") { Launcher = ["ip", "netns", "exec", SpaceOf(member)] };
 
-    /// <summary>Gives the members names by which programs in their namespaces reach them, as containers have them.</summary>
+    /// <summary>Assigns host names that resolve inside the namespaces, as container names do.</summary>
     public void Name(params string[] names)
     {
         string[] lines = ["127.0.0.1 localhost", .. names.Select((name, member) => $"{AddressOf(member)} {name}")];
         for (var i = 0; i < _count; i++)
         {
-            // "ip netns exec" puts what is here in the place of the same file of /etc.
+            // "ip netns exec" mounts these files over the corresponding files in /etc.
             Directory.CreateDirectory(FilesOf(i));
             File.WriteAllLines(Path.Combine(FilesOf(i), "hosts"), lines);
         }
     }
 
-    /// <summary>Nothing that <paramref name="from"/> sends reaches <paramref name="to"/>.</summary>
+    /// <summary>Drops all packets in the given directions.</summary>
     public Task CutAsync(params (int From, int To)[] ways)
     {
         _cut.UnionWith(ways);
         return ApplyAsync();
     }
 
-    /// <summary>One in ten packets that the member gets from other members is lost.</summary>
+    /// <summary>Drops 10% of the packets that the given members receive from other members.</summary>
     public Task LoseAsync(params int[] members)
     {
         _lossy.UnionWith(members);
@@ -71,8 +71,8 @@ public sealed class NamespaceNetwork : IAsyncDisposable
     }
 
     /// <summary>
-    /// Packets of the member wait: 40 ± 20 ms each where the kernel has netem; else its link has 1 Mbit/s, so that a queue builds up.
-    /// Gives the name of what was used.
+    /// Delays a member's packets by 40 ± 20 ms with netem. Without netem, limits its link to 1 Mbit/s so that a queue
+    /// builds up. Returns the name of the qdisc used.
     /// </summary>
     public async Task<string> SlowAsync(int member)
     {
@@ -84,13 +84,15 @@ public sealed class NamespaceNetwork : IAsyncDisposable
         return "tbf";
     }
 
-    /// <summary>The end of <see cref="SlowAsync"/>.</summary>
+    /// <summary>Undoes <see cref="SlowAsync"/>.</summary>
     public Task UnslowAsync(int member) => IpAsync("netns", "exec", SpaceOf(member), "tc", "qdisc", "del", "dev", "eth0", "root");
 
-    /// <summary>Pulls or plugs the cable of a member: neither members nor clients reach it.</summary>
+    /// <summary>
+    /// Sets a member's link up or down. While it is down, neither members nor clients can reach the member.
+    /// </summary>
     public Task PlugAsync(int member, bool isIn) => IpAsync("-n", SpaceOf(member), "link", "set", "eth0", isIn ? "up" : "down");
 
-    /// <summary>The end of all cuts and losses.</summary>
+    /// <summary>Removes all partitions and packet loss.</summary>
     public Task HealAsync()
     {
         _cut.Clear();

@@ -1,21 +1,24 @@
 namespace EtcdNet.Testing.Processes;
 
-/// <summary>Where and as whom a server runs.</summary>
+/// <summary>A server's name, addresses and launch settings.</summary>
 /// <param name="Name">The value of --name.</param>
 /// <param name="Endpoint">host:port for clients.</param>
 /// <param name="PeerUrl">URL for other members.</param>
 public sealed record ServerPlace(string Name, string Endpoint, string PeerUrl)
 {
-    /// <summary>The value of --initial-cluster; this member alone unless set, and no such flag when empty.</summary>
+    /// <summary>The value of --initial-cluster. Defaults to this member only; an empty string omits the flag.</summary>
     public string InitialCluster { get; init; } = $"{Name}={PeerUrl}";
 
-    /// <summary>What stands before the program on the command line, for example <c>ip netns exec NAME</c>. It must exec the program, so that both have one process id.</summary>
+    /// <summary>
+    /// A command prefix, such as <c>ip netns exec NAME</c>. It must exec the server, so that the process ID stays the
+    /// same.
+    /// </summary>
     public IReadOnlyList<string> Launcher { get; init; } = [];
 
-    /// <summary>Added to the environment.</summary>
+    /// <summary>Additional environment variables.</summary>
     public IReadOnlyDictionary<string, string> Environment { get; init; } = new Dictionary<string, string>();
 
-    /// <summary>Free ports of 127.0.0.1.</summary>
+    /// <summary>Creates a place with free ports on 127.0.0.1.</summary>
     public static ServerPlace OnLoopback(string name)
     {
         var ports = FreePorts.Take(2);

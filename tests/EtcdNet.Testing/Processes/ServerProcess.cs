@@ -4,8 +4,7 @@ using System.Runtime.InteropServices;
 namespace EtcdNet.Testing.Processes;
 
 /// <summary>
-/// One server in a process of its own: a fixed data directory and fixed free ports on 127.0.0.1, started and stopped as often as a test likes.
-/// Not thread-safe.
+/// A server process that tests can start and stop repeatedly with the same data directory and ports. Not thread-safe.
 /// </summary>
 public sealed partial class ServerProcess : IAsyncDisposable
 {
@@ -38,7 +37,7 @@ public sealed partial class ServerProcess : IAsyncDisposable
         _extraArguments = [.. extraArguments];
     }
 
-    /// <summary>Which program runs.</summary>
+    /// <summary>The server program.</summary>
     public ServerTarget Target { get; }
 
     /// <summary>The value of --data-dir.</summary>
@@ -56,16 +55,16 @@ public sealed partial class ServerProcess : IAsyncDisposable
     /// <summary>The value of --name.</summary>
     public string Name => _place.Name;
 
-    /// <summary>What is added to the environment of the process.</summary>
+    /// <summary>Additional environment variables of the process.</summary>
     public IReadOnlyDictionary<string, string> Environment => _place.Environment;
 
-    /// <summary>Whether there is a process, running or stopped by <see cref="FreezeAsync"/>.</summary>
+    /// <summary>Whether the process is alive, even if it is suspended by <see cref="FreezeAsync"/>.</summary>
     public bool IsRunning => _process is { HasExited: false };
 
-    /// <summary>Process id; the process must run.</summary>
+    /// <summary>The process ID. The process must be running.</summary>
     public int Id => (_process ?? throw new InvalidOperationException("not started")).Id;
 
-    /// <summary>Everything the process wrote to its standard output and error, over all its starts.</summary>
+    /// <summary>The combined standard output and error of all runs.</summary>
     public string Log
     {
         get
@@ -75,7 +74,7 @@ public sealed partial class ServerProcess : IAsyncDisposable
         }
     }
 
-    /// <summary>What the process wrote since its last start.</summary>
+    /// <summary>The output of the latest run.</summary>
     public string LogSinceStart
     {
         get
@@ -85,13 +84,16 @@ public sealed partial class ServerProcess : IAsyncDisposable
         }
     }
 
-    /// <summary>Whether the process has said since its last start that it serves clients.</summary>
+    /// <summary>Whether the latest run has logged that it is ready to serve clients.</summary>
     public bool IsReady => _ready.Task.IsCompletedSuccessfully;
 
-    /// <summary>Told of every line as it comes, on another thread.</summary>
+    /// <summary>Called on another thread for each line of output.</summary>
     public Action<string>? LineWritten { get; set; }
 
-    /// <summary>Starts a server and waits until it serves clients. Without a data directory it gets a fresh one that is deleted at the end.</summary>
+    /// <summary>
+    /// Starts a server and waits until it serves clients. The data directory defaults to a temporary one that is
+    /// deleted on disposal.
+    /// </summary>
     public static async Task<ServerProcess> StartAsync(ServerTarget? target = null, string? dataDirectory = null, params string[] extraArguments)
     {
         var server = Create(target ?? ServerTarget.UnderTest, ServerPlace.OnLoopback("default"), dataDirectory, extraArguments);
@@ -108,11 +110,14 @@ public sealed partial class ServerProcess : IAsyncDisposable
         return server;
     }
 
-    /// <summary>A server that is not started yet. Without a data directory it gets a fresh one that is deleted at the end.</summary>
+    /// <summary>
+    /// Creates a server without starting it. The data directory defaults to a temporary one that is deleted on
+    /// disposal.
+    /// </summary>
     public static ServerProcess Create(ServerTarget target, ServerPlace place, string? dataDirectory = null, params string[] extraArguments) =>
         new(target, place, dataDirectory, extraArguments);
 
-    /// <summary>The whole command line, without the program.</summary>
+    /// <summary>All command-line arguments.</summary>
     public IReadOnlyList<string> Arguments =>
     [
         "--name", Name, "--data-dir", DataDirectory,
@@ -122,8 +127,12 @@ public sealed partial class ServerProcess : IAsyncDisposable
         .. _extraArguments,
     ];
 
-    /// <summary>Starts the stopped server again (same directory, same ports) and waits until it serves clients.</summary>
-    /// <exception cref="InvalidOperationException">The process ended instead; the message holds its log.</exception>
+    /// <summary>
+    /// Starts the stopped server with the same directory and ports, and waits until it serves clients.
+    /// </summary>
+    /// <exception cref="InvalidOperationException">
+    /// The server did not become ready. The message includes its log.
+    /// </exception>
     public async Task StartAsync()
     {
         Launch();
@@ -131,7 +140,9 @@ public sealed partial class ServerProcess : IAsyncDisposable
     }
 
     /// <summary>Waits until the launched server serves clients.</summary>
-    /// <exception cref="InvalidOperationException">The process ended instead; the message holds its log.</exception>
+    /// <exception cref="InvalidOperationException">
+    /// The server did not become ready. The message includes its log.
+    /// </exception>
     public async Task WaitUntilReadyAsync()
     {
         try
@@ -140,7 +151,7 @@ public sealed partial class ServerProcess : IAsyncDisposable
         }
         catch (Exception e) when (e is InvalidOperationException or TimeoutException)
         {
-            // That a process has ended is told before its last lines are read.
+            // The exit event fires before the last lines of output are read.
             if (e is InvalidOperationException)
                 await WaitForExitAsync();
             throw new InvalidOperationException($"{Target.Name} did not become ready ({e.Message}). Its log:\n{Log}", e);
@@ -162,7 +173,7 @@ public sealed partial class ServerProcess : IAsyncDisposable
             start.Environment["ETCD_ETCDNET_TRANSPORT"] = transport;
         foreach (var (name, value) in _place.Environment)
             start.Environment[name] = value;
-        // 3.4 writes plain lines by default; the text awaited below is in both formats.
+        // etcd 3.4 logs plain text by default. The ready message appears in both log formats.
         var process = _process = new Process { StartInfo = start, EnableRaisingEvents = true };
         var ready = _ready;
         process.Exited += (_, _) => ready.TrySetException(new InvalidOperationException($"{Target.Name} ended at start-up"));
@@ -171,18 +182,18 @@ public sealed partial class ServerProcess : IAsyncDisposable
         process.Start();
         process.BeginOutputReadLine();
         process.BeginErrorReadLine();
-        // Nobody may be waiting when a process is killed at its start.
+        // Observe the exception, because the task may have no waiter if the process is killed during startup.
         _ = ready.Task.ContinueWith(static task => task.Exception, TaskScheduler.Default);
     }
 
-    /// <summary>kill -9, and waits until the kernel has cleaned up.</summary>
+    /// <summary>Sends SIGKILL and waits for the process to exit.</summary>
     public async Task KillAsync()
     {
         _process!.Kill();
         await WaitForExitAsync();
     }
 
-    /// <summary>SIGTERM; gives the exit code.</summary>
+    /// <summary>Sends SIGTERM and returns the exit code.</summary>
     public async Task<int> TerminateAsync()
     {
         SendTerm();
@@ -201,18 +212,20 @@ public sealed partial class ServerProcess : IAsyncDisposable
     /// <summary>SIGKILL, without waiting.</summary>
     public void SendKill() => Send(SigKill);
 
-    /// <summary>SIGSTOP: no thread of the process runs until <see cref="Thaw"/>; its connections stay open.</summary>
+    /// <summary>
+    /// Suspends the process with SIGSTOP until <see cref="Thaw"/> is called. Its connections stay open.
+    /// </summary>
     public async Task FreezeAsync()
     {
         Send(SigStop);
-        // On a busy machine the others run on until the thread that got the signal has its turn.
+        // On a busy machine, other threads keep running until the thread that received the signal is scheduled.
         await Deadline.UntilAsync(() => Task.FromResult(StandsStill()), _stopLimit);
     }
 
-    /// <summary>SIGCONT.</summary>
+    /// <summary>Resumes the process with SIGCONT.</summary>
     public void Thaw() => Send(SigCont);
 
-    /// <summary>Waits for the end of the process; gives the exit code.</summary>
+    /// <summary>Waits for the process to exit and returns the exit code.</summary>
     public async Task<int> WaitForExitAsync()
     {
         using var limit = new CancellationTokenSource(_stopLimit);
@@ -234,14 +247,14 @@ public sealed partial class ServerProcess : IAsyncDisposable
     {
         try
         {
-            // The state follows the name of the thread, which stands in brackets and may hold any character.
+            // The state follows the thread name, which is in parentheses and can contain any character.
             return Directory.EnumerateDirectories($"/proc/{Id}/task")
                 .Select(static task => File.ReadAllText(Path.Combine(task, "stat")))
                 .All(static stat => stat[stat.LastIndexOf(')') + 2] == 'T');
         }
         catch (IOException)
         {
-            // A thread has ended meanwhile.
+            // A thread exited during the scan.
             return false;
         }
     }

@@ -3,11 +3,11 @@ using System.Text.RegularExpressions;
 
 namespace EtcdNet.Testing.Processes;
 
-/// <summary>A server program that the black-box tests can run: EtcdNet, or a real etcd as the oracle.</summary>
-/// <param name="Name">Short name for messages, for example <c>etcd 3.5.30</c>.</param>
-/// <param name="Binary">Path of the program.</param>
-/// <param name="Version">The etcd release whose behaviour the program shows.</param>
-/// <param name="IsEtcdNet">Whether this is our own server.</param>
+/// <summary>A server program for black-box tests: EtcdNet, or etcd as the oracle.</summary>
+/// <param name="Name">A short name for messages, such as <c>etcd 3.5.30</c>.</param>
+/// <param name="Binary">The path of the executable.</param>
+/// <param name="Version">The etcd version that the program reports.</param>
+/// <param name="IsEtcdNet">Whether the program is EtcdNet.</param>
 public sealed partial record ServerTarget(string Name, string Binary, Version Version, bool IsEtcdNet)
 {
     private const string DebianEtcd = "/usr/bin/etcd";
@@ -24,13 +24,17 @@ public sealed partial record ServerTarget(string Name, string Binary, Version Ve
         var other => throw new InvalidOperationException($"ETCDNET_TEST_TARGET={other} is none of etcdnet, etcd, etcd-debian"),
     };
 
-    /// <summary>Our own server, built in the same configuration as the running tests. ETCDNET_BINARY names another build.</summary>
+    /// <summary>
+    /// EtcdNet, built in the same configuration as the tests. ETCDNET_BINARY selects a different build.
+    /// </summary>
     public static ServerTarget EtcdNet => FromBinary("etcdnet", Environment.GetEnvironmentVariable("ETCDNET_BINARY") ?? BuiltHost(), true);
 
-    /// <summary>The build that <c>dotnet run</c> starts, whatever ETCDNET_BINARY says.</summary>
+    /// <summary>The managed build that <c>dotnet run</c> starts, regardless of ETCDNET_BINARY.</summary>
     public static ServerTarget Managed => FromBinary("etcdnet", BuiltHost(), true);
 
-    /// <summary>The real etcd that answers are compared with: the one that tests/run unpacked into artifacts, else the system's.</summary>
+    /// <summary>
+    /// The reference etcd: the copy that tests/run unpacked into artifacts, or else the system's etcd.
+    /// </summary>
     public static ServerTarget Oracle
     {
         get
@@ -40,17 +44,19 @@ public sealed partial record ServerTarget(string Name, string Binary, Version Ve
         }
     }
 
-    /// <summary>What a benchmark compares with: the oracle, or an earlier build of EtcdNet that ETCDNET_BASELINE names.</summary>
+    /// <summary>The benchmark baseline: the oracle, or the EtcdNet build that ETCDNET_BASELINE specifies.</summary>
     public static ServerTarget Baseline =>
         Environment.GetEnvironmentVariable("ETCDNET_BASELINE") is { Length: > 0 } binary ? FromBinary("baseline", binary, true) : Oracle;
 
     /// <summary>The etcd that is installed on the system.</summary>
     public static ServerTarget Installed => FromBinary("etcd", DebianEtcd, false);
 
-    /// <summary>Whether the behaviour of this etcd release or a later one is expected.</summary>
+    /// <summary>Returns whether the program is expected to behave like the given etcd version or later.</summary>
     public bool AtLeast(int major, int minor) => Version >= new Version(major, minor);
 
-    /// <summary>The build output folder of the repository, found from where the running program lies.</summary>
+    /// <summary>
+    /// Returns the repository's build output directory, by searching upward from the running program.
+    /// </summary>
     public static string Artifacts()
     {
         for (var dir = new DirectoryInfo(AppContext.BaseDirectory); dir is not null; dir = dir.Parent)

@@ -1,6 +1,6 @@
 namespace EtcdNet.Testing.Processes;
 
-/// <summary>A directory of its own under the system's temporary folder, deleted with everything in it when disposed.</summary>
+/// <summary>A temporary directory that is deleted recursively on disposal.</summary>
 public sealed class TempDirectory : IDisposable
 {
     /// <summary>Absolute path of the directory.</summary>

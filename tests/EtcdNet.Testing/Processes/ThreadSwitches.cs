@@ -2,13 +2,13 @@ using System.Globalization;
 
 namespace EtcdNet.Testing.Processes;
 
-/// <summary>How often a thread has left its processor.</summary>
-/// <param name="Name">Of the thread.</param>
-/// <param name="Waits">It went to wait for something (voluntary context switches).</param>
-/// <param name="Preemptions">It had to make way for another thread (involuntary ones).</param>
+/// <summary>
+/// A thread's context switch counts. <c>Waits</c> counts voluntary switches and <c>Preemptions</c> counts involuntary
+/// ones.
+/// </summary>
 public readonly record struct ThreadSwitches(string Name, long Waits, long Preemptions)
 {
-    /// <summary>Those of all threads of a process, by thread id.</summary>
+    /// <summary>Returns the counts for all threads of a process, by thread ID.</summary>
     public static Dictionary<string, ThreadSwitches> Of(int process)
     {
         var threads = new Dictionary<string, ThreadSwitches>();
@@ -21,13 +21,13 @@ public readonly record struct ThreadSwitches(string Name, long Waits, long Preem
             }
             catch (IOException)
             {
-                // It has ended.
+                // The thread has exited.
             }
         }
         return threads;
     }
 
-    /// <summary>What has been added to <paramref name="earlier"/>.</summary>
+    /// <summary>Returns the increase since <paramref name="earlier"/>.</summary>
     public ThreadSwitches Since(ThreadSwitches earlier) => new(Name, Waits - earlier.Waits, Preemptions - earlier.Preemptions);
 
     private static long Count(string[] status, string name) => long.Parse(Field(status, name), CultureInfo.InvariantCulture);

@@ -8,22 +8,22 @@ using Google.Protobuf.Reflection;
 namespace EtcdNet.Testing.Requests;
 
 /// <summary>
-/// Draws requests of every unary RPC at the edges of what is valid: extreme numbers, texts that are none, unknown enum values, fields that are unknown
-/// or come twice, groups, transactions as deep and as long as they may be, and requests that are just small enough. Many are accepted.
+/// Generates borderline requests for the unary RPCs: extreme numbers, invalid UTF-8, unknown enum values, unknown or
+/// duplicate fields, groups, transactions at the depth and length limits, and requests near the size limit. Many of
+/// them are valid.
 /// </summary>
-/// <param name="random">Everything comes from it.</param>
 public sealed class EdgeRequests(Random random)
 {
-    /// <summary>Largest entry, as <c>--max-request-bytes</c> has it by default.</summary>
+    /// <summary>The default of <c>--max-request-bytes</c>.</summary>
     private const int RequestBytesMax = 1_572_864;
 
-    // Transactions in transactions would grow without end.
+    // Without a limit, nested transactions would grow indefinitely.
     private const int FieldsMax = 1000;
 
-    // No request of etcd has a field with this number.
+    // No etcd request uses this field number.
     private const int Unknown = 1000;
 
-    // A member that is added is dialled, so that test has to choose it; an update of one likewise.
+    // Members dial added or updated peer URLs, so tests must choose those URLs themselves.
     private static readonly string[] _excluded = ["MemberAdd", "MemberUpdate"];
 
     private static readonly MethodDescriptor[] _methods =
@@ -47,7 +47,7 @@ public sealed class EdgeRequests(Random random)
     private int _names;
     private int _fields;
 
-    /// <summary>The next request, and the path of its RPC.</summary>
+    /// <summary>Returns the next request and its RPC path.</summary>
     public (string Path, byte[] Request) Next()
     {
         _fields = 0;
@@ -60,7 +60,7 @@ public sealed class EdgeRequests(Random random)
         });
     }
 
-    /// <summary>Adds what etcd does not know, if chance wills it.</summary>
+    /// <summary>Randomly appends an unknown field.</summary>
     public RawMessage Decorate(RawMessage message) => random.Next(12) switch
     {
         0 => message.Number(Unknown, ulong.MaxValue),
@@ -72,7 +72,7 @@ public sealed class EdgeRequests(Random random)
 
     private byte[] JustSmallEnough()
     {
-        // Around the value stand its key, lengths and the header that the server adds.
+        // Leave space for the key, the length prefixes and the header that the server adds.
         byte[] value = new byte[RequestBytesMax - random.Next(20, 60)];
         return RawMessage.Of(new PutRequest { Key = Key(), Value = ByteString.CopyFrom(value) }).ToArray();
     }
@@ -91,7 +91,7 @@ public sealed class EdgeRequests(Random random)
         var message = new RawMessage();
         foreach (FieldDescriptor field in type.Fields.InFieldNumberOrder().OrderBy(_ => random.Next()))
         {
-            // Of the operations of a union one is enough, or two by mistake.
+            // Set one field of a oneof on average, and occasionally several.
             if (field.ContainingOneof is { } union && random.Next(union.Fields.Count) != 0)
                 continue;
             int count = field.IsRepeated ? Pick(random.Next(10) == 0 ? _counts : _counts[..4]) : IsNeeded(field) ? 1 : random.Next(3) == 0 ? 1 : 0;
@@ -103,7 +103,9 @@ public sealed class EdgeRequests(Random random)
         return Decorate(message).ToArray();
     }
 
-    /// <summary>Without these nearly every request is refused at once.</summary>
+    /// <summary>
+    /// Returns whether a field is always set, because requests without it are almost always rejected.
+    /// </summary>
     private static bool IsNeeded(FieldDescriptor field) => field.Name is "key" or "name" or "role" or "user" or "perm" or "TTL" or "ID" or "password";
 
     private void Add(RawMessage message, FieldDescriptor field)
@@ -115,7 +117,7 @@ public sealed class EdgeRequests(Random random)
                 message.Bytes(field.FieldNumber, Message(field.MessageType));
                 break;
             case FieldType.Bytes when field.Name == "name":
-                // A lock or an election that nobody else has, so that nobody waits.
+                // Use a unique lock or election name, so that the request never blocks.
                 message.Bytes(field.FieldNumber, Encoding.UTF8.GetBytes($"n{++_names}"));
                 break;
             case FieldType.Bytes:

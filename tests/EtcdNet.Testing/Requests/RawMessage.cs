@@ -4,15 +4,15 @@ using Google.Protobuf;
 
 namespace EtcdNet.Testing.Requests;
 
-/// <summary>A protocol message made field by field, so that it may hold what no generated code would write.</summary>
+/// <summary>Builds a protobuf message field by field, including encodings that generated code never produces.</summary>
 public sealed class RawMessage
 {
     private readonly ArrayBufferWriter<byte> _bytes = new();
 
-    /// <summary>A message as it is.</summary>
+    /// <summary>Starts from a serialized message.</summary>
     public static RawMessage Of(IMessage message) => new RawMessage().Raw(message.ToByteArray());
 
-    /// <summary>A transaction that does something at the bottom of so many; 1 is a plain one.</summary>
+    /// <summary>Builds a transaction with an operation at the given nesting depth. Depth 1 is not nested.</summary>
     public static RawMessage Txn(int depth, RequestOp operation)
     {
         byte[] inner = new TxnRequest { Success = { operation } }.ToByteArray();
@@ -31,23 +31,23 @@ public sealed class RawMessage
         return message.Raw(inner);
     }
 
-    /// <summary>Adds bytes that are fields already.</summary>
+    /// <summary>Appends already encoded fields.</summary>
     public RawMessage Raw(ReadOnlySpan<byte> fields)
     {
         _bytes.Write(fields);
         return this;
     }
 
-    /// <summary>Adds bytes, a text or a message.</summary>
+    /// <summary>Appends a length-delimited field.</summary>
     public RawMessage Bytes(int number, ReadOnlySpan<byte> value) => Raw(Head(number, value.Length)).Raw(value);
 
-    /// <summary>Adds a number.</summary>
+    /// <summary>Appends a varint field.</summary>
     public RawMessage Number(int number, ulong value) => Tag(number, WireFormat.WireType.Varint).Raw(Varint(value));
 
-    /// <summary>Adds eight bytes.</summary>
+    /// <summary>Appends a fixed64 field.</summary>
     public RawMessage Fixed(int number, ulong value) => Tag(number, WireFormat.WireType.Fixed64).Raw(BitConverter.GetBytes(value));
 
-    /// <summary>Adds a group in a group in a group.</summary>
+    /// <summary>Appends empty groups nested to the given depth.</summary>
     public RawMessage Groups(int number, int depth)
     {
         for (int level = 0; level < depth; level++)
@@ -57,7 +57,6 @@ public sealed class RawMessage
         return this;
     }
 
-    /// <summary>The message.</summary>
     public byte[] ToArray() => _bytes.WrittenSpan.ToArray();
 
     private static byte[] Head(int number, int length) =>

@@ -6,14 +6,14 @@ using Google.Protobuf;
 
 namespace EtcdNet.Testing.Requests;
 
-/// <summary>A request for each unary method that gets past the checks of its form. Without a quorum most have to wait.</summary>
+/// <summary>A well-formed sample request for each unary method. Most of them block without a quorum.</summary>
 public static class SampleRequests
 {
     private static readonly ByteString s_name = ByteString.CopyFromUtf8("queue");
     private static readonly PutRequest s_put = new() { Key = s_name, Value = s_name };
     private static readonly LeaderKey s_leader = new() { Name = s_name, Key = ByteString.CopyFromUtf8("queue/7"), Rev = 2, Lease = 7 };
 
-    /// <summary>Requests by method, and whether a member always needs a quorum to answer.</summary>
+    /// <summary>The requests by method, and whether each always needs a quorum.</summary>
     public static IReadOnlyDictionary<string, (IMessage Request, bool NeedsQuorum)> All { get; } = new Dictionary<string, (IMessage, bool)>
     {
         ["/etcdserverpb.KV/Range"] = (new RangeRequest { Key = s_name }, true),

@@ -1,28 +1,31 @@
 namespace EtcdNet.Testing.Simulated;
 
-/// <summary>What a client did to one key.</summary>
+/// <summary>The kinds of operations on a register.</summary>
 public enum RegisterAction
 {
-    /// <summary>Set a value.</summary>
+    /// <summary>A write of a value.</summary>
     Write,
 
-    /// <summary>Saw a value.</summary>
+    /// <summary>A read of a value.</summary>
     Read,
 
-    /// <summary>Set a value where it expected another one, and did so.</summary>
+    /// <summary>A successful compare-and-swap.</summary>
     Swap,
 }
 
-/// <summary>One operation of a client on one key. Values are numbers; 0 is "no such key". Each value but 0 is written by one operation only.</summary>
-/// <param name="Who">For the report.</param>
-/// <param name="Action">What.</param>
-/// <param name="Value">What was written or seen.</param>
-/// <param name="Expected">Swap: what was there before.</param>
-/// <param name="Invoked">When it was asked for.</param>
-/// <param name="Returned">When it was answered; <see cref="long.MaxValue"/> when nobody knows whether and when it took effect.</param>
+/// <summary>
+/// A client operation on one key. Values are numbers, and 0 means that the key does not exist. Each nonzero value is
+/// written only once.
+/// </summary>
+/// <param name="Who">The client's name in reports.</param>
+/// <param name="Action">The kind of operation.</param>
+/// <param name="Value">The value written or read.</param>
+/// <param name="Expected">The previous value, for a swap.</param>
+/// <param name="Invoked">The request time.</param>
+/// <param name="Returned">The response time, or <see cref="long.MaxValue"/> if the outcome is unknown.</param>
 public sealed record RegisterOperation(string Who, RegisterAction Action, long Value, long Expected, long Invoked, long Returned)
 {
-    /// <summary>Nobody knows whether it took effect.</summary>
+    /// <summary>Whether the outcome is unknown.</summary>
     public bool IsUnknown => Returned == long.MaxValue;
 
     /// <inheritdoc/>
@@ -31,22 +34,22 @@ public sealed record RegisterOperation(string Who, RegisterAction Action, long V
 }
 
 /// <summary>
-/// Judges whether the operations on one key can be put in an order in which each takes effect at one moment between its call
-/// and its return (linearizability; the search of Wing and Gong with Lowe's memory of what was tried).
+/// Checks that the operations on one key are linearizable: that each can take effect at one instant between its call
+/// and its return. Uses the Wing and Gong search with Lowe's memoization.
 /// </summary>
 public static class RegisterHistory
 {
-    /// <summary>True when there is such an order.</summary>
+    /// <summary>Returns whether the history is linearizable.</summary>
     public static bool IsLinearizable(IReadOnlyList<RegisterOperation> operations) => new Search(Relevant(operations)).Run();
 
-    /// <summary>The shortest beginning of the history, by return, that has no such order; for the report.</summary>
+    /// <summary>Returns the shortest prefix of the history, by return time, that is not linearizable.</summary>
     public static IReadOnlyList<RegisterOperation> Shorten(IReadOnlyList<RegisterOperation> operations)
     {
         List<RegisterOperation> byReturn = [.. operations.Where(static operation => !operation.IsUnknown).OrderBy(static operation => operation.Returned)];
         for (int count = 1; count <= byReturn.Count; count++)
         {
             long end = byReturn[count - 1].Returned;
-            // What had not returned by then is unknown as far as the beginning goes.
+            // Within the prefix, writes that had not returned yet have an unknown outcome.
             List<RegisterOperation> beginning = [.. operations.Where(operation => operation.Invoked <= end)
                 .Where(operation => operation.Returned <= end || operation.Action != RegisterAction.Read)
                 .Select(operation => operation.Returned <= end ? operation : operation with { Returned = long.MaxValue })];
@@ -57,7 +60,7 @@ public static class RegisterHistory
         return operations;
     }
 
-    /// <summary>A write of unknown outcome that nobody ever saw may as well not have happened.</summary>
+    /// <summary>Drops operations with an unknown outcome whose effect was never observed.</summary>
     private static List<RegisterOperation> Relevant(IReadOnlyList<RegisterOperation> operations)
     {
         var seen = new HashSet<long>();
@@ -134,7 +137,7 @@ public static class RegisterHistory
                     continue;
                 }
 
-                // A return whose call was not chosen before it (or the end): something earlier was chosen wrongly.
+                // Backtrack: the search reached the end, or a return whose call has not been linearized.
                 if (_taken.Count == 0)
                     return false;
                 (at, value) = _taken.Pop();

@@ -1,6 +1,9 @@
 namespace EtcdNet.Testing.Simulated;
 
-/// <summary>One machine's clock in a simulated world: it may run fast or slow, and its wall time may be wrong. It never goes back while the machine runs.</summary>
+/// <summary>
+/// A simulated machine's clock, which can drift and have a wall time offset. It never goes backward while the machine
+/// runs.
+/// </summary>
 public sealed class SimClock(SimSchedule world) : TimeProvider
 {
     private static readonly DateTimeOffset s_begin = new(2026, 1, 1, 0, 0, 0, TimeSpan.Zero);
@@ -11,7 +14,7 @@ public sealed class SimClock(SimSchedule world) : TimeProvider
     /// <inheritdoc/>
     public override long TimestampFrequency => 1_000_000;
 
-    /// <summary>Local microseconds per real one.</summary>
+    /// <summary>Local microseconds per simulated microsecond.</summary>
     public double Rate
     {
         get => _rate;
@@ -22,7 +25,7 @@ public sealed class SimClock(SimSchedule world) : TimeProvider
         }
     }
 
-    /// <summary>Error of the wall clock.</summary>
+    /// <summary>The offset of the wall clock.</summary>
     public TimeSpan WallError { get; set; }
 
     /// <inheritdoc/>

@@ -1,48 +1,53 @@
 namespace EtcdNet.Testing.Simulated;
 
-/// <summary>A network that loses, delays, doubles and reorders what is sent, and can be cut in each direction on its own.</summary>
+/// <summary>
+/// A simulated network that drops, delays, duplicates and reorders messages, and supports one-way partitions.
+/// </summary>
 public sealed class SimNetwork(SimSchedule schedule, Random random)
 {
     private readonly HashSet<(ulong From, ulong To)> _cuts = [];
 
-    /// <summary>Share of messages that are lost.</summary>
+    /// <summary>The fraction of messages that are lost.</summary>
     public double Loss { get; set; }
 
-    /// <summary>Share of messages that arrive twice.</summary>
+    /// <summary>The fraction of messages that arrive twice.</summary>
     public double Doubling { get; set; }
 
-    /// <summary>Share of messages that are late by up to <see cref="LateMax"/>.</summary>
+    /// <summary>The fraction of messages that are delayed by up to <see cref="LateMax"/>.</summary>
     public double Lateness { get; set; }
 
-    /// <summary>Usual delay at most, microseconds.</summary>
+    /// <summary>The maximum normal delay in microseconds.</summary>
     public int DelayMax { get; set; } = 1000;
 
-    /// <summary>Delay of late messages at most, microseconds.</summary>
+    /// <summary>The maximum extra delay of late messages in microseconds.</summary>
     public int LateMax { get; set; } = 50_000;
 
-    /// <summary>Directions that are cut.</summary>
+    /// <summary>The number of blocked directions.</summary>
     public int CutCount => _cuts.Count;
 
-    /// <summary>Nothing arrives in that direction any more, what is on its way included.</summary>
+    /// <summary>Blocks one direction, including messages in flight.</summary>
     public void Cut(ulong from, ulong to) => _cuts.Add((from, to));
 
-    /// <summary>Mends everything.</summary>
+    /// <summary>Removes all partitions.</summary>
     public void Heal() => _cuts.Clear();
 
-    /// <summary>Mends what was cut around one machine.</summary>
+    /// <summary>Removes all partitions that involve one machine.</summary>
     public void Mend(ulong id) => _cuts.RemoveWhere(cut => cut.From == id || cut.To == id);
 
-    /// <summary>True while that direction is cut.</summary>
+    /// <summary>Returns whether a direction is blocked.</summary>
     public bool IsCut(ulong from, ulong to) => _cuts.Contains((from, to));
 
-    /// <summary>No loss, no doubling, no lateness from now on.</summary>
+    /// <summary>Removes all partitions and disables loss, duplication and late delivery.</summary>
     public void Calm()
     {
         Heal();
         (Loss, Doubling, Lateness) = (0, 0, 0);
     }
 
-    /// <summary>Sends something. <paramref name="deliver"/> is called never, once or, unless <paramref name="once"/>, twice.</summary>
+    /// <summary>
+    /// Sends a message. <paramref name="deliver"/> is called at most twice, or at most once if <paramref name="once"/>
+    /// is set.
+    /// </summary>
     public void Send(ulong from, ulong to, Action deliver, bool once)
     {
         if (random.NextDouble() < Loss)
