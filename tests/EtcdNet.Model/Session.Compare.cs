@@ -9,7 +9,7 @@ using Google.Protobuf;
 
 namespace EtcdNet.Model;
 
-/// <summary><content>Comparison of the full state with the model.</content></summary>
+/// <content>Comparison of the full state with the model.</content>
 public sealed partial class Session
 {
     private static readonly ByteString _zero = ByteString.CopyFrom(0);

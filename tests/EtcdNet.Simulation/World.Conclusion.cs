@@ -8,7 +8,7 @@ using EtcdNet.Testing.Simulated;
 
 namespace EtcdNet.Simulation;
 
-/// <summary><content>The final phase: faults stop, members converge and all guarantees are checked.</content></summary>
+/// <content>The final phase: faults stop, members converge and all guarantees are checked.</content>
 internal sealed partial class World
 {
     private const long RecoveryTime = 60_000_000;

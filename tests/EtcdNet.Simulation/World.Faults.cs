@@ -3,7 +3,7 @@ using EtcdNet.Testing;
 
 namespace EtcdNet.Simulation;
 
-/// <summary><content>Fault injection.</content></summary>
+/// <content>Fault injection.</content>
 internal sealed partial class World
 {
     private void PlanFault() => Schedule.After(Random.Next(2 * Settings.FaultInterval), () =>

@@ -3,7 +3,7 @@ using EtcdNet.StateMachine.Cluster;
 
 namespace EtcdNet.Simulation;
 
-/// <summary><content>Membership changes during a run.</content></summary>
+/// <content>Membership changes during a run.</content>
 internal sealed partial class World
 {
     private const int MembersMax = 7;

@@ -42,7 +42,9 @@ internal struct PackedVersion
     private uint _subAndFlags;
     private uint _versionLow;
 
-    /// <summary>Returns true if a version that was read from a file fits into the bit fields of a packed version.</summary>
+    /// <summary>
+    /// Returns true if a version that was read from a file fits into the bit fields of a packed version.
+    /// </summary>
     public static bool CanHold(in KeyVersion version) =>
         version is { Main: > 0 and <= MaxRevision, Sub: >= 0 and <= MaxSub, Version: <= MaxVersion }
         && version.Create <= version.Main;

@@ -68,7 +68,9 @@ public sealed partial class FasterBackend : IBackend, IRecordSource, IDisposable
     /// <summary>Bytes of dead records, which the store's garbage collection can reclaim. Writer thread only.</summary>
     public long ReclaimableBytes => SizeInBytes - SizeInUseInBytes - _totals.PaddingBytes;
 
-    /// <summary>Number of records in the store, including dead ones that are not yet reclaimed. Writer thread only.</summary>
+    /// <summary>
+    /// Number of records in the store, including dead ones that are not yet reclaimed. Writer thread only.
+    /// </summary>
     public long StoredRecords => _totals.Records;
 
     /// <summary>Bytes appended since the store was created, by writes and by collection.</summary>

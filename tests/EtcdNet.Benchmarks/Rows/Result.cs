@@ -24,7 +24,7 @@ internal sealed record Result(string Row, string Title, string Figure, double Et
     /// <summary>EtcdNet's result divided by etcd's.</summary>
     public double Ratio => EtcdNet / Etcd;
 
-    /// <summary>Whether the target is met; null if there is no target.</summary>
+    /// <summary>Whether the target is met; null without a target.</summary>
     public bool? IsReached => Bound is { } bound ? (MoreIsBetter ? Ratio >= bound : Ratio <= bound) : null;
 
     /// <summary>Whether this is a memory result, which goes in a separate table.</summary>

@@ -61,7 +61,7 @@ public sealed partial class ClientDeadlineTests
         }
         catch (Exception reset) when (!ServerTarget.UnderTest.IsEtcdNet && CallFailure.IsBroken(reset))
         {
-            // etcd usually resets the stream, by which time a client with a deadline has already given up.
+            // etcd usually resets the stream, by which time a client with a deadline has already timed out.
             answer = (GrpcStatus.DeadlineExceeded, "context deadline exceeded");
         }
 

@@ -1,5 +1,5 @@
-/* Preloaded into a member: its wall clock differs from the machine's by the seconds that stand, as a 64-bit number, in the file
-   named by ETCDNET_TEST_CLOCK. The monotonic clock is as it is, as on a machine whose time is set. */
+/* Preloaded into a member to shift its wall clock. The offset in seconds is a 64-bit number in the file that
+   ETCDNET_TEST_CLOCK names. The monotonic clock is unaffected, as when a machine's time is set. */
 #define _GNU_SOURCE
 #include <fcntl.h>
 #include <stdint.h>
