@@ -6,7 +6,10 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance.Authentication;
 
-/// <summary>What users and tokens mean outside of gRPC: health, the JSON gateway, restarts, files. Requests themselves are Scripts/auth.txt.</summary>
+/// <summary>
+/// Tests authentication outside gRPC: health checks, the JSON gateway, restarts and files. Scripts/auth.txt covers the
+/// RPCs.
+/// </summary>
 public sealed class AuthenticationTests : IDisposable
 {
     private const string Password = "correct-horse-battery";
@@ -38,7 +41,7 @@ public sealed class AuthenticationTests : IDisposable
         Assert.Equal((HttpStatusCode.OK, ""), await PutAsync(server, token));
         Assert.Equal((HttpStatusCode.BadRequest, "etcdserver: user name is empty"), await PutAsync(server, null));
         Assert.Equal((HttpStatusCode.Unauthorized, "etcdserver: invalid auth token"), await PutAsync(server, token + "1"));
-        // The scheme may be named from 3.6.12 on.
+        // etcd accepts the Bearer scheme since 3.6.12.
         if (server.Target.AtLeast(3, 6))
             Assert.Equal((HttpStatusCode.OK, ""), await PutAsync(server, "Bearer " + token));
     }
@@ -148,7 +151,7 @@ public sealed class AuthenticationTests : IDisposable
                 Assert.Equal(user == "root" ? "4" : "6", status.GetProperty("authRevision").GetString());
                 Assert.DoesNotContain(Password, server.Log, StringComparison.Ordinal);
             }
-            // Switched off on purpose, it stays off.
+            // Once disabled, authentication stays disabled across restarts.
             await PostAsync(servers[0], "auth/disable", "{}", await TokenAsync(servers[0], user));
             foreach (var server in servers)
             {
@@ -164,7 +167,7 @@ public sealed class AuthenticationTests : IDisposable
         }
     }
 
-    /// <summary>A server with root, and authentication on.</summary>
+    /// <summary>Starts a server with a root user and authentication enabled.</summary>
     private async Task<ServerProcess> StartAsync(params string[] arguments)
     {
         var server = await ServerProcess.StartAsync(null, null, [.. arguments, "--bcrypt-cost", "4"]);

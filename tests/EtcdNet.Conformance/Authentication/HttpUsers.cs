@@ -2,10 +2,10 @@ using System.Text.Json;
 
 namespace EtcdNet.Conformance.Authentication;
 
-/// <summary>Users over the JSON gateway; each has its name as its password.</summary>
+/// <summary>Manages users through the JSON gateway. Each user's password equals its name.</summary>
 internal static class HttpUsers
 {
-    /// <summary>Makes users, gives root its role and turns authentication on.</summary>
+    /// <summary>Creates users, grants root its role and enables authentication.</summary>
     public static async Task EnableAsync(HttpClient http, params string[] others)
     {
         foreach (var user in (string[])["root", .. others])
@@ -15,7 +15,7 @@ internal static class HttpUsers
         await PostAsync(http, "enable", "{}");
     }
 
-    /// <summary>Logs in.</summary>
+    /// <summary>Authenticates a user and returns the token.</summary>
     public static async Task<string> TokenAsync(HttpClient http, string user) =>
         (await PostAsync(http, "authenticate", $$"""{"name":"{{user}}","password":"{{user}}"}""")).GetProperty("token").GetString()!;
 

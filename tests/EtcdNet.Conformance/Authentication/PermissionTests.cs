@@ -6,10 +6,10 @@ using Xunit.Abstractions;
 
 namespace EtcdNet.Conformance.Authentication;
 
-/// <summary>The rules of permissions, held against whatever server is under test: random users, roles, ranges and requests.</summary>
+/// <summary>Checks the server's permission rules with random users, roles, ranges and requests.</summary>
 public sealed class PermissionTests(ITestOutputHelper output)
 {
-    /// <summary>What etcd 3.5.30 judges otherwise, one by one.</summary>
+    /// <summary>The cases that etcd 3.5.30 authorizes differently.</summary>
     private static readonly (string Why, Func<PermissionDifference, bool> Is)[] _known =
     [
         ("3.5 shows the status to administrators only, 3.6 to every user", static one => one is { Request: StatusRequest, IsAllowed: true }),

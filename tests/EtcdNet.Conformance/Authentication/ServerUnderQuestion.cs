@@ -8,7 +8,7 @@ using Google.Protobuf.Reflection;
 
 namespace EtcdNet.Conformance.Authentication;
 
-/// <summary>A server process, asked over gRPC with the tokens of users.</summary>
+/// <summary>Sends gRPC requests to a server process on behalf of different users.</summary>
 internal sealed class ServerUnderQuestion(ServerProcess server) : IPermissionTarget, IDisposable
 {
     private static readonly Dictionary<MessageDescriptor, MethodDescriptor> _methods = RpcReflection.Descriptor.Services

@@ -8,7 +8,10 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance.Authentication;
 
-/// <summary>The keys of web tokens are replaced under a running server, step by step as docs/operations/security.md says. etcd reads them at its start only.</summary>
+/// <summary>
+/// Rotates the JWT keys of a running server as described in docs/operations/security.md. etcd reads the keys only at
+/// startup.
+/// </summary>
 public sealed class TokenKeyTests : IDisposable
 {
     private static readonly TimeSpan _limit = TimeSpan.FromSeconds(20);
@@ -50,7 +53,7 @@ public sealed class TokenKeyTests : IDisposable
         CommandResult unlocked = await holder.FinishAsync(_limit);
         Assert.True(unlocked.ExitCode == 0, unlocked.Error);
 
-        // The other file is not there yet.
+        // The private key is replaced without the matching public key.
         TestCertificates.Replace(secret, _old.Private);
         await Deadline.UntilAsync(
             async () => await GetAsync(after) == HttpStatusCode.OK && server.Log.Contains("JWT pub-key and priv-key do not match", StringComparison.Ordinal), _limit);

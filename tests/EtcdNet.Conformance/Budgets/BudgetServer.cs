@@ -7,11 +7,11 @@ using Google.Protobuf;
 namespace EtcdNet.Conformance.Budgets;
 
 /// <summary>
-/// A server on one processor, which never waits for a disk: its threads hand over to each other in one order, whatever else the machine does.
+/// A server pinned to one CPU with fsync disabled, so that its threads run in the same order under any machine load.
 /// </summary>
 public sealed class BudgetServer : IAsyncLifetime
 {
-    /// <summary>The thread that reads from all connections.</summary>
+    /// <summary>The name of the thread that reads from all connections.</summary>
     public const string SocketThread = "sockets";
 
     private const string PoolThread = ".NET TP Worker";
@@ -46,18 +46,18 @@ public sealed class BudgetServer : IAsyncLifetime
         await _server.StartAsync();
         foreach (string method in (string[])["Put", "Txn", "Range"])
             await SendAsync(method, WarmingRequests);
-        // The first answer costs more than the others.
+        // The first metrics request allocates more than later ones.
         await AllocatedAsync();
     }
 
     /// <inheritdoc/>
     public async Task DisposeAsync() => await Server.DisposeAsync();
 
-    /// <summary>One client asks, one request after the other.</summary>
+    /// <summary>Sends requests sequentially from one client.</summary>
     public Task SendAsync(string method, int requests) =>
         new UnaryLoad(Server.ClientUrl, $"/etcdserverpb.KV/{method}", connections: 1, streams: 1).RunAsync(requests, _ => method switch { "Put" => _put, "Txn" => _txn, _ => _range });
 
-    /// <summary>Bytes that the server has allocated on its managed heap since its start.</summary>
+    /// <summary>Returns the bytes that the server has allocated on the managed heap since startup.</summary>
     public async Task<double> AllocatedAsync()
     {
         using var http = new HttpClient();
@@ -66,7 +66,9 @@ public sealed class BudgetServer : IAsyncLifetime
         return double.Parse(text[at..text.IndexOf('\n', at)], CultureInfo.InvariantCulture);
     }
 
-    /// <summary>How often each thread of the server, without those of the pool, leaves its processor during <see cref="SendAsync"/>.</summary>
+    /// <summary>
+    /// Counts the context switches of each server thread during <see cref="SendAsync"/>, excluding thread pool threads.
+    /// </summary>
     public async Task<ThreadSwitches[]> SwitchesAsync(string method, int requests)
     {
         Dictionary<string, ThreadSwitches> before = ThreadSwitches.Of(Server.Id);

@@ -3,19 +3,20 @@ using EtcdNet.Testing.Processes;
 namespace EtcdNet.Conformance.Budgets;
 
 /// <summary>
-/// What a request of one client may cost in things that are counted and not timed, so that a busy machine changes little: allocated bytes, and
-/// threads that are woken. Where a change saves some, the budget is lowered with it.
+/// Limits the allocated bytes and thread wakeups per request. Unlike timings, these counts barely depend on machine
+/// load. Lower a budget whenever a change reduces the cost.
 /// </summary>
 public sealed class RequestBudgetTests(BudgetServer server) : IClassFixture<BudgetServer>
 {
     private const int Requests = 3000;
-    // What is allocated now and then, as for a new segment of the log, has to be shared by many.
+    // Enough requests to amortize occasional allocations, such as those for a new WAL segment.
     private const int RequestsThatAllocate = 9000;
     private const string OtherThreads = "any other";
 
     /// <summary>
-    /// How often a request wakes each thread. Those of the pool are not among them: they look for work before they sleep, and are woken as
-    /// chance has it. A needless turn in the pool costs a Range allocations instead, because it no longer ends where it began.
+    /// The allowed wakeups per request for each thread. Thread pool threads are excluded because they spin before
+    /// sleeping, which makes their wakeups random. A needless thread pool hop in a Range shows up as extra allocations
+    /// instead.
     /// </summary>
     private static readonly Dictionary<string, Dictionary<string, double>> _wakes = new()
     {
@@ -34,7 +35,7 @@ public sealed class RequestBudgetTests(BudgetServer server) : IClassFixture<Budg
         await server.SendAsync(method, RequestsThatAllocate);
         double after = await server.AllocatedAsync();
 
-        // The question itself costs something, too.
+        // Subtract the allocations of the metrics request itself.
         Assert.InRange((after - before - (before - first)) / RequestsThatAllocate, 1, budget);
     }
 
@@ -50,7 +51,7 @@ public sealed class RequestBudgetTests(BudgetServer server) : IClassFixture<Budg
             .ToDictionary(static group => group.Key, static group => group.Sum(static thread => thread.Waits) / (double)Requests);
 
         Assert.Empty(wakes.Where(thread => thread.Value > budget[thread.Key]).Select(static thread => $"{thread.Key}: {thread.Value:0.00} times a request"));
-        // A client on the server's processor preempts it with each answer, and has asked again before the server gets to wait.
+        // A client on the same CPU preempts the server at each response, and sends again before the server blocks.
         long turns = threads.Where(static thread => thread.Name == BudgetServer.SocketThread).Sum(static thread => thread.Waits + thread.Preemptions);
         Assert.True(turns > Requests / 2, $"{Requests} requests did not reach the threads that were looked at: they ran {turns} times");
     }

@@ -2,18 +2,18 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance.Commands;
 
-/// <summary>The commands of the program <c>etcdnet</c>, and the tools of etcd that they are held against.</summary>
+/// <summary>Runs <c>etcdnet</c> commands and locates the etcd tools that they are compared with.</summary>
 internal static class EtcdNetCommand
 {
     private static readonly TimeSpan s_limit = TimeSpan.FromSeconds(120);
 
-    /// <summary>etcd's tool for files.</summary>
+    /// <summary>The path of etcdutl, etcd's offline tool.</summary>
     public static string EtcdUtl { get; } = Path.Combine(Path.GetDirectoryName(ServerTarget.Oracle.Binary)!, "etcdutl");
 
-    /// <summary>Runs a command to its end, whatever that is.</summary>
+    /// <summary>Runs a command to completion without checking its exit code.</summary>
     public static Task<CommandResult> RunAsync(params string[] arguments) => Command.RunAsync(ServerTarget.EtcdNet.Binary, arguments, limit: s_limit);
 
-    /// <summary>Runs one that has to succeed; gives its output.</summary>
+    /// <summary>Runs a command that must succeed and returns its output.</summary>
     public static async Task<string> SucceedAsync(params string[] arguments)
     {
         CommandResult result = await RunAsync(arguments);
@@ -21,7 +21,7 @@ internal static class EtcdNetCommand
         return result.Output;
     }
 
-    /// <summary>Runs one that has to fail with exit code 1 and one line that says why.</summary>
+    /// <summary>Asserts that a command exits with code 1 and prints the reason without a stack trace.</summary>
     public static async Task AssertRefusedAsync(string reason, params string[] arguments)
     {
         CommandResult result = await RunAsync(arguments);
@@ -30,7 +30,7 @@ internal static class EtcdNetCommand
         Assert.DoesNotContain("   at ", result.Error, StringComparison.Ordinal);
     }
 
-    /// <summary>The flags that say which member a restored directory is for.</summary>
+    /// <summary>Returns the flags that identify the member of a restored directory.</summary>
     public static string[] FlagsOf(ServerPlace place) =>
         ["--name", place.Name, "--initial-cluster", place.InitialCluster, "--initial-advertise-peer-urls", place.PeerUrl];
 }

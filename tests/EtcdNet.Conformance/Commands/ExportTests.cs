@@ -7,7 +7,9 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance.Commands;
 
-/// <summary>A real etcd goes on from the data of a stopped member, as the same member of the same cluster.</summary>
+/// <summary>
+/// Tests that a real etcd starts from a stopped member's exported data, with the same member and cluster IDs.
+/// </summary>
 public sealed class ExportTests : IDisposable
 {
     private static readonly TimeSpan s_limit = TimeSpan.FromSeconds(60);
@@ -52,12 +54,14 @@ public sealed class ExportTests : IDisposable
             await etcd.StartAsync();
             Assert.Equal("and on", (await client.RangeAsync("on")).Answer.Kvs.Single().Value.ToStringUtf8());
         }
-        // The member's own data is as it was.
+        // The export must not change the source directory.
         await member.StartAsync();
         Assert.Equal(expected, await ServerContents.ReportAsync(client, compacted + 1, last));
     }
 
-    /// <summary>Killed in the middle of writes, so that each has entries behind its checkpoint, and some may not be known to be committed.</summary>
+    /// <summary>
+    /// Kills members during writes, so each has entries after its checkpoint that it may not know to be committed.
+    /// </summary>
     [Theory]
     [InlineData(1)]
     [InlineData(3)]
@@ -103,7 +107,7 @@ public sealed class ExportTests : IDisposable
         }
     }
 
-    /// <summary>An etcd 3.5 ends in a cluster whose version is 3.6.</summary>
+    /// <summary>Downgrades the cluster to 3.5, because etcd 3.5 exits in a cluster with version 3.6.</summary>
     private static async Task DowngradeAsync(ServerProcess member)
     {
         using var client = new EtcdClient(member.ClientUrl);

@@ -4,7 +4,7 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance.Commands;
 
-/// <summary><c>etcdnet local-cluster</c> as a person runs it, and <c>etcdnet health</c> beside it.</summary>
+/// <summary>Tests <c>etcdnet local-cluster</c> and <c>etcdnet health</c>.</summary>
 public sealed class LocalClusterTests : IDisposable
 {
     private const string Export = "export ETCDCTL_ENDPOINTS=";
@@ -33,7 +33,7 @@ public sealed class LocalClusterTests : IDisposable
             Assert.Equal(0, end.ExitCode);
             Assert.Contains("m3 exited with code 137", end.Error, StringComparison.Ordinal);
         }
-        // As the shell starts what stands before an ampersand in a script.
+        // Ignore SIGINT, as a shell does for a background command in a script.
         await using (Command cluster = Start("sh", "-c", "trap '' INT; exec \"$@\"", "sh"))
         {
             (string[] endpoints, _) = await ReadScreenAsync(cluster);

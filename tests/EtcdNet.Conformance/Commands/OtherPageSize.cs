@@ -3,7 +3,10 @@ using System.Security.Cryptography;
 
 namespace EtcdNet.Conformance.Commands;
 
-/// <summary>Turns a snapshot of EtcdNet, in which every page is in use, into one with pages of 8 KiB, as machines with larger pages of memory make them.</summary>
+/// <summary>
+/// Converts an EtcdNet snapshot, which has no free pages, to 8 KiB pages, as written on machines with larger memory
+/// pages.
+/// </summary>
 internal static class OtherPageSize
 {
     private const int Before = 4096;

@@ -7,7 +7,9 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance.Commands;
 
-/// <summary>Two of three members are lost for good; the third one becomes a cluster that grows again.</summary>
+/// <summary>
+/// Tests recovery from permanent loss of two of three members. The survivor forms a cluster and accepts new members.
+/// </summary>
 public sealed class RecoverTests : IDisposable
 {
     private readonly TempDirectory _directory = new();

@@ -6,7 +6,9 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance.Commands;
 
-/// <summary>Save, status, restore, start: as people type it, without a tool of etcd.</summary>
+/// <summary>
+/// Saves, inspects and restores a snapshot from a shell script that needs no etcd tools, then starts the cluster.
+/// </summary>
 public sealed class RestoreScriptTests : IDisposable
 {
     private readonly TempDirectory _directory = new();

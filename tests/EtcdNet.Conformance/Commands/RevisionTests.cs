@@ -9,7 +9,9 @@ using Google.Protobuf;
 
 namespace EtcdNet.Conformance.Commands;
 
-/// <summary>A backup and the log that was copied behind it bring back any revision, like the last one before somebody deleted everything.</summary>
+/// <summary>
+/// Tests point-in-time recovery from a backup and the archived log, for example to just before an accidental delete.
+/// </summary>
 public sealed partial class RevisionTests : IDisposable
 {
     private readonly TempDirectory _directory = new();
@@ -55,7 +57,7 @@ public sealed partial class RevisionTests : IDisposable
         long last;
         using (var client = new EtcdClient(server.ClientUrl))
         {
-            // More than such a member keeps in memory for others.
+            // Write more than a single member keeps in memory for followers.
             for (int i = 0; i < 3; i++)
                 await client.PutAsync("key", new string('x', 1_000_000));
         }
@@ -69,7 +71,7 @@ public sealed partial class RevisionTests : IDisposable
             ["snapshot", "restore", backup, "--to-revision", Text(last), "--data-dir", _directory.At("restored"), .. EtcdNetCommand.FlagsOf(ServerPlace.OnLoopback("restored"))]);
     }
 
-    /// <summary>The restored cluster counts its entries anew, and makes its backups under the same names.</summary>
+    /// <summary>A restored cluster restarts its log indexes but gives its backups the same names.</summary>
     [Fact]
     public async Task The_log_of_the_cluster_before_a_restore_is_refused()
     {

@@ -7,7 +7,7 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance.Commands;
 
-/// <summary><c>etcdnet snapshot save</c> with users, certificates, and servers that do not answer.</summary>
+/// <summary>Tests <c>etcdnet snapshot save</c> with authentication, certificates and unresponsive servers.</summary>
 public sealed class SaveTests : IDisposable
 {
     private readonly TempDirectory _directory = new();

@@ -3,7 +3,7 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance.Commands;
 
-/// <summary>Restores as operators type them in a shell: after <c>rm -rf DATA/*</c>, and through pipes.</summary>
+/// <summary>Tests restores from a shell: after <c>rm -rf DATA/*</c>, and through pipes.</summary>
 public sealed class ShellRestoreTests
 {
     private const string Script = """

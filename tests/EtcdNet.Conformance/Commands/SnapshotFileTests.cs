@@ -5,7 +5,7 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance.Commands;
 
-/// <summary>What the commands say of snapshot files, good and bad.</summary>
+/// <summary>Tests the output of the snapshot commands for valid and damaged files.</summary>
 public sealed class SnapshotFileTests : IDisposable
 {
     private static readonly string[] s_forms = ["simple", "json", "table", "fields"];
@@ -82,7 +82,7 @@ public sealed class SnapshotFileTests : IDisposable
         await EtcdNetCommand.SucceedAsync("snapshot", "save", good, "--endpoints", etcd.Endpoint);
         byte[] bytes = await File.ReadAllBytesAsync(good);
         byte[] flipped = [.. bytes];
-        // In the value of a key, where only the checksum can tell.
+        // Flip a bit inside a value, where only the checksum can detect it.
         flipped[bytes.AsSpan().LastIndexOf(new byte[500]) + 250] ^= 4;
         await AssertDamagedAsync("cut.db", bytes[..(bytes.Length / 2)], "the database is truncated");
         await AssertDamagedAsync("flipped.db", flipped, "its SHA-256 is ");
@@ -109,7 +109,7 @@ public sealed class SnapshotFileTests : IDisposable
     {
         string target = _directory.At("restored");
         await EtcdNetCommand.AssertRefusedAsync(reason, "snapshot", "verify", file);
-        // Without the checksum, which a copied database has not, whatever else is wrong has to be found.
+        // A copied database has no checksum, so all other damage must be detected without it.
         await EtcdNetCommand.AssertRefusedAsync(reason, ["snapshot", "restore", file, "--data-dir", target, .. reason.Contains("SHA", StringComparison.Ordinal) ? [] : (string[])["--skip-hash-check"]]);
         Assert.False(Directory.Exists(target));
     }

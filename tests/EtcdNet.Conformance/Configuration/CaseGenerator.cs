@@ -5,10 +5,9 @@ using System.Text.RegularExpressions;
 namespace EtcdNet.Conformance.Configuration;
 
 /// <summary>
-/// Draws configurations: about ten settings each, by flags, by variables, by both, or in a file. One in five has a value that may be refused, and one only, so
-/// that it is known which.
+/// Generates random configurations of about ten settings, given as flags, environment variables, both, or a file. One
+/// in five has a single possibly invalid value, so the cause of a rejection is unambiguous.
 /// </summary>
-/// <param name="random">The source of chance.</param>
 internal sealed partial class CaseGenerator(Random random)
 {
     private const int SettingsMax = 16;
@@ -23,8 +22,7 @@ internal sealed partial class CaseGenerator(Random random)
         ["initial-cluster"] = "n1=http://127.0.0.1:{peer}",
     };
 
-    /// <summary>The next one.</summary>
-    /// <param name="number">Of the case.</param>
+    /// <summary>Generates the case with the given number.</summary>
     public ConfigurationCase Next(int number)
     {
         string name = $"generated {number}";
@@ -43,7 +41,7 @@ internal sealed partial class CaseGenerator(Random random)
 
     private ConfigurationCase OnCommandLine(string name)
     {
-        // Only flags, only variables, or some of each.
+        // Use only flags, only environment variables, or a mix.
         int flags = random.Next(3) * 50;
         var arguments = new List<string>();
         var environment = new Dictionary<string, string>();

@@ -7,8 +7,8 @@ using Xunit.Abstractions;
 namespace EtcdNet.Conformance.Configuration;
 
 /// <summary>
-/// Configurations of every origin, each given to a real etcd and to EtcdNet: both start or both refuse, and what starts is the same member of the same cluster with
-/// the same settings. Environment: ETCDNET_CONFIGURATIONS (how many are generated), ETCDNET_SEED.
+/// Passes the same configurations to a real etcd and to EtcdNet. Both must reject a configuration, or both must start
+/// with the same IDs and settings. Environment: ETCDNET_CONFIGURATIONS (number of generated cases), ETCDNET_SEED.
 /// </summary>
 public sealed class ConfigurationTests(ITestOutputHelper output)
 {

@@ -1,26 +1,28 @@
 namespace EtcdNet.Conformance.Configuration;
 
-/// <summary>Something that a configuration means to one server and not to the other.</summary>
+/// <summary>A setting that the two servers interpret differently.</summary>
 /// <param name="Case">The configuration.</param>
-/// <param name="Setting">Name of the setting; <see cref="Start"/> when only one of them starts.</param>
-/// <param name="Etcd">What it is to etcd.</param>
-/// <param name="EtcdNet">What it is to EtcdNet.</param>
+/// <param name="Setting">The setting's name, or <see cref="Start"/> if only one server starts.</param>
+/// <param name="Etcd">The value in etcd.</param>
+/// <param name="EtcdNet">The value in EtcdNet.</param>
 internal sealed record Difference(ConfigurationCase Case, string Setting, string Etcd, string EtcdNet)
 {
-    /// <summary>Stands for the start as a whole.</summary>
+    /// <summary>The pseudo-setting for whether the server starts.</summary>
     public const string Start = "start";
 
-    /// <summary>The value of a server that starts.</summary>
+    /// <summary>The value of <see cref="Start"/> for a server that starts.</summary>
     public const string Starts = "starts";
 
-    /// <summary>About the machine, the release or files of etcd, or told by another field as well.</summary>
+    /// <summary>
+    /// Fields that are ignored because they describe the machine, etcd's release or its files, or repeat another field.
+    /// </summary>
     private static readonly string[] s_ofEtcdAlone =
     [
         "level", "ts", "caller", "msg", "etcd-version", "git-sha", "go-version", "go-os", "go-arch", "max-cpu-set", "max-cpu-available", "member-initialized",
         "wal-dir-dedicated", "member-dir", "max-wals", "max-snapshots", "auto-compaction-interval", "discovery-url", "discovery-proxy",
     ];
 
-    /// <summary>All differences between two answers.</summary>
+    /// <summary>Returns all differences between the results of the two servers.</summary>
     public static IEnumerable<Difference> Between(ConfigurationCase configuration, ServerAnswer etcd, ServerAnswer etcdNet)
     {
         if (etcd.Starts != etcdNet.Starts)

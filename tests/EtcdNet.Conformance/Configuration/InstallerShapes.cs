@@ -1,6 +1,8 @@
 namespace EtcdNet.Conformance.Configuration;
 
-/// <summary>Configurations of the shapes that common installers write, with addresses of this machine. Both servers must start with each.</summary>
+/// <summary>
+/// Configurations as common installers write them, with local addresses. Both servers must start with each.
+/// </summary>
 internal static class InstallerShapes
 {
     public static IEnumerable<ConfigurationCase> All =>
@@ -8,7 +10,7 @@ internal static class InstallerShapes
         Unit, DebianDefaults, Sample, SampleFilledIn, KubeadmPod, Kubespray, Pigsty, PigstyWithLog, Chart, ChartWithAccount, PatroniCompose, PatroniGuide, Container,
     ];
 
-    /// <summary>The unit file of Debian with its variables and nothing else but the ports.</summary>
+    /// <summary>The variables of Debian's unit file, with only the ports changed.</summary>
     private static ConfigurationCase Unit => new("systemd unit")
     {
         Environment = Variables(
@@ -26,7 +28,7 @@ internal static class InstallerShapes
             "ETCD_DISCOVERY_FALLBACK=proxy", "ETCD_DISCOVERY_PROXY=", "ETCD_DISCOVERY_SRV=", "ETCD_PROXY=off", "ETCD_PROXY_FAILURE_WAIT=5000", "ETCD_CERT_FILE=", "ETCD_AUTO_TLS="),
     };
 
-    /// <summary>The sample that etcd comes with has every key, most of them without a value.</summary>
+    /// <summary>etcd's sample file, which lists every key, most without a value.</summary>
     private static ConfigurationCase Sample => new("etcd.conf.yml.sample")
     {
         Arguments = ["--config-file=etcd.yml"],
@@ -44,7 +46,7 @@ internal static class InstallerShapes
         Arguments = [.. PodArguments, "--experimental-initial-corrupt-check=true", "--experimental-watch-progress-notify-interval=5s", "--snapshot-count=10000"],
     };
 
-    /// <summary>What kubeadm writes for every release of etcd.</summary>
+    /// <summary>The flags that kubeadm sets for every etcd release.</summary>
     internal static string[] PodArguments =>
     [
         "--advertise-client-urls=https://127.0.0.1:{client}", "--cert-file={pki}/server.pem", "--client-cert-auth=true", "--data-dir={dir}/var/lib/etcd",

@@ -1,7 +1,7 @@
 namespace EtcdNet.Conformance.Configuration;
 
-/// <summary>A difference on purpose.</summary>
+/// <summary>An intentional difference from etcd.</summary>
 /// <param name="Why">The reason.</param>
-/// <param name="Covers">Whether it explains a difference.</param>
-/// <param name="Examples">Configurations that show it, whatever is generated.</param>
+/// <param name="Covers">Tests whether this entry explains an observed difference.</param>
+/// <param name="Examples">Fixed configurations that show the difference.</param>
 internal sealed record KnownDifference(string Why, Func<Difference, bool> Covers, params ConfigurationCase[] Examples);

@@ -1,12 +1,12 @@
 namespace EtcdNet.Conformance.Configuration;
 
-/// <summary>Where EtcdNet means something else on purpose, each with its reason.</summary>
+/// <summary>Lists the settings that EtcdNet intentionally interprets differently from etcd.</summary>
 internal static class KnownDifferences
 {
     private const string Client = "http://127.0.0.1:{client}";
     private const string Peer = "http://127.0.0.1:{peer}";
 
-    /// <summary>One that an example does not show any more has to go.</summary>
+    /// <summary>All known differences. Remove an entry when its examples no longer show it.</summary>
     public static IReadOnlyList<KnownDifference> All { get; } =
     [
         new(

@@ -5,13 +5,13 @@ using System.Runtime.InteropServices;
 
 namespace EtcdNet.Conformance.Configuration;
 
-/// <summary>The addresses at which a process listens, from the tables of the kernel.</summary>
+/// <summary>Reads a process's listening addresses from the kernel's socket tables.</summary>
 internal static class OpenListeners
 {
     private const string TcpListens = "0A";
     private const int UnixListens = 0x10000;
 
-    /// <summary>Addresses with port, and paths of sockets, in order.</summary>
+    /// <summary>Returns the TCP endpoints and Unix socket paths in sorted order.</summary>
     public static IReadOnlyList<string> Of(Process process)
     {
         HashSet<string> own = [.. Directory.EnumerateFiles($"/proc/{process.Id}/fd").Select(static descriptor => new FileInfo(descriptor).LinkTarget ?? "")];
@@ -25,7 +25,7 @@ internal static class OpenListeners
     private static IEnumerable<string[]> Rows(Process process, string table) =>
         File.ReadLines($"/proc/{process.Id}/net/{table}").Skip(1).Select(static line => line.Split(' ', StringSplitOptions.RemoveEmptyEntries));
 
-    /// <summary>The address stands there in words of the machine's byte order.</summary>
+    /// <summary>Parses an address that the kernel prints as words in host byte order.</summary>
     private static IPEndPoint AddressOf(string text)
     {
         string[] parts = text.Split(':');

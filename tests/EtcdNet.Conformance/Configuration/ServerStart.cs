@@ -3,18 +3,18 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance.Configuration;
 
-/// <summary>Starts a server in a directory of its own, and ends it as soon as it runs, or cannot.</summary>
+/// <summary>Starts a server in a temporary directory and stops it as soon as startup has succeeded or failed.</summary>
 internal static class ServerStart
 {
-    // By then each has its data directory and listens; the members of a larger cluster are not waited for.
+    // After these lines a server has its data directory and is listening. The test does not wait for other members.
     private const string EtcdRuns = "now serving peer/client/metrics";
     private const string EtcdNetRuns = "serving peer traffic";
 
-    // Settings, certificates and addresses are found good, and the ids are known.
+    // After this line the settings, certificates and addresses are validated and the IDs are known.
     private const string EtcdNetBegins = "bootstrapping a new cluster";
     private static readonly TimeSpan s_limit = TimeSpan.FromSeconds(90);
 
-    /// <summary>What it makes of a configuration.</summary>
+    /// <summary>Starts a server with a configuration and returns the result.</summary>
     public static async Task<ServerAnswer> TryAsync(ServerTarget target, ConfigurationCase configuration, CasePlace place)
     {
         using var directory = new TempDirectory();
@@ -57,12 +57,12 @@ internal static class ServerStart
         InheritedSettings.RemoveFrom(start);
         foreach ((string name, string value) in configuration.Environment)
             start.Environment[name] = place.Fill(value, directory);
-        // The runtime would listen for debuggers.
+        // Otherwise the .NET runtime opens a diagnostics listener.
         start.Environment["DOTNET_EnableDiagnostics"] = "0";
         return Process.Start(start)!;
     }
 
-    /// <summary>Some cases send the log to a file.</summary>
+    /// <summary>Reads the log file, for cases that log to a file.</summary>
     private static async Task<string> ReadLogAsync(string directory)
     {
         string text = "";

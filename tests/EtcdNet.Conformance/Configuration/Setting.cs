@@ -1,31 +1,31 @@
 namespace EtcdNet.Conformance.Configuration;
 
-/// <summary>How a value stands in a configuration file.</summary>
+/// <summary>The format of a value in a configuration file.</summary>
 internal enum FileForm
 {
-    /// <summary>As it is: numbers and booleans.</summary>
+    /// <summary>Unquoted, for numbers and booleans.</summary>
     Plain,
 
-    /// <summary>In quotes.</summary>
+    /// <summary>A quoted string.</summary>
     Text,
 
-    /// <summary>As nanoseconds.</summary>
+    /// <summary>A number of nanoseconds.</summary>
     Duration,
 
-    /// <summary>Not at all: etcd has it on the command line only.</summary>
+    /// <summary>Not allowed in a file. etcd accepts the setting only on the command line.</summary>
     None,
 }
 
-/// <summary>A flag of etcd 3.5 with values that people give it.</summary>
-/// <param name="Name">Without dashes.</param>
-/// <param name="Form">In a file.</param>
-/// <param name="Good">Values that etcd takes.</param>
+/// <summary>An etcd 3.5 flag with typical values.</summary>
+/// <param name="Name">The name without leading dashes.</param>
+/// <param name="Form">The format in a configuration file.</param>
+/// <param name="Good">Values that etcd accepts.</param>
 internal sealed record Setting(string Name, FileForm Form, params string[] Good)
 {
-    /// <summary>Values that it may refuse.</summary>
+    /// <summary>Values that etcd may reject.</summary>
     public string[] Bad { get; init; } = [];
 
-    /// <summary>What the generator draws from. URLs, names and files for TLS have cases of their own.</summary>
+    /// <summary>The settings that the generator uses. URLs, names and TLS files have separate cases.</summary>
     public static IReadOnlyList<Setting> All { get; } =
     [
         new("data-dir", FileForm.Text, "data", "{dir}/data", "./a b", ""),

@@ -3,7 +3,7 @@ using System.Text.Json;
 
 namespace EtcdNet.Conformance.Configuration;
 
-/// <summary>Finds the settings in force in the log of a server, and writes them in one form for both.</summary>
+/// <summary>Extracts the effective settings from a server's log and normalizes them for comparison.</summary>
 internal static class SettingsReader
 {
     private const string SettingsLine = "starting an etcd server";
@@ -11,10 +11,12 @@ internal static class SettingsReader
     private const string Retention = "auto-compaction-retention";
     private static readonly (string Unit, decimal Nanoseconds)[] s_units = [("ns", 1), ("µs", 1e3m), ("ms", 1e6m), ("s", 1e9m), ("", 1)];
 
-    /// <summary>By name, with <c>cluster-id</c>, <c>local-member-id</c> and <c>listeners</c>.</summary>
-    /// <param name="log">Of one start.</param>
-    /// <param name="listeners">From <see cref="OpenListeners"/>.</param>
-    /// <param name="directory">Where the server was started.</param>
+    /// <summary>
+    /// Returns the settings by name, plus <c>cluster-id</c>, <c>local-member-id</c> and <c>listeners</c>.
+    /// </summary>
+    /// <param name="log">The log of one run.</param>
+    /// <param name="listeners">The addresses from <see cref="OpenListeners"/>.</param>
+    /// <param name="directory">The server's working directory.</param>
     public static IReadOnlyDictionary<string, string> Read(string log, IReadOnlyList<string> listeners, string directory)
     {
         var settings = new Dictionary<string, string> { ["listeners"] = string.Join(',', listeners) };
@@ -33,7 +35,10 @@ internal static class SettingsReader
         return settings.ToDictionary(static one => one.Key, one => one.Value.Replace(directory, "{dir}", StringComparison.Ordinal));
     }
 
-    /// <summary>etcd counts revisions in nanoseconds here; without a retention the mode has no effect.</summary>
+    /// <summary>
+    /// Normalizes compaction settings. etcd logs a revision count as nanoseconds, and ignores the mode without a
+    /// retention.
+    /// </summary>
     private static void NormaliseCompaction(Dictionary<string, string> settings)
     {
         if (settings[Mode] == "revision")

@@ -1,6 +1,6 @@
 namespace EtcdNet.Conformance.Configuration;
 
-/// <summary>The ways to write URLs, one by one, and what only shows once a server runs.</summary>
+/// <summary>Cases for each form of URL, and for settings whose effect is visible only in a running server.</summary>
 internal static class UrlCases
 {
     private const string Client = "http://127.0.0.1:{client}";
@@ -19,7 +19,9 @@ internal static class UrlCases
         Member("log in a directory of its own", more: ["--wal-dir={dir}/wal"]),
     ];
 
-    /// <summary>A member of its own, on loopback, whose cluster follows what it advertises.</summary>
+    /// <summary>
+    /// Creates a case for a single member on loopback whose initial cluster matches its advertised URL.
+    /// </summary>
     public static ConfigurationCase Member(
         string name, string listenClient = Client, string listenPeer = Peer, string advertiseClient = Client, string advertisePeer = Peer, string cluster = $"n1={Peer}",
         params string[] more) => new(name)

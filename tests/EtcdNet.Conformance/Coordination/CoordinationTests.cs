@@ -7,7 +7,9 @@ using Google.Protobuf;
 
 namespace EtcdNet.Conformance.Coordination;
 
-/// <summary>What the scripts cannot show of locks and elections: callers that wait. Each test has names and leases of its own.</summary>
+/// <summary>
+/// Tests blocking lock and election calls, which the scripts cannot express. Each test uses its own names and leases.
+/// </summary>
 public sealed class CoordinationTests(ServerFixture fixture) : IClassFixture<ServerFixture>, IDisposable
 {
     private readonly EtcdClient _client = new(fixture.Server.ClientUrl);
@@ -102,7 +104,7 @@ public sealed class CoordinationTests(ServerFixture fixture) : IClassFixture<Ser
         Assert.Equal("one", await NextAsync(observer));
         Task<GrpcReply<CampaignResponse>> second = CampaignAsync("reign", 501, "two");
         await KeysAsync("reign/", 2);
-        // Its last value is newer than the key of the one who follows.
+        // Make the leader's last value newer than the next candidate's key.
         await _client.Grpc.CallAsync<ProclaimResponse>(
             "/v3electionpb.Election/Proclaim", new ProclaimRequest { Leader = first.Leader, Value = ByteString.CopyFromUtf8("one more") });
         Assert.Equal("one more", await NextAsync(observer));
@@ -180,7 +182,7 @@ public sealed class CoordinationTests(ServerFixture fixture) : IClassFixture<Ser
 
     private async Task RevokeAsync(long id) => Assert.NotNull((await _client.LeaseRevokeAsync(new LeaseRevokeRequest { ID = id })).Answer);
 
-    /// <summary>Waits until a line has so many keys.</summary>
+    /// <summary>Waits until the wait queue under a prefix has the given number of keys.</summary>
     private async Task KeysAsync(string prefix, int count)
     {
         var request = new RangeRequest { Key = ByteString.CopyFromUtf8(prefix), RangeEnd = ByteString.CopyFromUtf8(prefix[..^1] + "0"), CountOnly = true };

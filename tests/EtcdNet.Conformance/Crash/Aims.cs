@@ -2,32 +2,32 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance.Crash;
 
-/// <summary>A moment at which the server is killed.</summary>
+/// <summary>A phase of operation during which the server is killed.</summary>
 internal abstract class Aim(string name, Load load = Load.Small)
 {
-    /// <summary>For the report.</summary>
+    /// <summary>The name shown in the report.</summary>
     public string Name => name;
 
-    /// <summary>What is written meanwhile.</summary>
+    /// <summary>The write load during the round.</summary>
     public Load Load => load;
 
-    /// <summary>Rounds with this aim.</summary>
+    /// <summary>The number of rounds that targeted this phase.</summary>
     public int Rounds { get; set; }
 
-    /// <summary>Rounds in which there is evidence that the moment was met.</summary>
+    /// <summary>The number of rounds with evidence that the kill hit this phase.</summary>
     public int Hits { get; set; }
 
-    /// <summary>Kills the server.</summary>
+    /// <summary>Waits for the phase and kills the server.</summary>
     public abstract Task KillAsync(KillRound round);
 
-    /// <summary>Whether the moment was met, asked when the server is dead, before it is started again.</summary>
+    /// <summary>Returns whether the kill hit the phase. Called after the kill and before the restart.</summary>
     public abstract bool IsHit(KillRound round);
 
     /// <inheritdoc/>
     public override string ToString() => $"{Name}: {Hits} of {Rounds}";
 }
 
-/// <summary>In the middle of writes. Evidence: some were not answered.</summary>
+/// <summary>Kills the server during writes. The kill is a hit if some writes got no response.</summary>
 internal sealed class DuringWrites() : Aim("during writes")
 {
     public override async Task KillAsync(KillRound round)
@@ -39,7 +39,9 @@ internal sealed class DuringWrites() : Aim("during writes")
     public override bool IsHit(KillRound round) => round.Ledger.Open.Count > 0;
 }
 
-/// <summary>While dead revisions are released. Evidence: the compaction was not acknowledged (it is, when its physical half is done).</summary>
+/// <summary>
+/// Kills the server during a physical compaction. The kill is a hit if the compaction was not acknowledged.
+/// </summary>
 internal sealed class DuringCompaction() : Aim("during a compaction", Load.Wide)
 {
     public override async Task KillAsync(KillRound round)
@@ -47,7 +49,7 @@ internal sealed class DuringCompaction() : Aim("during a compaction", Load.Wide)
         await round.WaitForWritesAsync(round.Random.Next(100, 300));
         if (round.Before > round.Compacted)
         {
-            // Most of the history, but not all: old revisions are read after the restart.
+            // Compact most of the history but not all, because old revisions are read after the restart.
             long span = round.Before - round.Compacted;
             _ = round.CompactAsync(round.Before - round.Random.NextInt64(0, 1 + (span / 4)));
         }
@@ -59,7 +61,8 @@ internal sealed class DuringCompaction() : Aim("during a compaction", Load.Wide)
 }
 
 /// <summary>
-/// While a checkpoint is made: by a stop, or because the log has grown by 64 MiB. Evidence: the log says that one was begun, and not that it was made.
+/// Kills the server during a checkpoint caused by shutdown or by 64 MiB of WAL growth. The kill is a hit if the log
+/// reports that a checkpoint began but not that it finished.
 /// </summary>
 internal sealed class DuringCheckpoint(bool byVolume) : Aim(byVolume ? "during a checkpoint at work" : "during the checkpoint of a stop", byVolume ? Load.Large : Load.Small)
 {
@@ -82,7 +85,7 @@ internal sealed class DuringCheckpoint(bool byVolume) : Aim(byVolume ? "during a
             await round.WaitForWritesAsync(round.Random.Next(1, 200));
             round.Server.SendTerm();
         }
-        // Its beginning, or its end: the manifest is being written.
+        // Kill at the start of the checkpoint, or at its end while the manifest is written.
         await KillRound.SeeAsync(round.Random.Next(2) == 0 ? begun.Task : manifest.Task);
         round.Server.LineWritten = null;
         await round.Server.KillAsync();
@@ -102,7 +105,7 @@ internal sealed class DuringCheckpoint(bool byVolume) : Aim(byVolume ? "during a
 }
 
 /// <summary>
-/// When the log goes on in a new segment. Evidence: the newest segment holds next to nothing.
+/// Kills the server while it switches to a new WAL segment. The kill is a hit if the newest segment is nearly empty.
 /// </summary>
 internal sealed class DuringSegmentSwitch() : Aim("during a segment switch", Load.Large)
 {
@@ -123,7 +126,7 @@ internal sealed class DuringSegmentSwitch() : Aim("during a segment switch", Loa
         string newest = Directory.EnumerateFiles(LogDirectory(round.Server), "*.log").Order(StringComparer.Ordinal).Last();
         using FileStream file = File.OpenRead(newest);
         file.Seek(NextToNothing, SeekOrigin.Begin);
-        // A segment is reserved in full and reads as zero where nothing was written.
+        // A segment is preallocated, so its unwritten part reads as zeros.
         byte[] behind = new byte[1 << 20];
         return file.ReadAtLeast(behind, behind.Length, throwOnEndOfStream: false) == behind.Length && !behind.AsSpan().ContainsAnyExcept((byte)0);
     }
@@ -131,18 +134,20 @@ internal sealed class DuringSegmentSwitch() : Aim("during a segment switch", Loa
     private static string LogDirectory(ServerProcess server) => Path.Combine(server.DataDirectory, "member", "wal");
 }
 
-/// <summary>While it recovers from the kill before, once or twice. Evidence: it had not said that it is ready.</summary>
+/// <summary>
+/// Kills the server once or twice during crash recovery. The kill is a hit if the server had not reported ready.
+/// </summary>
 internal sealed class DuringRecovery() : Aim("during recovery")
 {
     private bool _unready;
 
-    /// <summary>Starts that were killed.</summary>
+    /// <summary>The number of startups that were killed.</summary>
     public int Starts { get; private set; }
 
-    /// <summary>Those of them that had read checkpoint and log.</summary>
+    /// <summary>The number of killed startups that had already read the checkpoint and the WAL.</summary>
     public int Recovered { get; private set; }
 
-    /// <summary>How long a start takes, the last time it was measured.</summary>
+    /// <summary>The most recently measured startup time.</summary>
     public TimeSpan StartTime { get; set; } = TimeSpan.FromMilliseconds(300);
 
     public override async Task KillAsync(KillRound round)

@@ -1,9 +1,9 @@
 namespace EtcdNet.Conformance.Crash;
 
-/// <summary>Tells how far a program has come that fills a directory.</summary>
+/// <summary>Measures the progress of a program that fills a directory.</summary>
 internal static class BytesOnDisk
 {
-    /// <summary>Bytes of all files in it; -1 while it is not there.</summary>
+    /// <summary>Returns the total size of the files in a directory, or -1 if it does not exist.</summary>
     public static long Of(string directory)
     {
         try

@@ -8,7 +8,7 @@ using Google.Protobuf;
 
 namespace EtcdNet.Conformance.Crash;
 
-/// <summary>What has to hold after a restart. Goes from round to round with the server.</summary>
+/// <summary>Verifies the store after each restart. One instance is used for all rounds.</summary>
 internal sealed class Check(Random random)
 {
     private const int OldRevisions = 2;
@@ -22,16 +22,16 @@ internal sealed class Check(Random random)
     /// <summary>The store's compact revision.</summary>
     public long Compacted => _history.Compacted;
 
-    /// <summary>Acknowledged writes that were found again.</summary>
+    /// <summary>The number of acknowledged writes that were verified.</summary>
     public long Acknowledged { get; private set; }
 
-    /// <summary>Writes without an answer that had happened.</summary>
+    /// <summary>The number of writes that were applied but got no response.</summary>
     public long Unanswered { get; private set; }
 
-    /// <summary>Hashes that were told before a kill and are the same after it.</summary>
+    /// <summary>The number of hashes that were verified to be unchanged after a kill.</summary>
     public long Hashes { get; private set; }
 
-    /// <summary>Compactions that were in the log, and not finished or at least not acknowledged.</summary>
+    /// <summary>The number of compactions that reached the WAL but were not acknowledged.</summary>
     public long Interrupted { get; private set; }
 
     /// <inheritdoc/>
@@ -39,7 +39,7 @@ internal sealed class Check(Random random)
         $"{Acknowledged} acknowledged writes, {Unanswered} more that had happened without an answer, {Interrupted} interrupted compactions, "
         + $"{Hashes} hashes compared, revision {Revision}, compacted {Compacted}";
 
-    /// <summary>Compares everything.</summary>
+    /// <summary>Compares the server's state with the ledger and the history.</summary>
     public async Task RunAsync(ServerProcess server, Ledger ledger)
     {
         using var client = new EtcdClient(server.ClientUrl);
@@ -55,12 +55,12 @@ internal sealed class Check(Random random)
         await CheckHashesAsync(client, ledger);
         Assert.Equal(LoadClient.Leases, (await client.LeasesAsync()).Answer.Leases.Count);
 
-        // The next write continues the revisions.
+        // The next write must get the next revision.
         Revision = (await client.PutAsync("after", "1")).Answer.Header.Revision;
         Assert.Equal(now + 1, Revision);
     }
 
-    /// <summary>Compacts everything, so that a history of large values is not read again and again.</summary>
+    /// <summary>Compacts the entire history, so that later rounds do not reread large values.</summary>
     public async Task CompactAsync(ServerProcess server)
     {
         using var client = new EtcdClient(server.ClientUrl);
@@ -93,7 +93,7 @@ internal sealed class Check(Random random)
             }
             else
             {
-                // Never acknowledged: one whole open write, and no write may have happened twice.
+                // An unacknowledged revision must match exactly one pending write, and no write may be applied twice.
                 long id = IdOf(changes.First(static change => change.Type == Event.Types.EventType.Put).Kv.Value);
                 Assert.True(open.Remove(id, out write), $"revision {revision} holds a write {id} that nobody sent, or a second time");
                 Unanswered++;
@@ -113,7 +113,7 @@ internal sealed class Check(Random random)
         ByteString value = write.Value;
         Assert.All(puts, e => Assert.True(value == e.Kv.Value, $"another value than that of {write}"));
         Assert.All(events, e => Assert.Equal(revision, e.Kv.ModRevision));
-        // A deletion of a key that is not there leaves no event.
+        // Deleting a missing key produces no event.
         var deleted = events.Except(puts).Select(e => e.Kv.Key.ToStringUtf8());
         Assert.Empty(write.IsDelete ? deleted.Except(write.Keys) : deleted);
     }
@@ -133,7 +133,7 @@ internal sealed class Check(Random random)
         Assert.Equal(GrpcStatus.OutOfRange, (await client.RangeAsync(new RangeRequest { Key = _from, Revision = now + 1 })).Status);
     }
 
-    // A compaction changes the hashes behind it, as in etcd.
+    // As in etcd, a compaction changes the hashes of later revisions.
     private async Task CheckHashesAsync(EtcdClient client, Ledger ledger)
     {
         foreach (HashNote note in ledger.Hashes.Where(note => Math.Max(0, note.CompactRevision) == Compacted))
@@ -144,7 +144,7 @@ internal sealed class Check(Random random)
         }
     }
 
-    // A watch from an old revision reads the whole history: revision → events. It ends at the revision "to".
+    // Reads the events of a range of revisions with a watch, and groups them by revision.
     private static async Task<SortedDictionary<long, List<Event>>> EventsAsync(EtcdClient client, long from, long to)
     {
         var history = new SortedDictionary<long, List<Event>>();

@@ -3,16 +3,16 @@ using EtcdNet.Protocol.Mvccpb;
 namespace EtcdNet.Conformance.Crash;
 
 /// <summary>
-/// What the store has to hold, from the answers alone: every version of every key since the last compaction, over all rounds of a run.
+/// A model of the store, built only from responses. It holds every version of every key since the last compaction.
 /// </summary>
 internal sealed class History
 {
     private readonly SortedDictionary<string, List<Version>> _keys = new(StringComparer.Ordinal);
 
-    /// <summary>Last compaction; 0 for none.</summary>
+    /// <summary>The last compacted revision, or 0 if there is none.</summary>
     public long Compacted { get; private set; }
 
-    /// <summary>Adds a write that has happened at a revision.</summary>
+    /// <summary>Records a write that was applied at a revision.</summary>
     public void Add(long revision, Write write)
     {
         if (write.IsDelete)
@@ -29,7 +29,7 @@ internal sealed class History
         }
     }
 
-    /// <summary>Forgets what nobody can ask for any more.</summary>
+    /// <summary>Discards the versions that a compaction makes unreadable.</summary>
     public void Compact(long revision)
     {
         Compacted = revision;
@@ -42,7 +42,7 @@ internal sealed class History
         }
     }
 
-    /// <summary>Compares all pairs at a revision with what the server says.</summary>
+    /// <summary>Asserts that the server's key-value pairs at a revision match the model.</summary>
     public void AssertSame(long revision, IReadOnlyList<KeyValue> pairs)
     {
         List<KeyValuePair<string, Version>> expected = [.. At(revision)];

@@ -5,20 +5,23 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance.Crash;
 
-/// <summary>One round: clients that write, and what an aim needs to kill the server at its moment.</summary>
-/// <param name="Server">The server; it runs.</param>
-/// <param name="Client">A client for the aim itself.</param>
-/// <param name="Ledger">What the clients know.</param>
-/// <param name="Random">Chance.</param>
+/// <summary>The state that an <see cref="Aim"/> needs to kill the server during one round of writes.</summary>
+/// <param name="Server">The running server.</param>
+/// <param name="Client">A client for the aim's own requests.</param>
+/// <param name="Ledger">The results that the clients have recorded.</param>
+/// <param name="Random">The random number generator.</param>
 /// <param name="Before">The revision when the round began.</param>
 /// <param name="Compacted">The compact revision when the round began.</param>
 internal sealed record KillRound(ServerProcess Server, EtcdClient Client, Ledger Ledger, Random Random, long Before, long Compacted)
 {
     private static readonly TimeSpan _limit = TimeSpan.FromSeconds(60);
 
-    /// <summary>Waits until so many writes more are acknowledged. The clock of these tests: it runs in the load on every machine.</summary>
-    /// <param name="more">Number of writes.</param>
-    /// <param name="until">Ends the wait too.</param>
+    /// <summary>
+    /// Waits until more writes are acknowledged. Counting writes instead of time makes the tests independent of machine
+    /// speed.
+    /// </summary>
+    /// <param name="more">The number of additional writes.</param>
+    /// <param name="until">A task whose completion ends the wait early.</param>
     public async Task WaitForWritesAsync(int more, Task? until = null)
     {
         int enough = Ledger.Count + more;
@@ -28,7 +31,7 @@ internal sealed record KillRound(ServerProcess Server, EtcdClient Client, Ledger
             Assert.True(Environment.TickCount64 < end, $"{Ledger.Count} writes in a minute, {enough} were awaited");
     }
 
-    /// <summary>Notes the hash of a revision; none when the server is gone by then.</summary>
+    /// <summary>Records the hash of a revision, unless the server is killed first.</summary>
     public async Task NoteHashAsync(long revision)
     {
         try
@@ -39,11 +42,11 @@ internal sealed record KillRound(ServerProcess Server, EtcdClient Client, Ledger
         }
         catch (Exception e) when (e is HttpRequestException or IOException or InvalidDataException or OperationCanceledException)
         {
-            // Killed before it answered.
+            // The server was killed before it responded.
         }
     }
 
-    /// <summary>Asks for a physical compaction and notes whether it was done before the server was killed.</summary>
+    /// <summary>Requests a physical compaction and records whether it finished before the kill.</summary>
     public async Task CompactAsync(long revision)
     {
         Ledger.CompactionAsked = revision;
@@ -54,11 +57,13 @@ internal sealed record KillRound(ServerProcess Server, EtcdClient Client, Ledger
         }
         catch (Exception e) when (e is HttpRequestException or IOException or InvalidDataException or OperationCanceledException)
         {
-            // Killed before it answered.
+            // The server was killed before it responded.
         }
     }
 
-    /// <summary>Waits until something is seen. When it never is, the kill comes a minute later, at some other moment.</summary>
+    /// <summary>
+    /// Waits for an event for at most a minute. After a timeout the kill happens at an arbitrary moment.
+    /// </summary>
     public static async Task SeeAsync(Task seen)
     {
         try
@@ -67,7 +72,7 @@ internal sealed record KillRound(ServerProcess Server, EtcdClient Client, Ledger
         }
         catch (TimeoutException)
         {
-            // The aim counts it as missed.
+            // The round counts as a miss.
         }
     }
 }

@@ -9,9 +9,10 @@ using Xunit.Abstractions;
 namespace EtcdNet.Conformance.Crash;
 
 /// <summary>
-/// kill -9 in the middle of concurrent writes, again and again on one data directory: at any moment, during a compaction, a checkpoint, a switch of log
-/// segments, and the recovery itself. After every restart the whole store is what the answers say: each acknowledged write at its revision, one without an
-/// answer as a whole or not at all; old revisions and hashes as before. Environment: ETCDNET_KILL_ROUNDS (default 60), ETCDNET_SEED.
+/// Repeatedly sends SIGKILL to a server under concurrent writes: at random moments and during compactions, checkpoints,
+/// WAL segment switches and recovery. After each restart, every acknowledged write must be at its revision, every other
+/// write must be applied fully or not at all, and old revisions and hashes must be unchanged. Environment:
+/// ETCDNET_KILL_ROUNDS (default 60), ETCDNET_SEED.
 /// </summary>
 public sealed class KillRoundsTests(ITestOutputHelper output)
 {
@@ -51,7 +52,7 @@ public sealed class KillRoundsTests(ITestOutputHelper output)
         Assert.True(check.Hashes >= rounds / 2, $"only {check.Hashes} hashes could be compared");
     }
 
-    // Twenty rounds; each aim comes at least once.
+    // Returns a cycle of twenty rounds that targets each phase at least once.
     private Aim[] Aims()
     {
         var (writes, compaction, stop) = (new DuringWrites(), new DuringCompaction(), new DuringCheckpoint(byVolume: false));

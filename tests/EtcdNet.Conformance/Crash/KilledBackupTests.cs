@@ -7,7 +7,9 @@ using Xunit.Abstractions;
 
 namespace EtcdNet.Conformance.Crash;
 
-/// <summary>kill -9 while backups are made, and while they are restored, at random moments. More rounds with ETCDNET_KILL_ROUNDS.</summary>
+/// <summary>
+/// Sends SIGKILL at random moments during backups and restores. ETCDNET_KILL_ROUNDS sets the number of rounds.
+/// </summary>
 public sealed class KilledBackupTests(ITestOutputHelper output) : IDisposable
 {
     private const int KillsMax = 6;
@@ -33,7 +35,7 @@ public sealed class KilledBackupTests(ITestOutputHelper output) : IDisposable
         int rounds = TestSeed.Setting("ETCDNET_KILL_ROUNDS", 3);
         for (int round = 0; round < rounds; round++)
         {
-            // Its later half comes too fast to be seen.
+            // The second half of the file is written too quickly to observe.
             long bytes = random.NextInt64(new FileInfo(await NewestAsync(place, last)).Length / 2);
             await Deadline.UntilAsync(() => Task.FromResult(UnfinishedBytes(place) >= bytes), s_limit);
             await server.KillAsync();
@@ -67,7 +69,7 @@ public sealed class KilledBackupTests(ITestOutputHelper output) : IDisposable
             if ((await end).ExitCode == 0)
                 break;
         }
-        // The last kill may have come when everything was done but the end of the process.
+        // The last kill may have come after the restore finished but before the process exited.
         if (kills == KillsMax && !Directory.Exists(Path.Combine(directory, "member")))
             await EtcdNetCommand.SucceedAsync(command);
         await using (ServerProcess member = ServerProcess.Create(ServerTarget.UnderTest, restored, directory))
@@ -80,7 +82,7 @@ public sealed class KilledBackupTests(ITestOutputHelper output) : IDisposable
         return kills;
     }
 
-    /// <summary>A backup of that revision, when it is whole.</summary>
+    /// <summary>Waits for a complete backup of a revision and returns its path.</summary>
     private static async Task<string> NewestAsync(string place, long revision)
     {
         string? file = null;

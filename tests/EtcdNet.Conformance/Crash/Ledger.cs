@@ -4,15 +4,17 @@ using Google.Protobuf;
 
 namespace EtcdNet.Conformance.Crash;
 
-/// <summary>A write of the kill test: the keys it sets to one value, or deletes, all in one revision.</summary>
-/// <param name="Id">Number of the write; no two writes of a run share it. The value written begins with it.</param>
-/// <param name="Keys">The keys, each used by one client only.</param>
+/// <summary>
+/// A write in the kill test. It sets several keys to one value, or deletes them, in a single revision.
+/// </summary>
+/// <param name="Id">A number that is unique within the run. The value starts with it.</param>
+/// <param name="Keys">The keys, each used by only one client.</param>
 /// <param name="IsDelete">Whether the keys are deleted.</param>
-/// <param name="Lease">The lease of what is put; 0 for none.</param>
-/// <param name="ValueBytes">Least length of the value.</param>
+/// <param name="Lease">The lease to attach, or 0 for none.</param>
+/// <param name="ValueBytes">The minimum length of the value.</param>
 internal sealed record Write(long Id, string[] Keys, bool IsDelete, long Lease = 0, int ValueBytes = 0)
 {
-    /// <summary>The key that a deletion writes beside what it deletes, so that it always makes a revision.</summary>
+    /// <summary>An extra key that a delete writes, so that it always creates a revision.</summary>
     public string Marker => $"marker/{Keys[0].Split('/')[1]}";
 
     /// <summary>The keys that are put.</summary>
@@ -23,8 +25,8 @@ internal sealed record Write(long Id, string[] Keys, bool IsDelete, long Lease =
 }
 
 /// <summary>
-/// What the clients of a round know, kept apart from the server: the writes that were acknowledged, with their revision, and those whose fate is open
-/// because the server was killed before it answered. Thread-safe.
+/// Records the clients' view of a round: acknowledged writes with their revisions, and writes whose outcome is unknown
+/// because the server was killed. Thread-safe.
 /// </summary>
 internal sealed class Ledger
 {
@@ -34,13 +36,13 @@ internal sealed class Ledger
     private long _highest = 1;
     private int _count;
 
-    /// <summary>Revision → write.</summary>
+    /// <summary>The acknowledged writes by revision.</summary>
     public IReadOnlyDictionary<long, Write> Acknowledged => _acknowledged;
 
-    /// <summary>Writes without an answer: each may have happened as a whole, or not at all.</summary>
+    /// <summary>The writes that got no response. Each was applied either fully or not at all.</summary>
     public IReadOnlyCollection<Write> Open => _open;
 
-    /// <summary>Hashes that the server told before it was killed.</summary>
+    /// <summary>The hashes that the server returned before it was killed.</summary>
     public IReadOnlyCollection<HashNote> Hashes => _hashes;
 
     /// <summary>Number of acknowledged writes.</summary>
@@ -49,13 +51,13 @@ internal sealed class Ledger
     /// <summary>The highest acknowledged revision.</summary>
     public long HighestRevision => Interlocked.Read(ref _highest);
 
-    /// <summary>A compaction that was asked for; 0 for none.</summary>
+    /// <summary>The revision of the requested compaction, or 0 for none.</summary>
     public long CompactionAsked { get; set; }
 
-    /// <summary>Whether it was acknowledged, its physical half included.</summary>
+    /// <summary>Whether the physical compaction was acknowledged.</summary>
     public bool CompactionDone { get; set; }
 
-    /// <summary>Notes an acknowledged write; two of them must not share a revision.</summary>
+    /// <summary>Records an acknowledged write and asserts that its revision is unique.</summary>
     public void Acknowledge(Write write, long revision)
     {
         Assert.True(_acknowledged.TryAdd(revision, write), $"revision {revision} was given to two writes");
@@ -63,10 +65,9 @@ internal sealed class Ledger
         Interlocked.Increment(ref _count);
     }
 
-    /// <summary>Notes a write that got no answer.</summary>
+    /// <summary>Records a write that got no response.</summary>
     public void LeaveOpen(Write write) => _open.Add(write);
 
-    /// <summary>Notes a hash.</summary>
     public void Note(HashNote note) => _hashes.Add(note);
 
     private void InterlockedMax(long revision)
@@ -77,5 +78,5 @@ internal sealed class Ledger
     }
 }
 
-/// <summary>HashKV of a revision.</summary>
+/// <summary>The HashKV result for a revision.</summary>
 internal sealed record HashNote(long Revision, uint Hash, long CompactRevision);

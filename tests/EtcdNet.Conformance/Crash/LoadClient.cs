@@ -5,23 +5,25 @@ using Google.Protobuf;
 
 namespace EtcdNet.Conformance.Crash;
 
-/// <summary>What the clients of a round write.</summary>
+/// <summary>The kind of writes that clients send in a round.</summary>
 internal enum Load
 {
-    /// <summary>Few small keys.</summary>
+    /// <summary>A few small keys.</summary>
     Small,
 
-    /// <summary>Also transactions of many keys, so that a compaction has something to do.</summary>
+    /// <summary>Small keys plus transactions with many keys, to create work for a compaction.</summary>
     Wide,
 
-    /// <summary>Large values, so that the log fills.</summary>
+    /// <summary>Large values that fill the WAL.</summary>
     Large,
 }
 
-/// <summary>One client of the kill test: it writes to keys of its own, one request at a time, until the server is gone.</summary>
+/// <summary>
+/// A client of the kill test. It writes its own keys, one request at a time, until the server is killed.
+/// </summary>
 internal sealed class LoadClient(int number, int round, Load load, Ledger ledger, int seed)
 {
-    /// <summary>Leases 1 to this number are there from the beginning.</summary>
+    /// <summary>The number of leases that exist from the start, with IDs from 1.</summary>
     public const int Leases = 3;
 
     private const int KeysPerClient = 4;

@@ -7,15 +7,16 @@ using Xunit.Abstractions;
 namespace EtcdNet.Conformance.Differential;
 
 /// <summary>
-/// The same with users, roles and permissions: several clients manage them, and use keys, leases, watchers and what administrators do with tokens of all
-/// users. Environment: ETCDNET_DIFFERENTIAL_REQUESTS (of which this test makes a quarter), ETCDNET_SEED.
+/// Runs the differential test with authentication. Several clients manage users and roles, and call the KV, lease,
+/// watch and admin APIs with different users' tokens. Environment: ETCDNET_DIFFERENTIAL_REQUESTS (this test sends a
+/// quarter of that number), ETCDNET_SEED.
 /// </summary>
 public sealed class AuthDifferentialTests(ITestOutputHelper output)
 {
     private const int Clients = 4;
     private const int RenewEvery = 150;
 
-    /// <summary>Requests after which each of the known differences has been met, whatever the seed.</summary>
+    /// <summary>The number of requests that triggers every known difference with any seed.</summary>
     private const int EnoughForAll = 20_000;
 
     [Fact]
@@ -23,7 +24,7 @@ public sealed class AuthDifferentialTests(ITestOutputHelper output)
     {
         int count = TestSeed.Setting("ETCDNET_DIFFERENTIAL_REQUESTS", 20_000) / 4;
         int seed = TestSeed.Next();
-        // The least cost that there is: it is about who may what, not about how long a password holds.
+        // Use the minimum bcrypt cost, since this test is about permissions and not password strength.
         await using World world = await World.StartAsync(ServerTarget.UnderTest, seed, Clients, "--bcrypt-cost", "4", "--auth-token", "simple");
         output.WriteLine($"seed {seed}, {count} requests, {world.Right.Server.Target.Name} against {world.Left.Server.Target.Name}");
         try
@@ -51,7 +52,7 @@ public sealed class AuthDifferentialTests(ITestOutputHelper output)
         for (var i = 0; world.Requests < count; i++)
         {
             await sessions[world.Random.Next(Clients)].StepAsync();
-            // A change of root's password has ended its tokens; and it may have lost its role while authentication was off.
+            // Changing root's password invalidates its tokens, and root may have lost its role while auth was disabled.
             if (i % RenewEvery == 0)
                 await book.EnableAsync(world, 0);
         }

@@ -3,7 +3,7 @@ using Google.Protobuf;
 
 namespace EtcdNet.Conformance.Differential;
 
-/// <summary>The same call to both servers, in progress.</summary>
+/// <summary>One call in flight to both servers.</summary>
 internal sealed class CallPair : IDisposable
 {
     private readonly CancellationTokenSource _cancel = new();
@@ -17,16 +17,16 @@ internal sealed class CallPair : IDisposable
     /// <summary>The request.</summary>
     public IMessage Request { get; }
 
-    /// <summary>The headers that were sent beside the usual ones.</summary>
+    /// <summary>The extra headers sent with the call.</summary>
     public IReadOnlyDictionary<string, string> Headers { get; }
 
-    /// <summary>The answers of the oracle and of the tested server.</summary>
+    /// <summary>The responses of the oracle and the tested server, in that order.</summary>
     public Task<GrpcReply<byte[]>>[] Replies { get; }
 
-    /// <summary>Whether both have answered.</summary>
+    /// <summary>Whether both servers have responded.</summary>
     public bool IsDone => Replies.All(static reply => reply.IsCompleted);
 
-    /// <summary>The client leaves; whatever is still answered is of no interest.</summary>
+    /// <summary>Cancels the call on both servers and ignores any late response.</summary>
     public async Task CancelAsync()
     {
         await _cancel.CancelAsync();

@@ -7,14 +7,15 @@ using Xunit.Abstractions;
 namespace EtcdNet.Conformance.Differential;
 
 /// <summary>
-/// The same random sessions of several clients with a real etcd and with the server under test, request by request in turns: every answer and refusal, every
-/// event of every watcher, and in the end the hash of the history are compared. Environment: ETCDNET_DIFFERENTIAL_REQUESTS (default 20,000), ETCDNET_SEED.
+/// Runs the same random client sessions against a real etcd (the oracle) and the tested server, one request at a time.
+/// Compares every response, error and watch event, and finally the history hash. Environment:
+/// ETCDNET_DIFFERENTIAL_REQUESTS (default 20,000), ETCDNET_SEED.
 /// </summary>
 public sealed class DifferentialTests(ITestOutputHelper output)
 {
     private const int Usual = 20_000;
 
-    // Of a run of the usual length only its own seed is known to meet all known differences; another one may pass by a rare one.
+    // At the default length, only the default seed is known to trigger every known difference.
     private const int EnoughForAll = 100_000;
 
     [Fact]
@@ -36,7 +37,7 @@ public sealed class DifferentialTests(ITestOutputHelper output)
         }
 
         Report.Write(output, world);
-        // Sessions with locks and elections read much and write little.
+        // The thresholds are low because lock and election sessions mostly read.
         Assert.True(world.Store.Revision > count / 20, $"{count} requests made only {world.Store.Revision} revisions");
         Assert.True(runner.Events > count / 20, $"{count} requests showed only {runner.Events} events to watchers");
         if (world.Right.Server.Target.IsEtcdNet)

@@ -1,17 +1,17 @@
 namespace EtcdNet.Conformance.Differential;
 
 /// <summary>
-/// Says whether two answers are the same. Where etcd's releases differ, the oracle's answer is first changed to that of the release that is followed, so
-/// that a known difference has to be there: it permits nothing.
+/// Compares two responses. Where etcd releases differ, the oracle's response is first rewritten to that of the release
+/// EtcdNet follows. A known difference is therefore required, not merely tolerated.
 /// </summary>
 internal sealed class Judge(IReadOnlyList<KnownDifference> known)
 {
     private readonly Dictionary<KnownDifference, int> _met = known.ToDictionary(static one => one, static _ => 0);
 
-    /// <summary>How often each known difference was met.</summary>
+    /// <summary>The number of times each known difference occurred.</summary>
     public IReadOnlyDictionary<KnownDifference, int> Met => _met;
 
-    /// <summary>Null when the answers are the same, else both as text.</summary>
+    /// <summary>Returns null if the responses match, or a description of both otherwise.</summary>
     public string? DifferenceOf(Exchange exchange)
     {
         foreach (KnownDifference one in known)

@@ -6,12 +6,14 @@ using Google.Protobuf;
 
 namespace EtcdNet.Conformance.Differential;
 
-/// <summary>The comparison can fail: whatever part of an answer is spoilt is reported, and a known difference that is not there as well.</summary>
+/// <summary>
+/// Tests that the comparison reports any corrupted part of a response, and any missing known difference.
+/// </summary>
 public sealed class JudgeTests
 {
     private static readonly Dictionary<string, string> _noHeaders = [];
 
-    /// <summary>Ways to spoil the answer of a range.</summary>
+    /// <summary>The ways to corrupt a Range response.</summary>
     public static TheoryData<string> Faults => ["revision", "count", "more", "key", "value", "lease", "version", "order", "missing pair"];
 
     [Theory]

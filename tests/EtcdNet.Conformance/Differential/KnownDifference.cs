@@ -1,9 +1,9 @@
 namespace EtcdNet.Conformance.Differential;
 
-/// <summary>A place where releases of etcd answer differently.</summary>
+/// <summary>A case in which etcd releases respond differently.</summary>
 /// <param name="Name">A short name.</param>
-/// <param name="Oracle">The release whose answer the oracle gives.</param>
-/// <param name="Since">The release that is followed: its answer has to be given.</param>
-/// <param name="Why">What changed, and why the later release is followed.</param>
-/// <param name="Followed">The answer of the release that is followed in place of the oracle's; null when the exchange has nothing to do with it.</param>
+/// <param name="Oracle">The release whose behavior the oracle has.</param>
+/// <param name="Since">The release whose behavior EtcdNet must have.</param>
+/// <param name="Why">What changed, and why EtcdNet follows the later release.</param>
+/// <param name="Followed">Returns the later release's response, or null if the exchange is unaffected.</param>
 internal sealed record KnownDifference(string Name, string Oracle, string Since, string Why, Func<Exchange, Outcome?> Followed);

@@ -5,12 +5,12 @@ using Google.Protobuf;
 
 namespace EtcdNet.Conformance.Differential;
 
-/// <summary>All places where EtcdNet rightly answers otherwise than the oracle, etcd 3.5.30, one by one. Whatever is not here has to be the same.</summary>
+/// <summary>Lists every intentional difference from the oracle, etcd 3.5.30. All other responses must match.</summary>
 internal static class KnownDifferences
 {
     private const string NotEnoughStarted = "etcdserver: re-configuration failed due to not enough started members";
 
-    /// <summary>Those that show without users.</summary>
+    /// <summary>The differences that occur without authentication.</summary>
     public static IReadOnlyList<KnownDifference> General { get; } =
     [
         new("Status.version", "3.5", "3.6", "clients choose features by it", static exchange =>
@@ -43,7 +43,7 @@ internal static class KnownDifferences
                 : null),
     ];
 
-    /// <summary>Those that show with users.</summary>
+    /// <summary>The differences that occur only with authentication.</summary>
     public static IReadOnlyList<KnownDifference> Auth { get; } =
     [
         new("Status.permission", "3.5", "3.6", "3.5.30 lets only administrators see the status, 3.6 every user", static exchange =>
@@ -68,7 +68,6 @@ internal static class KnownDifferences
                 : null),
     ];
 
-    /// <summary>The whole list.</summary>
     public static IReadOnlyList<KnownDifference> All { get; } = [.. General, .. Auth];
 
     private static Outcome? RefusalOf(string message) => message switch

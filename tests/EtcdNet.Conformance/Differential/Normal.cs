@@ -6,10 +6,13 @@ using Google.Protobuf.Collections;
 
 namespace EtcdNet.Conformance.Differential;
 
-/// <summary>Takes out of an answer what may differ between two right servers: ids, terms, clocks, sizes, and orders that are nobody's promise.</summary>
+/// <summary>
+/// Removes the parts of a response that may differ between correct servers: IDs, terms, times, sizes and unspecified
+/// order.
+/// </summary>
 internal static class Normal
 {
-    /// <summary>How a call ended, without all that.</summary>
+    /// <summary>Returns the normalized outcome of a call.</summary>
     public static Outcome Of(string rpc, IMessage request, GrpcReply<byte[]> reply, StandIns standIns)
     {
         if (reply.Value is null)
@@ -19,10 +22,10 @@ internal static class Normal
         return Outcome.Of(Of(request, answer));
     }
 
-    /// <summary>The header of an answer; null when it has none.</summary>
+    /// <summary>Returns the header of a response, or null if it has none.</summary>
     public static ResponseHeader? HeaderOf(IMessage answer) => answer.Descriptor.FindFieldByName("header")?.Accessor.GetValue(answer) as ResponseHeader;
 
-    /// <summary>Takes ids and term out of a header.</summary>
+    /// <summary>Clears the IDs and the term in a header.</summary>
     public static void Clear(ResponseHeader? header)
     {
         if (header is not null)
@@ -39,7 +42,7 @@ internal static class Normal
             case LeaseLeasesResponse leases: Sort(leases.Leases, static lease => $"{lease.ID:X16}"); break;
             case AlarmResponse alarms: Sort(alarms.Alarms, static alarm => $"{alarm.MemberID:X16} {alarm.Alarm}"); break;
             case StatusResponse status: Status(status); break;
-            // A sum over the bytes of the data file.
+            // This hash depends on the format of the data file.
             case HashResponse hash: hash.Hash = 0; break;
             case MemberAddResponse members: SortMembers(members.Members); break;
             case MemberRemoveResponse members: SortMembers(members.Members); break;
@@ -51,18 +54,19 @@ internal static class Normal
         return answer;
     }
 
-    // An id is made of the URLs and the second: who adds the same URLs again meets the id within that second, and the URLs later.
+    // A member ID is derived from the URLs and the current second. Adding the same URLs again conflicts on the ID
+    // within that second, and on the URLs afterwards.
     private static string WithoutClock(string rpc, string message) =>
         rpc == "MemberAdd" && message == "etcdserver: member ID already exist" ? "etcdserver: Peer URLs already exists" : message;
 
-    // Pairs that are equal in what they are sorted by come in any order.
+    // Pairs with equal sort keys may come in any order.
     private static void SortTies(RangeRequest request, RangeResponse answer)
     {
         if (request.SortTarget != RangeRequest.Types.SortTarget.Key)
             Sort(answer.Kvs, static kv => kv.Key.ToBase64());
     }
 
-    // Two clocks, and a set of keys that has no order.
+    // The remaining TTL depends on each server's clock, and the attached keys are unordered.
     private static void TimeToLive(LeaseTimeToLiveResponse answer)
     {
         if (answer.GrantedTTL > 0)
@@ -74,7 +78,7 @@ internal static class Normal
         Sort(answer.Keys, static key => key.ToBase64());
     }
 
-    // What is there has to be said; how much it is is the server's own affair.
+    // These fields must be set, but their values depend on the implementation.
     private static void Status(StatusResponse status)
     {
         (status.DbSize, status.DbSizeInUse) = (Math.Min(status.DbSize, 1), Math.Min(status.DbSizeInUse, 1));

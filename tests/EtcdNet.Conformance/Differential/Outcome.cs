@@ -4,15 +4,15 @@ using Google.Protobuf;
 
 namespace EtcdNet.Conformance.Differential;
 
-/// <summary>How a call ended: with an answer, or with a status and its text.</summary>
-/// <param name="Status">The status.</param>
-/// <param name="Message">Its text; empty with an answer.</param>
-/// <param name="Answer">The answer; null when the call failed.</param>
+/// <summary>The result of a call: a response, or an error status and message.</summary>
+/// <param name="Status">The gRPC status.</param>
+/// <param name="Message">The error message, or empty on success.</param>
+/// <param name="Answer">The response, or null if the call failed.</param>
 internal sealed record Outcome(GrpcStatus Status, string Message, IMessage? Answer)
 {
     private const int ShownMax = 4000;
 
-    /// <summary>A call that succeeded.</summary>
+    /// <summary>Creates the outcome of a successful call.</summary>
     public static Outcome Of(IMessage answer) => new(GrpcStatus.OK, "", answer);
 
     /// <inheritdoc/>

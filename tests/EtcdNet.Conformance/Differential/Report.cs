@@ -2,7 +2,7 @@ using Xunit.Abstractions;
 
 namespace EtcdNet.Conformance.Differential;
 
-/// <summary>What a run has met, for people.</summary>
+/// <summary>Summarizes what a differential run covered.</summary>
 internal static class Report
 {
     /// <summary>Writes the outcomes by RPC, and the known differences.</summary>
@@ -16,7 +16,7 @@ internal static class Report
             output.WriteLine($"{times,6} known difference {one.Name} ({one.Oracle} → {one.Since}): {(times > 0 ? one.Why : "NEVER MET")}");
     }
 
-    /// <summary>A difference that is never met may be one no more.</summary>
+    /// <summary>Asserts that every known difference occurred, since one that never occurs may be obsolete.</summary>
     public static void AssertAllMet(World world, IEnumerable<KnownDifference> known) =>
         Assert.Empty(known.Where(one => world.Judge.Met[one] == 0).Select(static one => one.Name));
 }

@@ -5,13 +5,17 @@ using Target = EtcdNet.Protocol.Etcdserverpb.Compare.Types.CompareTarget;
 
 namespace EtcdNet.Conformance.Differential;
 
-/// <summary>Random requests over few keys, so that they meet each other: overlapping ranges, old revisions, reused leases, watchers, refused requests.</summary>
+/// <summary>
+/// Generates random requests over a small key space, so that ranges, revisions, leases and watchers overlap. Some
+/// requests are invalid.
+/// </summary>
 /// <remarks>
-/// Left out is what ends etcd 3.5 with a panic: an unknown sort target, and a put that keeps value or lease of a key that a deletion without an end has
-/// deleted before it in the same transaction. And what has no one right answer: a limit on pairs that are sorted by something they may share.
+/// Two requests are omitted because etcd 3.5 panics on them: an unknown sort target, and a put that keeps the value or
+/// lease of a key removed by an open-ended delete earlier in the same transaction. A limit on pairs sorted by a
+/// non-unique field is omitted because the result is ambiguous.
 /// </remarks>
-/// <param name="random">The source of chance.</param>
-/// <param name="store">Revisions asked for lie around those of the store.</param>
+/// <param name="random">The random number generator.</param>
+/// <param name="store">The store's revisions, near which requested revisions are chosen.</param>
 internal sealed class RequestGenerator(Random random, StoreState store)
 {
     private const int WatchIds = 8;
@@ -19,7 +23,7 @@ internal sealed class RequestGenerator(Random random, StoreState store)
     private const string Letters = "abcdefgh";
     private const int TxnDepthMax = 3;
 
-    /// <summary>The next request: the RPC and the message.</summary>
+    /// <summary>Returns the next RPC name and request.</summary>
     public (string Rpc, IMessage Request) Next() => random.Next(1000) switch
     {
         < 270 => ("Put", Put()),
@@ -41,7 +45,7 @@ internal sealed class RequestGenerator(Random random, StoreState store)
         _ => ("Watch", new WatchRequest { CancelRequest = new WatchCancelRequest { WatchId = WatchId() } }),
     };
 
-    /// <summary>A request whose answer has only one possible form: what a comparison of texts needs.</summary>
+    /// <summary>Returns a request whose response has only one valid form, so that it can be compared as text.</summary>
     public (string Rpc, IMessage Request) NextPlain() => random.Next(10) switch
     {
         < 3 => ("Put", Put()),
@@ -67,7 +71,7 @@ internal sealed class RequestGenerator(Random random, StoreState store)
 
     private DeleteRangeRequest Delete() => new() { Key = Key(), RangeEnd = random.Next(4) == 0 ? RangeEnd() : ByteString.Empty, PrevKv = random.Next(2) == 0 };
 
-    // A plain range is one whose answer has only one possible order.
+    // A plain range has only one valid result order.
     private RangeRequest Range(bool plain)
     {
         var range = new RangeRequest { Key = Key(), RangeEnd = RangeEnd(), KeysOnly = random.Next(4) == 0, CountOnly = random.Next(6) == 0 };
@@ -90,7 +94,10 @@ internal sealed class RequestGenerator(Random random, StoreState store)
         return range;
     }
 
-    /// <summary>In the order of the keys and without bounds on revisions: others are refused by the releases that know it (EncodedRangeResponseTests).</summary>
+    /// <summary>
+    /// Returns a request sorted by key and without revision filters. RangeStream rejects all others (see
+    /// EncodedRangeResponseTests).
+    /// </summary>
     public RangeRequest RangeInPieces()
     {
         RangeRequest range = Range(plain: true);
@@ -144,7 +151,7 @@ internal sealed class RequestGenerator(Random random, StoreState store)
             default: (compare.Target, compare.Lease) = (Target.Lease, random.Next(2) == 0 ? 0 : LeaseId()); break;
         }
 
-        // A value that belongs to another target, or none, counts as zero.
+        // A missing value, or a value for a different target, counts as zero.
         if (random.Next(30) == 0)
             compare.Target = (Target)random.Next(5);
         return compare;
@@ -163,10 +170,10 @@ internal sealed class RequestGenerator(Random random, StoreState store)
                 _ => Past(),
             },
         };
-        // A deletion in the compacted revision itself: EtcdNet may still know the pair before it, etcd does not.
+        // For a delete at the compacted revision, EtcdNet may still have the previous pair while etcd does not.
         if (watch.PrevKv && watch.StartRevision == store.Compacted)
             watch.StartRevision++;
-        // A number that is no filter filters nothing.
+        // Unknown filter values are ignored.
         while (random.Next(3) == 0)
             watch.Filters.Add((WatchCreateRequest.Types.FilterType)random.Next(random.Next(6) == 0 ? 5 : 2));
         return watch;
@@ -180,12 +187,12 @@ internal sealed class RequestGenerator(Random random, StoreState store)
         _ => random.Next(1, WatchIds + 1),
     };
 
-    /// <summary>Mostly one of 72 keys.</summary>
+    /// <summary>Returns a key, usually from a set of 72.</summary>
     public ByteString Key() => random.Next(200) == 0
         ? ByteString.Empty
         : ByteString.CopyFromUtf8(new string([.. Enumerable.Range(0, random.Next(1, 3)).Select(_ => Letters[random.Next(Letters.Length)])]));
 
-    /// <summary>The end of a range: none, no end at all, or a key that may lie before the first one.</summary>
+    /// <summary>Returns a range end: empty, unbounded, or a key that may sort before the start key.</summary>
     public ByteString RangeEnd() => random.Next(8) switch
     {
         < 3 => ByteString.Empty,
@@ -197,7 +204,7 @@ internal sealed class RequestGenerator(Random random, StoreState store)
     {
         var value = new byte[random.Next(4000) switch
         {
-            // Larger than a request may be.
+            // This exceeds the request size limit.
             0 => (1536 << 10) + random.Next(4096),
             < 60 => random.Next(20_000),
             _ => random.Next(3),
@@ -210,7 +217,7 @@ internal sealed class RequestGenerator(Random random, StoreState store)
 
     private long LeaseId() => random.Next(1, 8);
 
-    // Mostly a revision that is there, sometimes a compacted one or one to come.
+    // Usually returns an existing revision, and sometimes a compacted or future one.
     private long Past() => random.NextInt64(Math.Max(0, store.Compacted - 2), store.Revision + 3);
 
     private long Hashed() => random.NextInt64(Math.Max(0, store.Compacted - 2), store.Revision + 2);

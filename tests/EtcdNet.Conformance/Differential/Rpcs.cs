@@ -7,13 +7,14 @@ using Google.Protobuf.Reflection;
 namespace EtcdNet.Conformance.Differential;
 
 /// <summary>
-/// All RPCs of etcd by their short names, which are unique: <c>Put</c>, <c>Lock</c>, <c>RoleGet</c>; those of gRPC's own health service are called
-/// <c>HealthCheck</c> and so on.
+/// Looks up etcd's RPCs by their unique short names, such as <c>Put</c> or <c>RoleGet</c>. RPCs of the gRPC health
+/// service have a prefix, as in <c>HealthCheck</c>.
 /// </summary>
 internal static class Rpcs
 {
     /// <summary>
-    /// A range in pieces, which only later releases than the oracle have. It is asked for in one piece there, and the pieces are put together again.
+    /// The streaming range RPC, which the oracle lacks. The oracle gets a plain Range, and the tested server's chunks
+    /// are merged for comparison.
     /// </summary>
     public const string RangeStream = "RangeStream";
 
@@ -21,16 +22,16 @@ internal static class Rpcs
         new[] { RpcReflection.Descriptor, V3LockReflection.Descriptor, V3ElectionReflection.Descriptor, HealthReflection.Descriptor }
             .SelectMany(static file => file.Services).SelectMany(static service => service.Methods).ToDictionary(ShortName);
 
-    /// <summary>The gRPC path.</summary>
+    /// <summary>Returns the gRPC path of an RPC.</summary>
     public static string PathOf(string rpc) => $"/{_methods[rpc].Service.FullName}/{_methods[rpc].Name}";
 
-    /// <summary>The path of what the oracle is asked.</summary>
+    /// <summary>Returns the gRPC path to call on the oracle.</summary>
     public static string OraclePathOf(string rpc) => PathOf(rpc == RangeStream ? "Range" : rpc);
 
-    /// <summary>Whether the client may send more than one request in a call.</summary>
+    /// <summary>Returns whether the RPC is client-streaming.</summary>
     public static bool TakesMany(string rpc) => _methods[rpc].IsClientStreaming;
 
-    /// <summary>The type of the answer.</summary>
+    /// <summary>Returns the response type of an RPC.</summary>
     public static MessageDescriptor AnswerOf(string rpc) => _methods[rpc == RangeStream ? "Range" : rpc].OutputType;
 
     private static string ShortName(MethodDescriptor method) => method.Service.Name == "Health" ? $"Health{method.Name}" : method.Name;

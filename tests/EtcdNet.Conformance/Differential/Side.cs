@@ -8,13 +8,13 @@ using Google.Protobuf;
 
 namespace EtcdNet.Conformance.Differential;
 
-/// <summary>One of the two servers, with clients that have connections of their own.</summary>
+/// <summary>One of the two compared servers, together with its clients. Each client has its own connection.</summary>
 internal sealed class Side : IAsyncDisposable
 {
-    /// <summary>The name of the server's only member; see <see cref="StandIns"/>.</summary>
+    /// <summary>The placeholder for the server's member ID. See <see cref="StandIns"/>.</summary>
     public const ulong OwnMember = 0x5A5A_0000_0000_0001;
 
-    /// <summary>The name of the server's URL for other members.</summary>
+    /// <summary>The placeholder for the server's peer URL.</summary>
     public const string PeerUrl = "http://own-peer-url.example:1";
 
     private readonly EtcdClient[] _clients;
@@ -29,13 +29,12 @@ internal sealed class Side : IAsyncDisposable
         StandIns.Add("http://own-client-url.example:1", $"http://{server.Endpoint}");
     }
 
-    /// <summary>The process.</summary>
     public ServerProcess Server { get; }
 
-    /// <summary>What the server chose itself.</summary>
+    /// <summary>The placeholders for values that the server chose.</summary>
     public StandIns StandIns { get; } = new();
 
-    /// <summary>Starts a server. It is about answers, not about crashes: it is spared the syncs.</summary>
+    /// <summary>Starts a server with fsync disabled, since these tests do not involve crashes.</summary>
     public static async Task<Side> StartAsync(ServerTarget target, int clients, params string[] flags)
     {
         ServerProcess server = await ServerProcess.StartAsync(target, null, ["--unsafe-no-fsync", .. flags]);
@@ -44,10 +43,10 @@ internal sealed class Side : IAsyncDisposable
         return side;
     }
 
-    /// <summary>A client, from 0.</summary>
+    /// <summary>Returns the client with a zero-based index.</summary>
     public EtcdClient Client(int number) => _clients[number];
 
-    /// <summary>The first message of a stream, or the status of a stream that has ended before it.</summary>
+    /// <summary>Returns the first message of a stream, or its status if it ends without one.</summary>
     public async Task<GrpcReply<byte[]>> FirstAsync(int client, string rpc, IMessage request, IReadOnlyDictionary<string, string> headers)
     {
         using GrpcByteStream stream = Client(client).Grpc.OpenBytes(Rpcs.PathOf(rpc), World.HeadersOf(this, headers));
@@ -59,8 +58,8 @@ internal sealed class Side : IAsyncDisposable
     }
 
     /// <summary>
-    /// KV/RangeStream, with the pieces put together to the answer of a Range. Of all pieces only the last one says whose they are, how many there are and
-    /// whether there are more.
+    /// Calls KV/RangeStream and merges the chunks into one Range response. Only the last chunk has the header, the
+    /// count and the <c>more</c> flag.
     /// </summary>
     public async Task<GrpcReply<byte[]>> RangeInPiecesAsync(int client, RangeRequest request, IReadOnlyDictionary<string, string> headers)
     {
@@ -85,10 +84,10 @@ internal sealed class Side : IAsyncDisposable
         return new GrpcReply<byte[]>(status, message, status == GrpcStatus.OK ? whole.ToByteArray() : null);
     }
 
-    /// <summary>Pieces of ranges that came.</summary>
+    /// <summary>The number of RangeStream chunks received.</summary>
     public int Pieces { get; private set; }
 
-    /// <summary>A client of the JSON gateway: status and body of the answer.</summary>
+    /// <summary>Posts to the JSON gateway and returns the status and body.</summary>
     public async Task<(int Status, string Body)> PostAsync(string path, string json, IReadOnlyDictionary<string, string> headers)
     {
         using var request = new HttpRequestMessage(HttpMethod.Post, path) { Content = new StringContent(json, Encoding.UTF8) };

@@ -7,8 +7,8 @@ using Google.Protobuf.Reflection;
 namespace EtcdNet.Conformance.Differential;
 
 /// <summary>
-/// What one server chose itself (ids of members and leases, tokens, its addresses), each with a name that is the same for both servers. Requests are written
-/// with the names, and answers are read with them.
+/// Maps values that a server chose (member and lease IDs, tokens, addresses) to placeholders shared by both servers.
+/// Tests write requests and read responses in terms of the placeholders.
 /// </summary>
 internal sealed class StandIns
 {
@@ -17,30 +17,30 @@ internal sealed class StandIns
     private readonly Dictionary<string, string> _tokenOf = [];
     private readonly List<(string Name, string Real)> _texts = [];
 
-    /// <summary>Names an id.</summary>
+    /// <summary>Registers a placeholder for an ID.</summary>
     public void Add(ulong name, ulong real)
     {
         _realOf[name] = real;
         _nameOf[real] = name;
-        // Keys of locks end with the lease, alarms in the status name the member.
+        // IDs also occur in strings: lock keys end with the lease ID, and alarms in Status contain the member ID.
         Add(name.ToString("x", CultureInfo.InvariantCulture), real.ToString("x", CultureInfo.InvariantCulture));
         Add(name.ToString(CultureInfo.InvariantCulture), real.ToString(CultureInfo.InvariantCulture));
     }
 
-    /// <summary>Names a token.</summary>
+    /// <summary>Registers a placeholder for a token.</summary>
     public void AddToken(string name, string real) => _tokenOf[name] = real;
 
-    /// <summary>The value of a header, with the token that it names.</summary>
+    /// <summary>Replaces the placeholder in a header value with the real token.</summary>
     public string TokenOf(string header)
     {
         int name = header.LastIndexOf(' ') + 1;
         return _tokenOf.TryGetValue(header[name..], out string? real) ? header[..name] + real : header;
     }
 
-    /// <summary>Names a text.</summary>
+    /// <summary>Registers a placeholder for a string.</summary>
     public void Add(string name, string real) => _texts.Add((name, real));
 
-    /// <summary>A request as this server has to get it.</summary>
+    /// <summary>Returns a copy of a request with placeholders replaced by real values.</summary>
     public IMessage Outgoing(IMessage request)
     {
         IMessage copy = request.Descriptor.Parser.ParseFrom(request.ToByteArray());
@@ -48,13 +48,13 @@ internal sealed class StandIns
         return copy;
     }
 
-    /// <summary>A text as this server has to get it.</summary>
+    /// <summary>Replaces the placeholders in a string with real values.</summary>
     public string Outgoing(string text) => _texts.Aggregate(text, static (rest, one) => rest.Replace(one.Name, one.Real, StringComparison.Ordinal));
 
-    /// <summary>Writes the names into an answer.</summary>
+    /// <summary>Replaces the real values in a response with placeholders.</summary>
     public void Incoming(IMessage answer) => Walk(answer, _nameOf, Incoming);
 
-    /// <summary>A text with the names.</summary>
+    /// <summary>Replaces the real values in a string with placeholders.</summary>
     public string Incoming(string text) => _texts.Aggregate(text, static (rest, one) => rest.Replace(one.Real, one.Name, StringComparison.Ordinal));
 
     private static void Walk(IMessage message, Dictionary<ulong, ulong> ids, Func<string, string> texts)
@@ -92,7 +92,7 @@ internal sealed class StandIns
             list[i] = change(list[i]);
     }
 
-    // Only keys of locks hold a lease's id, behind a slash.
+    // Only lock keys contain a lease ID, which follows a slash.
     private static ByteString Changed(ByteString key, Func<string, string> texts) => key.Length is > 8 and < 100 && key.Span.IndexOf((byte)'/') >= 0
         ? ByteString.CopyFrom(texts(key.ToString(Encoding.Latin1)), Encoding.Latin1)
         : key;

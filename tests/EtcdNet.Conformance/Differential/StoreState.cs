@@ -1,9 +1,9 @@
 namespace EtcdNet.Conformance.Differential;
 
-/// <summary>What is known of the store behind both servers; requests are made to fit.</summary>
+/// <summary>The known revisions of both stores, used to generate meaningful requests.</summary>
 internal sealed class StoreState
 {
-    /// <summary>The revision after the last answer.</summary>
+    /// <summary>The revision after the last response.</summary>
     public long Revision { get; set; } = 1;
 
     /// <summary>The last compacted revision.</summary>

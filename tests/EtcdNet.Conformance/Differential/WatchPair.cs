@@ -7,8 +7,8 @@ using Google.Protobuf;
 namespace EtcdNet.Conformance.Differential;
 
 /// <summary>
-/// The same watchers on both servers. One watcher sees everything; from its events it is known how many each other watcher has to get, so that nothing has
-/// to be waited for that does not come.
+/// Runs the same watchers on both servers. A catch-all watcher determines how many events every other watcher must
+/// receive, so the test never waits for an event that will not come.
 /// </summary>
 internal sealed class WatchPair : IDisposable
 {
@@ -17,23 +17,23 @@ internal sealed class WatchPair : IDisposable
     private readonly WatchSide _left;
     private readonly WatchSide _right;
     private readonly List<Event> _all = [];
-    // Those that a compaction ended. Their ids stay taken until they are cancelled as well.
+    // Watchers canceled by a compaction. Their IDs stay in use until the client also cancels them.
     private readonly HashSet<long> _ended = [];
     private readonly Dictionary<long, (WatchCreateRequest Request, long From)> _watchers = [];
 
-    /// <summary>Opens the calls; <see cref="StartAsync"/> comes next.</summary>
+    /// <summary>Opens the streams. Call <see cref="StartAsync"/> next.</summary>
     internal WatchPair(EtcdClient left, EtcdClient right) => (_left, _right) = (new WatchSide(left, "etcd"), new WatchSide(right, "the tested server"));
 
-    /// <summary>Events that were compared.</summary>
+    /// <summary>The number of events that were compared.</summary>
     public long Events { get; private set; }
 
-    /// <summary>Watchers that were made, refused ones included.</summary>
+    /// <summary>The number of watchers requested, including rejected ones.</summary>
     public int Created { get; private set; }
 
-    /// <summary>Messages that the tested server sent in parts.</summary>
+    /// <summary>The number of fragmented responses from the tested server.</summary>
     public int Fragments => _right.Fragments;
 
-    /// <summary>The highest revision that a watcher waits for.</summary>
+    /// <summary>The highest start revision of any watcher.</summary>
     public long HighestStart => _watchers.Values.Select(static watcher => watcher.Request.StartRevision).DefaultIfEmpty(0).Max();
 
     /// <inheritdoc/>
@@ -43,7 +43,7 @@ internal sealed class WatchPair : IDisposable
         _right.Dispose();
     }
 
-    /// <summary>Creates the watcher that sees everything that can still be asked for.</summary>
+    /// <summary>Creates the catch-all watcher, starting after the compacted revision.</summary>
     internal async Task StartAsync(long compacted)
     {
         var create = new WatchCreateRequest { Key = _zero, RangeEnd = _zero, WatchId = Everything, PrevKv = true, StartRevision = compacted + 1 };
@@ -52,7 +52,7 @@ internal sealed class WatchPair : IDisposable
         await AssertSameAsync();
     }
 
-    /// <summary>Creates or cancels a watcher on both.</summary>
+    /// <summary>Creates or cancels a watcher on both servers.</summary>
     internal async Task SendAsync(WatchRequest request, long revision, long compacted)
     {
         if (request.CancelRequest is { } cancel)
@@ -63,7 +63,7 @@ internal sealed class WatchPair : IDisposable
 
         _left.Send(request);
         _right.Send(request);
-        // When progress is told depends on how far the watchers are; a request with nothing in it is passed over.
+        // Skip empty requests, and progress requests, whose timing depends on how far the watchers have caught up.
         if (request.CreateRequest is not { } create)
             return;
         Created++;
@@ -81,7 +81,7 @@ internal sealed class WatchPair : IDisposable
         }
     }
 
-    /// <summary>Waits until every watcher has got everything up to a revision, and compares.</summary>
+    /// <summary>Waits until every watcher has received all events up to a revision, then compares them.</summary>
     internal async Task CheckAsync(long revision)
     {
         bool IsThere(List<Event> events) => (events.Count > 0 ? events[^1] : _all.Count > 0 ? _all[^1] : null)?.Kv.ModRevision >= revision;
@@ -89,7 +89,7 @@ internal sealed class WatchPair : IDisposable
         {
             await _left.UntilAsync(Everything, IsThere);
             await _right.UntilAsync(Everything, IsThere);
-            // A call that waits, a campaign for instance, may have written something that nobody has been told yet.
+            // A blocked call, such as a campaign, may have written a revision that no response has reported yet.
             await EqualAsync(Everything);
         }
 
@@ -98,7 +98,7 @@ internal sealed class WatchPair : IDisposable
         foreach ((long id, (WatchCreateRequest request, long from)) in _watchers.ToList())
         {
             int count = _all.Count(change => IsFor(request, from, change));
-            // A lease may end meanwhile: then both get more than was there when the count was taken.
+            // If a lease expires meanwhile, both servers send more events than were counted.
             await _left.UntilAsync(id, events => events.Count >= Math.Max(count, _right.EventsOf(id).Count));
             await EqualAsync(id);
             long last = _left.EventsOf(id).Select(static change => change.Kv.ModRevision).LastOrDefault();
@@ -107,7 +107,7 @@ internal sealed class WatchPair : IDisposable
         }
     }
 
-    // What has come to one of them comes to the other as well.
+    // An event that one server sent must also arrive from the other.
     private async Task EqualAsync(long id)
     {
         while (_left.EventsOf(id).Count != _right.EventsOf(id).Count)
@@ -117,20 +117,22 @@ internal sealed class WatchPair : IDisposable
         }
     }
 
-    /// <summary>A check, after which a compaction overtakes no watcher.</summary>
+    /// <summary>
+    /// Checks all watchers and waits until they are synced, so that a compaction cannot cancel any of them.
+    /// </summary>
     internal async Task SettleAsync(long revision)
     {
-        // While such an id is taken etcd tells no progress.
+        // etcd sends no progress response while the ID of a compacted watcher is in use.
         foreach (long id in _ended.ToList())
             await CancelAsync(id, revision);
         await CheckAsync(revision);
         await Task.WhenAll(_left.SettleAsync(revision), _right.SettleAsync(revision));
     }
 
-    /// <summary>Forgets events that no watcher can ask for any more.</summary>
+    /// <summary>Discards events that watchers can no longer request.</summary>
     internal void Compact(long revision) => _all.RemoveAll(change => change.Kv.ModRevision < revision && change != _all[^1]);
 
-    /// <summary>Ends all watchers; nothing may come behind their events.</summary>
+    /// <summary>Cancels all watchers and checks that no extra events arrive.</summary>
     internal async Task EndAsync(long revision)
     {
         foreach (long id in _watchers.Keys.ToList())

@@ -6,8 +6,8 @@ using EtcdNet.Testing.Clients;
 namespace EtcdNet.Conformance.Differential;
 
 /// <summary>
-/// The Watch call to one of the two servers. It is read all the time: a watcher whose client does not read falls behind, and a compaction then rightly
-/// cancels it.
+/// The Watch stream to one server. It is read continuously, because otherwise a watcher could lag and be legitimately
+/// canceled by a compaction.
 /// </summary>
 internal sealed class WatchSide : IDisposable
 {
@@ -25,7 +25,7 @@ internal sealed class WatchSide : IDisposable
         _ = PumpAsync();
     }
 
-    /// <summary>Messages that were parts of a larger one.</summary>
+    /// <summary>The number of responses that were fragments of a larger one.</summary>
     public int Fragments { get; private set; }
 
     /// <inheritdoc/>
@@ -33,10 +33,10 @@ internal sealed class WatchSide : IDisposable
 
     internal void Send(WatchRequest request) => _stream.Send(request);
 
-    /// <summary>The events of a watcher that have come and were not taken yet.</summary>
+    /// <summary>Returns the events that a watcher has received and the test has not yet consumed.</summary>
     internal List<Event> EventsOf(long id) => _events.TryGetValue(id, out List<Event>? events) ? events : _events[id] = [];
 
-    /// <summary>Waits for the next response that is no event: a watcher was created or has ended.</summary>
+    /// <summary>Waits for the next response that reports a created or canceled watcher.</summary>
     internal async Task<WatchResponse> ControlAsync()
     {
         while (true)
@@ -48,7 +48,7 @@ internal sealed class WatchSide : IDisposable
         }
     }
 
-    /// <summary>Waits until a watcher has got what it has to.</summary>
+    /// <summary>Waits until a watcher's events satisfy a condition.</summary>
     internal async Task UntilAsync(long id, Func<List<Event>, bool> enough)
     {
         while (!enough(EventsOf(id)))
@@ -57,7 +57,9 @@ internal sealed class WatchSide : IDisposable
         }
     }
 
-    /// <summary>Waits until no watcher has to read the past any more: only then is a progress request answered (etcd since 3.5.8).</summary>
+    /// <summary>
+    /// Waits until all watchers are synced. Since 3.5.8, etcd responds to a progress request only in that state.
+    /// </summary>
     internal async Task SettleAsync(long revision)
     {
         long end = Environment.TickCount64 + (long)_limit.TotalMilliseconds;

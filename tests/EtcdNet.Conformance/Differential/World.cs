@@ -11,8 +11,8 @@ using Google.Protobuf;
 namespace EtcdNet.Conformance.Differential;
 
 /// <summary>
-/// The oracle and the tested server, fresh and side by side, and what both have been asked: every call goes to both at once, and their answers are compared
-/// before the next one is sent. Not thread-safe.
+/// Runs a fresh oracle (a real etcd) and a fresh tested server side by side. Each call goes to both, and the responses
+/// are compared before the next call. Not thread-safe.
 /// </summary>
 internal sealed class World : IAsyncDisposable
 {
@@ -36,43 +36,45 @@ internal sealed class World : IAsyncDisposable
     /// <summary>The tested server.</summary>
     public Side Right { get; }
 
-    /// <summary>The one source of chance.</summary>
+    /// <summary>The random number generator that all sessions share.</summary>
     public Random Random { get; }
 
-    /// <summary>Compares.</summary>
+    /// <summary>The comparer for responses.</summary>
     public Judge Judge { get; }
 
     /// <summary>Revisions of the store.</summary>
     public StoreState Store { get; } = new();
 
-    /// <summary>Whether an alarm is on.</summary>
+    /// <summary>Whether an alarm is active.</summary>
     public bool Alarmed { get; set; }
 
-    /// <summary>Requests that were compared.</summary>
+    /// <summary>The number of requests that were compared.</summary>
     public int Requests { get; private set; }
 
-    /// <summary>How often each RPC ended in which way.</summary>
+    /// <summary>The number of calls for each RPC and outcome.</summary>
     public IReadOnlyDictionary<string, int> Outcomes => _outcomes;
 
-    /// <summary>Called after each request that has moved the revision.</summary>
+    /// <summary>Called after each request that advances the revision.</summary>
     public Func<Task>? Moved { get; set; }
 
-    /// <summary>Called before a compaction: whatever reads the past has to be done with it. False when it must not be made now.</summary>
+    /// <summary>
+    /// Called before a compaction so that reads of old revisions can finish. Returns false to skip the compaction.
+    /// </summary>
     public Func<long, Task<bool>>? Compacting { get; set; }
 
-    /// <summary>The header with the token of every request that names no headers; see <see cref="StandIns"/>.</summary>
+    /// <summary>The default headers, which carry the token placeholder. See <see cref="StandIns"/>.</summary>
     public IReadOnlyDictionary<string, string> UsualHeaders { get; set; } = _noHeaders;
 
-    /// <summary>The name of the id that the servers have chosen last.</summary>
+    /// <summary>The placeholder for the most recent server-assigned ID.</summary>
     public long LastNamed => (long)_named;
 
-    /// <summary>The name of the token that was given last.</summary>
+    /// <summary>The placeholder for the most recently issued token.</summary>
     public string LastToken => $"token-{_named}";
 
-    /// <summary>What both were asked last, for the report of a difference.</summary>
+    /// <summary>The recent requests and the ends of both logs, for failure messages.</summary>
     public string Last => $"{string.Join("\n", _last)}\nThe logs:\n{Tail(Left)}\n{Tail(Right)}";
 
-    /// <summary>Starts both.</summary>
+    /// <summary>Starts both servers.</summary>
     public static async Task<World> StartAsync(ServerTarget tested, int seed, int clients, params string[] flags)
     {
         Side left = await Side.StartAsync(ServerTarget.Oracle, clients, flags);
@@ -87,7 +89,7 @@ internal sealed class World : IAsyncDisposable
         }
     }
 
-    /// <summary>A unary call to both, and how it ended, which is the same for both.</summary>
+    /// <summary>Sends a unary call to both servers, checks that the outcomes match and returns the outcome.</summary>
     public async Task<Outcome> CallAsync(int client, string rpc, IMessage request, IReadOnlyDictionary<string, string>? headers = null)
     {
         if (LeavesOut(request))
@@ -102,12 +104,13 @@ internal sealed class World : IAsyncDisposable
     }
 
     /// <summary>
-    /// Whether the stores would not be the same any more: 3.5.30 overlooks the puts of inner transactions when there is no space left (mended in 3.6.14).
-    /// And one whose inner ones only read is a write to etcd, which CORRUPT forbids, and a read to EtcdNet.
+    /// Returns whether a request must be skipped because the servers would diverge under an alarm. etcd 3.5.30
+    /// overlooks puts in nested transactions under NOSPACE (fixed in 3.6.14). It also treats read-only nested
+    /// transactions as writes, which CORRUPT forbids, whereas EtcdNet treats them as reads.
     /// </summary>
     public bool LeavesOut(IMessage request) => Alarmed && request is TxnRequest txn && (HasInnerPut(txn, inner: false) || OnlyReadsInside(txn));
 
-    /// <summary>Starts a call that may have to wait.</summary>
+    /// <summary>Starts a call that may block.</summary>
     public CallPair Begin(int client, string rpc, IMessage request, IReadOnlyDictionary<string, string>? headers = null)
     {
         Remember($"client {client} {rpc} {Shown(request)}{(headers is null ? "" : " " + string.Join(", ", headers))}");
@@ -120,11 +123,11 @@ internal sealed class World : IAsyncDisposable
             Rpcs.OraclePathOf(rpc), GrpcFrames.Encode(side.StandIns.Outgoing(request)), HeadersOf(side, headers), _waitLimit, cancellation);
     }
 
-    /// <summary>Headers as one server has to get them.</summary>
+    /// <summary>Returns the headers with one server's real tokens.</summary>
     public static Dictionary<string, string> HeadersOf(Side side, IReadOnlyDictionary<string, string> headers) =>
         headers.ToDictionary(static header => header.Key, header => side.StandIns.TokenOf(header.Value));
 
-    /// <summary>A call with a stream: the first message that comes, or the end of the call.</summary>
+    /// <summary>Opens a stream on both servers and returns its first message or its final status.</summary>
     public async Task<Outcome> FirstOfStreamAsync(int client, string rpc, IMessage request, IReadOnlyDictionary<string, string> headers)
     {
         Remember($"client {client} {rpc} {Shown(request)} {string.Join(", ", headers)}");
@@ -135,14 +138,16 @@ internal sealed class World : IAsyncDisposable
         return answered;
     }
 
-    /// <summary>A call waits for its turn: nobody may have answered it, but EtcdNet one whose place in the line is lost.</summary>
+    /// <summary>
+    /// Throws if a call that should block has returned. Only EtcdNet may return early, if the call's key was deleted.
+    /// </summary>
     public void ThrowIfAnswered(CallPair call, bool isLost)
     {
         if (call.Replies[0].IsCompleted || (call.Replies[1].IsCompleted && !(isLost && Right.Server.Target.IsEtcdNet)))
             throw new InvalidOperationException($"{call.Rpc} {Shown(call.Request)} was answered before its turn (etcd, tested: {States(call)})");
     }
 
-    /// <summary>Waits for both answers of a call, which have to come now, and compares.</summary>
+    /// <summary>Waits for both responses to a call that must now return, and compares them.</summary>
     public async Task<Outcome> EndAsync(CallPair call, bool isLost = false)
     {
         GrpcReply<byte[]>[] replies;
@@ -169,8 +174,8 @@ internal sealed class World : IAsyncDisposable
     }
 
     /// <summary>
-    /// etcd 3.5 sometimes judges by the user, its roles or its password as they were a moment ago, until it commits its store. A refusal changes nothing, nor does a
-    /// token that nobody uses, so it can be asked again.
+    /// Retries a call on the oracle. Until its next backend commit, etcd 3.5 sometimes uses a stale user, role or
+    /// password. The retry is safe because neither a rejection nor an unused token changes any state.
     /// </summary>
     private async Task<GrpcReply<byte[]>> AskOracleAgainAsync(CallPair call, GrpcReply<byte[]> reply)
     {
@@ -186,10 +191,10 @@ internal sealed class World : IAsyncDisposable
         return reply;
     }
 
-    /// <summary>How often the oracle had to be asked again.</summary>
+    /// <summary>The number of calls that had to be retried on the oracle.</summary>
     public int OracleWasStale { get; private set; }
 
-    /// <summary>Compares what both have answered, however they were asked.</summary>
+    /// <summary>Compares the two responses of an exchange.</summary>
     public void Compare(Exchange exchange)
     {
         Requests++;
@@ -200,14 +205,14 @@ internal sealed class World : IAsyncDisposable
             throw new InvalidOperationException($"{exchange.Rpc} {Shown(exchange.Request)} {string.Join(", ", exchange.Headers)}{difference}");
     }
 
-    /// <summary>Counts an answer of a stream or of the gateway that was compared.</summary>
+    /// <summary>Counts a stream or gateway response that was compared.</summary>
     public void Count(string outcome)
     {
         Requests++;
         _outcomes[outcome] = _outcomes.GetValueOrDefault(outcome) + 1;
     }
 
-    /// <summary>Notes for the report of a difference what was done beside calls.</summary>
+    /// <summary>Adds an action to the history shown in failure messages.</summary>
     public void Remember(string what)
     {
         if (_last.Count == Remembered)
@@ -215,7 +220,7 @@ internal sealed class World : IAsyncDisposable
         _last.Enqueue(what);
     }
 
-    /// <summary>An answer has told a revision; when it is a new one, everybody who waits for a change may have got it.</summary>
+    /// <summary>Records a revision from a response. If it is new, lets the sessions check for its effects.</summary>
     public async Task MoveAsync(long revision)
     {
         if (revision <= Store.Revision)
@@ -225,7 +230,7 @@ internal sealed class World : IAsyncDisposable
             await Moved();
     }
 
-    /// <summary>The keys under a prefix, oldest first.</summary>
+    /// <summary>Returns the keys under a prefix, oldest first.</summary>
     public async Task<List<KeyValue>> UnderAsync(int client, string prefix)
     {
         ByteString first = ByteString.CopyFromUtf8(prefix);
@@ -244,7 +249,7 @@ internal sealed class World : IAsyncDisposable
         await Right.DisposeAsync();
     }
 
-    /// <summary>A message as text, cut when it is long.</summary>
+    /// <summary>Formats a message and truncates it if it is long.</summary>
     public static string Shown(IMessage request)
     {
         string text = ReadableJson.Format(request);
@@ -267,7 +272,7 @@ internal sealed class World : IAsyncDisposable
 
     private static string Tail(Side side) => string.Join('\n', side.Server.Log.Split('\n').TakeLast(8).Select(static line => line.Length < 600 ? line : line[..600]));
 
-    // Ids that each server has chosen itself.
+    // Registers placeholders for the IDs that the servers assigned.
     private void Learn(IMessage request, string rpc, GrpcReply<byte[]>[] replies)
     {
         if (replies.Any(static reply => reply.Value is null))

@@ -1,16 +1,16 @@
 namespace EtcdNet.Conformance.Documentation;
 
-/// <summary>A code block of a page: indented by four spaces, or fenced.</summary>
-/// <param name="Line">Number of its first line in the page, from 1.</param>
-/// <param name="Section">The heading above it.</param>
-/// <param name="Language">What the fence says, else empty.</param>
-/// <param name="Lines">Its lines without the indentation.</param>
+/// <summary>An indented or fenced code block of a Markdown page.</summary>
+/// <param name="Line">The one-based number of its first line.</param>
+/// <param name="Section">The preceding heading.</param>
+/// <param name="Language">The language of the fence, or empty.</param>
+/// <param name="Lines">The lines without indentation.</param>
 internal sealed record CodeBlock(int Line, string Section, string Language, IReadOnlyList<string> Lines)
 {
     private const string Fence = "```";
     private const string Indentation = "    ";
 
-    /// <summary>The blocks of a page, in order.</summary>
+    /// <summary>Returns the code blocks of a page in order.</summary>
     public static List<CodeBlock> Read(string[] page)
     {
         var blocks = new List<CodeBlock>();
@@ -32,7 +32,7 @@ internal sealed record CodeBlock(int Line, string Section, string Language, IRea
         return blocks;
     }
 
-    /// <summary>Empty lines belong to an indented block when it goes on after them.</summary>
+    /// <summary>Finds the end of an indented block, which may contain blank lines.</summary>
     private static int EndOfIndented(string[] page, int first)
     {
         int end = first;

@@ -1,25 +1,29 @@
 namespace EtcdNet.Conformance.Documentation;
 
-/// <summary>What is special about a command of a page. One without a mark is typed as it stands, and has to succeed.</summary>
-/// <param name="Start">How the command begins.</param>
+/// <summary>
+/// Special handling for a documented command. A command without a mark runs as written and must succeed.
+/// </summary>
+/// <param name="Start">The prefix that identifies the command.</param>
 internal sealed record Mark(string Start)
 {
-    /// <summary>Why it cannot run here.</summary>
+    /// <summary>The reason why the command cannot run in the test.</summary>
     public string? NotHere { get; init; }
 
-    /// <summary>What is typed in place of <see cref="Start"/>.</summary>
+    /// <summary>The replacement for <see cref="Start"/>.</summary>
     public string? Instead { get; init; }
 
-    /// <summary>It runs until Ctrl+C, which comes at the end of the section; the reader goes on when it has printed this.</summary>
+    /// <summary>
+    /// The output to wait for from a long-running command. The command gets Ctrl+C at the end of the section.
+    /// </summary>
     public string? Until { get; init; }
 
-    /// <summary>What the reader has done before, perhaps on other machines.</summary>
+    /// <summary>Commands to run first, such as steps that the user would perform on other machines.</summary>
     public string? Before { get; init; }
 
-    /// <summary>Why it may be refused at first. The reader types it again then.</summary>
+    /// <summary>The reason why the command may fail at first. If set, the command is retried.</summary>
     public string? NotYet { get; init; }
 
-    /// <summary>What is typed for a command that begins so.</summary>
+    /// <summary>Returns the commands to run for a matching command.</summary>
     public IEnumerable<string> Apply(string command)
     {
         if (Before is not null)

@@ -68,7 +68,7 @@ public sealed class PageTests
             Instead = "etcdctl member promote $(etcdctl member list | sed -n 's/, .*, etcd4, .*//p')",
             NotYet = "it has to catch up",
         },
-        // The configuration has changed, and stays.
+        // Keep the modified configuration file.
         new Mark("sudo apt install ./etcdnet_0.2.0") { Instead = "sudo apt install -o Dpkg::Options::=--force-confold ../etcdnet_0.1.0" });
 
     [Fact]
@@ -105,10 +105,11 @@ public sealed class PageTests
         Assert.Contains(said, found.Message, StringComparison.Ordinal);
     }
 
+    /// <summary>Runs the commands of a sequence of pages.</summary>
     /// <param name="pages">The pages in reading order, relative to the repository root.</param>
-    /// <param name="folder">Where its reader begins.</param>
-    /// <param name="packages">Those that the reader has.</param>
-    /// <param name="marks">What is special about its commands.</param>
+    /// <param name="folder">The initial working directory.</param>
+    /// <param name="packages">The packages that the pages assume are available.</param>
+    /// <param name="marks">The commands that need special handling.</param>
     private static async Task FollowAsync(string[] pages, string folder, string[] packages, params Mark[] marks)
     {
         if (!PackageScript.CanPack)
@@ -119,7 +120,7 @@ public sealed class PageTests
         await new Reader(root, folder, marks).FollowAsync(pages);
     }
 
-    /// <summary>A system where etcdnet is installed.</summary>
+    /// <summary>Creates a disposable system with etcdnet installed.</summary>
     private static async Task<ThrowawayRoot> CreateAsync()
     {
         ThrowawayRoot root = await ThrowawayRoot.CreateAsync();

@@ -4,16 +4,18 @@ using EtcdNet.Testing.Processes;
 namespace EtcdNet.Conformance.Documentation;
 
 /// <summary>
-/// Follows a page: types its code blocks in order, in a copy of this system that has nothing but itself to talk to. It plays the other machines, too: 127.0.0.2 is 10.0.0.2.
+/// Runs a page's code blocks in order in a network-isolated copy of this system. The copy also acts as the other
+/// machines: 127.0.0.2 stands for 10.0.0.2.
 /// </summary>
-/// <param name="root">The copy.</param>
-/// <param name="folder">Where the reader begins.</param>
-/// <param name="marks">The commands that are not simply typed.</param>
+/// <param name="root">The copy of the system.</param>
+/// <param name="folder">The initial working directory.</param>
+/// <param name="marks">The commands that need special handling.</param>
 internal sealed class Reader(ThrowawayRoot root, string folder, params Mark[] marks)
 {
     /// <summary>
-    /// One block in a shell of its own, which goes on in the folder and with the variables of the last one. $1: the output, $2: the folder, $3: the block.
-    /// Whoever asks for a password gets "secret". Ctrl+C ends the program and not the shell, whose own death by a signal nsenter may report as exit code 1.
+    /// Runs one block in a new shell with the previous block's directory and variables. The arguments are the output
+    /// file, the directory and the block. Password prompts get "secret". Ctrl+C stops only the program, because nsenter
+    /// may report a shell killed by a signal as exit code 1.
     /// </summary>
     private const string Shell = """
         exec 3>&1 > "$1" 2>&1
@@ -28,7 +30,7 @@ internal sealed class Reader(ThrowawayRoot root, string folder, params Mark[] ma
         eval "$3"
         """;
 
-    /// <summary>Exit code of a program that Ctrl+C has ended.</summary>
+    /// <summary>The exit code of a program stopped by Ctrl+C.</summary>
     private const int Interrupted = 130;
 
     private const string Leave = "\n{ export -p; printf 'cd %q\\n' \"$PWD\"; } > /tmp/terminal";
@@ -83,10 +85,12 @@ internal sealed class Reader(ThrowawayRoot root, string folder, params Mark[] ma
             await RunAsync(string.Join('\n', commands), until, name);
     }
 
-    /// <summary>A configuration is what a member would take.</summary>
+    /// <summary>Returns commands that validate a block as a configuration file.</summary>
     private static string[] AsFile(CodeBlock block) => [$"cat > /tmp/page.yml <<'END'\n{string.Join('\n', block.Lines)}\nEND", "check --config-file /tmp/page.yml"];
 
-    /// <summary>The lines of a block, each with those that continue it. Flags alone, one in each line, are one command.</summary>
+    /// <summary>
+    /// Splits a block into commands and joins continuation lines. A block of only flags is one command.
+    /// </summary>
     private static IEnumerable<string> Commands(IReadOnlyList<string> lines)
     {
         if (lines.All(static line => line.StartsWith("--", StringComparison.Ordinal)))
@@ -97,7 +101,7 @@ internal sealed class Reader(ThrowawayRoot root, string folder, params Mark[] ma
     private async Task RunAsync(string text, string? until, string name)
     {
         string output = $"/tmp/output-{++_typed}";
-        // A terminal's shell heeds Ctrl+C, even if the tests run in the background of a script, which does not.
+        // Restore SIGINT, which is ignored when the tests run in the background of a script.
         Command shell = root.Start("env", "--default-signal=INT", "setsid", "--wait", "bash", "-c", Shell, "bash", output, folder, until is null ? text + Leave : text);
         string group = (await shell.ReadLineAsync()).Trim();
         Task<CommandResult> end = shell.FinishAsync(s_limit);
@@ -114,7 +118,9 @@ internal sealed class Reader(ThrowawayRoot root, string folder, params Mark[] ma
         string Output() => File.ReadAllText(root.PathOf(output));
     }
 
-    /// <summary>Ctrl+C in each terminal where something runs, the last one first: a client whose server has gone may end with an error of its own.</summary>
+    /// <summary>
+    /// Sends Ctrl+C to all running commands, newest first, because a client may fail if its server stops before it.
+    /// </summary>
     private async Task InterruptAsync()
     {
         foreach ((string name, string group, string output, Task<CommandResult> end) in Enumerable.Reverse(_running))

@@ -3,7 +3,7 @@ using Action = EtcdNet.Protocol.Etcdserverpb.AlarmRequest.Types.AlarmAction;
 
 namespace EtcdNet.Conformance.Differential.Sessions;
 
-/// <summary>Alarms of any member, NOSPACE and CORRUPT, while the other sessions go on.</summary>
+/// <summary>Raises and clears NOSPACE and CORRUPT alarms for arbitrary members while other sessions run.</summary>
 internal sealed class AlarmSession(World world, int client) : Session(world, client)
 {
     private static readonly ulong[] _members = [0, 1, 42, ulong.MaxValue, Side.OwnMember];
@@ -50,7 +50,8 @@ internal sealed class AlarmSession(World world, int client) : Session(world, cli
 
     private async Task AlarmAsync(Action action)
     {
-        // One kind at a time: with both on, 3.5 heeds only the one that was raised last, and none when either was ended; 3.6 heeds both.
+        // Raise one kind at a time. With both active, 3.5 honors only the latest, and neither once one is cleared. 3.6
+        // honors both.
         AlarmType kind = _kind is AlarmType.None ? OneOf(AlarmType.Nospace, AlarmType.Corrupt) : _kind;
         var request = new AlarmRequest { Action = action, MemberID = OneOf(_members), Alarm = Random.Next(4) == 0 ? AlarmType.None : kind };
         await CallAsync("Alarm", request);

@@ -2,16 +2,16 @@ using EtcdNet.Protocol.Etcdserverpb;
 
 namespace EtcdNet.Conformance.Differential.Sessions;
 
-/// <summary>Who there is, and the tokens that were given: all clients write down theirs here and take others' as well.</summary>
+/// <summary>The users, roles and issued tokens that all clients share.</summary>
 internal sealed class AuthBook
 {
-    /// <summary>The names of users; the first is the one that must be there.</summary>
+    /// <summary>The user names. The first is root, which must exist.</summary>
     public static readonly string[] Users = ["root", "ann", "bob", "cleo"];
 
-    /// <summary>The names of roles; the first is the one that may do everything.</summary>
+    /// <summary>The role names. The first is root, which has all permissions.</summary>
     public static readonly string[] Roles = ["root", "reader", "writer", "any"];
 
-    /// <summary>All passwords that anybody ever has.</summary>
+    /// <summary>All passwords that the test uses.</summary>
     public static readonly string[] Passwords = ["one", "two", "", "one"];
 
     private const int TokensMax = 16;
@@ -20,10 +20,10 @@ internal sealed class AuthBook
     private readonly List<string> _tokens = [];
     private string _stale = Never;
 
-    /// <summary>The header of somebody who may do everything, unless it was just taken from him.</summary>
+    /// <summary>The headers with root's token. The token or root's role may just have been revoked.</summary>
     public Dictionary<string, string> Root { get; private set; } = [];
 
-    /// <summary>A token that was given once; it may be a stale one.</summary>
+    /// <summary>Returns a previously issued token, which may be stale.</summary>
     public string AnyToken(Random random) => random.Next(20) switch
     {
         < 3 => Root.GetValueOrDefault("token", Never),
@@ -31,7 +31,7 @@ internal sealed class AuthBook
         _ => _tokens.Count > 0 ? _tokens[random.Next(_tokens.Count)] : Never,
     };
 
-    /// <summary>Writes down a token.</summary>
+    /// <summary>Records a token.</summary>
     public void Add(string user, string token)
     {
         if (user == Users[0])
@@ -41,7 +41,9 @@ internal sealed class AuthBook
             _tokens.RemoveAt(0);
     }
 
-    /// <summary>Makes root, and turns authentication on. Whatever of it is there already is refused in the same way by both.</summary>
+    /// <summary>
+    /// Creates root and enables authentication. Both servers reject steps that are already done in the same way.
+    /// </summary>
     public async Task EnableAsync(World world, int client)
     {
         await world.CallAsync(client, "UserAdd", new AuthUserAddRequest { Name = Users[0], Password = Passwords[0] }, Root);
@@ -61,7 +63,7 @@ internal sealed class AuthBook
         }
     }
 
-    /// <summary>A token is no good any more. Root gets another one.</summary>
+    /// <summary>Discards an invalid token, and renews it if it was root's.</summary>
     public async Task ForgetAsync(string token, World world, int client)
     {
         if (_tokens.Remove(token))
@@ -70,7 +72,7 @@ internal sealed class AuthBook
             await RenewRootAsync(world, client);
     }
 
-    /// <summary>A token for root, whose password is one of a few.</summary>
+    /// <summary>Gets a new token for root by trying each known password.</summary>
     public async Task RenewRootAsync(World world, int client)
     {
         foreach (string password in Passwords.Distinct())

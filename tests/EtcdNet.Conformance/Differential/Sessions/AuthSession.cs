@@ -5,8 +5,8 @@ using Google.Protobuf;
 namespace EtcdNet.Conformance.Differential.Sessions;
 
 /// <summary>
-/// A client that manages users and roles and, with tokens of any of them, does what they may and may not. It changes its name often, takes old tokens and
-/// wrong passwords, and now and then turns authentication off and on.
+/// Manages users and roles, and sends permitted and forbidden requests as any user. Also uses stale tokens and wrong
+/// passwords, and occasionally disables and re-enables authentication.
 /// </summary>
 internal sealed class AuthSession(World world, int client, AuthBook book) : Session(world, client)
 {
@@ -49,7 +49,7 @@ internal sealed class AuthSession(World world, int client, AuthBook book) : Sess
         }
     }
 
-    // A token that is no good any more is forgotten, or soon no other would be left.
+    // Discard invalid tokens, or they would soon outnumber the valid ones.
     private async Task<Outcome> CallAsync(string rpc, IMessage request, Dictionary<string, string> headers)
     {
         Outcome outcome = await World.CallAsync(Client, rpc, request, headers);
@@ -58,7 +58,7 @@ internal sealed class AuthSession(World world, int client, AuthBook book) : Sess
         return outcome;
     }
 
-    // Not a token with an index that is far ahead: etcd waits until it has come as far, without an end.
+    // Avoid tokens with an index far in the future, because etcd waits indefinitely to reach that index.
     private Dictionary<string, string> Headers() => Random.Next(40) switch
     {
         0 => _nobody,
@@ -82,7 +82,7 @@ internal sealed class AuthSession(World world, int client, AuthBook book) : Sess
             book.Add(user, World.LastToken);
     }
 
-    // Off only for a while: whoever finds it off turns it on.
+    // Authentication is disabled only briefly. Any session that finds it disabled enables it.
     private async Task SwitchAsync()
     {
         await CallAsync("AuthDisable", new AuthDisableRequest(), Random.Next(3) == 0 ? book.Root : Headers());
@@ -100,7 +100,8 @@ internal sealed class AuthSession(World world, int client, AuthBook book) : Sess
         await book.EnableAsync(World, Client);
     }
 
-    // Up to twelve permissions Go's sort is stable; beyond, those with one first key change places, and etcd's next change goes by the place.
+    // Go's sort is stable only up to twelve items. Beyond that, permissions with the same start key can swap places,
+    // which affects etcd's next update.
     private async Task<bool> HasRoomAsync(string role)
     {
         const int mostStable = 12;
@@ -132,7 +133,7 @@ internal sealed class AuthSession(World world, int client, AuthBook book) : Sess
         };
     }
 
-    // Root has a password, or nobody could be root any more. (A password that is changed to an empty one fits none.)
+    // Root always gets a password so that it can log in. (A password changed to the empty string matches nothing.)
     private AuthUserAddRequest AddUser(string user)
     {
         var add = new AuthUserAddRequest { Name = user, Password = Password() };
@@ -159,7 +160,7 @@ internal sealed class AuthSession(World world, int client, AuthBook book) : Sess
     private WatchCreateRequest Watch() =>
         new() { Key = _generator.Key(), RangeEnd = _generator.RangeEnd(), PrevKv = Random.Next(2) == 0, WatchId = Random.Next(3) };
 
-    // Leases hold keys of several users.
+    // A lease can hold keys written by different users.
     private Task<Outcome> LeaseAsync()
     {
         long lease = Random.Next(1, 8);

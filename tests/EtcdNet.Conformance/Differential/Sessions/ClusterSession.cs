@@ -3,12 +3,13 @@ using Google.Protobuf;
 
 namespace EtcdNet.Conformance.Differential.Sessions;
 
-/// <summary>Members: lists, changes that are refused, and a learner that is added and removed at once.</summary>
+/// <summary>Lists members, sends invalid membership changes, and adds and immediately removes a learner.</summary>
 internal sealed class ClusterSession(World world, int client) : Session(world, client)
 {
     private const long LeaseOfNobody = 987_654_321;
 
-    // Only what etcd refuses for sure: a voter that it takes, with a port of 99999 for example, takes the majority of a lone member along.
+    // Use only URLs that etcd always rejects. If it accepted a voter (say, with port 99999), the single member would
+    // lose quorum.
     private static readonly string[] _badUrls =
         ["", "x", "m8:2380", "http://m8", "ftp://m8:1", "http://m8:1/path", "http://m8:x", "//m8:1", "http://m 8:1"];
 
@@ -18,7 +19,7 @@ internal sealed class ClusterSession(World world, int client) : Session(world, c
         < 4 => CallAsync("MemberList", new MemberListRequest { Linearizable = Random.Next(2) == 0 }),
         < 7 => AddAsync(),
         < 9 => ChangeAsync("MemberRemove", new MemberRemoveRequest { ID = Id() }),
-        // etcd takes any text for the URL of a member, and loses the member by it: the member must be one that is not there.
+        // etcd accepts any string as a member's URL and then loses that member, so update only nonexistent members.
         < 10 => ChangeAsync("MemberUpdate", new MemberUpdateRequest { ID = OneOf<ulong>(0, 1, ulong.MaxValue), PeerURLs = { Refused() } }),
         < 11 => ChangeAsync("MemberUpdate", new MemberUpdateRequest { ID = Id(), PeerURLs = { Side.PeerUrl } }),
         < 13 => ChangeAsync("MemberPromote", new MemberPromoteRequest { ID = Id() }),
@@ -42,7 +43,8 @@ internal sealed class ClusterSession(World world, int client) : Session(world, c
     }
 
     /// <summary>
-    /// etcd loses a change of members, and never answers it, when Raft does not know yet that the last one is applied. It knows when another entry is.
+    /// Sends a membership change. etcd silently drops a change until Raft knows that the previous one was applied,
+    /// which it learns when another entry is applied.
     /// </summary>
     private async Task<Outcome> ChangeAsync(string rpc, IMessage change)
     {
@@ -53,7 +55,7 @@ internal sealed class ClusterSession(World world, int client) : Session(world, c
 
     private async Task LearnerAsync()
     {
-        // Never the same twice: ids are made of the URL and the second, and one that was removed does not come back.
+        // Use a new URL each time. IDs derive from the URL and the current second, and a removed ID cannot be reused.
         string url = $"http://m{World.Requests}.example:2380";
         Outcome added = await ChangeAsync("MemberAdd", new MemberAddRequest { IsLearner = true, PeerURLs = { url } });
         if (added.Answer is not MemberAddResponse { Member.ID: var id })

@@ -3,7 +3,10 @@ using EtcdNet.Protocol.V3electionpb;
 
 namespace EtcdNet.Conformance.Differential.Sessions;
 
-/// <summary>Elections: candidates in line, values proclaimed by leaders, by those who were and by strangers, resignations, observers.</summary>
+/// <summary>
+/// Exercises elections: queued candidates, proclamations by current, former and unknown leaders, resignations and
+/// observers.
+/// </summary>
 internal sealed class ElectionSession(World world, int client, LeaseIds leases) : Session(world, client)
 {
     private const int ObserversMax = 3;
@@ -49,7 +52,7 @@ internal sealed class ElectionSession(World world, int client, LeaseIds leases) 
             case < 22:
                 await ObserveAsync(name);
                 break;
-            // Under an alarm the key of who leaves may stay.
+            // While an alarm is active, a canceled candidate's key may remain.
             case var _ when !World.Alarmed:
                 await _calls.CancelOneAsync();
                 break;
@@ -75,7 +78,7 @@ internal sealed class ElectionSession(World world, int client, LeaseIds leases) 
             await CallAsync("LeaseRevoke", new LeaseRevokeRequest { ID = lease });
     }
 
-    // Mostly a key that was given once; nobody says that it still stands.
+    // Usually returns a previously issued key, which may no longer exist.
     private LeaderKey? Key()
     {
         if (Random.Next(20) == 0)

@@ -6,7 +6,9 @@ using Google.Protobuf;
 
 namespace EtcdNet.Conformance.Differential.Sessions;
 
-/// <summary>A client that speaks JSON: the status and every token of the answers are compared.</summary>
+/// <summary>
+/// Sends requests through the JSON gateway, and compares the status and every JSON token of the responses.
+/// </summary>
 internal sealed class GatewaySession(World world, int client) : Session(world, client)
 {
     private static readonly Dictionary<string, string> _paths = new()
@@ -73,11 +75,11 @@ internal sealed class GatewaySession(World world, int client) : Session(world, c
             revision = Math.Max(revision, long.Parse(header["revision"]?.GetValue<string>() ?? "0"));
         }
 
-        // Nor have alarms an order.
+        // Alarms are also unordered.
         if (answer?["alarms"] is JsonArray alarms)
             answer["alarms"] = new JsonArray([.. alarms.Select(static alarm => alarm!.DeepClone()).OrderBy(static alarm => alarm.ToJsonString(), StringComparer.Ordinal)]);
 
-        // The members of an object have no order; those of a list have.
+        // Object properties are unordered, but array items are ordered.
         return Sorted(answer)?.ToJsonString() ?? "null";
     }
 

@@ -4,7 +4,9 @@ using EtcdNet.Testing.Clients;
 
 namespace EtcdNet.Conformance.Differential.Sessions;
 
-/// <summary>Keys, transactions, leases, compactions, hashes, and a stream of watchers on all of it.</summary>
+/// <summary>
+/// Exercises keys, transactions, leases, compactions and hashes while a stream of watchers observes them.
+/// </summary>
 internal sealed class KvSession(World world, int client) : Session(world, client)
 {
     private readonly RequestGenerator _generator = new(world.Random, world.Store);
@@ -12,16 +14,16 @@ internal sealed class KvSession(World world, int client) : Session(world, client
     private readonly GrpcStream<LeaseKeepAliveRequest, LeaseKeepAliveResponse> _leftAlive = world.Left.Client(client).KeepAlive();
     private readonly GrpcStream<LeaseKeepAliveRequest, LeaseKeepAliveResponse> _rightAlive = world.Right.Client(client).KeepAlive();
 
-    /// <summary>Events that were compared, over all sessions of a test.</summary>
+    /// <summary>The number of watch events that were compared.</summary>
     public long Events => _watches.Events;
 
-    /// <summary>Messages that came in parts.</summary>
+    /// <summary>The number of fragmented watch responses.</summary>
     public int Fragments => _watches.Fragments;
 
     /// <inheritdoc/>
     public override async Task StartAsync()
     {
-        // An event that the watcher of everything sees for sure.
+        // Write an event that the catch-all watcher is certain to receive.
         await CallAsync("Put", new PutRequest { Key = Bytes("later") });
         await _watches.StartAsync(World.Store.Compacted);
     }
@@ -49,7 +51,8 @@ internal sealed class KvSession(World world, int client) : Session(world, client
     /// <inheritdoc/>
     public override async Task CompactingAsync(long revision)
     {
-        // A watcher that still reads the past may be cancelled by a compaction or not. And one that waits for a later start keeps progress from being told.
+        // A compaction may or may not cancel an unsynced watcher, and a watcher with a future start revision blocks
+        // progress responses.
         while (World.Store.Revision < _watches.HighestStart)
             await CallAsync("Put", new PutRequest { Key = Bytes("later") });
         await _watches.SettleAsync(World.Store.Revision);
@@ -68,7 +71,7 @@ internal sealed class KvSession(World world, int client) : Session(world, client
         base.Dispose();
     }
 
-    /// <summary>A history that is too large for one message, to watchers that want it in parts and to one that does not.</summary>
+    /// <summary>Watches a history that exceeds one message, both with and without fragmentation.</summary>
     public async Task CompareFragmentsAsync()
     {
         long start = World.Store.Revision + 1;
@@ -93,7 +96,7 @@ internal sealed class KvSession(World world, int client) : Session(world, client
         Assert.True(_watches.Fragments > 0, "nothing was sent in parts");
     }
 
-    // Several leases in one stream are answered in their order.
+    // Keep-alive requests on one stream get their responses in order.
     private async Task KeepAliveAsync(List<LeaseKeepAliveRequest> requests)
     {
         foreach (LeaseKeepAliveRequest request in requests)

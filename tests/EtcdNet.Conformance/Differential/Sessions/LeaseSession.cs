@@ -2,7 +2,7 @@ using EtcdNet.Protocol.Etcdserverpb;
 
 namespace EtcdNet.Conformance.Differential.Sessions;
 
-/// <summary>Leases: ids that the server chooses, times at the limits, keys attached, moved and detached.</summary>
+/// <summary>Exercises leases: server-assigned IDs, extreme TTLs, and attaching, moving and detaching keys.</summary>
 internal sealed class LeaseSession(World world, int client, LeaseIds leases) : Session(world, client)
 {
     private readonly List<long> _leases = [.. leases.Take(3)];
@@ -47,7 +47,7 @@ internal sealed class LeaseSession(World world, int client, LeaseIds leases) : S
             await CallAsync("LeaseRevoke", new LeaseRevokeRequest { ID = lease });
     }
 
-    // It would end by itself after two seconds, on two clocks.
+    // This lease would expire after two seconds, at a different moment on each server.
     private async Task ShortLivedAsync()
     {
         long lease = _leases[0];
@@ -57,7 +57,7 @@ internal sealed class LeaseSession(World world, int client, LeaseIds leases) : S
             await CallAsync("LeaseRevoke", new LeaseRevokeRequest { ID = lease });
     }
 
-    // Keys are not put under it: their hashes would differ.
+    // No keys are attached to a server-assigned ID, because the servers' hashes would then differ.
     private async Task ChosenAsync()
     {
         Outcome granted = await CallAsync("LeaseGrant", new LeaseGrantRequest { TTL = 5000 });

@@ -4,7 +4,9 @@ using SortOrder = EtcdNet.Protocol.Etcdserverpb.RangeRequest.Types.SortOrder;
 
 namespace EtcdNet.Conformance.Differential.Sessions;
 
-/// <summary>Requests at the limits and beyond: sizes, numbers of operations, nesting, numbers that name no choice, unions with nothing in them.</summary>
+/// <summary>
+/// Sends requests at and beyond the limits: size, operation count, nesting, undefined enum values and empty oneofs.
+/// </summary>
 internal sealed class LimitSession(World world, int client) : Session(world, client)
 {
     private const int RequestMax = 1536 << 10;
@@ -27,7 +29,8 @@ internal sealed class LimitSession(World world, int client) : Session(world, cli
         _ => CallAsync("Txn", Random.Next(2) == 0 ? new TxnRequest() : new TxnRequest { Success = { new RequestOp() } }),
     };
 
-    // The id that a server gives to a request counts too and has 8 to 10 bytes: of sizes in between it decides.
+    // The size includes a server-assigned request ID of 8 to 10 bytes, so the result is unpredictable very near the
+    // limit.
     private int AroundLimit()
     {
         int offset = Random.Next(-80, 80);
@@ -36,7 +39,7 @@ internal sealed class LimitSession(World world, int client) : Session(world, cli
 
     private static ByteString Zeros(int length) => ByteString.CopyFrom(new byte[length]);
 
-    // 128 of each are allowed.
+    // The limit is 128 items in each list.
     private TxnRequest Wide()
     {
         var txn = new TxnRequest();
@@ -46,7 +49,7 @@ internal sealed class LimitSession(World world, int client) : Session(world, cli
         return txn;
     }
 
-    // Inner transactions have what the outer ones have left.
+    // A nested transaction may use only the operations that the outer ones leave over.
     private TxnRequest Nested(int depth)
     {
         var txn = new TxnRequest();

@@ -3,7 +3,9 @@ using EtcdNet.Protocol.V3lockpb;
 
 namespace EtcdNet.Conformance.Differential.Sessions;
 
-/// <summary>Locks with leases: holders, waiting lines, leases that are lost, clients that leave, keys of others under the same name.</summary>
+/// <summary>
+/// Exercises locks: holders, wait queues, lost leases, canceled calls and unrelated keys under the lock's name.
+/// </summary>
 internal sealed class LockSession(World world, int client, LeaseIds leases) : Session(world, client)
 {
     private readonly WaitingCalls _calls = new(world, client);
@@ -45,7 +47,7 @@ internal sealed class LockSession(World world, int client, LeaseIds leases) : Se
             case 17:
                 await CallAsync("Unlock", new UnlockRequest { Key = Bytes(OneOf("", "never", name + "/zzz")) });
                 break;
-            // Under an alarm the key of who leaves may stay.
+            // While an alarm is active, a canceled waiter's key may remain.
             case var _ when !World.Alarmed:
                 await _calls.CancelOneAsync();
                 break;

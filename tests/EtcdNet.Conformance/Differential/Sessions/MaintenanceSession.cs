@@ -3,7 +3,9 @@ using Action = EtcdNet.Protocol.Etcdserverpb.DowngradeRequest.Types.DowngradeAct
 
 namespace EtcdNet.Conformance.Differential.Sessions;
 
-/// <summary>What an administrator asks: status, hashes, defragmentation, leadership, downgrades that are refused.</summary>
+/// <summary>
+/// Sends maintenance requests: status, hashes, defragmentation, leadership transfer and invalid downgrades.
+/// </summary>
 internal sealed class MaintenanceSession(World world, int client) : Session(world, client)
 {
     /// <inheritdoc/>
@@ -26,7 +28,7 @@ internal sealed class MaintenanceSession(World world, int client) : Session(worl
         _ => Random.NextInt64(World.Store.Compacted, World.Store.Revision + 1),
     };
 
-    // One that is allowed would change what the cluster is.
+    // A valid downgrade would change the cluster version, so none is sent.
     private DowngradeRequest Downgrade()
     {
         Action action = OneOf(Action.Validate, Action.Enable, Action.Cancel);

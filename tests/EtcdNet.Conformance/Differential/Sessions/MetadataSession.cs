@@ -4,8 +4,8 @@ using EtcdNet.Protocol.Health;
 namespace EtcdNet.Conformance.Differential.Sessions;
 
 /// <summary>
-/// Usual requests with unusual headers: any version, tokens that nobody gave, a leader asked for. A version that is no UTF-8 ends etcd 3.5 with a panic; what
-/// 3.6 answers is told to EtcdNet alone, in GrpcProtocolTests.
+/// Sends normal requests with unusual headers: arbitrary versions, invalid tokens and require-leader. A version that is
+/// not UTF-8 makes etcd 3.5 panic, so GrpcProtocolTests covers that case.
 /// </summary>
 internal sealed class MetadataSession(World world, int client) : Session(world, client)
 {
@@ -45,6 +45,6 @@ internal sealed class MetadataSession(World world, int client) : Session(world, 
         }
     }
 
-    // Only the server as a whole has a health.
+    // Health is reported only for the entire server, not per service.
     private HealthCheckRequest Health() => new() { Service = OneOf("", "", "x", "etcdserverpb.KV", "grpc.health.v1.Health", "\u00e9", " ", new string('s', 3000)) };
 }

@@ -6,7 +6,7 @@ using Google.Protobuf;
 
 namespace EtcdNet.Conformance.Differential.Sessions;
 
-/// <summary>An Observe call to both: each leader, and each value that a leader proclaims, has to be told once.</summary>
+/// <summary>An Observe call to both servers. Each leader and each proclaimed value must be reported once.</summary>
 internal sealed class Observer : IDisposable
 {
     private readonly World _world;
@@ -15,7 +15,7 @@ internal sealed class Observer : IDisposable
     private readonly GrpcStream<LeaderRequest, LeaderResponse>[] _streams;
     private (ByteString Key, long Revision) _told = (ByteString.Empty, 0);
 
-    /// <summary>Opens the calls; <see cref="MovedAsync"/> has to follow.</summary>
+    /// <summary>Opens the calls. Call <see cref="MovedAsync"/> next.</summary>
     public Observer(World world, int client, string name)
     {
         (_world, _client, _name) = (world, client, name);
@@ -31,16 +31,16 @@ internal sealed class Observer : IDisposable
         Since = world.Store.Revision;
     }
 
-    /// <summary>The revision from which the servers may still have to read.</summary>
+    /// <summary>The oldest revision that the servers may still need to read.</summary>
     public long Since { get; private set; }
 
-    /// <summary>Waits for what has to be told after a change.</summary>
+    /// <summary>Waits for the notifications that a change must produce.</summary>
     public async Task MovedAsync()
     {
         List<KeyValue> line = await _world.UnderAsync(_client, _name + "/");
         if (line.Count == 0 || (line[0].Key, line[0].ModRevision) == _told)
             return;
-        // What is told between is compared as well; the last word has to be the one that stands.
+        // Intermediate notifications are compared too. The last one must match the current leader.
         while ((line[0].Key, line[0].ModRevision) != _told)
             await NextAsync();
         Since = _world.Store.Revision;

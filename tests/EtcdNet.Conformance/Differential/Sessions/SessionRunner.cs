@@ -6,10 +6,12 @@ using Google.Protobuf;
 
 namespace EtcdNet.Conformance.Differential.Sessions;
 
-/// <summary>Lets the clients take turns; who has ended a session begins another one of any kind.</summary>
+/// <summary>
+/// Interleaves the clients' sessions. When a session ends, its client starts another of a random kind.
+/// </summary>
 internal sealed class SessionRunner
 {
-    /// <summary>Clients, each with a connection of its own to each server.</summary>
+    /// <summary>The number of clients. Each has its own connection to each server.</summary>
     public const int Clients = 6;
 
     private readonly World _world;
@@ -17,7 +19,7 @@ internal sealed class SessionRunner
     private readonly Session?[] _sessions = new Session?[Clients];
     private readonly int[] _left = new int[Clients];
 
-    /// <summary>Sessions between two fresh servers.</summary>
+    /// <summary>Creates a runner for two fresh servers.</summary>
     public SessionRunner(World world)
     {
         _world = world;
@@ -25,12 +27,12 @@ internal sealed class SessionRunner
         world.Compacting = CompactingAsync;
     }
 
-    /// <summary>Events that watchers have seen.</summary>
+    /// <summary>The number of events that watchers received.</summary>
     public long Events { get; private set; }
 
     private IEnumerable<Session> Running => _sessions.OfType<Session>().ToList();
 
-    /// <summary>Goes on until so many requests were compared, and ends all sessions.</summary>
+    /// <summary>Runs until the given number of requests has been compared, then ends all sessions.</summary>
     public async Task RunAsync(int requests)
     {
         while (_world.Requests < requests)
@@ -46,7 +48,7 @@ internal sealed class SessionRunner
             await EndAsync(client);
     }
 
-    /// <summary>A lease that nobody keeps alive takes its keys along, and the lock that hangs on it.</summary>
+    /// <summary>Checks that lease expiry deletes the lease's keys and releases its lock.</summary>
     public async Task CompareExpiryAsync()
     {
         long lease = _leases.Take(1)[0];
@@ -63,7 +65,10 @@ internal sealed class SessionRunner
         await _world.CallAsync(0, "LeaseRevoke", new LeaseRevokeRequest { ID = lease });
     }
 
-    /// <summary>Locks and elections with a lease that the server makes. Their keys have other names on each server, so this comes after the hashes.</summary>
+    /// <summary>
+    /// Compares locks and elections that use server-created leases. Their key names differ between servers, so call
+    /// this after comparing hashes.
+    /// </summary>
     public async Task CompareChosenLeasesAsync()
     {
         for (var i = 0; i < 20; i++)
@@ -97,7 +102,7 @@ internal sealed class SessionRunner
         < 10 => new LockSession(_world, client, _leases),
         < 12 => new ElectionSession(_world, client, _leases),
         12 => new LeaseSession(_world, client, _leases),
-        // One at a time, see there.
+        // Only one alarm session may run at a time. AlarmSession explains why.
         13 when !Running.Any(static one => one is AlarmSession) => new AlarmSession(_world, client),
         14 => new MaintenanceSession(_world, client),
         15 => new ClusterSession(_world, client),
@@ -127,7 +132,7 @@ internal sealed class SessionRunner
 
     private async Task<bool> CompactingAsync(long revision)
     {
-        // One that is refused touches nobody.
+        // A compaction that will be rejected affects no session.
         if (revision <= _world.Store.Compacted || revision > _world.Store.Revision)
             return true;
         if (_world.Alarmed || Running.Any(one => one.OldestRead <= revision))

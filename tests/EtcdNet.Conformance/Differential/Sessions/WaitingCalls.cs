@@ -8,28 +8,28 @@ using Google.Protobuf;
 namespace EtcdNet.Conformance.Differential.Sessions;
 
 /// <summary>
-/// Lock and Campaign calls, which wait until no older key stands under their prefix. That is asked of both servers after every change, so it is known which
-/// calls have to be answered now and which must not be.
+/// Tracks Lock and Campaign calls, which block until no older key exists under their prefix. The keys are read from
+/// both servers after every change to determine which calls must return and which must still block.
 /// </summary>
 internal sealed class WaitingCalls(World world, int client)
 {
     private readonly List<Waiting> _waiting = [];
 
-    /// <summary>Calls that wait.</summary>
+    /// <summary>The number of blocked calls.</summary>
     public int Count => _waiting.Count;
 
     /// <summary>The oldest revision from which a waiting call may still have to read.</summary>
     public long OldestRead => _waiting.Select(static one => one.Since).DefaultIfEmpty(long.MaxValue).Min();
 
-    /// <summary>The keys of locks and elections of a lease.</summary>
+    /// <summary>Returns the lock or election key for a name and a lease.</summary>
     public static string KeyOf(string name, long lease) => $"{name}/{lease.ToString("x", CultureInfo.InvariantCulture)}";
 
-    /// <summary>Calls; gives the outcome, or null when the call waits or was not made.</summary>
+    /// <summary>Starts a call. Returns its outcome, or null if the call blocks or was skipped.</summary>
     public async Task<Outcome?> StartAsync(string name, long lease, string? value)
     {
         string key = KeyOf(name, lease);
         List<KeyValue> line = await world.UnderAsync(client, name + "/");
-        // Nothing would show how far the server has come with a call that changes nothing and waits.
+        // Skip a call that would block without changing anything, because its progress cannot be observed.
         if (line.FindIndex(kv => Is(kv, key, value)) > 0)
             return null;
         ByteString nameBytes = ByteString.CopyFromUtf8(name);
@@ -53,7 +53,7 @@ internal sealed class WaitingCalls(World world, int client)
         return outcome;
     }
 
-    /// <summary>Compares those that have got their turn. Gives the outcomes.</summary>
+    /// <summary>Compares the calls that reached the front of their queue, and returns their outcomes.</summary>
     public async Task<List<Outcome>> MovedAsync()
     {
         var outcomes = new List<Outcome>();
@@ -79,7 +79,10 @@ internal sealed class WaitingCalls(World world, int client)
         return outcomes;
     }
 
-    /// <summary>The client of one of them leaves; its key goes. One whose key is gone already is not left: the servers could remove a later one.</summary>
+    /// <summary>
+    /// Cancels one call, which deletes its key. Skips calls whose key is already gone, because the servers might delete
+    /// a newer key.
+    /// </summary>
     public async Task CancelOneAsync()
     {
         List<KeyValue>? line = null;
@@ -95,7 +98,7 @@ internal sealed class WaitingCalls(World world, int client)
             await CancelAsync(left);
     }
 
-    /// <summary>Ends them all. Their keys are not used any more.</summary>
+    /// <summary>Ends all blocked calls. Their keys are not reused.</summary>
     public async Task EndAsync()
     {
         while (_waiting.Count > 0)
@@ -114,7 +117,7 @@ internal sealed class WaitingCalls(World world, int client)
 
     private async Task CancelAsync(Waiting left)
     {
-        // On etcd a place goes with the first call that leaves it, here with the last.
+        // When calls share a key, etcd deletes it at the first cancellation and EtcdNet at the last.
         foreach (Waiting one in _waiting.Where(one => one.Key == left.Key).ToList())
         {
             world.Remember($"client {client} leaves {one.Call.Rpc} {one.Key}");
@@ -124,13 +127,13 @@ internal sealed class WaitingCalls(World world, int client)
         }
 
         await PollAsync(async side => !await HasAsync(side, left.Name, kv => kv.Key.ToStringUtf8() == left.Key), $"{left.Key} to go with its client");
-        // The revision has moved; this tells the world.
+        // This read reports the new revision to the World.
         await world.UnderAsync(client, left.Name + "/");
     }
 
     private async Task UntilVisibleAsync(CallPair call, string name, string key, string? value)
     {
-        // An error of one of them shows when both are compared.
+        // An error from either server surfaces later, when the responses are compared.
         await PollAsync(async side => call.IsDone || await HasAsync(side, name, kv => Is(kv, key, value)), $"{key}, or an answer");
     }
 
@@ -151,7 +154,7 @@ internal sealed class WaitingCalls(World world, int client)
 
     private sealed record Waiting(CallPair Call, string Name, string Key, long Created, long Since)
     {
-        /// <summary>Its key is gone: it will not get what it waits for.</summary>
+        /// <summary>Whether the call's key was deleted, so that the call can no longer succeed.</summary>
         public bool IsLost { get; set; }
     }
 }
