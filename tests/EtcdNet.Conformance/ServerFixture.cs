@@ -2,7 +2,7 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance;
 
-/// <summary>One server for all tests of a class. The tests use keys of their own, so that they do not disturb each other.</summary>
+/// <summary>A server shared by all tests of a class. Each test uses its own keys to avoid interference.</summary>
 public sealed class ServerFixture : IAsyncLifetime
 {
     private ServerProcess? _server;

@@ -4,10 +4,10 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance.EtcdCtl;
 
-/// <summary><c>etcdctl check perf</c>: a minute of puts from 50 clients.</summary>
+/// <summary>Runs <c>etcdctl check perf</c>, which sends puts from 50 clients for a minute.</summary>
 public sealed partial class CheckPerfTests(ServerFixture fixture) : IClassFixture<ServerFixture>
 {
-    /// <summary>What the small load asks for is 150 writes a second; the command itself wants nine tenths of it.</summary>
+    /// <summary>The pass threshold of etcdctl: 90% of the small load's 150 writes per second.</summary>
     private const int WritesPerSecondMin = 135;
 
     [Fact]
@@ -17,7 +17,8 @@ public sealed partial class CheckPerfTests(ServerFixture fixture) : IClassFixtur
         var result = await etcdctl.TryAsync(null, ["check", "perf", "--load", "s"], TimeSpan.FromMinutes(3));
         var throughput = Throughput().Match(result.Output);
         Assert.True(throughput.Success, $"no throughput: {result.Output}{result.Error}");
-        // The slowest request and the deviation, which it judges too, are those of a machine that runs other tests meanwhile.
+        // etcdctl also checks maximum latency and deviation. Those depend on other running tests, so only throughput is
+        // asserted.
         Assert.True(int.Parse(throughput.Groups[1].Value, CultureInfo.InvariantCulture) >= WritesPerSecondMin, result.Output);
         Assert.Contains("Slowest request took", result.Output, StringComparison.Ordinal);
         Assert.Equal("", await etcdctl.RunAsync("get", "/etcdctl-check-perf/", "--prefix", "--keys-only"));

@@ -2,7 +2,7 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance.EtcdCtl;
 
-/// <summary>What an operator asks a member: status, health, hash, members, alarms, compaction, backup.</summary>
+/// <summary>Tests etcdctl's operator commands: status, health, hash, members, alarms, compaction and backup.</summary>
 public abstract class ClusterCommandTests(ServerFixture fixture, string program) : IClassFixture<ServerFixture>
 {
     private readonly EtcdCtlTool _etcdctl = new(fixture.Server, program);
@@ -10,7 +10,7 @@ public abstract class ClusterCommandTests(ServerFixture fixture, string program)
     [Fact]
     public async Task Endpoint_status_as_json()
     {
-        // Without a key the size may be 0.
+        // An empty store may report a size of 0.
         await _etcdctl.RunAsync("put", "status", "1");
         var entry = (await _etcdctl.RunJsonAsync("endpoint", "status"))[0];
         var status = entry.GetProperty("Status");
@@ -156,13 +156,15 @@ public abstract class ClusterCommandTests(ServerFixture fixture, string program)
         Assert.Equal("", await _etcdctl.RunAsync("get", "/etcdctl-check-datascale/", "--prefix", "--keys-only"));
     }
 
-    /// <summary>A table with the simple lines that the older program draws.</summary>
+    /// <summary>
+    /// Runs a command with table output and converts the borders to the ASCII form of older etcdctl versions.
+    /// </summary>
     private async Task<string> TableAsync(params string[] arguments) =>
         (await _etcdctl.RunAsync([.. arguments, "-w", "table"])).Replace('│', '|');
 
-    /// <summary>With the system's program.</summary>
+    /// <summary>Runs the tests with the system's etcdctl.</summary>
     public sealed class Debian(ServerFixture fixture) : ClusterCommandTests(fixture, EtcdCtlPrograms.Debian);
 
-    /// <summary>With the newer program.</summary>
+    /// <summary>Runs the tests with the newer etcdctl.</summary>
     public sealed class Newer(ServerFixture fixture) : ClusterCommandTests(fixture, EtcdCtlPrograms.Newer);
 }

@@ -5,13 +5,17 @@ namespace EtcdNet.Conformance.EtcdCtl;
 /// <summary>The etcdctl programs that the tests use.</summary>
 internal static class EtcdCtlPrograms
 {
-    /// <summary>The one that the system has installed: 3.4.</summary>
+    /// <summary>The system's etcdctl, version 3.4.</summary>
     public const string Debian = "/usr/bin/etcdctl";
 
-    /// <summary>The one that tests/run unpacked into artifacts beside the oracle: 3.5. Where that could not be had, the system's.</summary>
+    /// <summary>
+    /// The etcdctl 3.5 that is unpacked into artifacts with the oracle, or the system's etcdctl if that is missing.
+    /// </summary>
     public static string Newer { get; } = FindNewer();
 
-    /// <summary>Their variables: version 3 of the API has to be asked for by name in old scripts, and must be in 3.3.</summary>
+    /// <summary>
+    /// The environment for etcdctl. It selects API version 3, which etcdctl 3.3 and old scripts set explicitly.
+    /// </summary>
     public static IReadOnlyDictionary<string, string> Environment { get; } = new Dictionary<string, string> { ["ETCDCTL_API"] = "3" };
 
     private static string FindNewer()

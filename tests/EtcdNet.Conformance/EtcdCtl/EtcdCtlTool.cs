@@ -6,13 +6,15 @@ namespace EtcdNet.Conformance.EtcdCtl;
 /// <summary>Runs an etcdctl against one server.</summary>
 internal sealed class EtcdCtlTool(ServerProcess server, string program)
 {
-    /// <summary>Path of the program.</summary>
+    /// <summary>The path of the etcdctl executable.</summary>
     public string Program => program;
 
-    /// <summary>Runs a command that must succeed and gives its standard output.</summary>
+    /// <summary>Runs a command that must succeed and returns its standard output.</summary>
     public async Task<string> RunAsync(params string[] arguments) => await RunWithInputAsync(null, arguments);
 
-    /// <summary>The same with text for the standard input.</summary>
+    /// <summary>
+    /// Runs a command that must succeed with the given standard input, and returns its standard output.
+    /// </summary>
     public async Task<string> RunWithInputAsync(string? input, params string[] arguments)
     {
         var result = await TryAsync(input, arguments);
@@ -24,7 +26,7 @@ internal sealed class EtcdCtlTool(ServerProcess server, string program)
     public async Task<JsonElement> RunJsonAsync(params string[] arguments) =>
         JsonDocument.Parse(await RunAsync([.. arguments, "-w", "json"])).RootElement;
 
-    /// <summary>Runs a command that must fail and gives what it wrote to the standard error.</summary>
+    /// <summary>Runs a command that must fail and returns its standard error.</summary>
     public async Task<string> RunFailingAsync(params string[] arguments)
     {
         var result = await TryAsync(null, arguments);
@@ -33,14 +35,18 @@ internal sealed class EtcdCtlTool(ServerProcess server, string program)
     }
 
     /// <summary>Runs a command that may fail.</summary>
-    /// <param name="input">Its standard input; none when null.</param>
-    /// <param name="arguments">The command.</param>
-    /// <param name="limit">How long it may take, 30 s unless given.</param>
+    /// <param name="input">The standard input, or null for none.</param>
+    /// <param name="arguments">The command and its arguments.</param>
+    /// <param name="limit">The timeout. The default is 30 seconds.</param>
     public Task<CommandResult> TryAsync(string? input, IEnumerable<string> arguments, TimeSpan? limit = null) =>
         Command.RunAsync(program, Complete(arguments), input, EtcdCtlPrograms.Environment, limit);
 
-    /// <summary>Runs a command until it succeeds and gives its standard output; what it is refused with at first must pass by itself.</summary>
-    /// <exception cref="TimeoutException">It did not succeed within <paramref name="limit"/>; with everything that it was refused with.</exception>
+    /// <summary>
+    /// Retries a command through transient errors until it succeeds, and returns its standard output.
+    /// </summary>
+    /// <exception cref="TimeoutException">
+    /// The command did not succeed within <paramref name="limit"/>. The message lists the errors.
+    /// </exception>
     public async Task<string> RunUntilSuccessAsync(TimeSpan limit, params string[] arguments)
     {
         var output = "";
@@ -65,7 +71,7 @@ internal sealed class EtcdCtlTool(ServerProcess server, string program)
         }
     }
 
-    /// <summary>Starts a command that goes on until it is stopped.</summary>
+    /// <summary>Starts a command that runs until it is stopped.</summary>
     public Command Start(params string[] arguments) => Command.Start(program, Complete(arguments), EtcdCtlPrograms.Environment);
 
     private IEnumerable<string> Complete(IEnumerable<string> arguments) => ["--endpoints", server.Endpoint, .. arguments];

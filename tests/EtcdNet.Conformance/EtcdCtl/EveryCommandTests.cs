@@ -2,10 +2,12 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance.EtcdCtl;
 
-/// <summary>No command of etcdctl is forgotten: what its help lists is run by a session, by a test named here, or needs no server.</summary>
+/// <summary>
+/// Checks that every command in etcdctl's help is covered by a session or a named test, or needs no server.
+/// </summary>
 public sealed class EveryCommandTests
 {
-    /// <summary>Commands that end only when they are stopped, or need more than one server.</summary>
+    /// <summary>Commands that run until stopped or need several servers, with the tests that cover them.</summary>
     private static readonly Dictionary<string, string> _tested = new()
     {
         ["watch"] = nameof(WatchCommandTests.Watch_runs_a_command_for_every_event),
@@ -17,7 +19,7 @@ public sealed class EveryCommandTests
         ["snapshot save"] = nameof(Maintenance.SnapshotTests.A_real_etcd_goes_on_from_a_snapshot),
     };
 
-    /// <summary>Commands that speak to no server, and what they do instead.</summary>
+    /// <summary>Commands that do not contact a server, with what they do.</summary>
     private static readonly Dictionary<string, string> _local = new()
     {
         ["completion bash"] = "prints a script",

@@ -1,6 +1,6 @@
 namespace EtcdNet.Conformance.EtcdCtl;
 
-/// <summary>put, get, del and txn as typed by a person.</summary>
+/// <summary>Tests etcdctl's put, get, del and txn commands.</summary>
 public abstract class KvCommandTests(ServerFixture fixture, string program) : IClassFixture<ServerFixture>
 {
     private readonly EtcdCtlTool _etcdctl = new(fixture.Server, program);
@@ -164,9 +164,9 @@ public abstract class KvCommandTests(ServerFixture fixture, string program) : IC
         Assert.Equal("", await _etcdctl.RunAsync("get", "txn/dup"));
     }
 
-    /// <summary>With the system's program.</summary>
+    /// <summary>Runs the tests with the system's etcdctl.</summary>
     public sealed class Debian(ServerFixture fixture) : KvCommandTests(fixture, EtcdCtlPrograms.Debian);
 
-    /// <summary>With the newer program.</summary>
+    /// <summary>Runs the tests with the newer etcdctl.</summary>
     public sealed class Newer(ServerFixture fixture) : KvCommandTests(fixture, EtcdCtlPrograms.Newer);
 }

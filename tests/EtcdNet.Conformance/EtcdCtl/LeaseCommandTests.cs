@@ -2,7 +2,7 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance.EtcdCtl;
 
-/// <summary>Leases, and the lock and the election that etcdctl builds on them.</summary>
+/// <summary>Tests etcdctl's lease, lock and elect commands.</summary>
 public abstract class LeaseCommandTests(ServerFixture fixture, string program) : IClassFixture<ServerFixture>
 {
     private readonly EtcdCtlTool _etcdctl = new(fixture.Server, program);
@@ -49,7 +49,7 @@ public abstract class LeaseCommandTests(ServerFixture fixture, string program) :
         var id = await GrantAsync(2);
         await _etcdctl.RunAsync("put", "kept", "1", "--lease", id);
         await using var keepAlive = _etcdctl.Start("lease", "keep-alive", id);
-        // Each answer comes a third of the TTL after the last, so six of them outlive the TTL.
+        // Responses arrive every third of the TTL, so six of them span more than the TTL.
         for (var i = 0; i < 6; i++)
             Assert.Equal($"lease {id} keepalived with TTL(2)", await keepAlive.ReadLineAsync());
         Assert.Equal("kept\n1\n", await _etcdctl.RunAsync("get", "kept"));
@@ -86,7 +86,7 @@ public abstract class LeaseCommandTests(ServerFixture fixture, string program) :
     [Fact]
     public async Task What_runs_under_a_lock_runs_alone()
     {
-        // Who finds another inside leaves a trace.
+        // A process that finds another one in the critical section records the violation.
         var etcdctl = $"{_etcdctl.Program} --endpoints {fixture.Server.Endpoint}";
         var body = $"""
             printf 'create("alone/inside") = "0"\n\nput alone/inside x\n\nput alone/trace x\n\n' | {etcdctl} txn >/dev/null
@@ -120,14 +120,14 @@ public abstract class LeaseCommandTests(ServerFixture fixture, string program) :
     private async Task<string> GrantAsync(int seconds)
     {
         var output = await _etcdctl.RunAsync("lease", "grant", $"{seconds}");
-        // A TTL below the smallest one is raised: three ticks of election timeout, so 2 s by default.
+        // The server raises a TTL to the minimum, which is derived from the election timeout and is 2 s by default.
         Assert.Matches($@"^lease [0-9a-f]{{16}} granted with TTL\({Math.Max(seconds, 2)}s\)\n$", output);
         return output.Split(' ')[1];
     }
 
-    /// <summary>With the system's program.</summary>
+    /// <summary>Runs the tests with the system's etcdctl.</summary>
     public sealed class Debian(ServerFixture fixture) : LeaseCommandTests(fixture, EtcdCtlPrograms.Debian);
 
-    /// <summary>With the newer program.</summary>
+    /// <summary>Runs the tests with the newer etcdctl.</summary>
     public sealed class Newer(ServerFixture fixture) : LeaseCommandTests(fixture, EtcdCtlPrograms.Newer);
 }

@@ -4,7 +4,7 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance.EtcdCtl;
 
-/// <summary>Members of one cluster, named m0, m1, … in the order of their places.</summary>
+/// <summary>The members of one cluster, named m0, m1 and so on.</summary>
 internal sealed class ServerGroup : IReadOnlyList<ServerProcess>, IAsyncDisposable
 {
     private readonly ServerProcess[] _members;
@@ -20,7 +20,9 @@ internal sealed class ServerGroup : IReadOnlyList<ServerProcess>, IAsyncDisposab
     /// <summary>Starts a new cluster and waits until all members serve clients.</summary>
     public static Task<ServerGroup> StartAsync(int count, params string[] extraArguments) => StartAsync(ServerTarget.UnderTest, count, extraArguments);
 
-    /// <summary>Starts a new cluster of a program and waits until all members serve clients.</summary>
+    /// <summary>
+    /// Starts a new cluster of the given server implementation and waits until all members serve clients.
+    /// </summary>
     public static Task<ServerGroup> StartAsync(ServerTarget target, int count, params string[] extraArguments)
     {
         var places = Enumerable.Range(0, count).Select(static n => ServerPlace.OnLoopback(string.Create(CultureInfo.InvariantCulture, $"m{n}"))).ToList();

@@ -3,23 +3,26 @@ using System.Text;
 namespace EtcdNet.Conformance.EtcdCtl;
 
 /// <summary>
-/// One command of a session. A line of the file is an etcdctl command as a person types it ('…' holds words together), <c>!</c> before it
-/// says that it fails, <c>[3.5]</c> that older programs do not have it, <c>-> NAME</c> behind it keeps the first hexadecimal number of its
-/// answer as <c>$NAME</c>. <c>@ POST PATH JSON</c> is a request to the gateway instead. Below a command, lines with <c>|</c> are its standard input, and lines with <c>=</c>, if any, what it must print.
-/// <c>$ENDPOINT</c>, <c>$PEER</c>, <c>$MEMBER</c> are those of the server.
+/// One line of a session file: an etcdctl command, with single quotes to group words. The prefix <c>!</c> marks a
+/// command that must fail, and <c>[3.5]</c> marks one that older versions lack. The suffix <c>-&gt; NAME</c> stores the
+/// first hexadecimal number of the output as <c>$NAME</c>. <c>@ POST PATH JSON</c> sends a gateway request instead.
+/// Following lines that start with <c>|</c> are the standard input, and those that start with <c>=</c> are the expected
+/// output. <c>$ENDPOINT</c>, <c>$PEER</c> and <c>$MEMBER</c> expand to the server's values.
 /// </summary>
 internal sealed record SessionLine(int Number, IReadOnlyList<string> Words, bool Fails, bool OnlyNewer, string? Kept)
 {
     private readonly List<string> _input = [];
     private readonly List<string> _expected = [];
 
-    /// <summary>The standard input; none unless given.</summary>
+    /// <summary>The standard input, or null if there is none.</summary>
     public string? Input => _input.Count == 0 ? null : string.Concat(_input.Select(l => l + "\n"));
 
-    /// <summary>What is printed, in the form of <see cref="SessionSide"/>, or null where only the two servers are compared.</summary>
+    /// <summary>
+    /// The expected output as normalized by <see cref="SessionSide"/>, or null to compare only the two servers.
+    /// </summary>
     public string? Expected => _expected.Count == 0 ? null : string.Concat(_expected.Select(l => l + "\n"));
 
-    /// <summary>The command and its arguments, without the user that may stand before it.</summary>
+    /// <summary>The command and its arguments, without any leading user flag.</summary>
     public IReadOnlyList<string> Command
     {
         get

@@ -8,16 +8,15 @@ using EtcdNet.Testing.Processes;
 namespace EtcdNet.Conformance.EtcdCtl;
 
 /// <summary>
-/// Runs the commands of a session against one server, and gives what they print without what differs from server to server: ids and
-/// addresses become the names that the session knows them by, terms, Raft indexes, sizes and times become <c>#</c>, and the columns
-/// of tables lose their width.
+/// Runs a session's commands against one server and normalizes the output. IDs and addresses become session variables.
+/// Terms, Raft indexes, sizes and times become <c>#</c>, and table padding is removed.
 /// </summary>
 internal sealed partial class SessionSide(ServerProcess server, string program, HttpClient http)
 {
     private readonly List<(string Value, string Name)> _names = [];
     private readonly Dictionary<string, string> _variables = [];
 
-    /// <summary>Learns the ids of the server.</summary>
+    /// <summary>Reads the server's IDs.</summary>
     public async Task BeginAsync()
     {
         var member = JsonDocument.Parse((await RunAsync(["member", "list", "-w", "json"], null)).Output).RootElement.GetProperty("header");
@@ -27,7 +26,7 @@ internal sealed partial class SessionSide(ServerProcess server, string program, 
         NameId("CLUSTER", member.GetProperty("cluster_id").GetUInt64());
     }
 
-    /// <summary>Runs one line; gives exit code, output and errors in the normal form.</summary>
+    /// <summary>Runs one line and returns the exit code and the normalized output and errors.</summary>
     public async Task<(int ExitCode, string Printed)> RunAsync(SessionLine line)
     {
         var words = line.Words.Select(Fill).ToList();
@@ -57,7 +56,7 @@ internal sealed partial class SessionSide(ServerProcess server, string program, 
     {
         Name(name, id.ToString("x", CultureInfo.InvariantCulture));
         _names.Add((id.ToString("x16", CultureInfo.InvariantCulture), $"${name}"));
-        // The gateway and -w json write it so; a session reads it as $NAME10.
+        // The gateway and -w json print IDs in decimal. A session refers to that form as $NAME10.
         Name(name + "10", id.ToString(CultureInfo.InvariantCulture));
     }
 
@@ -67,7 +66,7 @@ internal sealed partial class SessionSide(ServerProcess server, string program, 
     private string Normal(CommandResult result, SessionLine line)
     {
         var text = new StringBuilder(result.Output);
-        // What the client logs about its connections is no answer.
+        // Ignore the client's connection log.
         foreach (var error in result.Error.Split('\n', StringSplitOptions.RemoveEmptyEntries).Where(static e => !e.StartsWith("{\"level\"", StringComparison.Ordinal)))
             text.Append(error).Append('\n');
         var normal = _names.OrderByDescending(static n => n.Value.Length)
@@ -86,7 +85,7 @@ internal sealed partial class SessionSide(ServerProcess server, string program, 
         };
     }
 
-    /// <summary>Members are listed in the order of their ids, which are random.</summary>
+    /// <summary>Sorts member lists, which the server orders by random IDs.</summary>
     private static string Sorted(string text)
     {
         const string Initial = "ETCD_INITIAL_CLUSTER=\"";
@@ -115,7 +114,7 @@ internal sealed partial class SessionSide(ServerProcess server, string program, 
     [GeneratedRegex(" {2,}")]
     private static partial Regex TableBlank();
 
-    /// <summary>Sizes, terms and indexes where they stand without a name.</summary>
+    /// <summary>Matches unlabeled sizes, terms and indexes.</summary>
     [GeneratedRegex(@"([ |])\d+(\.\d+)?( [kM]?B)?(?=[ ,\n])")]
     private static partial Regex StatusNumber();
 }

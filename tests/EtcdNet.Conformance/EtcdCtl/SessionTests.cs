@@ -3,14 +3,14 @@ using EtcdNet.Testing.Processes;
 namespace EtcdNet.Conformance.EtcdCtl;
 
 /// <summary>
-/// Whole sessions at the terminal, against a real etcd and the server under test side by side: each command ends and prints the same on both.
-/// The files in Sessions hold the commands; <see cref="SessionLine"/> describes them.
+/// Runs etcdctl sessions against a real etcd and the server under test. Each command must have the same exit code and
+/// output on both. <see cref="SessionLine"/> describes the format of the files in Sessions.
 /// </summary>
 public sealed class SessionTests
 {
     private static readonly string _folder = Path.Combine(AppContext.BaseDirectory, "EtcdCtl", "Sessions");
 
-    /// <summary>Every file with both programs.</summary>
+    /// <summary>Every combination of session file and etcdctl version.</summary>
     public static TheoryData<string, string> Sessions
     {
         get
@@ -27,7 +27,7 @@ public sealed class SessionTests
         }
     }
 
-    /// <summary>The lines of all files.</summary>
+    /// <summary>The lines of all session files.</summary>
     internal static IEnumerable<SessionLine> AllLines => Directory.GetFiles(_folder, "*.txt").SelectMany(SessionLine.ReadAll);
 
     [Theory]

@@ -3,7 +3,9 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance.EtcdCtl;
 
-/// <summary>Commands that need several members: they speak to all of them, move the leader, and take a new one in.</summary>
+/// <summary>
+/// Tests commands that need several members: cluster-wide queries, leadership transfer and adding a member.
+/// </summary>
 public sealed class ThreeMembersTests
 {
     private static readonly TimeSpan _patience = TimeSpan.FromSeconds(20);
@@ -38,13 +40,15 @@ public sealed class ThreeMembersTests
         await Deadline.UntilAsync(async () => (await LeaderAsync(first)).Leader == target, TimeSpan.FromSeconds(10));
     }
 
-    /// <summary>As a person does it: the new member is started with what "member add" prints.</summary>
+    /// <summary>
+    /// Adds a learner, starts it with the settings that <c>member add</c> prints, promotes it and removes it.
+    /// </summary>
     private static async Task PromoteAsync(EtcdCtlTool first)
     {
         var place = ServerPlace.OnLoopback("late");
-        // A change is refused as long as the members' connections are younger than five seconds.
+        // Membership changes are rejected until the members have been connected for five seconds.
         var told = await first.RunUntilSuccessAsync(_patience, "member", "add", "late", "--learner", "--peer-urls", place.PeerUrl);
-        // etcdctl fills an id that begins with zeros up with spaces.
+        // etcdctl pads short IDs with spaces.
         var id = told.Split(' ', StringSplitOptions.RemoveEmptyEntries)[1];
         var cluster = told.Split('\n').Single(static l => l.StartsWith("ETCD_INITIAL_CLUSTER=", StringComparison.Ordinal)).Split('"')[1];
         await using var late = ServerProcess.Create(ServerTarget.UnderTest, place with { InitialCluster = cluster }, null, "--initial-cluster-state", "existing");
@@ -54,12 +58,12 @@ public sealed class ThreeMembersTests
         Assert.Contains($"{id}, started, late, {place.PeerUrl}, http://{place.Endpoint}, false\n", await first.RunAsync("member", "list"), StringComparison.Ordinal);
         Assert.Equal("a\n1\n", await new EtcdCtlTool(late, first.Program).RunAsync("get", "a"));
         await first.RunUntilSuccessAsync(_patience, "member", "remove", id);
-        // Not a failure: a supervisor that restarts only after failures lets it rest.
+        // A removed member exits with 0, so that a restart-on-failure supervisor leaves it stopped.
         Assert.Equal(0, await late.WaitForExitAsync());
         Assert.DoesNotContain("late", await first.RunAsync("member", "list"), StringComparison.Ordinal);
     }
 
-    /// <summary>The leader, and the ids of the members in the order in which they were started.</summary>
+    /// <summary>Returns the leader's ID and the member IDs in startup order.</summary>
     private static async Task<(ulong Leader, List<ulong> Ids)> LeaderAsync(EtcdCtlTool etcdctl)
     {
         var answers = (await etcdctl.RunJsonAsync("endpoint", "status", "--cluster")).EnumerateArray().ToList();

@@ -3,7 +3,7 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance.EtcdCtl;
 
-/// <summary>etcdctl watch: history, live events, and being refused.</summary>
+/// <summary>Tests <c>etcdctl watch</c> with past events, live events and errors.</summary>
 public abstract class WatchCommandTests(ServerFixture fixture, string program) : IClassFixture<ServerFixture>
 {
     private readonly EtcdCtlTool _etcdctl = new(fixture.Server, program);
@@ -104,9 +104,9 @@ public abstract class WatchCommandTests(ServerFixture fixture, string program) :
     private async Task<long> RevisionAsync() =>
         (await _etcdctl.RunJsonAsync("get", "none")).GetProperty("header").GetProperty("revision").GetInt64();
 
-    /// <summary>With the system's program.</summary>
+    /// <summary>Runs the tests with the system's etcdctl.</summary>
     public sealed class Debian(ServerFixture fixture) : WatchCommandTests(fixture, EtcdCtlPrograms.Debian);
 
-    /// <summary>With the newer program.</summary>
+    /// <summary>Runs the tests with the newer etcdctl.</summary>
     public sealed class Newer(ServerFixture fixture) : WatchCommandTests(fixture, EtcdCtlPrograms.Newer);
 }

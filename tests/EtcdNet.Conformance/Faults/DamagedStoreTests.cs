@@ -8,7 +8,7 @@ using Google.Protobuf;
 
 namespace EtcdNet.Conformance.Faults;
 
-/// <summary>A file of the store changes on the disk while the daemon runs.</summary>
+/// <summary>Tests on-disk corruption of a store file while the server is running.</summary>
 public sealed class DamagedStoreTests
 {
     private const int Values = 160;
@@ -19,7 +19,7 @@ public sealed class DamagedStoreTests
     {
         await using var server = await ServerProcess.StartAsync(ServerTarget.EtcdNet);
         using var client = new EtcdClient(server.ClientUrl);
-        // More than stays in memory.
+        // Write more than the store keeps in memory.
         for (var i = 0; i < Values; i++)
             _ = (await client.PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8(Key(i)), Value = ValueOf(i) })).Answer;
         var file = Strike(server.DataDirectory, ValueOf(Damaged).Span);
@@ -42,14 +42,14 @@ public sealed class DamagedStoreTests
         await EtcdNetCommand.AssertRefusedAsync(
             file, "snapshot", "save", backups.At("s.db"), "--endpoints", server.Endpoint);
 
-        // The next start reads everything, and has nothing intact to make it from: the log behind the checkpoints is gone.
+        // Startup verifies all data and cannot rebuild the store, because the WAL before the checkpoints is deleted.
         await server.KillAsync();
         var refused = await Assert.ThrowsAsync<InvalidOperationException>(() => server.StartAsync());
         Assert.Contains(file, refused.Message, StringComparison.Ordinal);
         Assert.Contains(RecoveryHints.Text, refused.Message, StringComparison.Ordinal);
     }
 
-    // Changes bytes in the middle of a value.
+    // Corrupts bytes in the middle of a value.
     private static string Strike(string dataDirectory, ReadOnlySpan<byte> value)
     {
         var wanted = value.Slice(value.Length / 2, 64);

@@ -9,7 +9,7 @@ using Google.Protobuf;
 
 namespace EtcdNet.Conformance.Faults;
 
-/// <summary>A member with few file descriptors: clients that take them all disturb neither log nor store.</summary>
+/// <summary>Tests that clients cannot starve the WAL or the store of file descriptors when the limit is low.</summary>
 [SupportedOSPlatform("linux")]
 public sealed class DescriptorTests
 {
@@ -25,7 +25,7 @@ public sealed class DescriptorTests
         var idle = await ConnectAsync(server, 400);
         Assert.InRange(Directory.GetFiles($"/proc/{server.Id}/fd").Length, 1, Limit - 50);
 
-        // New log files, a checkpoint and a file of the store are made meanwhile.
+        // These writes create new WAL segments, a checkpoint and a store file.
         for (var i = 0; i < 80; i++)
             _ = (await client.PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8($"k{i}"), Value = ByteString.CopyFrom(new byte[1 << 20]) })).Answer;
         Assert.Equal(80, (await client.RangeAsync(new RangeRequest { Key = ByteString.CopyFromUtf8("k"), RangeEnd = ByteString.CopyFromUtf8("l"), CountOnly = true })).Answer.Count);
@@ -51,7 +51,7 @@ public sealed class DescriptorTests
         for (var i = 0; i < count; i++)
         {
             var socket = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
-            // The kernel's queue takes those that the server does not.
+            // Connections that the server does not accept wait in the listen backlog.
             await socket.ConnectAsync(IPEndPoint.Parse(server.Endpoint)).WaitAsync(TimeSpan.FromSeconds(30));
             sockets.Add(socket);
         }

@@ -7,8 +7,8 @@ using Google.Protobuf;
 namespace EtcdNet.Conformance.Faults;
 
 /// <summary>
-/// A member whose disk runs full, of bytes or of inodes: writes are refused with etcd's NOSPACE before the disk is full,
-/// reads go on, and whatever was acknowledged is there when there is room again.
+/// Tests a member that runs out of disk space or inodes. Writes must fail with NOSPACE before the disk is full, reads
+/// must continue, and acknowledged writes must survive.
 /// </summary>
 public sealed class FullDiskTests
 {
@@ -27,7 +27,7 @@ public sealed class FullDiskTests
         await AssertServesAsync(client, acknowledged);
         Assert.Equal(AlarmType.Nospace, Assert.Single((await AlarmAsync(client, new AlarmRequest())).Alarms).Alarm);
 
-        // Now somebody else takes the reserve too. The member still reads, and says loudly that it cannot end in peace.
+        // Use up the reserve too. The member must still serve reads, and must report that it cannot shut down cleanly.
         disk.FillWithBytes();
         await AssertServesAsync(client, acknowledged);
         Assert.Equal(1, await server.TerminateAsync());
@@ -69,7 +69,7 @@ public sealed class FullDiskTests
         return (reply.Status, reply.Message);
     }
 
-    // Number of values that were acknowledged.
+    // Returns the number of acknowledged values.
     private static async Task<int> PutUntilRefusedAsync(EtcdClient client, int bytes)
     {
         for (var i = 0; ; i++)
@@ -92,7 +92,7 @@ public sealed class FullDiskTests
 
     private static async Task DisarmAndWriteAsync(EtcdClient client)
     {
-        // A write that still looked at the old figures may raise the alarm once more.
+        // A write that saw stale free-space figures may raise the alarm again.
         await Deadline.UntilAsync(
             async () =>
             {

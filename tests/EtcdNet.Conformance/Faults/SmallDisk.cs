@@ -2,7 +2,7 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance.Faults;
 
-/// <summary>A file system of its own with few bytes or few inodes: a tmpfs. Mounting needs root, here and in CI.</summary>
+/// <summary>A tmpfs with little space or few inodes. Mounting it requires root.</summary>
 internal sealed class SmallDisk : IAsyncDisposable
 {
     private readonly TempDirectory _directory = new();
@@ -11,16 +11,15 @@ internal sealed class SmallDisk : IAsyncDisposable
     {
     }
 
-    /// <summary>Where a member may keep its data.</summary>
+    /// <summary>The path for a member's data directory.</summary>
     public string DataDirectory => Path.Combine(Root, "data");
 
-    // Beside the data directory, on the same file system.
+    // The filler file, outside the data directory but on the same file system.
     private string Ballast => Path.Combine(Root, "ballast");
 
     private string Root => _directory.At("disk");
 
-    /// <summary>Mounts one.</summary>
-    /// <param name="options">Of tmpfs: size, nr_inodes.</param>
+    /// <summary>Mounts a tmpfs with the given options, such as <c>size</c> and <c>nr_inodes</c>.</summary>
     public static async Task<SmallDisk> MountAsync(string options)
     {
         var disk = new SmallDisk();
@@ -37,21 +36,21 @@ internal sealed class SmallDisk : IAsyncDisposable
         }
     }
 
-    /// <summary>Changes the limits; what is on it stays.</summary>
+    /// <summary>Changes the limits and keeps the contents.</summary>
     public Task ResizeAsync(string options) => MountWithAsync("remount," + options);
 
-    /// <summary>Somebody else takes every byte, or leaves so many.</summary>
+    /// <summary>Fills the disk, optionally leaving some bytes free.</summary>
     public void FillWithBytes(int left = 0)
     {
         var block = new byte[1 << 16];
-        // Page by page at the end, so that nothing is left.
+        // Reduce the block size to one page so that no space remains.
         for (var size = block.Length; size >= 4096; size /= 2)
             AppendUntilFull(block.AsSpan(0, size));
         using var file = new FileStream(Ballast, FileMode.Open);
         file.SetLength(Math.Max(0, file.Length - left));
     }
 
-    /// <summary>Somebody else makes files until there are so many inodes left.</summary>
+    /// <summary>Creates files until the given number of inodes remains.</summary>
     public void FillWithFiles(int left)
     {
         Directory.CreateDirectory(Ballast + "-files");
@@ -72,7 +71,7 @@ internal sealed class SmallDisk : IAsyncDisposable
         }
     }
 
-    /// <summary>What somebody else took is free again.</summary>
+    /// <summary>Deletes the filler files.</summary>
     public void Free()
     {
         File.Delete(Ballast);
@@ -98,7 +97,7 @@ internal sealed class SmallDisk : IAsyncDisposable
         }
         catch (IOException)
         {
-            // As it must be.
+            // Expected: the disk is full.
         }
     }
 

@@ -8,8 +8,8 @@ using Google.Protobuf;
 namespace EtcdNet.Conformance.Faults;
 
 /// <summary>
-/// Volumes of all small sizes: most of the room is for data, writes are refused in time however many come at once, and etcd's way out
-/// of a full store (delete, compact, defragment, disarm) leads out of a full disk.
+/// Tests small volumes. Most of the space must be usable for data, and writes must be rejected in time at any
+/// concurrency. etcd's NOSPACE recovery procedure (delete, compact, defragment, disarm) must also work for a full disk.
 /// </summary>
 public sealed class SmallVolumeTests
 {
@@ -34,10 +34,10 @@ public sealed class SmallVolumeTests
         Assert.Matches($"database space exceeded: {disk.DataDirectory} has [0-9]+ bytes free and needs [0-9]+", server.Log);
         Assert.Contains(disk.DataDirectory + " has room for about", server.Log, StringComparison.Ordinal);
 
-        // What lives stands in front of what is dead, and has to be moved to give anything back.
+        // Live data precedes the deleted data, so it must be moved before any space is freed.
         var deleted = (await client.DeleteAsync(new DeleteRangeRequest { Key = Key("a", count / 4), RangeEnd = Key("b", 0) })).Answer;
         await EmptyAsync(client, deleted.Header.Revision);
-        // As much again as the volume is sure to hold.
+        // Write only as much as the volume is guaranteed to hold.
         var again = Math.Min(valuesMin - (count - deleted.Deleted), Math.Min(40, deleted.Deleted * 8 / 10));
         Assert.InRange(again, 20, 40);
         for (var i = 0; i < again; i++)
@@ -103,7 +103,7 @@ public sealed class SmallVolumeTests
         await using var server = await ServerProcess.StartAsync(ServerTarget.EtcdNet, disk.DataDirectory);
         using var client = new EtcdClient(server.ClientUrl);
         Assert.InRange(await FillAsync(client, "b"), 20, 400);
-        // All of the first file lives, and more of it than may be moved at a time.
+        // The first file is entirely live, and is larger than one move may copy.
         var deleted = (await client.DeleteAsync(new DeleteRangeRequest { Key = Key("b", 0), RangeEnd = Key("c", 0) })).Answer;
         await EmptyAsync(client, deleted.Header.Revision);
         for (var i = 0; i < 20; i++)
@@ -122,7 +122,7 @@ public sealed class SmallVolumeTests
         using var client = new EtcdClient(server.ClientUrl);
         Assert.Equal(GrpcStatus.OK, (await PutAsync(client, "a", 0)).Status);
         disk.FillWithBytes(left);
-        // A long key is as much for the log as a long value, and nothing for the store.
+        // A long key in a delete grows the WAL as much as a long value, but does not grow the store.
         var delete = new DeleteRangeRequest { Key = _value };
         for (var i = 0; i < 12; i++)
         {
@@ -161,7 +161,7 @@ public sealed class SmallVolumeTests
         Assert.All(members, static member => Assert.True(member.IsRunning));
     }
 
-    // Number of values that were acknowledged, from several clients at once.
+    // Writes concurrently until the volume is full, and returns the number of acknowledged values.
     private static async Task<long> FillAsync(EtcdClient client, string name, int writers = Writers)
     {
         var next = -1;

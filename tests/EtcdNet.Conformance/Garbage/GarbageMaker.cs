@@ -5,7 +5,9 @@ using Google.Protobuf;
 
 namespace EtcdNet.Conformance.Garbage;
 
-/// <summary>Bytes that no client should send: noise, and things that are nearly right, which get further in.</summary>
+/// <summary>
+/// Generates invalid input: random bytes, and nearly valid messages that reach deeper into the server.
+/// </summary>
 internal sealed class GarbageMaker(Random random)
 {
     private static readonly byte[] _preface = Encoding.ASCII.GetBytes("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n");
@@ -28,7 +30,7 @@ internal sealed class GarbageMaker(Random random)
         "{\"compare\":[{\"key\":\"YQ==\"}],\"success\":[{\"request_range\":{\"key\":\"YQ==\"}}]}", "{\"ID\":\"1\",\"TTL\":\"-1\"}",
     ];
 
-    /// <summary>What one connection sends.</summary>
+    /// <summary>Returns the bytes for one connection.</summary>
     public byte[] Next() => random.Next(6) switch
     {
         0 => Noise(random.Next(1, 5_000)),
@@ -53,7 +55,7 @@ internal sealed class GarbageMaker(Random random)
         return random.Next(3) == 0 ? bytes[..random.Next(bytes.Length)] : bytes;
     }
 
-    /// <summary>Frames of any type with any flags on any stream.</summary>
+    /// <summary>Generates HTTP/2 frames with random types, flags and stream IDs.</summary>
     private byte[] Frames()
     {
         var bytes = new List<byte>(Frame(4, 0, 0, []));
@@ -62,7 +64,7 @@ internal sealed class GarbageMaker(Random random)
         return [.. bytes];
     }
 
-    /// <summary>gRPC calls with good headers, mostly, and bad messages, mostly.</summary>
+    /// <summary>Generates gRPC calls that usually have valid headers and invalid messages.</summary>
     private byte[] Calls()
     {
         var bytes = new List<byte>(Frame(4, 0, 0, []));
@@ -97,7 +99,7 @@ internal sealed class GarbageMaker(Random random)
         return frame;
     }
 
-    /// <summary>Groups in groups: deep, and nothing in them.</summary>
+    /// <summary>Generates deeply nested, empty protobuf groups.</summary>
     private static byte[] Nested(int depth) => [.. Enumerable.Repeat((byte)0x0b, depth), .. Enumerable.Repeat((byte)0x0c, depth)];
 
     private byte[] Headers(string path)

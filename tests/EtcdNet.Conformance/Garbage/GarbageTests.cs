@@ -11,8 +11,8 @@ using Xunit.Abstractions;
 namespace EtcdNet.Conformance.Garbage;
 
 /// <summary>
-/// Connections that send nonsense to both ports, many at a time, while an honest client in a process of its own writes. ETCDNET_GARBAGE_SECONDS makes it
-/// longer than the 15 s of a build.
+/// Sends invalid data to both ports on many connections while a normal client writes from another process.
+/// ETCDNET_GARBAGE_SECONDS sets the duration (default 15).
 /// </summary>
 public sealed class GarbageTests(ITestOutputHelper output)
 {
@@ -20,7 +20,7 @@ public sealed class GarbageTests(ITestOutputHelper output)
     private const int LeftOpenMax = 50;
     private const long ResidentBytesMax = 1L << 30;
 
-    // An honest put takes milliseconds. On a machine that is busy with other things it may take long, but never this long.
+    // A put normally takes milliseconds, and never this long even on a busy machine.
     private static readonly TimeSpan _putLimit = TimeSpan.FromSeconds(30);
     private static readonly TimeSpan _limit = TimeSpan.FromSeconds(60);
 
@@ -62,7 +62,7 @@ public sealed class GarbageTests(ITestOutputHelper output)
         Assert.Equal(0, await server.TerminateAsync());
     }
 
-    /// <summary>What the disk did meanwhile, since a put waits for it: how many syncs took longer than which time.</summary>
+    /// <summary>Returns the server's fsync latency histogram, which helps to explain a slow put.</summary>
     private static async Task<string> DiskAsync(ServerProcess server)
     {
         using var http = new HttpClient { BaseAddress = server.ClientUrl };
@@ -72,7 +72,9 @@ public sealed class GarbageTests(ITestOutputHelper output)
             || (line.StartsWith("etcd_disk_wal_fsync_duration_seconds_bucket", StringComparison.Ordinal) && line.Contains("0.064", StringComparison.Ordinal))));
     }
 
-    /// <summary>Each put that was answered has made a version; the one that was under way at the end may have made another.</summary>
+    /// <summary>
+    /// Checks that each acknowledged put created one version. A put in flight at the end may have created one more.
+    /// </summary>
     private async Task AssertWrittenAsync(ServerProcess server, int answered)
     {
         using var client = new EtcdClient(server.ClientUrl);
@@ -97,14 +99,14 @@ public sealed class GarbageTests(ITestOutputHelper output)
                 await socket.GetStream().WriteAsync(garbage.Next(), CancellationToken.None);
                 if (random.Next(3) == 0)
                 {
-                    // Takes an answer when there is one soon.
+                    // Wait briefly for a response.
                     using var soon = new CancellationTokenSource(TimeSpan.FromMilliseconds(50));
                     await socket.Client.ReceiveAsync(buffer, soon.Token);
                 }
             }
             catch (Exception error) when (error is IOException or SocketException or OperationCanceledException)
             {
-                // The server has every right to hang up.
+                // The server is allowed to close the connection.
             }
 
             if (random.Next(2) == 0 || leftOpen.Count > LeftOpenMax)

@@ -4,7 +4,7 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance.Gateway;
 
-/// <summary>What EtcdNet's gateway does beyond etcd's, its limits, and its switch.</summary>
+/// <summary>Tests the gateway's extensions over etcd, its limits and the flag that disables it.</summary>
 public sealed class GatewayTests
 {
     [Fact]

@@ -5,8 +5,8 @@ using System.Text;
 namespace EtcdNet.Conformance.Gateway;
 
 /// <summary>
-/// A streamed call of the gateway on a socket of its own: JSON in while JSON lines come out, which HttpClient cannot do with
-/// HTTP/1.1. It takes chunked answers only.
+/// A streaming gateway call on a raw socket. It sends JSON while reading JSON lines, which HttpClient cannot do over
+/// HTTP/1.1. It supports only chunked responses.
 /// </summary>
 internal sealed class LineStream : IDisposable
 {
@@ -23,10 +23,13 @@ internal sealed class LineStream : IDisposable
         _stream = socket.GetStream();
     }
 
-    /// <summary>The lines of the header, status line first.</summary>
+    /// <summary>The response header lines, starting with the status line.</summary>
     public List<string> Headers { get; } = [];
 
-    /// <summary>Sends the first JSON and waits for the headers; the body stays open unless it is to <paramref name="end"/>.</summary>
+    /// <summary>
+    /// Sends the first JSON message and waits for the headers. The body stays open unless <paramref name="end"/> is
+    /// true.
+    /// </summary>
     public static async Task<LineStream> OpenAsync(Uri server, string path, string json, bool end = false)
     {
         var socket = new TcpClient();
@@ -41,13 +44,15 @@ internal sealed class LineStream : IDisposable
         return stream;
     }
 
-    /// <summary>Sends more JSON.</summary>
+    /// <summary>Sends another JSON message.</summary>
     public Task SendAsync(string json) => WriteAsync($"{json.Length:x}\r\n{json}\r\n");
 
-    /// <summary>Ends the body.</summary>
+    /// <summary>Ends the request body.</summary>
     public Task EndRequestsAsync() => WriteAsync("0\r\n\r\n");
 
-    /// <summary>The next line without blanks and server numbers, or null at the end.</summary>
+    /// <summary>
+    /// Returns the next line without whitespace or server-specific numbers, or null at the end of the response.
+    /// </summary>
     public async Task<string?> NextAsync()
     {
         int end;
@@ -63,7 +68,7 @@ internal sealed class LineStream : IDisposable
         return RecordedCase.Compact(line);
     }
 
-    /// <summary>The next chunk as it came. Not to be mixed with <see cref="NextAsync"/>.</summary>
+    /// <summary>Returns the next raw chunk. Do not mix with <see cref="NextAsync"/>.</summary>
     public async Task<string> NextChunkAsync()
     {
         await ReadChunkAsync();

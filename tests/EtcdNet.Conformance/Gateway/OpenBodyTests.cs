@@ -6,8 +6,8 @@ using EtcdNet.Testing.Processes;
 namespace EtcdNet.Conformance.Gateway;
 
 /// <summary>
-/// Answers while the body is still open, which EtcdNet gives and etcd does not: Go's HTTP/1 server reads a body to its end
-/// before it answers.
+/// Tests that EtcdNet responds while the request body is still open. etcd does not, because Go's HTTP/1 server reads
+/// the entire body first.
 /// </summary>
 public sealed class OpenBodyTests : IAsyncLifetime
 {
@@ -35,7 +35,7 @@ public sealed class OpenBodyTests : IAsyncLifetime
         Assert.Contains("\"watch_id\":\"1\",\"events\":[{\"kv\":{\"key\":\"dzI=\",", await watch.NextAsync(), StringComparison.Ordinal);
         await watch.SendAsync("{\"cancel_request\":{\"watch_id\":\"1\"}}");
         Assert.Contains("\"watch_id\":\"1\",\"canceled\":true", await watch.NextAsync(), StringComparison.Ordinal);
-        // The end of the requests is not the end of the watches.
+        // Ending the request body does not cancel the watches.
         await watch.EndRequestsAsync();
         await PutAsync("w1");
         Assert.Contains("\"events\":[{\"kv\":{\"key\":\"dzE=\",", await watch.NextAsync(), StringComparison.Ordinal);

@@ -3,14 +3,14 @@ using EtcdNet.Testing.Processes;
 namespace EtcdNet.Conformance.Gateway;
 
 /// <summary>
-/// The JSON gateway answers byte by byte as etcd 3.5.30 did when the files in Cases were recorded, in one go on a fresh server
-/// each. <c>ETCDNET_TEST_TARGET=etcd</c> proves the files on a real one.
+/// Compares the JSON gateway byte for byte with responses recorded from etcd 3.5.30. Each file in Cases runs on a fresh
+/// server. Set <c>ETCDNET_TEST_TARGET=etcd</c> to verify the files against a real etcd.
 /// </summary>
 public sealed class RecordedAnswersTests
 {
     private static readonly string _folder = Path.Combine(AppContext.BaseDirectory, "Gateway", "Cases");
 
-    /// <summary>The names of all files.</summary>
+    /// <summary>The names of the case files.</summary>
     public static TheoryData<string> Files => [.. Directory.GetFiles(_folder, "*.txt").Select(f => Path.GetFileName(f)!).Order()];
 
     [Theory]

@@ -5,10 +5,10 @@ using System.Text.RegularExpressions;
 namespace EtcdNet.Conformance.Gateway;
 
 /// <summary>
-/// One request of a file of recorded answers: <c>&gt; METHOD PATH BODY</c> and below it <c>&lt; STATUS TYPE [grpc] BODY</c>. <c>«6162»</c>
-/// stands for bytes in hexadecimal, <c>⏎</c> for a line feed, <c>#</c> for numbers that differ from server to server, <c>grpc</c> for
-/// the header that tells that a service has answered, <c>-</c> for no content type. The blanks between JSON tokens, which Go
-/// writes or not as it was built, are left out.
+/// A recorded request, <c>&gt; METHOD PATH BODY</c>, followed by its response, <c>&lt; STATUS TYPE [grpc] BODY</c>.
+/// <c>«6162»</c> stands for hexadecimal bytes, <c>⏎</c> for a line feed, <c>#</c> for a server-specific number and
+/// <c>-</c> for no content type. <c>grpc</c> stands for the header that shows that a gRPC service responded. Whitespace
+/// between JSON tokens is omitted because it varies between Go builds.
 /// </summary>
 internal sealed partial record RecordedCase(int Line, string Method, string Path, byte[] Body, string Expected)
 {
@@ -27,7 +27,7 @@ internal sealed partial record RecordedCase(int Line, string Method, string Path
         return cases;
     }
 
-    /// <summary>An answer in the form of the file.</summary>
+    /// <summary>Formats a response in the file's notation.</summary>
     public static async Task<string> NormalAsync(HttpResponseMessage response)
     {
         var type = response.Content.Headers.ContentType?.MediaType ?? "-";
@@ -38,7 +38,7 @@ internal sealed partial record RecordedCase(int Line, string Method, string Path
         return $"{(int)response.StatusCode} {type}{grpc} {text.Replace('\n', '⏎')}".TrimEnd(' ');
     }
 
-    /// <summary>JSON without the blanks between its tokens and without what differs from server to server.</summary>
+    /// <summary>Removes whitespace between JSON tokens and masks server-specific values.</summary>
     public static string Compact(string json)
     {
         var text = new StringBuilder();

@@ -8,8 +8,8 @@ using Xunit.Abstractions;
 namespace EtcdNet.Conformance.Gateway;
 
 /// <summary>
-/// Everything that curl asked a real etcd 3.6.14 on both ports, in order, and what it answered: status, headers and body. What differs on purpose is
-/// listed; whatever depends on the machine, the moment or the form of the store is not compared.
+/// Replays curl requests recorded against both ports of etcd 3.6.14, and compares status, headers and body. Intentional
+/// differences are listed. Values that depend on the machine, the time or the storage format are ignored.
 /// </summary>
 public sealed class RecordedHttpTests(ITestOutputHelper output)
 {
@@ -19,7 +19,7 @@ public sealed class RecordedHttpTests(ITestOutputHelper output)
     private static readonly HashSet<string> _headersNotCompared = new(
         ["Date", "Content-Length", "Transfer-Encoding", "X-Etcd-Cluster-Id", "X-Server-Version", "Connection", "Keep-Alive"], StringComparer.OrdinalIgnoreCase);
 
-    /// <summary>By the first words of the request: what EtcdNet does otherwise, and why.</summary>
+    /// <summary>The intentional differences and their reasons, keyed by the start of the request.</summary>
     private static readonly Dictionary<string, (string Why, bool IsAsked)> _otherwise = new()
     {
         ["-X PUT -H Content-Type: application/json"] = ("PUT is taken like POST, as the first users of the gateway write it", false),
@@ -69,7 +69,9 @@ public sealed class RecordedHttpTests(ITestOutputHelper output)
         }
     }
 
-    /// <summary>curl's words: -X METHOD, -H HEADER, -d BODY, and the URL as the last one. A body has no blank in it.</summary>
+    /// <summary>
+    /// Parses curl arguments: -X METHOD, -H HEADER, -d BODY and finally the URL. The body must not contain spaces.
+    /// </summary>
     private static HttpRequestMessage Request(string command, ServerProcess server)
     {
         var url = command[(command.LastIndexOf(' ') + 1)..];
@@ -125,12 +127,13 @@ public sealed class RecordedHttpTests(ITestOutputHelper output)
     {
         try
         {
-            // protojson writes one of two kinds of blanks, so that nobody relies on its texts.
+            // protojson deliberately varies between two space characters, so that clients do not rely on its exact
+            // text.
             return Masked(JsonNode.Parse(body.Replace('\u00a0', ' ')))?.ToJsonString() ?? "null";
         }
         catch (JsonException)
         {
-            // The order of the checks is not stable, in etcd neither.
+            // The order of the checks is unstable, also in etcd.
             var lines = body.Split('\n');
             return string.Join('|', lines.Order(StringComparer.Ordinal));
         }
@@ -144,7 +147,7 @@ public sealed class RecordedHttpTests(ITestOutputHelper output)
                 var masked = new JsonObject();
                 foreach (var (name, value) in found.OrderBy(static pair => pair.Key, StringComparer.Ordinal))
                 {
-                    // EtcdNet names itself besides the release whose API it speaks.
+                    // EtcdNet reports its own version in addition to the etcd version.
                     if (name != "etcdnet")
                         masked[name] = _notCompared.Contains(name) ? "#" : Masked(value);
                 }

@@ -4,22 +4,22 @@ using System.Text.RegularExpressions;
 
 namespace EtcdNet.Conformance.Gateway;
 
-/// <summary>One request of the recording, or one that prepares for the next.</summary>
-/// <param name="Line">Where it stands in the file, from 1.</param>
-/// <param name="Description">What was asked, in the words of the recording.</param>
+/// <summary>A recorded request, or a setup request for the next one.</summary>
+/// <param name="Line">The one-based line number in the file.</param>
+/// <param name="Description">The description from the recording.</param>
 /// <param name="Method">GET or POST.</param>
-/// <param name="Path">Path and query.</param>
-/// <param name="Body">JSON with the names of the file's head in it.</param>
-/// <param name="Authorization">The header of that name, or null.</param>
-/// <param name="IsRecorded">Whether the recording holds the answer; else it only has to succeed.</param>
-/// <param name="Answer">The recorded answer, empty when none came.</param>
-/// <param name="OlderAnswer">What etcd before 3.6 answers where that is another thing, else null.</param>
+/// <param name="Path">The path and query.</param>
+/// <param name="Body">The JSON body, with placeholders defined at the top of the file.</param>
+/// <param name="Authorization">The Authorization header, or null.</param>
+/// <param name="IsRecorded">Whether a response was recorded. If not, the request only has to succeed.</param>
+/// <param name="Answer">The recorded response, or empty if there was none.</param>
+/// <param name="OlderAnswer">The response of etcd before 3.6 if it differs, otherwise null.</param>
 internal sealed record RecordedRequest(
     int Line, string Description, string Method, string Path, string Body, string? Authorization, bool IsRecorded, string Answer, string? OlderAnswer);
 
 /// <summary>
-/// Reads <c>Golden/semantics-3.6.14.txt</c>: the recording, line by line, and between its lines the requests that were worked out. The head of the
-/// file tells the format.
+/// Reads <c>Golden/semantics-3.6.14.txt</c>, which interleaves recorded responses with reconstructed requests. The top
+/// of the file describes the format.
 /// </summary>
 internal sealed partial class RecordedSemantics
 {
@@ -39,13 +39,13 @@ internal sealed partial class RecordedSemantics
         Close();
     }
 
-    /// <summary>The requests in their order.</summary>
+    /// <summary>The requests in file order.</summary>
     public IReadOnlyList<RecordedRequest> Requests => _requests;
 
-    /// <summary>The descriptions in their order.</summary>
+    /// <summary>The descriptions in file order.</summary>
     public IReadOnlyList<string> Descriptions => _descriptions;
 
-    /// <summary>SHA-256 of the recording alone, in hexadecimal.</summary>
+    /// <summary>The hexadecimal SHA-256 of the recorded lines only.</summary>
     public string Fingerprint => Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(_recording.ToString())));
 
     public static RecordedSemantics Read() => new(System.IO.Path.Combine(AppContext.BaseDirectory, "Golden", "semantics-3.6.14.txt"));
@@ -87,7 +87,7 @@ internal sealed partial class RecordedSemantics
         }
         else if (line.StartsWith("-- ", StringComparison.Ordinal))
         {
-            // The few requests that were recorded stand below their answers.
+            // The few recorded requests appear below their responses.
             Assert.Equal(line[3..], Opened(number).Body);
         }
         else if (line.StartsWith("--- ", StringComparison.Ordinal))
@@ -129,11 +129,11 @@ internal sealed partial class RecordedSemantics
         _open = null;
     }
 
-    /// <summary>What begins a line that is not of the recording.</summary>
+    /// <summary>Matches the prefix of a line that was added to the recording.</summary>
     [GeneratedRegex(@"^(; |;$|\+ |> |@ |\[<3\.6\] )")]
     private static partial Regex Inserted();
 
-    /// <summary>A description; once its answer stands on the same line.</summary>
+    /// <summary>Matches a description, optionally with its response on the same line.</summary>
     [GeneratedRegex(@"^# (?<description>.*?)(: (?<answer>\{.*))?$")]
     private static partial Regex Heading();
 }

@@ -9,14 +9,15 @@ using Xunit.Abstractions;
 namespace EtcdNet.Conformance.Gateway;
 
 /// <summary>
-/// What a real etcd 3.6.14 answered to 121 requests on a fresh member, in order: leases, ranges, transactions, compaction, watches, alarms, members,
-/// users. The whole answer is compared, the order of its fields too. <c>ETCDNET_TEST_TARGET=etcd</c> proves the requests on a real etcd 3.5.
-/// <para>
-/// Answers are brought into the form of the recording: blanks between JSON tokens, which protojson puts or not as it was built, are left out; so are
-/// cluster_id and member_id of the headers, which were not recorded; the member's id and ports and the learner's id, which is made of the time,
-/// become the recorded ones, and members are sorted by them; the lines of /readyz are sorted, as etcd writes them in any order.
-/// </para>
+/// Replays 121 requests recorded against a fresh etcd 3.6.14 and compares the full responses, including field order.
+/// They cover leases, ranges, transactions, compaction, watches, alarms, members and users. Set
+/// <c>ETCDNET_TEST_TARGET=etcd</c> to verify the requests against a real etcd 3.5.
 /// </summary>
+/// <remarks>
+/// Responses are normalized first. Whitespace between JSON tokens is removed, as are the cluster_id and member_id of
+/// headers, which were not recorded. The member's ID and ports and the learner's time-based ID are replaced with the
+/// recorded values. Members and the lines of /readyz are sorted.
+/// </remarks>
 public sealed partial class RecordedSemanticsTests(ITestOutputHelper output)
 {
     private const string RecordedSelf = "13195394291058371180";
@@ -24,14 +25,16 @@ public sealed partial class RecordedSemanticsTests(ITestOutputHelper output)
     private const string RecordedClientUrl = "http://127.0.0.1:2379";
     private const string RecordedPeerUrl = "http://127.0.0.1:2380";
 
-    /// <summary>A create request that is refused at once, so that its answer is the next line of a stream on which nothing else is told.</summary>
+    /// <summary>
+    /// A watch request that is rejected immediately. Its response is the next line on an otherwise idle stream.
+    /// </summary>
     private const string RefusedWatch = "{\"create_request\":{\"key\":\"Yg==\",\"range_end\":\"YQ==\"}}";
     private const string RefusedWatchReason = "\"cancel_reason\":\"mvcc: watcher range is empty\"";
 
-    /// <summary>SHA-256 of the file that was recorded.</summary>
+    /// <summary>The SHA-256 of the original recording.</summary>
     private const string Fingerprint = "67d6147da5dabb6a8d40b4dbb504f185fae9b4ceb0061063ea622b6a1d136243";
 
-    /// <summary>Every field whose value may be another one than the recorded, the form that it must have, and why.</summary>
+    /// <summary>The fields that may differ from the recording, each with its required pattern and the reason.</summary>
     private static readonly Dictionary<string, (string Form, string Why)> _otherwise = new()
     {
         ["dbSize"] = ("^[1-9][0-9]*$", "etcd's is that of a bbolt file with pages of its own"),
@@ -109,14 +112,14 @@ public sealed partial class RecordedSemanticsTests(ITestOutputHelper output)
         return ((int)response.StatusCode, headers, body.TrimEnd('\n'));
     }
 
-    /// <summary>A watch goes on until the client leaves.</summary>
+    /// <summary>Reads only the first line, because a watch stays open until the client disconnects.</summary>
     private static async Task<string> FirstLineAsync(HttpResponseMessage response)
     {
         using var reader = new StreamReader(await response.Content.ReadAsStreamAsync());
         return await reader.ReadLineAsync().WaitAsync(TimeSpan.FromSeconds(60)) ?? "";
     }
 
-    /// <summary>Keeps what later requests name.</summary>
+    /// <summary>Stores the values that later requests refer to.</summary>
     private void Learn(RecordedRequest request, string body)
     {
         if (MemberId().Match(body) is { Success: true } self)
@@ -145,14 +148,14 @@ public sealed partial class RecordedSemanticsTests(ITestOutputHelper output)
         return body;
     }
 
-    /// <summary>A recorded answer: a body, before it the status line and some headers where the recording has them.</summary>
+    /// <summary>Normalizes a recorded response: the body, preceded by any recorded status line and headers.</summary>
     private string Expected(string recorded)
     {
         var (status, headers, body) = Parts(recorded);
         return string.Join('\n', [.. status, .. headers.Select(static header => $"{header.Name}: {header.Value}"), Form(body)]);
     }
 
-    /// <summary>An answer with those parts that the recorded one has.</summary>
+    /// <summary>Formats an actual response with the same parts as the recorded one.</summary>
     private string Got(string recorded, int status, Dictionary<string, string> headers, string body)
     {
         var (recordedStatus, recordedHeaders, _) = Parts(recorded);
@@ -169,7 +172,7 @@ public sealed partial class RecordedSemanticsTests(ITestOutputHelper output)
         var headers = lines.Skip(1).Select(static line => Header().Match(line)).TakeWhile(static match => match.Success)
             .Select(static match => (match.Groups[1].Value, match.Groups[2].Value)).ToArray();
         var body = string.Join('\n', lines.Skip(1 + headers.Length)).TrimStart('\n');
-        // The reason without its blanks is the name of the status in .NET.
+        // Without spaces, the reason phrase equals the .NET name of the status code.
         return ([$"HTTP/1.1 {lines[0].Split(' ')[1]} {lines[0].Split(' ', 3)[2].Replace(" ", "", StringComparison.Ordinal)}"], headers, body);
     }
 

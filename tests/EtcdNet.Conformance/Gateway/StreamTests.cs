@@ -11,7 +11,7 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance.Gateway;
 
-/// <summary>Streams over the gateway: lines that come at once, WebSockets.</summary>
+/// <summary>Tests streaming through the gateway: unbuffered JSON lines and WebSockets.</summary>
 public sealed class StreamTests(ServerFixture fixture) : IClassFixture<ServerFixture>, IDisposable
 {
     private const string Header = "\"header\":{\"cluster_id\":\"#\",\"member_id\":\"#\",";
@@ -34,7 +34,7 @@ public sealed class StreamTests(ServerFixture fixture) : IClassFixture<ServerFix
         Assert.Contains("\"watch_id\":\"1\",\"events\":[{\"kv\":{\"key\":\"dzI=\",", await watch.NextAsync(), StringComparison.Ordinal);
     }
 
-    /// <summary>python-etcd3gw reads a chunk and takes it for a message.</summary>
+    /// <summary>python-etcd3gw treats each HTTP chunk as one message.</summary>
     [Theory]
     [InlineData(10)]
     [InlineData(100_000)]
@@ -132,7 +132,7 @@ public sealed class StreamTests(ServerFixture fixture) : IClassFixture<ServerFix
             await watch.NextAsync();
         }
 
-        // A real etcd keeps streams of connections that broke off.
+        // A real etcd keeps the streams of dropped connections open.
         if (!fixture.Server.Target.IsEtcdNet)
             return;
         await Deadline.UntilAsync(async () => (await _http.GetStringAsync("/metrics"))

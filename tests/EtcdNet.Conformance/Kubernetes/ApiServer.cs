@@ -6,7 +6,10 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance.Kubernetes;
 
-/// <summary>A kube-apiserver that keeps its objects in etcd over mutual TLS. Its administrator uses kubectl, or plain requests.</summary>
+/// <summary>
+/// A kube-apiserver that stores its objects in etcd over mutual TLS. Tests access it as an administrator with kubectl
+/// or HTTP.
+/// </summary>
 internal sealed class ApiServer : IAsyncDisposable
 {
     private const string Token = "administrator";
@@ -24,10 +27,10 @@ internal sealed class ApiServer : IAsyncDisposable
         _process = Command.Start(PathOf("kube-apiserver"), [.. Arguments(etcdServers), .. arguments]);
     }
 
-    /// <summary>Starts one and waits until it is ready.</summary>
-    /// <param name="authority">Signs its certificates, for its clients and for etcd.</param>
+    /// <summary>Starts an API server and waits until it is ready.</summary>
+    /// <param name="authority">The CA for its serving certificate and its etcd client certificate.</param>
     /// <param name="etcdServers">The value of --etcd-servers.</param>
-    /// <param name="arguments">More flags.</param>
+    /// <param name="arguments">Additional flags.</param>
     public static async Task<ApiServer> StartAsync(TestCertificates authority, string etcdServers, params string[] arguments)
     {
         var server = new ApiServer(authority, etcdServers, arguments);
@@ -45,7 +48,7 @@ internal sealed class ApiServer : IAsyncDisposable
         }
     }
 
-    /// <summary>Runs a kubectl that must succeed, and gives its output.</summary>
+    /// <summary>Runs a kubectl command that must succeed and returns its output.</summary>
     public async Task<string> RunAsync(string? input, params string[] arguments)
     {
         CommandResult result = await TryAsync(input, arguments);
@@ -53,7 +56,7 @@ internal sealed class ApiServer : IAsyncDisposable
         return result.Output.TrimEnd('\n');
     }
 
-    /// <summary>Runs a kubectl that may fail.</summary>
+    /// <summary>Runs a kubectl command that may fail.</summary>
     public async Task<CommandResult> TryAsync(string? input, params string[] arguments)
     {
         await using Command kubectl = Start(arguments);
@@ -63,20 +66,22 @@ internal sealed class ApiServer : IAsyncDisposable
         return await kubectl.FinishAsync(TimeSpan.FromSeconds(60));
     }
 
-    /// <summary>Starts a kubectl that runs beside the test.</summary>
+    /// <summary>Starts a kubectl command in the background.</summary>
     public Command Start(params string[] arguments) => Command.Start(
         PathOf("kubectl"),
         ["--server", _url, "--certificate-authority", _authority.Authority, "--token", Token, "--cache-dir", _directory.At("cache"), .. arguments],
         new Dictionary<string, string> { ["KUBECONFIG"] = "/dev/null" });
 
-    /// <summary>GET; the answer may be a refusal, which is an object of the kind Status.</summary>
+    /// <summary>
+    /// Sends a GET request and returns the JSON body. An error is returned as an object of kind Status.
+    /// </summary>
     public async Task<JsonElement> GetAsync(string path)
     {
         using HttpResponseMessage response = await _http.GetAsync(new Uri(_url + path));
         return JsonDocument.Parse(await response.Content.ReadAsStringAsync()).RootElement;
     }
 
-    /// <summary>GET of a page that is text.</summary>
+    /// <summary>Sends a GET request and returns the body as a string.</summary>
     public Task<string> GetTextAsync(string path) => _http.GetStringAsync(new Uri(_url + path));
 
     /// <inheritdoc/>
@@ -99,7 +104,7 @@ internal sealed class ApiServer : IAsyncDisposable
         [
             "--etcd-servers", etcdServers, "--etcd-cafile", _authority.Authority, "--etcd-certfile", etcdCertificate, "--etcd-keyfile", etcdKey,
             "--bind-address", "127.0.0.1", "--advertise-address", "127.0.0.1", "--secure-port", new Uri(_url).Port.ToString(System.Globalization.CultureInfo.InvariantCulture),
-            // Nobody in the cluster looks for this server, whose address other machines could not use.
+            // The loopback address is not a usable endpoint, and nothing in the cluster needs to discover this server.
             "--endpoint-reconciler-type", "none",
             "--tls-cert-file", certificate, "--tls-private-key-file", key, "--cert-dir", _directory.Path, "--token-auth-file", tokens, "--authorization-mode", "RBAC",
             "--service-account-issuer", "https://kubernetes.default.svc", "--service-account-key-file", certificate, "--service-account-signing-key-file", key,

@@ -4,14 +4,13 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance.Kubernetes;
 
-/// <summary>Three members that demand certificates, and a Kubernetes API server that knows all of them.</summary>
+/// <summary>Three members that require client certificates, and a Kubernetes API server that uses all three.</summary>
 public sealed class KubernetesCluster : IAsyncLifetime, IDisposable
 {
     private readonly TestCertificates _authority = new();
     private ServerGroup? _members;
     private ApiServer? _api;
 
-    /// <summary>The API server.</summary>
     internal ApiServer Api => _api ?? throw new InvalidOperationException("the API server is not started yet");
 
     /// <inheritdoc/>
@@ -21,7 +20,7 @@ public sealed class KubernetesCluster : IAsyncLifetime, IDisposable
         string[] urls = [.. FreePorts.Take(places.Length).Select(static port => $"https://127.0.0.1:{port}")];
         string cluster = string.Join(',', places.Select(static place => $"{place.Name}={place.PeerUrl}"));
         _members = await ServerGroup.StartAsync(places.Zip(urls, (place, url) => Create(place with { InitialCluster = cluster }, url)).ToArray());
-        // Secrets are not cached: each request for them reaches etcd. What is old goes soon.
+        // Disable the cache for secrets so that every request reaches etcd. Expire events and compact frequently.
         _api = await ApiServer.StartAsync(
             _authority, string.Join(',', urls), "--watch-cache-sizes", "secrets#0", "--event-ttl", "4s", "--etcd-compaction-interval", "4s");
     }
@@ -38,7 +37,7 @@ public sealed class KubernetesCluster : IAsyncLifetime, IDisposable
     /// <inheritdoc/>
     public void Dispose() => _authority.Dispose();
 
-    /// <summary>The member that leads.</summary>
+    /// <summary>Returns the current leader.</summary>
     internal async Task<ServerProcess> LeaderAsync()
     {
         foreach (ServerProcess member in _members!)
@@ -50,7 +49,9 @@ public sealed class KubernetesCluster : IAsyncLifetime, IDisposable
         throw new InvalidOperationException("no member leads");
     }
 
-    /// <summary>The plain listener is for the test; the API server uses the other one.</summary>
+    /// <summary>
+    /// Creates a member with a plaintext listener for the test and a TLS listener for the API server.
+    /// </summary>
     private ServerProcess Create(ServerPlace place, string url)
     {
         (string certificate, string key) = _authority.Issue(place.Name);

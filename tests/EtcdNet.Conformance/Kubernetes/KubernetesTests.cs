@@ -3,7 +3,9 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance.Kubernetes;
 
-/// <summary>A real Kubernetes API server with its objects here, used with kubectl.</summary>
+/// <summary>
+/// Uses kubectl against a real Kubernetes API server that stores its objects in the server under test.
+/// </summary>
 public sealed class KubernetesTests(KubernetesCluster cluster) : IClassFixture<KubernetesCluster>
 {
     private static readonly TimeSpan _limit = TimeSpan.FromSeconds(60);
@@ -38,7 +40,9 @@ public sealed class KubernetesTests(KubernetesCluster cluster) : IClassFixture<K
         Assert.Equal("7", await Api.RunAsync(null, "get", "-n", "harbour", "boats", "-o", "jsonpath={.items[*].spec.size}"));
     }
 
-    /// <summary>The API server does so only where etcd tells a watcher on request how far it is.</summary>
+    /// <summary>
+    /// The API server serves consistent lists from its cache only if etcd supports watch progress requests.
+    /// </summary>
     [Fact]
     public async Task Lists_come_from_the_cache_and_are_current()
     {
@@ -86,7 +90,7 @@ public sealed class KubernetesTests(KubernetesCluster cluster) : IClassFixture<K
         await leader.KillAsync();
         CommandResult rest = await create.FinishAsync(_limit);
         acknowledged.AddRange(rest.Lines);
-        // What was on its way at that moment may have been refused, and be there all the same.
+        // A request in flight at that moment may have failed and still have been applied.
         string[] unknown = [.. names.Except(acknowledged.Select(static line => line.Split('/', ' ')[1]))];
         Assert.True(unknown.Length < 10, rest.Error);
         Assert.Equal("ok", await Api.GetTextAsync("/readyz/etcd"));
@@ -99,7 +103,10 @@ public sealed class KubernetesTests(KubernetesCluster cluster) : IClassFixture<K
 
     private Command StartWatch() => Api.Start("get", "-n", "crash", "secrets", "--watch", "--no-headers", "-o", "custom-columns=:.metadata.name");
 
-    /// <summary>The API server may end a watch whose member has no leader for a while; people start kubectl again then.</summary>
+    /// <summary>
+    /// Collects the names that a watch reports. Restarts kubectl if needed, because the API server may end a watch
+    /// whose member has no leader.
+    /// </summary>
     private async Task<SortedSet<string>> SeenAsync(Command watch, int count)
     {
         var seen = new SortedSet<string>(StringComparer.Ordinal);

@@ -1,9 +1,9 @@
 namespace EtcdNet.Conformance.Kubernetes;
 
-/// <summary>Objects as people write them for kubectl.</summary>
+/// <summary>Kubernetes manifests for kubectl.</summary>
 internal static class Manifests
 {
-    /// <summary>Declares the kind Boat.</summary>
+    /// <summary>A CustomResourceDefinition for the kind Boat.</summary>
     public const string Boats = """
         apiVersion: apiextensions.k8s.io/v1
         kind: CustomResourceDefinition
@@ -19,16 +19,15 @@ internal static class Manifests
             schema: {openAPIV3Schema: {type: object, properties: {spec: {type: object, properties: {size: {type: integer}}}}}}
         """;
 
-    /// <summary>A Boat.</summary>
+    /// <summary>A custom resource of kind Boat.</summary>
     public const string Boat = "{apiVersion: example.com/v1, kind: Boat, metadata: {name: maria}, spec: {size: 7}}";
 
-    /// <summary>An Event, which does not stay.</summary>
+    /// <summary>Returns an Event, which expires after its TTL.</summary>
     public static string Event(string aboutNamespace) => $$$"""
         {apiVersion: v1, kind: Event, metadata: {name: opened}, reason: Opened, message: hello, type: Normal,
          involvedObject: {apiVersion: v1, kind: ConfigMap, name: c, namespace: {{{aboutNamespace}}}}}
         """;
 
-    /// <summary>A Deployment.</summary>
     public static string Deployment(int replicas) => $$$"""
         apiVersion: apps/v1
         kind: Deployment
@@ -41,7 +40,7 @@ internal static class Manifests
             spec: {containers: [{name: web, image: nginx}]}
         """;
 
-    /// <summary>Objects of a kind that has no other fields, one after the other.</summary>
+    /// <summary>Returns a multi-document manifest of objects that have only a name.</summary>
     public static string Plain(string kind, IEnumerable<string> names) =>
         string.Concat(names.Select(name => $"---\n{{apiVersion: v1, kind: {kind}, metadata: {{name: {name}}}}}\n"));
 }

@@ -2,7 +2,9 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance.LanguageClients;
 
-/// <summary>The client libraries of other languages: a script uses each the way an application would, and all that it prints is compared.</summary>
+/// <summary>
+/// Runs a script for each non-.NET client library and compares its complete output with the expected text.
+/// </summary>
 public sealed class LanguageClientTests(ServerFixture fixture) : IClassFixture<ServerFixture>
 {
     private static readonly string _clients = Path.Combine(AppContext.BaseDirectory, "clients");

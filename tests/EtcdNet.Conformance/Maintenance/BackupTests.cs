@@ -4,7 +4,7 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance.Maintenance;
 
-/// <summary>Backups that a server makes of its own accord, checked by etcd's tool.</summary>
+/// <summary>Tests scheduled backups and verifies them with etcd's snapshot tool.</summary>
 public sealed class BackupTests : IDisposable
 {
     private static readonly TimeSpan s_limit = TimeSpan.FromSeconds(30);

@@ -5,7 +5,10 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance.Maintenance;
 
-/// <summary>--experimental-stop-grpc-service-on-defrag, the gate StopGRPCServiceOnDefrag of later releases.</summary>
+/// <summary>
+/// Tests --experimental-stop-grpc-service-on-defrag, which later etcd releases call the StopGRPCServiceOnDefrag feature
+/// gate.
+/// </summary>
 public sealed class DefragmentationHealthTests
 {
     private static readonly TimeSpan s_limit = TimeSpan.FromSeconds(60);
@@ -19,7 +22,7 @@ public sealed class DefragmentationHealthTests
         using var client = new EtcdClient(server.ClientUrl);
         await client.PutAsync("a", "1");
         Assert.Equal(GrpcStatus.OK, (await client.Grpc.CallAsync<DefragmentResponse>("/etcdserverpb.Maintenance/Defragment", new DefragmentRequest())).Status);
-        // Both lines are written before the answer, but may still be on their way here; any later line comes behind them.
+        // Both log lines precede the response but may not have been read yet. Wait for a later line.
         await server.TerminateAsync();
         await Deadline.UntilAsync(() => Task.FromResult(server.Log.Contains("received signal", StringComparison.Ordinal)), s_limit);
         Assert.Equal(wanted ? 1 : 0, Lines(server).Count(line => line.Contains("NOT_SERVING", StringComparison.Ordinal)));

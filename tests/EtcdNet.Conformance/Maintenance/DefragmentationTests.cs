@@ -7,7 +7,7 @@ using Google.Protobuf;
 
 namespace EtcdNet.Conformance.Maintenance;
 
-/// <summary>Defragmentation of stores with little or nothing in them.</summary>
+/// <summary>Tests defragmentation of empty and nearly empty stores.</summary>
 public sealed class DefragmentationTests
 {
     private const int ValueBytes = 300_000;
@@ -19,7 +19,7 @@ public sealed class DefragmentationTests
     {
         await using var server = await ServerProcess.StartAsync();
         using var client = new EtcdClient(server.ClientUrl);
-        // Milliseconds of work; whoever leaves a part of it to a timer needs a second each time, on an idle machine too.
+        // This takes milliseconds. An implementation that waits for a timer takes a second every time, even when idle.
         TimeSpan quickest = TimeSpan.MaxValue;
         for (int i = 0; i < Attempts && quickest > _limit; i++)
         {

@@ -8,7 +8,7 @@ using Xunit.Abstractions;
 
 namespace EtcdNet.Conformance.Maintenance;
 
-/// <summary>Maintenance/Hash reads the whole store, for the one who asked and nobody else.</summary>
+/// <summary>Tests that Maintenance/Hash, which reads the entire store, does not block other clients.</summary>
 public sealed class HashTests(ITestOutputHelper output)
 {
     private const int Transactions = 10;
@@ -24,14 +24,14 @@ public sealed class HashTests(ITestOutputHelper output)
         for (int i = 0; i < Transactions; i++)
             Assert.Equal(GrpcStatus.OK, (await client.TxnAsync(Puts(i))).Status);
 
-        // A busy machine may hold up a write as well, but not during every hash.
+        // A busy machine may also delay a write, but not in every attempt.
         double least = double.MaxValue;
         for (int i = 0; i < Attempts && least > ShareMax; i++)
             least = Math.Min(least, await LongestWriteAsync(client));
         Assert.True(least <= ShareMax, $"during each of {Attempts} hashes a write took {least:p0} of its time or more");
     }
 
-    /// <summary>The longest time that a write took during a hash, as a part of the time that the hash took.</summary>
+    /// <summary>Returns the longest write latency during a hash, as a fraction of the hash's duration.</summary>
     private async Task<double> LongestWriteAsync(EtcdClient client)
     {
         var watch = Stopwatch.StartNew();

@@ -6,7 +6,9 @@ using Google.Protobuf;
 
 namespace EtcdNet.Conformance.Maintenance;
 
-/// <summary>A store that is full, and the way out of it that every guide to etcd describes (rules 34 and 36).</summary>
+/// <summary>
+/// Tests exceeding the quota and the standard recovery procedure. See "Quota" in docs/internals/etcd-semantics.md.
+/// </summary>
 public sealed class QuotaTests
 {
     private const int ValueBytes = 1 << 20;

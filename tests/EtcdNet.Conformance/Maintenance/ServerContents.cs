@@ -9,7 +9,7 @@ using Google.Protobuf;
 
 namespace EtcdNet.Conformance.Maintenance;
 
-/// <summary>Fills a server with everything that a server can hold, and tells what it holds.</summary>
+/// <summary>Fills a server with every kind of data and reports its contents for comparison.</summary>
 internal static class ServerContents
 {
     private const int Leases = 20;
@@ -17,13 +17,14 @@ internal static class ServerContents
     private static readonly ByteString s_all = ByteString.CopyFrom(0);
 
     /// <summary>
-    /// Leases, and keys that are changed and deleted at random; half of the past is compacted then. At the end large values, and a range of keys that is gone.
+    /// Creates leases, writes and deletes random keys, and compacts half of the history. Then writes large values and
+    /// deletes a range.
     /// </summary>
-    /// <param name="client">Of the server.</param>
-    /// <param name="random">Says what.</param>
-    /// <param name="keys">How many there may be; each change draws one of them.</param>
-    /// <param name="txns">Transactions of a hundred changes each.</param>
-    /// <returns>The revision of the compaction, and the last one.</returns>
+    /// <param name="client">A client of the server.</param>
+    /// <param name="random">The random number generator.</param>
+    /// <param name="keys">The size of the key space.</param>
+    /// <param name="txns">The number of transactions, with a hundred changes each.</param>
+    /// <returns>The compacted revision and the last revision.</returns>
     public static async Task<(long Compacted, long Last)> FillAsync(EtcdClient client, Random random, int keys, int txns)
     {
         for (long lease = 1; lease <= Leases; lease++)
@@ -39,8 +40,8 @@ internal static class ServerContents
         return (compacted, last);
     }
 
-    /// <summary>Writes every key once, and some whose names are no text.</summary>
-    /// <returns>The revision behind it.</returns>
+    /// <summary>Writes every key once, plus some binary keys.</summary>
+    /// <returns>The resulting revision.</returns>
     public static async Task<long> FoundAsync(EtcdClient client, Random random, int keys)
     {
         long last = 0;
@@ -56,7 +57,7 @@ internal static class ServerContents
         return last;
     }
 
-    /// <summary>Users with and without a role, with and without a password.</summary>
+    /// <summary>Adds users with and without roles and passwords.</summary>
     public static async Task AddUsersAsync(EtcdClient client)
     {
         await AskAsync<AuthUserAddResponse>(client, "UserAdd", new AuthUserAddRequest { Name = "root", Password = "secret" });
@@ -68,9 +69,9 @@ internal static class ServerContents
             await AskAsync<AuthUserGrantRoleResponse>(client, "UserGrantRole", new AuthUserGrantRoleRequest { User = "root", Role = role });
     }
 
-    /// <summary>All that can be compared between two servers, as text.</summary>
-    /// <param name="client">Of the server.</param>
-    /// <param name="revisions">At which the keys are read and hashed; later than the last compaction.</param>
+    /// <summary>Describes everything that can be compared between two servers.</summary>
+    /// <param name="client">A client of the server.</param>
+    /// <param name="revisions">The revisions to read and hash, all later than the last compaction.</param>
     public static async Task<string> ReportAsync(EtcdClient client, params long[] revisions)
     {
         var report = new StringBuilder();
@@ -92,7 +93,7 @@ internal static class ServerContents
         void Add(FormattableString line) => report.Append(line.ToString(CultureInfo.InvariantCulture)).Append('\n');
     }
 
-    /// <summary>The leases with their granted times and keys.</summary>
+    /// <summary>Lists the leases with their granted TTLs and keys.</summary>
     public static async Task<string[]> LeasesAsync(EtcdClient client)
     {
         var leases = new List<string>();
@@ -105,11 +106,11 @@ internal static class ServerContents
         return [.. leases];
     }
 
-    /// <summary>An RPC of the service Auth.</summary>
+    /// <summary>Calls an RPC of the Auth service.</summary>
     public static async Task<T> AskAsync<T>(EtcdClient client, string name, IMessage request)
         where T : class, IMessage<T>, new() => (await client.Grpc.CallAsync<T>($"/etcdserverpb.Auth/{name}", request)).Answer;
 
-    /// <summary>A hundred changes of different keys.</summary>
+    /// <summary>Creates a transaction that changes a hundred different keys.</summary>
     private static TxnRequest RandomTxn(Random random, int keys)
     {
         var txn = new TxnRequest();

@@ -8,7 +8,9 @@ using Xunit.Abstractions;
 
 namespace EtcdNet.Conformance.Maintenance;
 
-/// <summary>Snapshots that etcd's tools save and check, and from which a real etcd goes on with the same data.</summary>
+/// <summary>
+/// Tests that etcd's tools can save and verify snapshots, and that a real etcd restores the same data from them.
+/// </summary>
 public sealed class SnapshotTests(ITestOutputHelper output) : IDisposable
 {
     private static readonly ByteString s_all = ByteString.CopyFrom(0);
@@ -37,7 +39,7 @@ public sealed class SnapshotTests(ITestOutputHelper output) : IDisposable
         {
             RangeResponse expected = await ReadAllAsync(client, revision);
             Assert.Equal(expected.Kvs, (await ReadAllAsync(other, revision)).Kvs);
-            // At a compaction a member answers with the hash from before it, until it is started again.
+            // Until it restarts, a member returns the pre-compaction hash for the compacted revision.
             if (revision != history.Compacted)
                 Assert.Equal(await HashAsync(client, revision), await HashAsync(other, revision));
             Assert.True(expected.Kvs.Count > 500, $"only {expected.Kvs.Count} keys at revision {revision}");
@@ -46,7 +48,7 @@ public sealed class SnapshotTests(ITestOutputHelper output) : IDisposable
         Assert.Equal("etcdserver: mvcc: required revision has been compacted", (await other.RangeAsync(gone)).Message);
         Assert.Equal(await ServerContents.LeasesAsync(client), await ServerContents.LeasesAsync(other));
 
-        // Both go on the same way.
+        // Both servers continue at the same revision.
         Assert.Equal(history.Last + 1, (await other.PutAsync("k1", "on")).Answer.Header.Revision);
         Assert.Equal(history.Last + 1, (await client.PutAsync("k1", "on")).Answer.Header.Revision);
         Assert.Equal(await HashAsync(client, 0), await HashAsync(other, 0));
@@ -115,7 +117,7 @@ public sealed class SnapshotTests(ITestOutputHelper output) : IDisposable
             Assert.InRange(first.RemainingBytes, 8ul << 20, 1ul << 30);
         }
         PutResponse put = (await client.PutAsync("k1", "later")).Answer;
-        // A real compaction waits for the snapshot's past.
+        // A physical compaction waits until the snapshot no longer needs the old revisions.
         Assert.Equal(GrpcStatus.OK, (await client.CompactAsync(new CompactionRequest { Revision = put.Header.Revision, Physical = true })).Status);
         using var http = new HttpClient { BaseAddress = server.ClientUrl };
         await Deadline.UntilAsync(
@@ -168,7 +170,7 @@ public sealed class SnapshotTests(ITestOutputHelper output) : IDisposable
         return (hash.Hash, hash.CompactRevision);
     }
 
-    /// <summary>What the server has in its directory, and open without a name.</summary>
+    /// <summary>Lists the files in the server's directory and the deleted files that it still has open.</summary>
     private static string[] Files(ServerProcess server) =>
     [
         .. Directory.EnumerateDirectories(server.DataDirectory, "*", SearchOption.AllDirectories).Order(StringComparer.Ordinal),

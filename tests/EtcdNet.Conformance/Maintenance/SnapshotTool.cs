@@ -3,7 +3,7 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance.Maintenance;
 
-/// <summary>etcd's own tool for snapshots, the one that came with the oracle: etcdctl up to 3.5 restores too.</summary>
+/// <summary>Runs the snapshot commands of the oracle's etcdctl, which can also restore up to version 3.5.</summary>
 internal static class SnapshotTool
 {
     private static readonly string s_program = Path.Combine(Path.GetDirectoryName(ServerTarget.Oracle.Binary)!, "etcdctl");
@@ -13,18 +13,18 @@ internal static class SnapshotTool
     public static async Task SaveAsync(ServerProcess server, string file)
     {
         await RunAsync("--endpoints", server.Endpoint, "snapshot", "save", file);
-        // 512 byte sectors and the checksum behind them.
+        // The file consists of 512-byte sectors followed by the checksum.
         Assert.Equal(32, new FileInfo(file).Length % 512);
     }
 
-    /// <summary>Status; the tool has bbolt check every page.</summary>
+    /// <summary>Runs <c>snapshot status</c>, which makes bbolt check every page.</summary>
     public static async Task<SnapshotStatus> StatusAsync(string file)
     {
         JsonElement json = JsonDocument.Parse(await RunAsync("snapshot", "status", file, "-w", "json")).RootElement;
         return new SnapshotStatus(json.GetProperty("hash").GetUInt32(), json.GetProperty("revision").GetInt64(), json.GetProperty("totalKey").GetInt64());
     }
 
-    /// <summary>A real etcd that starts with what was saved.</summary>
+    /// <summary>Restores a snapshot and starts a real etcd on it.</summary>
     public static async Task<ServerProcess> RestoreAsync(string file, string dataDirectory)
     {
         var place = ServerPlace.OnLoopback("restored");
@@ -53,5 +53,5 @@ internal static class SnapshotTool
     }
 }
 
-/// <summary>What <c>snapshot status</c> says.</summary>
+/// <summary>The output of <c>snapshot status</c>.</summary>
 internal sealed record SnapshotStatus(uint Hash, long Revision, long TotalKeys);

@@ -7,15 +7,15 @@ using Google.Protobuf;
 
 namespace EtcdNet.Conformance.Observing;
 
-/// <summary>Does a bit of everything with three members and one that joins, and tells which metrics moved.</summary>
+/// <summary>Exercises most features on three members and a joining fourth, and reports which metrics changed.</summary>
 internal sealed class BusyCluster(ServerGroup members, ServerProcess joining)
 {
     private static readonly TimeSpan _limit = TimeSpan.FromSeconds(60);
 
     private IEnumerable<ServerProcess> All => members.Append(joining);
 
-    /// <summary>Runs the script on a new cluster of a program.</summary>
-    /// <returns>Metrics that were declared, and those that moved on any member.</returns>
+    /// <summary>Runs the workload on a new cluster.</summary>
+    /// <returns>The declared metrics, and the metrics that changed on any member.</returns>
     public static async Task<(HashSet<string> Declared, HashSet<string> Moved)> RunAsync(ServerTarget target)
     {
         string[] arguments = ["--snapshot-count", "100", "--experimental-snapshot-catchup-entries", "10", "--metrics", "extensive"];
@@ -91,13 +91,13 @@ internal sealed class BusyCluster(ServerGroup members, ServerProcess joining)
         }
     }
 
-    /// <summary>A learner gets the leader's snapshot, since the log does not reach back, and becomes a voter.</summary>
+    /// <summary>Adds a learner that needs the leader's snapshot because the log is trimmed, then promotes it.</summary>
     private async Task JoinAsync()
     {
         using var leader = new EtcdClient((await LeaderAsync()).ClientUrl);
         var add = new MemberAddRequest { IsLearner = true };
         add.PeerURLs.Add(joining.PeerUrl);
-        // Refused until all members have been connected for a while.
+        // MemberAdd is rejected until all members have been connected for a few seconds.
         GrpcReply<MemberAddResponse>? added = null;
         await Deadline.UntilAsync(
             async () => (added = await leader.Grpc.CallAsync<MemberAddResponse>("/etcdserverpb.Cluster/MemberAdd", add)).Status == GrpcStatus.OK, _limit);
@@ -110,7 +110,7 @@ internal sealed class BusyCluster(ServerGroup members, ServerProcess joining)
     private async Task RestartAsync()
     {
         var leader = await LeaderAsync();
-        // Not the first one: it counts on.
+        // Spare the first member, so that its counters are not reset.
         var follower = members.Last(member => member != leader);
         await follower.KillAsync();
         await follower.StartAsync();
@@ -127,7 +127,9 @@ internal sealed class BusyCluster(ServerGroup members, ServerProcess joining)
         await WriteOnceAsync();
     }
 
-    /// <summary>The leader cannot confirm a read and steps down; the next leader's first heartbeat ends the read.</summary>
+    /// <summary>
+    /// Makes the leader lose quorum during a read and step down. The next leader's first heartbeat ends the read.
+    /// </summary>
     private async Task LoseQuorumAsync()
     {
         var leader = await LeaderAsync();

@@ -3,7 +3,9 @@ using Xunit.Abstractions;
 
 namespace EtcdNet.Conformance.Observing;
 
-/// <summary>A metric that is declared is fed: whatever moves on a real etcd moves here, and nothing is there for show.</summary>
+/// <summary>
+/// Checks that declared metrics are updated: every metric that changes on a real etcd must also change on EtcdNet.
+/// </summary>
 public sealed class MovedMetricsTests(ITestOutputHelper output)
 {
     private const string Tree = "the store has no pages of a tree to rebalance and spill";

@@ -2,7 +2,7 @@ using System.Globalization;
 
 namespace EtcdNet.Conformance.Observing;
 
-/// <summary>What a member showed at /metrics: samples by series, and the metric that each belongs to.</summary>
+/// <summary>The samples of one scrape of /metrics, by series, with the metric that each belongs to.</summary>
 internal sealed class Scrape
 {
     private readonly Dictionary<string, (string Metric, double Value)> _samples = new(StringComparer.Ordinal);
@@ -22,17 +22,17 @@ internal sealed class Scrape
     /// <summary>Every metric that was declared.</summary>
     public HashSet<string> Metrics { get; } = new(StringComparer.Ordinal);
 
-    /// <summary>Asks a server.</summary>
+    /// <summary>Scrapes a server.</summary>
     public static async Task<Scrape> OfAsync(Uri server)
     {
         using var http = new HttpClient { BaseAddress = server };
         return new Scrape(await http.GetStringAsync("/metrics"));
     }
 
-    /// <summary>Sum over all series of a metric; for a histogram the number of observations.</summary>
+    /// <summary>Returns the sum over all series of a metric, or the observation count for a histogram.</summary>
     public double Sum(string metric) => _samples.Values.Where(sample => sample.Metric == metric).Sum(static sample => sample.Value);
 
-    /// <summary>Metrics of which a series has another value than before, and not zero.</summary>
+    /// <summary>Returns the metrics with a series that changed to a nonzero value since an earlier scrape.</summary>
     public IEnumerable<string> MovedSince(Scrape before) =>
         _samples.Where(sample => sample.Value.Value != 0 && (!before._samples.TryGetValue(sample.Key, out var old) || old.Value != sample.Value.Value))
             .Select(static sample => sample.Value.Metric).Distinct();

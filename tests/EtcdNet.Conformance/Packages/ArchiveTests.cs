@@ -2,7 +2,7 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance.Packages;
 
-/// <summary>The archive with the bare executable, used in an empty folder.</summary>
+/// <summary>Tests the release archive by running its executable in an empty directory.</summary>
 public sealed class ArchiveTests : IDisposable
 {
     private readonly TempDirectory _directory = new();

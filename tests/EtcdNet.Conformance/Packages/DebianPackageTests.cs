@@ -2,7 +2,7 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance.Packages;
 
-/// <summary>The Debian package, installed with this system's own tools into a copy of the system, and run there by systemd.</summary>
+/// <summary>Installs the Debian package into a disposable copy of this system and runs it under systemd.</summary>
 [Trait("needs", "systemd")]
 public sealed class DebianPackageTests
 {
@@ -29,7 +29,9 @@ public sealed class DebianPackageTests
         Assert.NotEqual(0, (await root.RunAsync("test", "-e", "/etc/etcdnet")).ExitCode);
     }
 
-    /// <summary>The service as the installation has started it: it answers at once after each start, and stops in peace.</summary>
+    /// <summary>
+    /// Checks that the installed service responds right after each start, keeps its data and stops cleanly.
+    /// </summary>
     private static async Task KeepsDataAsync(ThrowawayRoot root, string package)
     {
         Assert.Equal("notify\nactive\n", await StateAsync(root, "Type,ActiveState"));
@@ -39,7 +41,7 @@ public sealed class DebianPackageTests
         await root.SucceedAsync("systemctl", "restart", "etcdnet");
         Assert.Equal("greeting\nhello\n", await root.SucceedAsync("etcdctl", "get", "greeting"));
         string second = await StateAsync(root, "MainPID");
-        // Installed again, as by an upgrade, it is started again.
+        // Reinstalling the package, as in an upgrade, restarts the service.
         await root.SucceedAsync("dpkg", "--install", package);
         Assert.Equal("greeting\nhello\n", await root.SucceedAsync("etcdctl", "get", "greeting"));
         Assert.Equal(3, new[] { first, second, await StateAsync(root, "MainPID") }.Distinct().Count());

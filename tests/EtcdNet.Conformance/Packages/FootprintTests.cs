@@ -2,7 +2,7 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance.Packages;
 
-/// <summary>What the native executable takes of a small machine.</summary>
+/// <summary>Checks the size and memory use of the native executable.</summary>
 public sealed class FootprintTests
 {
     [Fact]
@@ -16,7 +16,10 @@ public sealed class FootprintTests
         Assert.InRange(ResidentKilobytes(etcdnet.Id), 1, ResidentKilobytes(etcd.Id) * 3 / 2);
     }
 
-    /// <summary>What makes it larger is best found in the file that <c>dotnet publish -p:IlcGenerateMstatFile=true</c> writes.</summary>
+    /// <summary>
+    /// To find what increased the size, inspect the file that <c>dotnet publish -p:IlcGenerateMstatFile=true</c>
+    /// writes.
+    /// </summary>
     [Fact]
     public void It_is_one_file_of_at_most_40_megabytes()
     {

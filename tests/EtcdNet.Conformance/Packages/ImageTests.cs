@@ -34,7 +34,7 @@ public sealed class ImageTests : IDisposable
         string[] check = [.. config.GetProperty("Healthcheck").GetProperty("Test").EnumerateArray().Skip(1).Select(static word => word.GetString()!)];
         string[] command = [.. config.GetProperty("Cmd").EnumerateArray().Select(static word => word.GetString()!)];
 
-        // The network is that of this machine, and so are its ports.
+        // The container uses the host network, so it needs free host ports.
         int[] ports = FreePorts.Take(2);
         Dictionary<string, string> environment = InstalledServer.Environment(ports[0], ports[1], "/var/lib/etcd");
         string[] variables = [.. environment.SelectMany(static pair => new[] { "--env", $"{pair.Key}={pair.Value}" })];

@@ -3,14 +3,14 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance.Packages;
 
-/// <summary>What an installed server is for: it takes a value, stops in peace, and has the value when it is back.</summary>
-/// <param name="start">Starts the server, perhaps within other processes.</param>
-/// <param name="etcdctl">Runs etcdctl where the server can be reached.</param>
+/// <summary>A smoke test for an installed server: write a value, stop cleanly, restart and read it.</summary>
+/// <param name="start">Starts the server, possibly through wrapper processes.</param>
+/// <param name="etcdctl">Runs etcdctl where it can reach the server.</param>
 internal sealed class InstalledServer(Func<Command> start, Func<string[], Task<CommandResult>> etcdctl)
 {
     private static readonly TimeSpan s_limit = TimeSpan.FromSeconds(60);
 
-    /// <summary>For a server on this machine: the environment that gives it ports and data of its own.</summary>
+    /// <summary>Returns the environment that gives a local server its own ports and data directory.</summary>
     public static Dictionary<string, string> Environment(int clientPort, int peerPort, string data) => new()
     {
         ["ETCD_DATA_DIR"] = data,
@@ -19,12 +19,12 @@ internal sealed class InstalledServer(Func<Command> start, Func<string[], Task<C
         ["ETCD_LISTEN_PEER_URLS"] = $"http://127.0.0.1:{peerPort}",
     };
 
-    /// <summary>etcdctl on this machine.</summary>
+    /// <summary>Returns a function that runs etcdctl against a local port.</summary>
     public static Func<string[], Task<CommandResult>> EtcdCtl(int port) => arguments => Command.RunAsync(
         "etcdctl", arguments, environment: new Dictionary<string, string> { ["ETCDCTL_API"] = "3", ["ETCDCTL_ENDPOINTS"] = $"127.0.0.1:{port}" });
 
-    /// <summary>Puts, restarts and gets.</summary>
-    /// <param name="whileRunning">What else is asked of the running server.</param>
+    /// <summary>Writes a key, restarts the server and reads the key.</summary>
+    /// <param name="whileRunning">Additional checks on the running server.</param>
     public async Task KeepsDataAsync(Func<Task>? whileRunning = null)
     {
         await using (Command server = start())
@@ -66,7 +66,7 @@ internal sealed class InstalledServer(Func<Command> start, Func<string[], Task<C
 
     private static async Task SignalAsync(Command server, string signal) => await PackageScript.SucceedAsync("kill", $"-{signal}", $"{Innermost(server.Id)}");
 
-    /// <summary>The process that others were started for.</summary>
+    /// <summary>Returns the innermost descendant of a process, which is the server inside its wrappers.</summary>
     private static int Innermost(int process)
     {
         string children = string.Concat(Directory.GetDirectories($"/proc/{process}/task").Select(ChildrenOf));
@@ -81,7 +81,7 @@ internal sealed class InstalledServer(Func<Command> start, Func<string[], Task<C
         }
         catch (IOException)
         {
-            // The thread has ended.
+            // The thread has exited.
             return "";
         }
     }

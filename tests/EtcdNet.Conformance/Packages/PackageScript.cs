@@ -3,23 +3,23 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance.Packages;
 
-/// <summary><c>src/packaging/package</c>, which packs the native executable that the tests examine.</summary>
+/// <summary>Runs <c>src/packaging/package</c> to package the native executable under test.</summary>
 internal static class PackageScript
 {
     private static readonly TimeSpan s_limit = TimeSpan.FromSeconds(300);
 
     private static readonly ConcurrentDictionary<string, Lazy<Task<string>>> s_packages = new();
 
-    /// <summary>Folder of the checkout that the tests were built from.</summary>
+    /// <summary>The root of the checkout that the tests were built from.</summary>
     public static string Repository { get; } = Directory.GetParent(ServerTarget.Artifacts())!.FullName;
 
-    /// <summary>False for a build that needs the .NET runtime: there is nothing to pack.</summary>
+    /// <summary>Whether the build can be packaged. False for a build that needs the .NET runtime.</summary>
     public static bool CanPack => ServerTarget.UnderTest.IsEtcdNet && !File.Exists(ServerTarget.EtcdNet.Binary + ".dll");
 
-    /// <summary>Path of a package; the first to ask has it made.</summary>
+    /// <summary>Returns the path of a package, and builds it on first use.</summary>
     public static Task<string> MakeAsync(string word) => s_packages.GetOrAdd(word, static word => new Lazy<Task<string>>(() => RunAsync(word))).Value;
 
-    /// <summary>Runs a program that has to succeed; gives its output.</summary>
+    /// <summary>Runs a program that must succeed and returns its output.</summary>
     public static async Task<string> SucceedAsync(string program, params string[] arguments)
     {
         CommandResult result = await Command.RunAsync(program, arguments, limit: s_limit);

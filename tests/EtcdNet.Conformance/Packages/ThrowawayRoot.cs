@@ -3,7 +3,7 @@ using EtcdNet.Testing.Processes;
 namespace EtcdNet.Conformance.Packages;
 
 /// <summary>
-/// This system with everything that is installed, booted by systemd as a copy whose changes are lost in the end, and with a network of its own. Needs root.
+/// A disposable copy of this system, booted by systemd with its own network namespace. Requires root.
 /// </summary>
 internal sealed class ThrowawayRoot : IAsyncDisposable
 {
@@ -16,7 +16,7 @@ internal sealed class ThrowawayRoot : IAsyncDisposable
     private ThrowawayRoot() =>
         _copy = Command.Start(Path.Combine(PackageScript.Repository, "tests", "EtcdNet.Conformance", "Packages", "boot-copy"), [_directory.Path]);
 
-    /// <summary>Makes one.</summary>
+    /// <summary>Creates and boots a copy.</summary>
     public static async Task<ThrowawayRoot> CreateAsync()
     {
         var root = new ThrowawayRoot();
@@ -25,10 +25,10 @@ internal sealed class ThrowawayRoot : IAsyncDisposable
         return root;
     }
 
-    /// <summary>Where a file of the copy is for programs outside of it.</summary>
+    /// <summary>Returns the host path of a file inside the copy.</summary>
     public string PathOf(string file) => $"/proc/{_init}/root{file}";
 
-    /// <summary>Starts a program in it, which dies with the returned command.</summary>
+    /// <summary>Starts a program inside the copy. The program is killed together with the returned command.</summary>
     public Command Start(params string[] command) => Command.Start(
         "nsenter",
         [
@@ -37,14 +37,14 @@ internal sealed class ThrowawayRoot : IAsyncDisposable
         ],
         new Dictionary<string, string> { ["ETCDCTL_API"] = "3", ["DEBIAN_FRONTEND"] = "noninteractive" });
 
-    /// <summary>Runs a program in it to its end.</summary>
+    /// <summary>Runs a program inside the copy to completion.</summary>
     public async Task<CommandResult> RunAsync(params string[] command)
     {
         await using Command run = Start(command);
         return await run.FinishAsync(s_limit);
     }
 
-    /// <summary>Runs one that has to succeed; gives what it said.</summary>
+    /// <summary>Runs a program that must succeed and returns its output.</summary>
     public async Task<string> SucceedAsync(params string[] command)
     {
         CommandResult result = await RunAsync(command);

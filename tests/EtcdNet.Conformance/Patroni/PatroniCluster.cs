@@ -6,7 +6,9 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance.Patroni;
 
-/// <summary>Two PostgreSQL servers under Patroni that agree through one etcd server; rows are numbered from 1.</summary>
+/// <summary>
+/// Two PostgreSQL servers that Patroni coordinates through one etcd server. Test rows are numbered from 1.
+/// </summary>
 [SupportedOSPlatform("linux")]
 internal sealed class PatroniCluster : IAsyncDisposable
 {
@@ -15,17 +17,18 @@ internal sealed class PatroniCluster : IAsyncDisposable
     private readonly PatroniMember[] _members;
     private int _rows;
 
-    /// <param name="etcd">Address of etcd.</param>
-    /// <param name="password">Of the user that both are there; null: none.</param>
-    /// <param name="authority">For TLS, with a certificate for each; null: none.</param>
+    /// <summary>Configures both members.</summary>
+    /// <param name="etcd">The address of etcd.</param>
+    /// <param name="password">The password of their etcd user, or null for no authentication.</param>
+    /// <param name="authority">The CA for their client certificates, or null for no TLS.</param>
     public PatroniCluster(string etcd, string? password, TestCertificates? authority)
     {
-        // The user postgres must pass through the folder, which only the tests' user may otherwise enter.
+        // The postgres user must be able to traverse this directory, which is private by default.
         File.SetUnixFileMode(_directory.Path, File.GetUnixFileMode(_directory.Path) | UnixFileMode.OtherExecute);
         _members = [.. new[] { "anna", "bert" }.Select(name => new PatroniMember(name, _directory.Path, etcd, password, authority))];
     }
 
-    /// <summary>Starts both and waits until one leads and the other has all that the first acknowledges.</summary>
+    /// <summary>Starts both members and waits until one is the leader and the other a synchronous standby.</summary>
     public async Task<(PatroniMember Leader, PatroniMember Standby)> StartAsync()
     {
         foreach (var member in _members)
@@ -38,38 +41,38 @@ internal sealed class PatroniCluster : IAsyncDisposable
         return (leader, standby);
     }
 
-    /// <summary>The one that is not <paramref name="member"/>.</summary>
+    /// <summary>Returns the member other than <paramref name="member"/>.</summary>
     public PatroniMember Other(PatroniMember member) => _members.Single(m => m != member);
 
-    /// <summary>Writes the next row; when this returns it is acknowledged.</summary>
+    /// <summary>Inserts the next row and waits for the commit.</summary>
     public async Task WriteAsync(PatroniMember leader)
     {
         await leader.SqlAsync($"INSERT INTO rows VALUES ({_rows + 1})");
         _rows++;
     }
 
-    /// <summary>All acknowledged rows are there, and no other.</summary>
+    /// <summary>Asserts that a member has exactly the acknowledged rows.</summary>
     public async Task CheckAsync(PatroniMember member) =>
         Assert.Equal(Enumerable.Range(1, _rows).Select(n => $"{n}"), await member.SqlAsync("SELECT number FROM rows ORDER BY number"));
 
-    /// <summary>patronictl with the settings of a member; it must succeed.</summary>
+    /// <summary>Runs a patronictl command that must succeed, with a member's configuration.</summary>
     public static async Task<string> ControlAsync(PatroniMember member, params string[] arguments)
     {
-        // Click, which patronictl is made with, refuses to run without an encoding.
+        // patronictl uses Click, which does not run without a UTF-8 locale.
         var environment = new Dictionary<string, string> { ["LC_ALL"] = "C.UTF-8" };
         var result = await Command.RunAsync("/usr/bin/patronictl", ["-c", member.Settings, .. arguments], environment: environment);
         Assert.True(result.ExitCode == 0, $"patronictl {string.Join(' ', arguments)}: {result.Output}{result.Error}");
         return result.Output;
     }
 
-    /// <summary>Role and state of every member as <c>patronictl list</c> reads them from etcd, by name.</summary>
+    /// <summary>Returns the role and state of each member from <c>patronictl list</c>, sorted by name.</summary>
     public static async Task<string> ListAsync(PatroniMember asked)
     {
         var list = JsonDocument.Parse(await ControlAsync(asked, "list", "-f", "json")).RootElement;
         return string.Join(", ", list.EnumerateArray().Select(m => $"{m.GetProperty("Member")} {m.GetProperty("Role")} {m.GetProperty("State")}").Order());
     }
 
-    /// <summary>Waits for a condition; in vain, the message holds what both members have logged.</summary>
+    /// <summary>Waits for a condition. On timeout, the error includes both members' logs.</summary>
     public async Task UntilAsync(Func<Task<bool>> condition, [CallerArgumentExpression(nameof(condition))] string awaited = "")
     {
         try

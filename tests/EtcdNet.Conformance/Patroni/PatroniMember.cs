@@ -7,10 +7,13 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance.Patroni;
 
-/// <summary>One Patroni with its PostgreSQL on 127.0.0.1. Root's tests run it as the user postgres: PostgreSQL refuses to be root. Not thread-safe.</summary>
+/// <summary>
+/// A Patroni process and its PostgreSQL server on 127.0.0.1. If the tests run as root, it runs as the postgres user,
+/// because PostgreSQL does not run as root. Not thread-safe.
+/// </summary>
 internal sealed class PatroniMember : IAsyncDisposable
 {
-    /// <summary>The user of etcd that a member with a password is.</summary>
+    /// <summary>The etcd user name of a member that has a password.</summary>
     public const string EtcdUser = "patroni";
 
     private static readonly string _binaries = NewestPostgres();
@@ -22,12 +25,12 @@ internal sealed class PatroniMember : IAsyncDisposable
     private readonly int _port;
     private Command? _patroni;
 
-    /// <summary>Writes the member's file of settings into a folder of its own below <paramref name="parent"/>.</summary>
-    /// <param name="name">Its name.</param>
-    /// <param name="parent">The folder above.</param>
-    /// <param name="etcd">Address of etcd.</param>
-    /// <param name="password">Of <see cref="EtcdUser"/>; null: it names no user.</param>
-    /// <param name="authority">Signs its certificate; null: no TLS.</param>
+    /// <summary>Writes the member's configuration file.</summary>
+    /// <param name="name">The member's name.</param>
+    /// <param name="parent">The directory in which the member's directory is created.</param>
+    /// <param name="etcd">The address of etcd.</param>
+    /// <param name="password">The password of <see cref="EtcdUser"/>, or null for no authentication.</param>
+    /// <param name="authority">The CA for its client certificate, or null for no TLS.</param>
     public PatroniMember(string name, string parent, string etcd, string? password, TestCertificates? authority)
     {
         Name = name;
@@ -36,22 +39,23 @@ internal sealed class PatroniMember : IAsyncDisposable
         var ports = FreePorts.Take(2);
         _port = ports[0];
         _restApi = string.Create(CultureInfo.InvariantCulture, $"127.0.0.1:{ports[1]}");
-        // This Patroni asks for the members of etcd without its token, which newer etcds refuse; behind a proxy it does not ask.
+        // This Patroni version lists etcd's members without a token, which newer etcd releases reject. use_proxies
+        // skips that call.
         var login = password is null ? "" : $", username: {EtcdUser}, password: {password}, use_proxies: true";
         File.WriteAllText(Settings, SettingsText(etcd, login + (authority is null ? "" : IdentityOf(name, authority))));
     }
 
-    /// <summary>The name that Patroni and etcd know.</summary>
+    /// <summary>The member's name in Patroni and etcd.</summary>
     public string Name { get; }
 
-    /// <summary>Path of the file of settings, which patronictl reads too.</summary>
+    /// <summary>The path of the configuration file, which patronictl also reads.</summary>
     public string Settings => Path.Combine(_folder, "patroni.yml");
 
     private string Data => Path.Combine(_folder, "data");
 
     private string PidFile => Path.Combine(Data, "postmaster.pid");
 
-    /// <summary>Starts Patroni, which starts PostgreSQL when it sees fit.</summary>
+    /// <summary>Starts Patroni, which in turn starts PostgreSQL.</summary>
     public async Task StartAsync()
     {
         var root = Environment.IsPrivilegedProcess;
@@ -61,15 +65,15 @@ internal sealed class PatroniMember : IAsyncDisposable
             Assert.True(owned.ExitCode == 0, owned.Error);
         }
 
-        // Not runuser: it stays as the parent of what it runs, and a kill of the one is not a kill of the other.
+        // Avoid runuser: it remains as the parent process, and killing it would not kill Patroni.
         string[] launcher = root ? ["setpriv", "--reuid=postgres", "--regid=postgres", "--init-groups", "--"] : [];
-        // In its own folder: the user postgres may not be able to enter the checkout.
+        // Run in the member's directory, because the postgres user may not have access to the checkout.
         string[] commandLine = [.. launcher, "env", "-C", _folder, "/usr/bin/patroni", Settings];
         var environment = new Dictionary<string, string> { ["HOME"] = _folder };
         _patroni = Command.Start(commandLine[0], commandLine[1..], environment);
     }
 
-    /// <summary>kill -9 of Patroni, of PostgreSQL and of all its processes.</summary>
+    /// <summary>Sends SIGKILL to Patroni and all PostgreSQL processes.</summary>
     public async Task KillAsync()
     {
         if (_patroni is null)
@@ -87,7 +91,8 @@ internal sealed class PatroniMember : IAsyncDisposable
     }
 
     /// <summary>
-    /// Whether Patroni answers 200 for a path of its REST API: <c>/leader</c>, <c>/replica</c>, <c>/sync</c>. One that is not there does not.
+    /// Returns whether a REST path such as <c>/leader</c>, <c>/replica</c> or <c>/sync</c> returns 200. Returns false
+    /// if Patroni is unreachable.
     /// </summary>
     public async Task<bool> IsAsync(string path)
     {
@@ -102,15 +107,18 @@ internal sealed class PatroniMember : IAsyncDisposable
         }
     }
 
-    /// <summary>Whether it holds the leader's key and takes writes: a promotion begins with the key and ends some time later.</summary>
+    /// <summary>
+    /// Returns whether the member holds the leader key and accepts writes. A promotion finishes some time after the key
+    /// is acquired.
+    /// </summary>
     public async Task<bool> LeadsAsync() =>
         await IsAsync("/leader") && await PsqlAsync("SELECT pg_is_in_recovery()") is { ExitCode: 0, Output: "f\n" };
 
-    /// <summary>What Patroni tells of itself.</summary>
+    /// <summary>Returns the status from Patroni's REST API.</summary>
     public async Task<JsonElement> StatusAsync() =>
         JsonDocument.Parse(await _http.GetStringAsync(new Uri($"http://{_restApi}/patroni"))).RootElement;
 
-    /// <summary>Runs a statement; gives the lines of its answer. It must succeed.</summary>
+    /// <summary>Runs a SQL statement that must succeed and returns the result lines.</summary>
     public async Task<string[]> SqlAsync(string statement)
     {
         var result = await PsqlAsync(statement);
@@ -118,7 +126,7 @@ internal sealed class PatroniMember : IAsyncDisposable
         return result.Lines;
     }
 
-    /// <summary>The last lines of Patroni's log.</summary>
+    /// <summary>Returns the last lines of Patroni's log.</summary>
     public string LogTail()
     {
         var log = Path.Combine(_folder, "patroni.log");
@@ -128,7 +136,9 @@ internal sealed class PatroniMember : IAsyncDisposable
     /// <inheritdoc/>
     public async ValueTask DisposeAsync() => await KillAsync();
 
-    /// <summary>Its certificate and key, in its own folder, where the user postgres may read them.</summary>
+    /// <summary>
+    /// Issues a certificate and key into the member's directory, where the postgres user can read them.
+    /// </summary>
     private string IdentityOf(string name, TestCertificates authority)
     {
         var (certificate, key) = authority.Issue(name);
@@ -139,8 +149,9 @@ internal sealed class PatroniMember : IAsyncDisposable
     }
 
     /// <summary>
-    /// Short times: a leader that says nothing is replaced after 8 s, which two loops and two waits for etcd still fit into. Failsafe mode
-    /// lets a leader go on without etcd as long as it reaches all members. What a killed process has written is in the kernel, so fsync is off.
+    /// Builds the configuration. A silent leader is replaced after 8 s, which still covers two loops and two etcd
+    /// timeouts. Failsafe mode lets the leader continue without etcd while it reaches all members. fsync is off,
+    /// because the page cache survives a killed process.
     /// </summary>
     private string SettingsText(string etcd, string access) => string.Create(
         CultureInfo.InvariantCulture,
@@ -188,7 +199,7 @@ internal sealed class PatroniMember : IAsyncDisposable
     {
         try
         {
-            // "pid (name) state parent …"; the name may hold blanks and parentheses.
+            // The format is "pid (name) state parent ...", and the name may contain spaces and parentheses.
             var stat = File.ReadAllText(string.Create(CultureInfo.InvariantCulture, $"/proc/{id}/stat"));
             return int.Parse(stat[(stat.LastIndexOf(')') + 2)..].Split(' ')[1], CultureInfo.InvariantCulture);
         }
@@ -210,7 +221,7 @@ internal sealed class PatroniMember : IAsyncDisposable
             }
             catch (Exception e) when (e is ArgumentException or InvalidOperationException)
             {
-                // It has ended by itself: PostgreSQL's processes do when the first of them is gone.
+                // The process already exited, as PostgreSQL's processes do when the postmaster dies.
             }
         }
     }

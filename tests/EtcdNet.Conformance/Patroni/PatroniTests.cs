@@ -7,8 +7,8 @@ using EtcdNet.Testing.Processes;
 namespace EtcdNet.Conformance.Patroni;
 
 /// <summary>
-/// Patroni keeps PostgreSQL available with etcd as its memory, over the JSON gateway: leases that are kept alive, transactions that take and
-/// give the leader's key, a watch that never ends. Synchronous mode: what the leader acknowledges is on the other, so nothing may be lost.
+/// Tests PostgreSQL failover with Patroni, which uses the JSON gateway for lease keep-alives, leader key transactions
+/// and a long-lived watch. Replication is synchronous, so no acknowledged row may be lost.
 /// </summary>
 [SupportedOSPlatform("linux")]
 public sealed class PatroniTests
@@ -20,7 +20,7 @@ public sealed class PatroniTests
         await RunAsync(etcd, new PatroniCluster(etcd.Endpoint, null, null));
     }
 
-    /// <summary>The tokens of the two are gone when etcd has died; they have to ask for others.</summary>
+    /// <summary>Both members lose their tokens when etcd is killed, and must authenticate again.</summary>
     [Fact]
     public async Task So_it_does_with_certificates_and_a_password()
     {
@@ -60,7 +60,9 @@ public sealed class PatroniTests
         await EtcdDiesAndComesBackAsync(etcd, cluster, leader, standby);
     }
 
-    /// <summary>A user that may do what Patroni's manual asks for, and no more.</summary>
+    /// <summary>
+    /// Enables authentication and creates a user with only the permissions that Patroni's manual requires.
+    /// </summary>
     private static async Task EnableAuthAsync(EtcdCtlTool etcdctl, string password)
     {
         await etcdctl.RunAsync("user", "add", "root:root");

@@ -7,7 +7,7 @@ using Google.Protobuf;
 
 namespace EtcdNet.Conformance.Protocol;
 
-/// <summary>The gRPC layer itself: what no well-behaved client sends, and what every client relies on.</summary>
+/// <summary>Tests the gRPC layer with malformed requests, and the protocol behavior that all clients rely on.</summary>
 public sealed class GrpcProtocolTests(ServerFixture fixture) : IClassFixture<ServerFixture>, IDisposable
 {
     private const string Put = "/etcdserverpb.KV/Put";
@@ -105,7 +105,7 @@ public sealed class GrpcProtocolTests(ServerFixture fixture) : IClassFixture<Ser
         }
         catch (HttpProtocolException reset)
         {
-            // What etcd does: CANCEL, since a client with a deadline has left by then.
+            // etcd resets the stream with CANCEL, since a client with a deadline has disconnected by then.
             Assert.Equal(8, reset.ErrorCode);
         }
     }
@@ -146,7 +146,9 @@ public sealed class GrpcProtocolTests(ServerFixture fixture) : IClassFixture<Ser
         Assert.Equal(Watchers, ids.Count);
     }
 
-    /// <summary>The version is a label of a metric, and labels are UTF-8. etcd 3.5 ends with a panic here; 3.6 refuses.</summary>
+    /// <summary>
+    /// The version becomes a metric label, which must be UTF-8. etcd 3.5 panics on other values, and 3.6 rejects them.
+    /// </summary>
     [Fact]
     public async Task A_client_api_version_that_is_no_text_is_refused()
     {
@@ -155,7 +157,7 @@ public sealed class GrpcProtocolTests(ServerFixture fixture) : IClassFixture<Ser
         byte[] request = GrpcFrames.Encode(new StatusRequest());
         var reply = await _client.CallBytesAsync("/etcdserverpb.Maintenance/Status", request, new Dictionary<string, string> { ["client-api-version"] = "3.6.\u00ff" });
         Assert.Equal((GrpcStatus.InvalidArgument, "etcdserver: invalid client api version"), (reply.Status, reply.Message));
-        // Other headers may hold any bytes; é is text.
+        // Other headers may contain any bytes. The version here is valid UTF-8 (é).
         var others = new Dictionary<string, string> { ["client-api-version"] = "3.6.\u00c3\u00a9", ["x-any"] = "\u00ff" };
         Assert.Equal(GrpcStatus.OK, (await _client.CallBytesAsync("/etcdserverpb.Maintenance/Status", request, others)).Status);
     }

@@ -8,7 +8,7 @@ using Google.Protobuf;
 
 namespace EtcdNet.Conformance.Protocol;
 
-/// <summary>HTTP/1.1 on the client port, and the end of the server.</summary>
+/// <summary>Tests HTTP/1.1 on the client port, and server shutdown.</summary>
 public sealed class HttpTests(ServerFixture fixture) : IClassFixture<ServerFixture>, IDisposable
 {
     private readonly HttpClient _http = new() { BaseAddress = fixture.Server.ClientUrl };
@@ -71,7 +71,7 @@ public sealed class HttpTests(ServerFixture fixture) : IClassFixture<ServerFixtu
         Assert.Equal(GrpcStatus.OK, (await client.PutAsync("metrics", "1")).Status);
         var text = await _http.GetStringAsync("/metrics");
         var lint = await Command.RunAsync("promtool", ["check", "metrics"], text);
-        // 3 means advice on names, which are etcd's; 1 would be a text that does not parse.
+        // Exit code 3 means lint warnings about names, which come from etcd. Exit code 1 would be a parse error.
         Assert.True(lint.ExitCode is 0 or 3, lint.Error);
         Assert.DoesNotContain("no help text", lint.Output + lint.Error, StringComparison.Ordinal);
         string[] needed =
@@ -138,7 +138,7 @@ public sealed class HttpTests(ServerFixture fixture) : IClassFixture<ServerFixtu
         }
         catch (HttpRequestException)
         {
-            // A real etcd may close the connection without trailers, which clients take for Unavailable.
+            // A real etcd may close the connection without trailers, which clients treat as Unavailable.
             return null;
         }
         catch (HttpIOException)

@@ -2,7 +2,7 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance.Protocol;
 
-/// <summary>Where the lines of the log go, while logrotate works on the files.</summary>
+/// <summary>Tests log outputs while logrotate rotates the files.</summary>
 public sealed class LogOutputTests
 {
     private static readonly TimeSpan _limit = TimeSpan.FromSeconds(60);

@@ -7,12 +7,12 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance.Protocol;
 
-/// <summary>What operators see: metrics, debug variables, slow requests, further listeners.</summary>
+/// <summary>Tests metrics, debug variables, slow request logs and additional listeners.</summary>
 public sealed class ObservingTests
 {
     private static readonly TimeSpan _limit = TimeSpan.FromSeconds(60);
 
-    // Names of etcd 3.6.14 that this scrape cannot show, and why.
+    // The etcd 3.6.14 metrics that this scrape cannot contain, with the reasons.
     private static readonly Dictionary<string, string> _absent = new()
     {
         ["etcd_server_learner_promote_failures"] = "nothing was promoted",
@@ -64,7 +64,7 @@ public sealed class ObservingTests
         await client.RangeAsync("slow\nkey");
         await Deadline.UntilAsync(() => Task.FromResult(Lines(server, "trace[").Length > 0), _limit);
         await Deadline.UntilAsync(() => Task.FromResult(Lines(server, "request stats").Length > 1), _limit);
-        // The applier has a line without these fields for batches that are slow as a whole.
+        // The applier also logs slow batches with this message, but without these fields.
         var applied = Lines(server, "apply request took too long").Where(line => line.TryGetProperty("prefix", out _)).ToArray();
         Assert.Contains(applied, line => line.GetProperty("prefix").GetString() == ""
             && line.GetProperty("request").GetString()!.EndsWith("put:<key:\"slow\\012key\" value_size:12 >", StringComparison.Ordinal));
@@ -101,7 +101,7 @@ public sealed class ObservingTests
     [Fact]
     public async Task The_level_of_the_log_can_be_changed_while_the_server_runs()
     {
-        // However slow this machine is, nothing is slow here.
+        // With these thresholds no request counts as slow, even on a slow machine.
         await using var server = await ServerProcess.StartAsync(ServerTarget.EtcdNet, null, "--warning-apply-duration", "1h", "--warning-unary-request-duration", "1h");
         using var client = new EtcdClient(server.ClientUrl);
         using var http = new HttpClient { BaseAddress = server.ClientUrl };

@@ -6,7 +6,7 @@ using Grpc.Reflection.V1;
 
 namespace EtcdNet.Conformance.Protocol;
 
-/// <summary>What tools like grpcurl ask for before they can call anything.</summary>
+/// <summary>Tests gRPC server reflection, which tools such as grpcurl need.</summary>
 public sealed class ReflectionTests
 {
     private static readonly ServerReflectionRequest s_list = new() { ListServices = "" };
@@ -31,7 +31,7 @@ public sealed class ReflectionTests
         ServiceDescriptorProto kv = files.SelectMany(file => FileDescriptorProto.Parser.ParseFrom(file).Service).Single(service => service.Name == "KV");
         Assert.Contains("Range", kv.Method.Select(method => method.Name));
 
-        // An open stream ends with the server and does not hold it up.
+        // An open stream must not delay shutdown.
         Task<bool> next = call.ResponseStream.MoveNext(CancellationToken.None);
         await server.TerminateAsync();
         await Assert.ThrowsAsync<RpcException>(() => next);

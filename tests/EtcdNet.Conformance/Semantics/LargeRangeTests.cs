@@ -9,7 +9,7 @@ using Xunit.Abstractions;
 
 namespace EtcdNet.Conformance.Semantics;
 
-/// <summary>Ranges that are much larger than what a server should hold for them.</summary>
+/// <summary>Tests ranges whose responses are much larger than the memory that a server should use for them.</summary>
 public sealed class LargeRangeTests(LargeRangeTests.Fixture fixture, ITestOutputHelper output) : IClassFixture<LargeRangeTests.Fixture>
 {
     private const int Keys = 60_000;
@@ -92,7 +92,7 @@ public sealed class LargeRangeTests(LargeRangeTests.Fixture fixture, ITestOutput
 
     private static ByteString Text(string text) => ByteString.CopyFromUtf8(text);
 
-    /// <summary>A server with the keys.</summary>
+    /// <summary>A server that is preloaded with the test keys.</summary>
     public sealed class Fixture : IAsyncLifetime, IDisposable
     {
         public const int KeysPerTxn = 120;

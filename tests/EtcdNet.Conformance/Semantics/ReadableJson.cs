@@ -8,22 +8,23 @@ using Google.Protobuf.Reflection;
 namespace EtcdNet.Conformance.Semantics;
 
 /// <summary>
-/// Messages as JSON that a person can read and write: proto names, numbers as numbers, and bytes as text (one character a byte, so U+00FF is the byte 255).
-/// Two shorthands keep scripts short: the bytes <c>"$repeat(x,1000)"</c>, and the list <c>{"$times":129,"item":{…}}</c>, in which <c>$i</c> is the position.
+/// Converts messages to and from readable JSON, with proto field names, unquoted numbers and bytes as Latin-1 strings.
+/// Scripts can use two shorthands: <c>"$repeat(x,1000)"</c> for bytes, and <c>{"$times":129,"item":{…}}</c> for a list,
+/// in which <c>$i</c> is the index.
 /// </summary>
 internal static class ReadableJson
 {
     private static readonly JsonFormatter _formatter = new(JsonFormatter.Settings.Default.WithPreserveProtoFieldNames(true));
     private static readonly JsonSerializerOptions _plain = new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping };
 
-    /// <summary>Reads a message.</summary>
+    /// <summary>Parses a message from JSON.</summary>
     public static IMessage Parse(string text, MessageDescriptor type)
     {
         var node = JsonNode.Parse(text) ?? throw new FormatException($"not an object: {text}");
         return JsonParser.Default.Parse(Convert(node, type, ToBase64).ToJsonString(), type);
     }
 
-    /// <summary>Writes a message; fields with their default value are left out.</summary>
+    /// <summary>Formats a message as JSON, omitting fields with default values.</summary>
     public static string Format(IMessage message)
     {
         var node = JsonNode.Parse(_formatter.Format(message))!;

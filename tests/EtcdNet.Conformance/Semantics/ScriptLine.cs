@@ -8,10 +8,10 @@ internal enum ScriptAction
     /// <summary><c>&gt; Put {…}</c>: a unary call.</summary>
     Call,
 
-    /// <summary><c>&lt; {…}</c>: its answer.</summary>
+    /// <summary><c>&lt; {…}</c>: the expected response of the preceding call.</summary>
     Answer,
 
-    /// <summary><c>! 3 text</c>: its error.</summary>
+    /// <summary><c>! 3 text</c>: the expected error of the preceding call.</summary>
     Error,
 
     /// <summary><c>open w Watch</c>: opens a stream under a name.</summary>
@@ -23,35 +23,40 @@ internal enum ScriptAction
     /// <summary><c>w&lt; {…}</c>: the next message of a stream.</summary>
     Receive,
 
-    /// <summary><c>half w</c>: the client ends its side of a stream.</summary>
+    /// <summary><c>half w</c>: half-closes a stream.</summary>
     HalfClose,
 
     /// <summary><c>w! 0</c>: the end of a stream, with its status.</summary>
     End,
 
-    /// <summary><c>close w</c>: the client leaves the stream.</summary>
+    /// <summary><c>close w</c>: cancels a stream.</summary>
     Close,
 
-    /// <summary><c>login bob bob pw</c>: gets a token for a user and its password, and keeps it under a name.</summary>
+    /// <summary>
+    /// <c>login bob bob pw</c>: authenticates with a user and password, and stores the token under a name.
+    /// </summary>
     Login,
 
-    /// <summary><c>token bad x.1</c>: keeps a text as a token under a name.</summary>
+    /// <summary><c>token bad x.1</c>: stores a literal token under a name.</summary>
     Token,
 
-    /// <summary><c>as bob</c>: calls and streams carry this token from here on; <c>as</c> alone: none.</summary>
+    /// <summary>
+    /// <c>as bob</c>: uses the named token for later calls and streams. <c>as</c> without a name uses no token.
+    /// </summary>
     As,
 }
 
 /// <summary>
-/// A line of a script. <c>[&gt;=3.6]</c> or <c>[&lt;3.6]</c> in front of an expected answer makes it one of those etcd releases only.
+/// A line of a script. The prefix <c>[&gt;=3.6]</c> or <c>[&lt;3.6]</c> limits an expected response to those etcd
+/// releases.
 /// </summary>
-/// <param name="Number">Its number in the file, from 1.</param>
-/// <param name="Action">What it does.</param>
-/// <param name="Name">The RPC of a call, the name of a stream.</param>
+/// <param name="Number">The one-based line number.</param>
+/// <param name="Action">The kind of line.</param>
+/// <param name="Name">The RPC name or stream name.</param>
 /// <param name="Text">The rest of the line.</param>
 internal sealed partial record ScriptLine(int Number, ScriptAction Action, string Name, string Text)
 {
-    /// <summary>The lines of a script that do something for a release of etcd.</summary>
+    /// <summary>Parses a script and returns the lines that apply to an etcd release.</summary>
     public static List<ScriptLine> Parse(string text, Version release)
     {
         var lines = new List<ScriptLine>();

@@ -10,8 +10,8 @@ using Google.Protobuf.Reflection;
 namespace EtcdNet.Conformance.Semantics;
 
 /// <summary>
-/// Plays a script to a server and compares every answer, field by field. Only the ids and the term in the header of an answer differ from server to
-/// server: they must be set, and are not compared.
+/// Runs a script against a server and compares every response field by field. The IDs and the term in the header only
+/// have to be set, since they vary between servers.
 /// </summary>
 internal sealed class ScriptRunner(ServerProcess server) : IDisposable
 {
@@ -24,7 +24,7 @@ internal sealed class ScriptRunner(ServerProcess server) : IDisposable
     private readonly Dictionary<string, string> _tokens = [];
     private Dictionary<string, string>? _headers;
 
-    /// <summary>Plays all lines, and then fails with all differences found, each with file and line.</summary>
+    /// <summary>Runs all lines, then reports every difference with its file and line number.</summary>
     public async Task RunAsync(string file)
     {
         var lines = ScriptLine.Parse(await File.ReadAllTextAsync(file), server.Target.Version);
@@ -34,7 +34,7 @@ internal sealed class ScriptRunner(ServerProcess server) : IDisposable
             var line = lines[i];
             try
             {
-                // The answer of a call is the line behind it.
+                // The expected response is on the next line.
                 if (line.Action == ScriptAction.Call)
                     await CallAsync(line, lines[++i]);
                 else if (line.Action is ScriptAction.Login or ScriptAction.Token or ScriptAction.As)
@@ -77,7 +77,7 @@ internal sealed class ScriptRunner(ServerProcess server) : IDisposable
 
     private async Task IdentifyAsync(ScriptLine line)
     {
-        // For these lines the name is the name of the token.
+        // On these lines, Name is the token's name.
         var token = line.Text;
         if (line.Action == ScriptAction.Login)
         {
@@ -136,10 +136,10 @@ internal sealed class ScriptRunner(ServerProcess server) : IDisposable
     private static string Readable(MessageDescriptor type, byte[] answer)
     {
         var message = type.Parser.ParseFrom(answer);
-        // The answers of Defragment carry none.
+        // Defragment responses have no header.
         if (type.Name == nameof(DefragmentResponse))
             return ReadableJson.Format(message);
-        // A token is another one each time.
+        // Tokens differ on every call.
         if (message is AuthenticateResponse { Token.Length: > 0 } authenticated)
             authenticated.Token = "";
         var header = type.FindFieldByName("header")?.Accessor.GetValue(message) as ResponseHeader;
@@ -151,7 +151,7 @@ internal sealed class ScriptRunner(ServerProcess server) : IDisposable
         return ReadableJson.Format(message);
     }
 
-    // Assert.Equal would cut the texts.
+    // Assert.Equal would truncate the strings.
     private static void Same(string expected, string actual) =>
         Assert.True(expected == actual, $"  expected: {expected}\n  answered: {actual}");
 

@@ -2,7 +2,7 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance.Semantics;
 
-/// <summary>Every script in Scripts/ on a fresh server: request by request, answer by answer.</summary>
+/// <summary>Runs each script in Scripts/ on a fresh server and checks every response.</summary>
 public sealed class SemanticsTests
 {
     private static readonly string _folder = Path.Combine(AppContext.BaseDirectory, "Scripts");

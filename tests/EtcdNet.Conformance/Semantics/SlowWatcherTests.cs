@@ -8,7 +8,9 @@ using Xunit.Abstractions;
 
 namespace EtcdNet.Conformance.Semantics;
 
-/// <summary>Watchers whose clients do not read while far more is written than a server should keep for them.</summary>
+/// <summary>
+/// Tests watchers that stop reading while far more is written than the server should buffer for them.
+/// </summary>
 public sealed class SlowWatcherTests(ITestOutputHelper output)
 {
     private const int Watchers = 20;
@@ -22,7 +24,7 @@ public sealed class SlowWatcherTests(ITestOutputHelper output)
     {
         await using ServerProcess server = await ServerProcess.StartAsync();
         using var client = new EtcdClient(server.ClientUrl);
-        // The room that any such load takes once is not meant.
+        // Warm up, so that the one-time memory cost of the load is not counted.
         await PutAsync(client, "before", Puts / 4);
         long before = PeakBytes(server);
         var streams = new List<GrpcStream<WatchRequest, WatchResponse>>();

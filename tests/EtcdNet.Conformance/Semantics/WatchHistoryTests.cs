@@ -4,14 +4,14 @@ using Google.Protobuf;
 
 namespace EtcdNet.Conformance.Semantics;
 
-/// <summary>In what responses a watcher gets the past.</summary>
+/// <summary>Tests how past events are batched into watch responses.</summary>
 public sealed class WatchHistoryTests(ServerFixture fixture) : IClassFixture<ServerFixture>, IDisposable
 {
     private const int Revisions = 2100;
     private const int ValueBytes = 2200;
     private const int ResponseRevisionsMax = 1000;
 
-    /// <summary>--max-request-bytes and 512 KiB.</summary>
+    /// <summary>The default of --max-request-bytes plus 512 KiB.</summary>
     private const int FragmentBytesMax = (3 << 19) + (512 << 10);
 
     private readonly EtcdClient _client = new(fixture.Server.ClientUrl);

@@ -2,7 +2,7 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance.Startup;
 
-/// <summary>Scripts start servers with an ampersand or with nohup: such processes are born with signals that they ignore.</summary>
+/// <summary>Tests servers started with <c>&amp;</c> or nohup, which inherit ignored signals.</summary>
 public sealed class BackgroundTests
 {
     [Theory]
@@ -18,7 +18,7 @@ public sealed class BackgroundTests
         else
             server.SendTerm();
         int code = await server.WaitForExitAsync();
-        // A real etcd sends itself the signal again.
+        // A real etcd re-raises the signal, so its exit code may differ.
         Assert.True(code == 0 || !ServerTarget.UnderTest.IsEtcdNet, $"exit code {code}");
     }
 }

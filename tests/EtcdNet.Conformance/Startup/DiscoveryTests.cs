@@ -5,7 +5,7 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance.Startup;
 
-/// <summary>Clusters that are founded with the help of another one (v3 discovery, new in 3.6).</summary>
+/// <summary>Tests bootstrapping a cluster with v3 discovery, which etcd added in 3.6.</summary>
 public sealed class DiscoveryTests
 {
     private static bool HasDiscovery => ServerTarget.UnderTest.AtLeast(3, 6);
@@ -21,7 +21,7 @@ public sealed class DiscoveryTests
         await using var first = service.Member("first", token);
         first.Launch();
         await service.UntilRegisteredAsync(token, 1);
-        // etcd 3.5 has no v3 discovery: the test registers it as 3.6 does and hands it the list that it would come to.
+        // etcd 3.5 lacks v3 discovery, so the test registers it as 3.6 would and passes it the resulting member list.
         var place = ServerPlace.OnLoopback("etcd");
         await service.RegisterAsync(token, place.Name, place.PeerUrl);
         await using var last = service.Member("last", token, null, "--discovery-endpoints", $"127.0.0.1:{FreePorts.Take(1)[0]},http://{service.Server.Endpoint}");
@@ -54,7 +54,7 @@ public sealed class DiscoveryTests
         if (!HasDiscovery)
             return;
         const string token = "again";
-        // Ours can serve discovery as well.
+        // EtcdNet can also be the discovery service.
         await using var service = await DiscoveryService.StartAsync(ServerTarget.UnderTest);
         await service.SetSizeAsync(token, "2");
         await using var early = service.Member("early", token);
@@ -73,7 +73,7 @@ public sealed class DiscoveryTests
         await using var late = service.Member("late", token);
         await Task.WhenAll(late.StartAsync(), early.WaitUntilReadyAsync());
 
-        // A member that has data asks nobody.
+        // A member with existing data does not contact the discovery service.
         await early.TerminateAsync();
         await service.Server.TerminateAsync();
         await early.StartAsync();
@@ -119,7 +119,7 @@ public sealed class DiscoveryTests
         await using var one = service.Member("one", "twin", place);
         one.Launch();
         await WaitingAsync(one);
-        // It listens elsewhere, as on another machine.
+        // The second member listens on other ports, as if it were on another machine.
         var elsewhere = ServerPlace.OnLoopback("two");
         await using var two = service.Member("two", "twin", place with { Endpoint = elsewhere.Endpoint }, "--listen-peer-urls", elsewhere.PeerUrl);
         two.Launch();
@@ -154,7 +154,7 @@ public sealed class DiscoveryTests
         await service.CallAsync<AuthUserGrantRoleResponse>("/etcdserverpb.Auth/UserGrantRole", new AuthUserGrantRoleRequest { User = "root", Role = "root" });
         await using (var before = service.Member("before", "user", null, "--discovery-user=root:secret"))
         {
-            // As long as authentication is off, the user does no harm.
+            // Credentials are harmless while authentication is disabled.
             await before.StartAsync();
         }
 
@@ -179,7 +179,7 @@ public sealed class DiscoveryTests
         var (certificate, key) = certificates.Issue("client");
         var place = ServerPlace.OnLoopback("discovery");
         var secure = $"https://127.0.0.1:{FreePorts.Take(1)[0]}";
-        // The test itself uses the port without TLS.
+        // The test itself uses the plaintext port.
         await using var service = await DiscoveryService.StartAsync(null, place,
             "--listen-client-urls", $"http://{place.Endpoint},{secure}", "--cert-file", server.Certificate, "--key-file", server.Key,
             "--client-cert-auth", "--trusted-ca-file", certificates.Authority);

@@ -6,8 +6,8 @@ using EtcdNet.Testing.Processes;
 namespace EtcdNet.Conformance.Startup;
 
 /// <summary>
-/// A real etcd started by mistake on directories of EtcdNet stops before it changes anything. It would take them for empty ones, found a
-/// new store and delete the log.
+/// Tests that a real etcd started by mistake on EtcdNet's directories exits without changing them. Without a guard it
+/// would treat them as empty, create a new store and delete the WAL.
 /// </summary>
 public sealed class EtcdOnOurDataTests
 {

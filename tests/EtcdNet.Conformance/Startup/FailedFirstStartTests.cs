@@ -7,14 +7,14 @@ using EtcdNet.Testing.Processes;
 namespace EtcdNet.Conformance.Startup;
 
 /// <summary>
-/// A first start that fails, for whatever reason, founds nothing: the corrected configuration is the one that counts. A member founded by a
-/// start that failed would ignore it, and three members could become two healthy clusters.
+/// Tests that a failed first startup does not bootstrap a member. Otherwise the member would ignore the corrected
+/// configuration, and three members could form two healthy clusters.
 /// </summary>
 public sealed class FailedFirstStartTests
 {
     private static readonly TimeSpan s_limit = TimeSpan.FromSeconds(60);
 
-    // What each kind adds to, or takes the place of, in a command line that works. Flags that come later count.
+    // The flags that cause each failure. They are appended to a working command line and override earlier flags.
     private static readonly Dictionary<string, Func<Scene, string[]>> s_failures = new()
     {
         ["the client port is taken"] = static scene => [$"--listen-client-urls=http://{scene.Taken}", $"--advertise-client-urls=http://{scene.Taken}"],
@@ -64,7 +64,7 @@ public sealed class FailedFirstStartTests
         Assert.False(File.Exists(scene.Marker), wrong.Log);
     }
 
-    /// <summary>It waits for a member that does not exist, since its URL is wrong, and is ended at one line of its log after the other.</summary>
+    /// <summary>The member waits for a peer with a wrong URL. Each case stops it at a different log line.</summary>
     [Theory]
     [InlineData(1)]
     [InlineData(2)]
@@ -102,7 +102,7 @@ public sealed class FailedFirstStartTests
         await using var wrong = ServerProcess.Create(ServerTarget.UnderTest, scene.First with { InitialCluster = $"m={scene.PeerUrl},other=http://{scene.Free}" }, scene.Data);
         wrong.Launch();
         await Deadline.UntilAsync(() => Task.FromResult(wrong.Log.Contains("no leader", StringComparison.Ordinal)), s_limit);
-        // In peace: its founding is in a checkpoint then.
+        // A graceful shutdown writes the bootstrap state to a checkpoint.
         Assert.Equal(0, await wrong.TerminateAsync());
 
         var place = scene.First with { InitialCluster = $"default={running.PeerUrl},m={scene.PeerUrl}" };
@@ -113,14 +113,14 @@ public sealed class FailedFirstStartTests
         Assert.Equal((added.Member.ID, added.Header.ClusterId), (status.Header.MemberId, status.Header.ClusterId));
     }
 
-    /// <summary>A start may take long on a busy machine, one that fails as well.</summary>
+    /// <summary>Waits for the server to exit. Even a failing startup can be slow on a busy machine.</summary>
     private static async Task<int> ExitCodeOfAsync(ServerProcess server)
     {
         await Deadline.UntilAsync(() => Task.FromResult(!server.IsRunning), s_limit);
         return await server.WaitForExitAsync();
     }
 
-    /// <summary>The member runs as the corrected flags say, under a peer URL that the failed start did not know.</summary>
+    /// <summary>Asserts that the member bootstraps with the corrected flags, including a new peer URL.</summary>
     private static async Task AssertFoundsAsync(Scene scene)
     {
         var place = ServerPlace.OnLoopback("m");
@@ -132,7 +132,7 @@ public sealed class FailedFirstStartTests
         _ = (await client.PutAsync("startup", "served")).Answer;
     }
 
-    /// <summary>A data directory that does not exist yet, and a port that somebody else has.</summary>
+    /// <summary>A data directory that does not exist yet, and a port that is already in use.</summary>
     private sealed class Scene : IDisposable
     {
         private readonly TempDirectory _directory = new();
@@ -146,7 +146,7 @@ public sealed class FailedFirstStartTests
 
         public string Data => _directory.At("data");
 
-        /// <summary>The file that says that a member was founded.</summary>
+        /// <summary>The file that marks a bootstrapped member.</summary>
         public string Marker => Path.Combine(Data, "member", "format");
 
         public string Missing => _directory.At("missing");

@@ -4,7 +4,10 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance.Startup;
 
-/// <summary>A member that has run ignores <c>--initial-cluster</c>; when the flag describes another cluster than its own, the log says so.</summary>
+/// <summary>
+/// Tests that a member with existing data ignores <c>--initial-cluster</c>, and warns if it describes a different
+/// cluster.
+/// </summary>
 public sealed class IgnoredInitialClusterTests
 {
     private const string Warning = "ignoring --initial-cluster";
@@ -25,7 +28,7 @@ public sealed class IgnoredInitialClusterTests
             cluster = (await client.PutAsync("startup", "served")).Answer.Header.ClusterId;
         }
 
-        // It was to be a cluster of two, and the first start did not know.
+        // The flag now lists a second member that the first startup did not have.
         var log = await StartAsync(place with { InitialCluster = $"{place.InitialCluster},other={added}" }, directory.At("data"));
         var line = Assert.Single(log.Split('\n'), line => line.Contains(Warning, StringComparison.Ordinal));
         Assert.Contains($"\"cluster-id\":\"{cluster:x}\"", line, StringComparison.Ordinal);
@@ -42,14 +45,14 @@ public sealed class IgnoredInitialClusterTests
             learner = (await client.Grpc.CallAsync<MemberAddResponse>("/etcdserverpb.Cluster/MemberAdd", add)).Answer.Member.ID;
         }
 
-        // The flag as it was, in step with the members, and behind them.
+        // No warning is expected when the flag is unchanged, matches the members or lags behind them.
         Assert.DoesNotContain(Warning, await StartAsync(place, directory.At("data")), StringComparison.Ordinal);
         var grown = place with { InitialCluster = $"{place.InitialCluster},other={added}" };
         Assert.DoesNotContain(Warning, await StartAsync(grown, directory.At("data"), learner), StringComparison.Ordinal);
         Assert.DoesNotContain(Warning, await StartAsync(grown, directory.At("data")), StringComparison.Ordinal);
     }
 
-    /// <summary>The log of one start; before it ends a member may be removed.</summary>
+    /// <summary>Starts and stops the member and returns its log. Optionally removes a member before stopping.</summary>
     private static async Task<string> StartAsync(ServerPlace place, string data, ulong? remove = null)
     {
         await using var member = ServerProcess.Create(ServerTarget.UnderTest, place, data);

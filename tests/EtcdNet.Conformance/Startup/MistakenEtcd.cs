@@ -2,13 +2,15 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance.Startup;
 
-/// <summary>Real etcds that are told to use directories of EtcdNet.</summary>
+/// <summary>Starts a real etcd on EtcdNet's directories.</summary>
 internal static class MistakenEtcd
 {
-    /// <summary>Both installed releases of etcd, with flags, with variables, and told to force its way.</summary>
+    /// <summary>
+    /// Asserts that both installed etcd releases fail to start with flags, with environment variables, and when forced.
+    /// </summary>
     /// <param name="guard">The guard file that etcd's log must name.</param>
-    /// <param name="kept">Directories that must stay as they are.</param>
-    /// <param name="flags">What etcd is told.</param>
+    /// <param name="kept">The directories that must not change.</param>
+    /// <param name="flags">The flags for etcd.</param>
     public static async Task AssertRefusedAsync(string guard, string[] kept, params string[] flags)
     {
         var before = ListOf(kept);

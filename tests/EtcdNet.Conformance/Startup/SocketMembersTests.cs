@@ -5,14 +5,14 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance.Startup;
 
-/// <summary>A cluster on one machine whose members reach each other at unix sockets.</summary>
+/// <summary>Tests a cluster whose members communicate over Unix sockets.</summary>
 public sealed class SocketMembersTests
 {
     [Fact]
     public async Task Members_found_a_cluster_replicate_and_restart_over_unix_sockets()
     {
         using var directory = new TempDirectory();
-        // With a blank, and longer than a label of a host name.
+        // The path contains spaces and is longer than a DNS label.
         string[] urls = [.. Enumerable.Range(0, 3).Select(number => $"unix://{directory.At($"a member that listens at its socket {number}")}")];
         string cluster = string.Join(',', urls.Select(static (url, number) => $"m{number}={url}"));
         await using ServerGroup members = await ServerGroup.StartAsync(urls.Select((url, number) => ServerProcess.Create(
@@ -24,7 +24,7 @@ public sealed class SocketMembersTests
         Assert.Equal("1", (await last.RangeAsync("a")).Answer.Kvs.Single().Value.ToStringUtf8());
 
         await members[2].KillAsync();
-        // It may have been the leader.
+        // The stopped member may have been the leader.
         await Deadline.UntilAsync(async () => (await first.PutAsync("a", "2")).Status == GrpcStatus.OK, TimeSpan.FromSeconds(60));
         await members[2].StartAsync();
         Assert.Equal("2", (await last.RangeAsync("a")).Answer.Kvs.Single().Value.ToStringUtf8());

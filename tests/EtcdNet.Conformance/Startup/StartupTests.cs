@@ -8,7 +8,9 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance.Startup;
 
-/// <summary>A server that cannot start says what was wrong and ends; it never harms data that is there.</summary>
+/// <summary>
+/// Tests that a server that cannot start reports the reason and exits without damaging existing data.
+/// </summary>
 [SupportedOSPlatform("linux")]
 public sealed class StartupTests
 {
@@ -83,7 +85,7 @@ public sealed class StartupTests
         await AssertServesAsync(owner);
         await using (var second = Command.Start(owner.Target.Binary, Arguments(owner.DataDirectory)))
         {
-            // EtcdNet ends; a real etcd waits for the lock for ever.
+            // EtcdNet exits, whereas a real etcd waits for the lock indefinitely.
             if (owner.Target.IsEtcdNet)
             {
                 var result = await second.FinishAsync(TimeSpan.FromSeconds(15));
@@ -102,7 +104,7 @@ public sealed class StartupTests
     public async Task Directories_that_others_may_use_are_warned_of()
     {
         using var directory = new TempDirectory();
-        // A real etcd puts a new directory in the place of the one for its log.
+        // A real etcd replaces its WAL directory with a new one.
         string[] wide = ServerTarget.UnderTest.IsEtcdNet ? [directory.At("data"), directory.At("wal")] : [directory.At("data")];
         foreach (var path in wide)
             Directory.CreateDirectory(path, (UnixFileMode)0x1ED);
@@ -119,7 +121,7 @@ public sealed class StartupTests
         using var directory = new TempDirectory();
         var data = directory.At("closed/data");
         Directory.CreateDirectory(directory.At("closed"), UnixFileMode.UserRead | UnixFileMode.UserExecute);
-        // Root may write everywhere unless it gives up that right.
+        // Root can write anywhere unless it drops these capabilities.
         string[] launcher = System.Environment.IsPrivilegedProcess ? ["setpriv", "--bounding-set=-dac_override,-dac_read_search"] : ["env"];
         foreach (string[] words in new[] { [], new[] { "config", "check" } })
         {
@@ -151,7 +153,7 @@ public sealed class StartupTests
     {
         if (!ServerTarget.UnderTest.IsEtcdNet)
         {
-            // A real etcd has it; it only refuses a bad value.
+            // A real etcd supports this flag and rejects only an invalid value.
             var bad = await RunAsync("--discovery-srv-name");
             Assert.Equal(2, bad.ExitCode);
             return;
@@ -182,7 +184,7 @@ public sealed class StartupTests
         await using (var member = await ServerProcess.StartAsync())
             Assert.Equal(0, await LockedAsync(member));
 
-        // Without the capability the small limit of a user counts.
+        // Without the capability, the user's small memory lock limit applies.
         using var directory = new TempDirectory();
         string[] command = [ServerTarget.UnderTest.Binary, "--memory-mlock", .. Arguments(directory.At("data"))];
         var refused = await Command.RunAsync("prlimit", ["--memlock=65536", .. allowed ? ["setpriv", "--bounding-set=-ipc_lock"] : Array.Empty<string>(), .. command], limit: TimeSpan.FromSeconds(60));
@@ -202,7 +204,7 @@ public sealed class StartupTests
     {
         if (!ServerTarget.UnderTest.IsEtcdNet)
             return; // a real etcd has other sizes
-        // Nothing is collected by itself below 64 MiB of dead bytes.
+        // Automatic space reclamation does not start below 64 MiB of dead data.
         await using var member = await ServerProcess.StartAsync(null, null, "--experimental-bootstrap-defrag-threshold-megabytes=4");
         Assert.Contains("skipping defragmentation", member.Log, StringComparison.Ordinal);
         using var client = new EtcdClient(member.ClientUrl);
@@ -238,7 +240,7 @@ public sealed class StartupTests
         if (!ServerTarget.UnderTest.IsEtcdNet)
             return; // the gate is new in 3.6
 
-        // The member advertises an address of TEST-NET-1, which no machine has: whoever dials from it fails.
+        // The member advertises an unassigned TEST-NET-1 address, so using it as the source address fails.
         foreach (var on in new[] { false, true })
         {
             var other = FreePorts.Take(1)[0];
@@ -293,7 +295,7 @@ public sealed class StartupTests
     [InlineData(false, "skipping initial election tick advance")]
     public async Task The_first_election_of_a_cluster_is_shortened_unless_told_not_to(bool advance, string says)
     {
-        // There has to be something left to shorten when the members have found each other.
+        // The timeout must be long enough that some of it remains after the members connect.
         await using var group = await ServerGroup.StartAsync(3, $"--initial-election-tick-advance={advance}", $"--election-timeout={(advance ? 6000 : 1000)}");
         Assert.Contains(group, member => member.Log.Contains(says, StringComparison.Ordinal));
         Assert.DoesNotContain(group, member => member.Log.Contains(advance ? "skipping initial" : "fast-forwarding", StringComparison.Ordinal));

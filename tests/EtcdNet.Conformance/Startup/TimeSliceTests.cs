@@ -3,7 +3,9 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance.Startup;
 
-/// <summary>Threads that wake up go before busy neighbours, without a higher priority.</summary>
+/// <summary>
+/// Tests that server threads get short time slices, so that they preempt busy processes without a higher priority.
+/// </summary>
 public sealed class TimeSliceTests
 {
     private const string Slice = "se.slice";
@@ -13,7 +15,7 @@ public sealed class TimeSliceTests
     [Fact]
     public async Task All_threads_want_short_time_slices_and_keep_their_nice_value()
     {
-        // Linux has them since 6.12, and tells of them if it was built so.
+        // Custom slices need Linux 6.12, and are visible in /proc only with some kernel configurations.
         if (!ServerTarget.UnderTest.IsEtcdNet || Values("/proc/self/sched", Slice).Length == 0)
             return;
         int own = int.Parse(Assert.Single(Values("/proc/self/sched", Priority)), CultureInfo.InvariantCulture);

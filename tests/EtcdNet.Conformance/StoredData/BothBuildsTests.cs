@@ -5,10 +5,10 @@ using Google.Protobuf;
 
 namespace EtcdNet.Conformance.StoredData;
 
-/// <summary>The native executable and the build of <c>dotnet run</c> take turns on one data directory.</summary>
+/// <summary>Runs the native executable and the <c>dotnet run</c> build alternately on one data directory.</summary>
 public sealed class BothBuildsTests
 {
-    /// <summary>The last one is stored in two parts.</summary>
+    /// <summary>The value sizes. The largest value is stored in two parts.</summary>
     private static readonly int[] s_valueBytes = [0, 256, 70_000, 1_200_000];
 
     [Fact]
@@ -52,7 +52,7 @@ public sealed class BothBuildsTests
     private static async Task<Contents> ReadAsync(EtcdClient client)
     {
         RangeResponse pairs = (await client.RangeAsync(new RangeRequest { Key = ByteString.CopyFrom(0), RangeEnd = ByteString.CopyFrom(0) })).Answer;
-        // Each start has a term of its own.
+        // Every restart begins a new term.
         pairs.Header.RaftTerm = 0;
         return new Contents(pairs, (await client.HashKvAsync(0)).Answer.Hash, (await client.LeasesAsync()).Answer.Leases.Count);
     }

@@ -9,8 +9,8 @@ using EtcdNet.Testing.Processes;
 namespace EtcdNet.Conformance.StoredData;
 
 /// <summary>
-/// What etcdctl finds in the data of a fixture, as the text that lies beside it: checksums of all keys with their revisions at three
-/// revisions, the hash, leases, users, a role, who may read what, members, and that the compacted past stays away.
+/// Uses etcdctl to produce the report that is stored with each fixture. It covers key checksums at three revisions, the
+/// hash, leases, users, a role, read permissions, members and the error for a compacted revision.
 /// </summary>
 internal static partial class StoredDataReport
 {
@@ -42,7 +42,9 @@ internal static partial class StoredDataReport
         return report.Append(ReasonOf(await root.RunFailingAsync([.. asRoot, "get", "svc/a", "--rev", Text(CompactedRevision - 1)]))).ToString();
     }
 
-    /// <summary>SHA-256 of the keys as <c>json.dumps(kvs, sort_keys=True)</c> of Python writes them.</summary>
+    /// <summary>
+    /// Returns the SHA-256 of the keys as formatted by Python's <c>json.dumps(kvs, sort_keys=True)</c>.
+    /// </summary>
     private static string SumOf(JsonElement kvs)
     {
         var texts = kvs.EnumerateArray().Select(static kv =>

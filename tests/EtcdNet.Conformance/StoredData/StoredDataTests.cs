@@ -9,8 +9,9 @@ using Google.Protobuf;
 namespace EtcdNet.Conformance.StoredData;
 
 /// <summary>
-/// What a released version stored is there in this one, whole. A fixture is <c>formatN-COMMIT.tgz</c>, the data directory <c>keep</c> of a member
-/// that was killed, with <c>formatN-COMMIT.txt</c> beside it (<see cref="StoredDataReport"/>); each format keeps its own.
+/// Tests that data written by earlier builds is read back intact. Each storage format has a fixture
+/// <c>formatN-COMMIT.tgz</c> with the data directory <c>keep</c> of a killed member, and the expected
+/// <see cref="StoredDataReport"/> in <c>formatN-COMMIT.txt</c>.
 /// </summary>
 public sealed class StoredDataTests
 {
@@ -27,16 +28,16 @@ public sealed class StoredDataTests
         using var directory = new TempDirectory();
         await UnpackAsync(fixture, directory.Path);
         var expected = await File.ReadAllTextAsync(Path.Combine(Folder, fixture + ".txt"));
-        // It advertises what it did; nobody dials it.
+        // Advertise the original URL. No client connects to it.
         await using var member = ServerProcess.Create(
             ServerTarget.UnderTest, ServerPlace.OnLoopback("keep"), directory.At("keep"), "--advertise-client-urls=http://127.0.0.1:23880");
         await member.StartAsync();
         Assert.Equal(expected, await StoredDataReport.OfAsync(member));
-        // Once more from what this version has written, after a stop and after a kill.
+        // Verify the data again after this build has written to it, following a shutdown and a kill.
         Assert.Equal(0, await member.TerminateAsync());
         await member.StartAsync();
         await member.KillAsync();
-        // From its first start on a real etcd leaves the directory alone.
+        // After the first startup, a real etcd must reject the directory.
         string data = directory.At("keep");
         await MistakenEtcd.AssertRefusedAsync(directory.At("keep/member/snap"), [data], "--data-dir", data);
         Assert.Empty(Directory.GetFileSystemEntries(data, ".*"));
@@ -45,8 +46,9 @@ public sealed class StoredDataTests
     }
 
     /// <summary>
-    /// Each key is named REVISION/PLACE after its write, and has its name as its value. In an index of 2 MiB 93/8 hides 13/92, and 444/123 the second part of 397/8,
-    /// whose value is zeros; in that of 4 MiB, which they were written with, they do not.
+    /// Each key is named REVISION/POSITION after its write, and its value is its name. In a 2 MiB index, 93/8 collides
+    /// with 13/92, and 444/123 with the second part of 397/8, whose value is zeros. The data was written with a 4 MiB
+    /// index, where they do not collide.
     /// </summary>
     [Fact]
     public async Task Records_that_collide_only_in_a_smaller_index_are_read_and_compacted()
@@ -57,7 +59,8 @@ public sealed class StoredDataTests
         await UnpackAsync("collisions-d892f56", directory.Path);
         await using var member = ServerProcess.Create(ServerTarget.UnderTest, ServerPlace.OnLoopback("keep"), directory.At("keep"));
         await member.StartAsync();
-        // It would be whole, too, if it had given its checkpoints up and applied all of the log again.
+        // The data would also be intact if the member had discarded its checkpoints and replayed the WAL, so rule that
+        // out.
         Assert.DoesNotContain(member.Log.Split('\n'), static line => line.Contains("\"warn\"", StringComparison.Ordinal) && line.Contains("checkpoint", StringComparison.Ordinal));
         using var client = new EtcdClient(member.ClientUrl);
         ByteString all = ByteString.CopyFrom(0), zeros = ByteString.CopyFrom(new byte[1_100_000]);

@@ -4,15 +4,15 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance.Takeover;
 
-/// <summary>A real etcd that has served, and EtcdNet in its place.</summary>
+/// <summary>A workspace in which a real etcd runs first and EtcdNet then imports its data directory.</summary>
 internal sealed class EtcdDirectory : IDisposable
 {
     private readonly TempDirectory _directory = new();
 
-    /// <summary>Where it serves, and EtcdNet after it.</summary>
+    /// <summary>The name and addresses that both servers use.</summary>
     public ServerPlace Place { get; } = ServerPlace.OnLoopback("moved");
 
-    /// <summary>Where the members of a cluster serve.</summary>
+    /// <summary>Returns the names and addresses for a three-member cluster.</summary>
     public static ServerPlace[] ThreePlaces()
     {
         ServerPlace[] places = [.. Enumerable.Range(1, 3).Select(static i => ServerPlace.OnLoopback($"m{i}"))];
@@ -20,10 +20,10 @@ internal sealed class EtcdDirectory : IDisposable
         return [.. places.Select(place => place with { InitialCluster = all })];
     }
 
-    /// <summary>A path beside the data.</summary>
+    /// <summary>Returns a path inside the workspace.</summary>
     public string At(string name) => _directory.At(name);
 
-    /// <summary>A copy of a data directory, as it is at this moment.</summary>
+    /// <summary>Copies the current contents of a server's data directory.</summary>
     public async Task<string> CopyAsync(ServerProcess server, string name)
     {
         CommandResult copied = await Command.RunAsync("cp", ["-a", server.DataDirectory, At(name)], limit: TimeSpan.FromSeconds(60));
@@ -31,11 +31,11 @@ internal sealed class EtcdDirectory : IDisposable
         return At(name);
     }
 
-    /// <summary>A server of any kind that is not started yet.</summary>
+    /// <summary>Creates a server without starting it.</summary>
     public ServerProcess Create(ServerTarget target, string dataDirectory, params string[] arguments) =>
         ServerProcess.Create(target, Place, Path.Combine(_directory.Path, dataDirectory), arguments);
 
-    /// <summary>Starts EtcdNet on what an etcd has left.</summary>
+    /// <summary>Starts EtcdNet on etcd's data directory.</summary>
     public async Task<ServerProcess> TakeOverAsync(string dataDirectory, params string[] arguments)
     {
         ServerProcess server = Create(ServerTarget.UnderTest, dataDirectory, arguments);
@@ -51,7 +51,7 @@ internal sealed class EtcdDirectory : IDisposable
         }
     }
 
-    /// <summary>What a server holds that has just taken a directory over; its members are those that the etcd had.</summary>
+    /// <summary>Reports a server's contents and members, which must be unchanged by an import.</summary>
     public static async Task<string> ReportAsync(ServerProcess server, params long[] revisions)
     {
         using var client = new EtcdClient(server.ClientUrl);

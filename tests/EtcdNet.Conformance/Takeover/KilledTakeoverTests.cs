@@ -7,7 +7,10 @@ using Xunit.Abstractions;
 
 namespace EtcdNet.Conformance.Takeover;
 
-/// <summary>kill -9 while the data of an etcd is taken over, at random moments, until it succeeds. More rounds with ETCDNET_KILL_ROUNDS.</summary>
+/// <summary>
+/// Sends SIGKILL at random moments during the import of etcd's data, until it succeeds. ETCDNET_KILL_ROUNDS sets the
+/// number of rounds.
+/// </summary>
 public sealed class KilledTakeoverTests(ITestOutputHelper output) : IDisposable
 {
     private const int KillsMax = 6;
@@ -50,7 +53,7 @@ public sealed class KilledTakeoverTests(ITestOutputHelper output) : IDisposable
         Assert.True(kills > 0, "it was never killed before it was done");
     }
 
-    /// <summary>Starts it again and again, and kills it each time when so many bytes of the new member are on the disk.</summary>
+    /// <summary>Starts the member repeatedly, and kills it each time it has written a random number of bytes.</summary>
     private static async Task<int> KillAsync(ServerProcess member, Random random)
     {
         for (int kills = 0; kills < KillsMax; kills++)

@@ -3,7 +3,7 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance.Takeover;
 
-/// <summary>What cannot be taken over is named, and stays as it is.</summary>
+/// <summary>Tests that a directory that cannot be imported is reported and left unchanged.</summary>
 public sealed class RefusalTests : IDisposable
 {
     private readonly EtcdDirectory _etcd = new();
@@ -31,7 +31,7 @@ public sealed class RefusalTests : IDisposable
         await AssertRefusedAsync(server, "neighbour", "holds photos, which is not part of a member's data", static path => Directory.CreateDirectory(Path.Combine(path, "photos")));
     }
 
-    /// <summary>With a log elsewhere, and what cannot be renamed away.</summary>
+    /// <summary>Covers a separate WAL directory, and directories that cannot be renamed.</summary>
     [Fact]
     public async Task Logs_and_directories_of_others()
     {
@@ -64,7 +64,9 @@ public sealed class RefusalTests : IDisposable
         await AssertUnchangedByRefusalAsync(directory, reason, etcd.IsRunning, arguments);
     }
 
-    /// <summary>Starts EtcdNet on a directory and asserts that it exits for a reason without changing a file.</summary>
+    /// <summary>
+    /// Starts EtcdNet on a directory and asserts that it exits with the given reason without changing any file.
+    /// </summary>
     internal static async Task AssertUnchangedByRefusalAsync(
         string directory, string reason, bool isInUse = false, params string[] arguments)
     {
@@ -76,7 +78,9 @@ public sealed class RefusalTests : IDisposable
         Assert.Equal(before, Describe(directory, isInUse));
     }
 
-    /// <summary>Names and times of all files; a running etcd writes on.</summary>
+    /// <summary>
+    /// Lists the name, size and modification time of each file. Times are ignored while etcd is still writing.
+    /// </summary>
     private static string Describe(string directory, bool isInUse) => string.Join('\n', new DirectoryInfo(directory).EnumerateFiles("*", SearchOption.AllDirectories)
         .Select(file => $"{file.FullName} {(isInUse ? 0 : file.LastWriteTimeUtc.Ticks)} {file.Length}").Order(StringComparer.Ordinal));
 

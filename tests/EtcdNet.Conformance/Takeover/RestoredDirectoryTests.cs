@@ -8,7 +8,7 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance.Takeover;
 
-/// <summary>EtcdNet starts on what etcd's tools make of a snapshot: the restore that people know, with EtcdNet at its end.</summary>
+/// <summary>Tests that EtcdNet starts on a directory that etcd's tools restored from a snapshot.</summary>
 public sealed class RestoredDirectoryTests : IDisposable
 {
     private readonly EtcdDirectory _etcd = new();
@@ -33,7 +33,9 @@ public sealed class RestoredDirectoryTests : IDisposable
         Assert.Equal(expected, await EtcdDirectory.ReportAsync(member, revisions));
     }
 
-    /// <summary>etcd's tools leave the voters of the former cluster in a database of release 3.6, and those of 3.4 also its members.</summary>
+    /// <summary>
+    /// etcd's tools leave the old cluster's voters in a 3.6 database. The 3.4 tools also leave its members.
+    /// </summary>
     [Theory]
     [InlineData(EtcdCtlPrograms.Debian)]
     [InlineData("")]
@@ -49,7 +51,10 @@ public sealed class RestoredDirectoryTests : IDisposable
         Assert.Equal(expected, await EtcdDirectory.ReportAsync(member, revisions));
     }
 
-    /// <summary>Watchers and caches must not meet a revision twice: what was there counts as compacted, and the next revision is far ahead.</summary>
+    /// <summary>
+    /// Watchers and caches must never see a revision twice, so the restored history is marked compacted and the
+    /// revision jumps ahead.
+    /// </summary>
     [Fact]
     public async Task A_bumped_revision_stays_bumped()
     {
@@ -110,7 +115,10 @@ public sealed class RestoredDirectoryTests : IDisposable
         }
     }
 
-    /// <summary>A snapshot of a server, the installed etcd unless another is named, or its database as somebody copied it, and what was in it.</summary>
+    /// <summary>
+    /// Saves a snapshot of a server (by default the installed etcd) or copies its database. Returns the file and the
+    /// expected contents.
+    /// </summary>
     private async Task<(string File, string Expected, long[] Revisions)> SaveAsync(bool copied, ServerTarget? source = null)
     {
         await using ServerProcess etcd = _etcd.Create(source ?? ServerTarget.Installed, "etcd");
@@ -131,11 +139,12 @@ public sealed class RestoredDirectoryTests : IDisposable
         return (file, expected, revisions);
     }
 
-    /// <param name="tool">An etcdctl; empty: the newest etcdutl.</param>
-    /// <param name="file">The snapshot.</param>
-    /// <param name="place">Whose data it becomes.</param>
-    /// <param name="directory">Where.</param>
-    /// <param name="flags">More.</param>
+    /// <summary>Restores a snapshot with one of etcd's tools.</summary>
+    /// <param name="tool">The path of an etcdctl, or empty for the newest etcdutl.</param>
+    /// <param name="file">The snapshot file.</param>
+    /// <param name="place">The member to restore.</param>
+    /// <param name="directory">The data directory to create.</param>
+    /// <param name="flags">Additional flags.</param>
     private async Task RestoreAsync(string tool, string file, ServerPlace place, string directory, string[] flags)
     {
         string program = tool.Length > 0 ? tool : Path.Combine(Path.GetDirectoryName(ServerTarget.Oracle.Binary)!, "etcdutl");

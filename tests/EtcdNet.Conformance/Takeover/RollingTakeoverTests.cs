@@ -7,7 +7,7 @@ using Xunit.Abstractions;
 
 namespace EtcdNet.Conformance.Takeover;
 
-/// <summary>A cluster of etcd becomes one of EtcdNet member by member, in their own directories, while it takes writes.</summary>
+/// <summary>Migrates an etcd cluster to EtcdNet in place, one member at a time, while it accepts writes.</summary>
 public sealed class RollingTakeoverTests(ITestOutputHelper output) : IDisposable
 {
     private static readonly TimeSpan s_limit = TimeSpan.FromSeconds(60);
@@ -37,7 +37,7 @@ public sealed class RollingTakeoverTests(ITestOutputHelper output) : IDisposable
             {
                 await members[i].TerminateAsync();
                 using var other = new EtcdClient(members[(i + 1) % members.Length].ClientUrl);
-                // Unless the leader is gone, which takes a moment to be noticed.
+                // Retry, because the stopped member may have been the leader and an election takes time.
                 await Deadline.UntilAsync(async () => (await other.PutAsync("count", $"{i}")) is { Status: GrpcStatus.OK, Answer: var put } && (written = put.Header.Revision) > 0, s_limit);
                 members[i] = Create(ServerTarget.UnderTest, places[i]);
                 await members[i].StartAsync();
@@ -53,7 +53,7 @@ public sealed class RollingTakeoverTests(ITestOutputHelper output) : IDisposable
 
     private ServerProcess Create(ServerTarget target, ServerPlace place) => ServerProcess.Create(target, place, _directory.At(place.Name));
 
-    /// <summary>All have the same at a revision.</summary>
+    /// <summary>Returns whether all members have the same contents at a revision.</summary>
     private static async Task<bool> AgreeAsync(ServerProcess[] members, long revision)
     {
         var reports = new HashSet<string>();

@@ -10,7 +10,10 @@ using Xunit.Abstractions;
 
 namespace EtcdNet.Conformance.Takeover;
 
-/// <summary>EtcdNet is started on the data directory of a real etcd, and goes on as the same member with the same data; so does an etcd afterwards.</summary>
+/// <summary>
+/// Tests that EtcdNet imports a real etcd's data directory with the same identity and data, and that etcd can take the
+/// data back afterwards.
+/// </summary>
 public sealed class TakeoverTests(ITestOutputHelper output) : IDisposable
 {
     private const int Keys = 50_000;
@@ -29,7 +32,7 @@ public sealed class TakeoverTests(ITestOutputHelper output) : IDisposable
         ServerTarget release = binary == ServerTarget.Oracle.Binary ? ServerTarget.Oracle : ServerTarget.Installed;
         int seed = TestSeed.Next();
         output.WriteLine($"{release.Name}, seed {seed}");
-        // A short log, so that what is needed of it begins in the middle.
+        // A low snapshot count makes the replay start in the middle of the WAL.
         await using ServerProcess etcd = _etcd.Create(release, "etcd", "--snapshot-count", "400");
         await etcd.StartAsync();
         using var client = new EtcdClient(etcd.ClientUrl);
@@ -38,7 +41,7 @@ public sealed class TakeoverTests(ITestOutputHelper output) : IDisposable
         await ServerContents.FoundAsync(client, random, Keys);
         (long compacted, long last) = await ServerContents.FillAsync(client, random, Keys, txns: 60);
         long[] revisions = [compacted + 1, (compacted + last) / 2, last];
-        // After a compaction etcd gives another hash until it is started again.
+        // After a compaction, etcd returns a different hash until it restarts.
         await etcd.TerminateAsync();
         await etcd.StartAsync();
         string expected = await ServerContents.ReportAsync(client, revisions);
@@ -63,7 +66,9 @@ public sealed class TakeoverTests(ITestOutputHelper output) : IDisposable
         }
     }
 
-    /// <summary>It is a member like any other: takes writes, is restarted, keeps etcd away, and gives all back.</summary>
+    /// <summary>
+    /// Checks that the imported member accepts writes, restarts, makes etcd reject its directory, and exports all data.
+    /// </summary>
     private async Task ContinueAsync(ServerProcess member, EtcdClient client, string expected, long[] revisions)
     {
         long before = (await client.StatusAsync()).Answer.Header.Revision;
@@ -83,8 +88,8 @@ public sealed class TakeoverTests(ITestOutputHelper output) : IDisposable
         Assert.Equal("and on", (await other.RangeAsync("on")).Answer.Kvs.Single().Value.ToStringUtf8());
     }
 
-    /// <summary>Four write until the etcd is gone.</summary>
-    /// <returns>What was acknowledged to each last.</returns>
+    /// <summary>Runs four writers and kills etcd.</summary>
+    /// <returns>The last acknowledged value of each writer.</returns>
     private static async Task<int[]> WriteAndKillAsync(ServerProcess etcd, EtcdClient client)
     {
         int written = 0;

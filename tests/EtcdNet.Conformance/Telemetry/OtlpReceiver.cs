@@ -6,7 +6,7 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance.Telemetry;
 
-/// <summary>A collector of the OpenTelemetry protocol that keeps what it is sent.</summary>
+/// <summary>An OTLP collector that stores everything it receives.</summary>
 internal sealed class OtlpReceiver : IAsyncDisposable
 {
     private static readonly TimeSpan s_limit = TimeSpan.FromSeconds(60);
@@ -27,7 +27,7 @@ internal sealed class OtlpReceiver : IAsyncDisposable
             ]);
     }
 
-    /// <summary>host:port.</summary>
+    /// <summary>The listening address as host:port.</summary>
     public string Address { get; }
 
     public ConcurrentQueue<ExportTraceServiceRequest> Traces { get; } = new();
@@ -56,7 +56,7 @@ internal sealed class OtlpReceiver : IAsyncDisposable
         return Spans.First(wanted);
     }
 
-    /// <summary>Attributes by name, values as text.</summary>
+    /// <summary>Converts attributes to a dictionary of strings.</summary>
     public static Dictionary<string, string> Attributes(IEnumerable<KeyValue> attributes) => attributes.ToDictionary(
         attribute => attribute.Key,
         attribute => attribute.Value.ValueCase switch

@@ -5,7 +5,7 @@ using static EtcdNet.Conformance.Telemetry.OtlpReceiver;
 
 namespace EtcdNet.Conformance.Telemetry;
 
-/// <summary>The metrics and the log, sent to a collector.</summary>
+/// <summary>Tests the export of metrics and logs to an OTLP collector.</summary>
 public sealed class SignalsTests
 {
     private static readonly TimeSpan s_limit = TimeSpan.FromSeconds(60);
@@ -42,7 +42,7 @@ public sealed class SignalsTests
         var names = (await http.GetStringAsync("/metrics")).Split('\n').Where(line => line.StartsWith("# TYPE ", StringComparison.Ordinal)).Select(line => line.Split(' ')[2]);
         Assert.Empty(names.Except(Latest(receiver)!.Keys));
         Assert.Equal("tested", Attributes(receiver.Metrics.First().ResourceMetrics[0].Resource.Attributes)["service.name"]);
-        // Nobody asked for them.
+        // Traces and logs were not enabled.
         Assert.Empty(receiver.Traces);
         Assert.Empty(receiver.Logs);
     }
@@ -55,7 +55,7 @@ public sealed class SignalsTests
             ServerTarget.EtcdNet, null, "--distributed-tracing-address", receiver.Address, "--distributed-tracing-instance-id", "m1", "--etcdnet-otlp-logs");
         await server.TerminateAsync();
         var lines = server.Log.Split('\n').Where(line => line.StartsWith('{')).Select(line => System.Text.Json.JsonDocument.Parse(line).RootElement).ToArray();
-        // What the flags themselves have to say is said before the log is open, and what comes after the last sending is lost.
+        // Messages about flags precede the log's setup, and messages after the last export are lost.
         int first = Array.FindIndex(lines, line => line.GetProperty("msg").GetString() == "starting an etcd server");
         var records = receiver.Records;
         Assert.Equal(

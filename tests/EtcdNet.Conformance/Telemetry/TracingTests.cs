@@ -8,7 +8,7 @@ using static EtcdNet.Conformance.Telemetry.OtlpReceiver;
 
 namespace EtcdNet.Conformance.Telemetry;
 
-/// <summary>Spans of calls, by the flags and with the fields of etcd.</summary>
+/// <summary>Tests that RPC tracing uses etcd's flags and span attributes.</summary>
 public sealed class TracingTests
 {
     private const string TraceId = "0af7651916cd43dd8448eb211c80319c";
@@ -19,7 +19,7 @@ public sealed class TracingTests
 
     private static readonly RangeRequest s_range = new() { Key = ByteString.CopyFromUtf8("a") };
 
-    // The old names are known to 3.5 and 3.6 both.
+    // Both 3.5 and 3.6 accept the old flag names.
     private static string[] Flags(OtlpReceiver receiver, int samplesPerMillion) =>
     [
         "--experimental-enable-distributed-tracing", $"--experimental-distributed-tracing-address={receiver.Address}",
@@ -27,7 +27,7 @@ public sealed class TracingTests
         $"--experimental-distributed-tracing-sampling-rate={samplesPerMillion}",
     ];
 
-    /// <summary>The attributes are those of etcd 3.6; everything else is compared with the etcd that is here.</summary>
+    /// <summary>The attributes must match etcd 3.6. Everything else is compared with the local etcd.</summary>
     [Fact]
     public async Task A_span_is_that_of_etcd()
     {
@@ -47,7 +47,7 @@ public sealed class TracingTests
         Assert.InRange(span.EndTimeUnixNano, span.StartTimeUnixNano, span.StartTimeUnixNano + 60_000_000_000);
         var expected = Attributes(expectedSpan.Attributes);
         var found = Attributes(span.Attributes);
-        // This oracle may be built with a later otelgrpc than etcd 3.6, whose conventions put the service into the method.
+        // The oracle may use a newer otelgrpc than etcd 3.6, which includes the service in the method name.
         Assert.Equal("etcdserverpb.KV/Range", expected.TryGetValue("rpc.service", out string? service) ? $"{service}/{expected["rpc.method"]}" : expected["rpc.method"]);
         Assert.Equal(("grpc", "etcdserverpb.KV", "Range", "0"), (found["rpc.system"], found["rpc.service"], found["rpc.method"], found["rpc.grpc.status_code"]));
         Assert.Equal(Status.Types.StatusCode.Unset, expectedSpan.Status?.Code ?? Status.Types.StatusCode.Unset);
@@ -68,7 +68,7 @@ public sealed class TracingTests
         await RangeAsync(client, "nonsense");
         await RangeAsync(client, Sampled);
         await receiver.SpanAsync(_ => true);
-        // The end of the server sends what is left.
+        // Shutdown flushes the remaining spans.
         await server.TerminateAsync();
         Assert.Equal(TraceId, Convert.ToHexStringLower(Assert.Single(receiver.Spans).TraceId.Span));
     }
@@ -86,7 +86,7 @@ public sealed class TracingTests
         }
         await server.TerminateAsync();
         var spans = receiver.Spans;
-        // 200 throws of a coin: outside of this once in 10^17 runs.
+        // With 200 samples at 50%, the count falls outside this range once in 10^17 runs.
         Assert.InRange(spans.Count, 40, 160);
         Assert.All(spans, span => Assert.True(span.ParentSpanId.IsEmpty));
         Assert.Equal(spans.Count, spans.Select(span => span.TraceId).Distinct().Count());
@@ -101,7 +101,7 @@ public sealed class TracingTests
         using var client = new EtcdClient(server.ClientUrl);
         var refused = await client.RangeAsync(new RangeRequest());
         Assert.Equal(GrpcStatus.InvalidArgument, refused.Status);
-        // The server cannot be blamed for it.
+        // A client error does not set the span's error status.
         var span = await receiver.SpanAsync(span => Attributes(span.Attributes)["rpc.grpc.status_code"] == "3");
         Assert.Null(span.Status);
 
@@ -135,7 +135,7 @@ public sealed class TracingTests
             await Task.WhenAll(Enumerable.Range(0, 100).Select(_ => client.RangeAsync("a")));
         Assert.True(watch.Elapsed < s_limit, $"20,000 calls took {watch.Elapsed}");
         using var http = new HttpClient { BaseAddress = server.ClientUrl };
-        // Three signals, two attempts each at least, and more spans than fit.
+        // Wait for at least two attempts for each of the three signals, and for the span queue to overflow.
         await Deadline.UntilAsync(async () => await DroppedAsync(http, "traces") > 1000 && await DroppedAsync(http, "metrics") > 2, s_limit);
         Assert.Single(server.Log.Split('\n'), line => line.Contains("collector cannot be reached", StringComparison.Ordinal));
 

@@ -6,7 +6,7 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance.Tls;
 
-/// <summary>Client certificates that stand for users, at a real etcd and at EtcdNet.</summary>
+/// <summary>Tests user authentication by client certificate on a real etcd and on EtcdNet.</summary>
 public sealed class CertificateUserTests : IDisposable
 {
     private readonly TestCertificates _authority = new();
@@ -33,11 +33,11 @@ public sealed class CertificateUserTests : IDisposable
         Assert.Contains("permission denied", await RunAsync(bob, "get", "secret"), StringComparison.Ordinal);
         Assert.Contains("permission denied", await RunAsync(bob, "user", "list"), StringComparison.Ordinal);
         Assert.Contains("permission denied", await RunAsync(stranger, "get", "own"), StringComparison.Ordinal);
-        // A token comes first.
+        // A token takes precedence over the certificate.
         Assert.Contains("permission denied", await RunAsync(root, "get", "secret", "--user", "bob:bob"), StringComparison.Ordinal);
         Assert.Contains("OK", await RunAsync(bob, "put", "secret", "1", "--user", "root:root"), StringComparison.Ordinal);
 
-        // The gateway has a certificate too, and asks in nobody's name.
+        // A client certificate does not authenticate a gateway request.
         string curl = (await Command.RunAsync("curl",
             ["-sS", "--max-time", "20", "--cacert", _authority.Authority, "--cert", root.Item1, "--key", root.Item2, "-d", """{"key":"c2VjcmV0"}""", $"{secure.Url}/v3/kv/range"])).Output;
         if (target.IsEtcdNet)

@@ -3,7 +3,7 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance.Tls;
 
-/// <summary>Who is let in: the same callers with the same files at a real etcd and at EtcdNet, on the listener for clients and on the one for members.</summary>
+/// <summary>Compares which certificates a real etcd and EtcdNet accept on the client and peer listeners.</summary>
 public sealed class ClientCertificateTests : IDisposable
 {
     private readonly TestCertificates _root = new("root");
@@ -120,7 +120,7 @@ public sealed class ClientCertificateTests : IDisposable
         _root.Dispose();
     }
 
-    /// <summary>By HTTP/1.1: on its port for members etcd offers HTTP/2 and cannot speak it.</summary>
+    /// <summary>Connects with HTTP/1.1, because etcd's peer port advertises HTTP/2 but does not support it.</summary>
     private Task<bool> IsLetInAsync(string url, (string, string)? files) => SecureServer.IsLetInAsync(url, _root.Authority, files, "--http1.1");
 
     private static async Task LoggedAsync(ServerProcess server, int from, params string[] parts)

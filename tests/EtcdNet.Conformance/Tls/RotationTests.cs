@@ -6,7 +6,9 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance.Tls;
 
-/// <summary>Everything that is trusted and shown is replaced, again and again, while clients come and stay.</summary>
+/// <summary>
+/// Repeatedly rotates all certificates and CAs while clients open new connections and keep existing ones.
+/// </summary>
 public sealed class RotationTests
 {
     private const int Rounds = 10;
@@ -38,7 +40,7 @@ public sealed class RotationTests
                 TestCertificates.Replace(bundle, await File.ReadAllTextAsync(authority.Authority) + "\n" + await File.ReadAllTextAsync(next.Authority));
                 await InstallAsync(next);
                 Identity former = Interlocked.Exchange(ref client, new Identity(next.Issue("client")));
-                // Whoever is connecting with the former certificate may finish: the one after that has the new one.
+                // Let handshakes with the old certificate finish. The next connection uses the new one.
                 int[] seen = [.. requests];
                 await Deadline.UntilAsync(
                     () => Task.FromResult(requests.Zip(seen).All(static pair => pair.First > pair.Second + 1) || load.Any(static task => task.IsCompleted)), TimeSpan.FromSeconds(20));
@@ -83,7 +85,7 @@ public sealed class RotationTests
         answer.EnsureSuccessStatusCode();
     }
 
-    /// <summary>Whom the client trusts is no matter here: it changes with every round.</summary>
+    /// <summary>Creates a client that does not verify the server, whose CA changes in every round.</summary>
     private static HttpClient Client(Func<Identity> identity, Action opened) => new(new SocketsHttpHandler
     {
         SslOptions = new SslClientAuthenticationOptions

@@ -5,7 +5,7 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance.Tls;
 
-/// <summary>The usual clients over TLS, with and without a certificate of their own.</summary>
+/// <summary>Tests common clients over TLS, with and without client certificates.</summary>
 public sealed class SecureClientTests
 {
     [Theory]
@@ -44,7 +44,7 @@ public sealed class SecureClientTests
 
         CommandResult python = await Command.RunAsync("/usr/bin/python3", [Path.Combine(clients, "python", "secure.py"), .. arguments]);
         Assert.Equal("get 1\nwatch 2\n", python.Output + python.Error);
-        // Node warns of addresses in place of host names.
+        // Node.js warns when the TLS server name is an IP address.
         var environment = new Dictionary<string, string> { ["NODE_PATH"] = Path.Combine(ServerTarget.Artifacts(), "node", "node_modules"), ["NODE_NO_WARNINGS"] = "1" };
         CommandResult node = await Command.RunAsync("node", [Path.Combine(clients, "node", "secure.cjs"), .. arguments], environment: environment);
         Assert.Equal("get 1\nwatch 2\n", node.Output + node.Error);
@@ -64,7 +64,7 @@ public sealed class SecureClientTests
         {
             using var client = new TcpClient();
             await client.ConnectAsync(url.Host, url.Port);
-            // The head of a record that never comes.
+            // Send a TLS record header without its body.
             await client.GetStream().WriteAsync(new byte[] { 0x16, 3, 1, 2, 0 });
             Assert.Equal(0, await client.GetStream().ReadAsync(new byte[1]));
         }

@@ -4,7 +4,7 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance.Tls;
 
-/// <summary>Members that talk to each other over TLS, each with a certificate that the others demand.</summary>
+/// <summary>Tests a cluster whose members use mutual TLS.</summary>
 public sealed class SecureClusterTests
 {
     [Fact]
@@ -25,7 +25,8 @@ public sealed class SecureClusterTests
         }).ToArray());
         await EveryMemberHasAsync("before");
 
-        // The certificates of all are replaced while they run; the one that is started again dials and is dialled with new ones.
+        // Rotate all certificates while the members run. The restarted member's connections then use the new ones in
+        // both directions.
         foreach (ServerPlace place in places)
             middle.Issue(place.Name);
         await members[0].TerminateAsync();

@@ -4,18 +4,22 @@ using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance.Tls;
 
-/// <summary>A server that has TLS towards clients and members, and a plain listener beside it, which the tests themselves use.</summary>
+/// <summary>
+/// A server with TLS on its client and peer listeners, plus a plaintext listener for the test's own use.
+/// </summary>
 internal sealed class SecureServer : IAsyncDisposable
 {
     private SecureServer(ServerProcess process, string port) => (Process, Url) = (process, $"https://127.0.0.1:{port}");
 
-    /// <summary>The process.</summary>
     public ServerProcess Process { get; }
 
-    /// <summary>For clients, with TLS.</summary>
+    /// <summary>The TLS client URL.</summary>
     public string Url { get; }
 
-    /// <summary>Starts one whose certificate the authority has signed. It demands certificates from members, and from clients if told so.</summary>
+    /// <summary>
+    /// Starts a server with a certificate from the given CA. It requires certificates from peers, and from clients if
+    /// the arguments say so.
+    /// </summary>
     public static async Task<SecureServer> StartAsync(ServerTarget target, TestCertificates authority, params string[] arguments)
     {
         (string certificate, string key) = authority.Issue("server");
@@ -31,7 +35,7 @@ internal sealed class SecureServer : IAsyncDisposable
         try
         {
             await server.Process.StartAsync();
-            // etcd says that it is ready before this listener is.
+            // etcd reports ready before this listener is open.
             await Deadline.UntilAsync(
                 () => Task.FromResult(server.Process.Log.Contains("serving client traffic securely", StringComparison.Ordinal)), TimeSpan.FromSeconds(20));
             return server;
@@ -43,7 +47,7 @@ internal sealed class SecureServer : IAsyncDisposable
         }
     }
 
-    /// <summary>Whether curl gets an answer.</summary>
+    /// <summary>Returns whether curl gets a response.</summary>
     public static async Task<bool> IsLetInAsync(string url, string authority, (string Certificate, string Key)? identity, params string[] arguments)
     {
         string[] shown = identity is { } files ? ["--cert", files.Certificate, "--key", files.Key] : [];
@@ -51,7 +55,7 @@ internal sealed class SecureServer : IAsyncDisposable
         return result.ExitCode == 0;
     }
 
-    /// <summary>Runs an etcdctl over TLS; it must succeed.</summary>
+    /// <summary>Runs an etcdctl command over TLS. The command must succeed.</summary>
     public async Task<string> RunAsync(string program, string authority, (string Certificate, string Key)? identity, params string[] arguments)
     {
         string[] shown = identity is { } files ? ["--cert", files.Certificate, "--key", files.Key] : [];
