@@ -19,7 +19,7 @@ public sealed class ConfigurationTests(ITestOutputHelper output)
     public async Task A_configuration_means_to_EtcdNet_what_it_means_to_etcd()
     {
         if (!ServerTarget.UnderTest.IsEtcdNet || !ServerTarget.Oracle.AtLeast(3, 5))
-            return; // nothing to compare, or no etcd that tells its settings in this form
+            return; // Needs EtcdNet and an etcd that logs its settings in this format.
         int seed = TestSeed.Next();
         var generator = new CaseGenerator(new Random(seed));
         ConfigurationCase[] installed = [.. InstallerShapes.All];

@@ -12,7 +12,7 @@ internal static class BytesOnDisk
         }
         catch (IOException)
         {
-            return -1; // renamed meanwhile
+            return -1; // A file or directory was renamed during the scan.
         }
     }
 }

@@ -98,7 +98,7 @@ public sealed class KilledBackupTests(ITestOutputHelper output) : IDisposable
         }
         catch (FileNotFoundException)
         {
-            return -1; // it has its name now
+            return -1; // The backup was renamed to its final name.
         }
     }
 }

@@ -161,7 +161,7 @@ internal sealed class WatchPair : IDisposable
         _left.Send(cancel);
         _right.Send(cancel);
         if (!_watchers.Remove(id) && !_ended.Remove(id))
-            return; // nothing is answered
+            return; // The servers send no response.
         await AssertSameAsync();
         Compare(id);
     }

@@ -19,7 +19,7 @@ public sealed class SmallVolumeTests
     private static readonly ByteString _value = ByteString.CopyFrom(new byte[1_000_000]);
 
     [Theory]
-    [InlineData(100, 1, 40)] // what eight have under way at once would be a fifth of it
+    [InlineData(100, 1, 40)] // Eight concurrent writes would take a fifth of this volume.
     [InlineData(180, Writers, 110)]
     [InlineData(300, Writers, 220)]
     [InlineData(1024, Writers, 750)]
@@ -116,7 +116,7 @@ public sealed class SmallVolumeTests
     [Fact]
     public async Task When_others_take_the_room_for_the_next_log_file_deletes_still_go_through_and_starts_succeed()
     {
-        const int left = 14 << 20; // a log file has 16 MiB
+        const int left = 14 << 20; // A WAL segment is 16 MiB.
         await using var disk = await SmallDisk.MountAsync("size=1024m");
         await using var server = await ServerProcess.StartAsync(ServerTarget.EtcdNet, disk.DataDirectory);
         using var client = new EtcdClient(server.ClientUrl);

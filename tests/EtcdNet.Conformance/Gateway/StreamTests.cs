@@ -103,7 +103,7 @@ public sealed class StreamTests(ServerFixture fixture) : IClassFixture<ServerFix
     {
         await using var server = await ServerProcess.StartAsync(null, null, "--bcrypt-cost", "4");
         if (!server.Target.IsEtcdNet)
-            return; // 3.5 takes no token with its scheme, and puts one there itself
+            return; // etcd 3.5 adds the scheme to the token itself and then rejects it.
         using var http = new HttpClient { BaseAddress = server.ClientUrl };
         await HttpUsers.EnableAsync(http);
         var token = await HttpUsers.TokenAsync(http, "root");

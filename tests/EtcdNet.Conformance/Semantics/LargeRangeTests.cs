@@ -20,7 +20,7 @@ public sealed class LargeRangeTests(LargeRangeTests.Fixture fixture, ITestOutput
     public async Task A_large_range_is_whole_and_costs_little_memory()
     {
         const int AtATime = 4;
-        await CheckAsync(_all); // what the first call of all costs is not meant
+        await CheckAsync(_all); // Warm up, so that the cost of the first call is not counted.
         long before = PeakBytes();
         await Task.WhenAll(Enumerable.Range(0, AtATime).Select(_ => CheckAsync(_all)));
         long grown = PeakBytes() - before;

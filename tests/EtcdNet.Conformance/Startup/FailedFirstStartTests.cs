@@ -38,7 +38,7 @@ public sealed class FailedFirstStartTests
     public async Task Starts_that_fail_found_nothing_and_the_corrected_one_finds_nothing()
     {
         if (!ServerTarget.UnderTest.IsEtcdNet)
-            return; // a real etcd has some more ways to fail, and others to go on
+            return; // A real etcd fails on a different set of errors.
         using var scene = new Scene();
         foreach (var (failure, arguments) in s_failures)
         {

@@ -16,7 +16,7 @@ public sealed class IgnoredInitialClusterTests
     public async Task Another_cluster_is_named_and_ordinary_changes_of_the_members_are_not()
     {
         if (!ServerTarget.UnderTest.IsEtcdNet)
-            return; // a real etcd says nothing
+            return; // A real etcd logs no warning.
         using var directory = new TempDirectory();
         var place = ServerPlace.OnLoopback("m");
         var added = $"http://127.0.0.1:{FreePorts.Take(1)[0]}";

@@ -203,7 +203,7 @@ public sealed class StartupTests
     public async Task A_store_with_much_dead_space_is_defragmented_at_the_start()
     {
         if (!ServerTarget.UnderTest.IsEtcdNet)
-            return; // a real etcd has other sizes
+            return; // A real etcd has different file sizes.
         // Automatic space reclamation does not start below 64 MiB of dead data.
         await using var member = await ServerProcess.StartAsync(null, null, "--experimental-bootstrap-defrag-threshold-megabytes=4");
         Assert.Contains("skipping defragmentation", member.Log, StringComparison.Ordinal);
@@ -226,7 +226,7 @@ public sealed class StartupTests
     public async Task Without_a_journal_its_output_is_refused()
     {
         if (File.Exists("/run/systemd/journal/socket"))
-            return; // then it works: JournalTests speak its protocol
+            return; // The journal is available here. JournalTests covers that case.
         using var directory = new TempDirectory();
         var refused = await RunAsync(["--log-outputs", "systemd/journal", .. Arguments(directory.At("data"))]);
         Assert.Equal(1, refused.ExitCode);
@@ -238,7 +238,7 @@ public sealed class StartupTests
     public async Task A_member_that_sets_its_local_address_connects_from_no_other()
     {
         if (!ServerTarget.UnderTest.IsEtcdNet)
-            return; // the gate is new in 3.6
+            return; // The feature gate is new in 3.6.
 
         // The member advertises an unassigned TEST-NET-1 address, so using it as the source address fails.
         foreach (var on in new[] { false, true })
@@ -284,7 +284,7 @@ public sealed class StartupTests
         Assert.NotEmpty(Directory.GetFiles(log, "*", SearchOption.AllDirectories));
         Assert.False(Directory.Exists(Path.Combine(data, "member", "wal")));
         if (!ServerTarget.UnderTest.IsEtcdNet)
-            return; // it would found a new cluster over the data
+            return; // A real etcd would bootstrap a new cluster over the data.
         var refused = await RunAsync(Arguments(data));
         Assert.Equal(1, refused.ExitCode);
         Assert.Contains($"--wal-dir {log}", refused.Output + refused.Error, StringComparison.Ordinal);

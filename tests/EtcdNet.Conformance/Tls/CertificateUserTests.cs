@@ -43,7 +43,8 @@ public sealed class CertificateUserTests : IDisposable
         if (target.IsEtcdNet)
             Assert.Equal("etcdserver: user name is empty", JsonDocument.Parse(curl).RootElement.GetProperty("message").GetString());
         else
-            Assert.DoesNotContain("\"kvs\"", curl, StringComparison.Ordinal); // its gateway fails in another way beside a listener without TLS
+            // etcd's gateway fails differently with a plaintext listener.
+            Assert.DoesNotContain("\"kvs\"", curl, StringComparison.Ordinal);
 
         async Task<string> RunAsync((string Certificate, string Key) identity, params string[] arguments)
         {
