@@ -15,6 +15,7 @@ using EtcdNet.Server.Services;
 using EtcdNet.Server.Watch;
 using EtcdNet.StateMachine.Auth;
 using EtcdNet.StateMachine.Cluster;
+using EtcdNet.Storage.Faster;
 using Serilog;
 
 namespace EtcdNet.Server;
@@ -38,15 +39,18 @@ internal sealed class MemberComponents : IDisposable
     /// <param name="storage">The recovered storage.</param>
     /// <param name="core">The consensus components.</param>
     /// <param name="removed">Called when a peer reports that this member was removed.</param>
+    /// <param name="checkpointed">Called for each checkpoint.</param>
     /// <param name="time">The clock.</param>
     /// <param name="log">The process log.</param>
     /// <param name="stopping">Cancelled at shutdown to close client streams.</param>
-    public MemberComponents(MemberOptions options, MemberStorage storage, MemberCore core, Action removed, TimeProvider time, ILogger log, CancellationToken stopping)
+    public MemberComponents(
+        MemberOptions options, MemberStorage storage, MemberCore core, Action removed,
+        Action<CheckpointResult> checkpointed, TimeProvider time, ILogger log, CancellationToken stopping)
     {
         StateMachine.StateMachine machine = storage.Machine;
         MembershipStore members = machine.Members;
-        Housekeeping = (Housekeeping)core.Housekeeping;
-        Housekeeping.Compactions.Stopped = core.Stopped;
+        Housekeeping = new Housekeeping(
+            storage, options, core, () => Quota!.UsedFraction(0), () => CheckGrowth(0), checkpointed, log);
         Headers = new HeaderSource(core.State);
         var alarm = new NoSpaceAlarm(storage.MemberId, machine.Alarms, core.Proposer, log, stopping);
         WalRetention = new WalRetentionGuard(storage.Log, core.Writer, storage.Space.FindLowWalSpace, time, log);
@@ -62,10 +66,6 @@ internal sealed class MemberComponents : IDisposable
             IsReclaimPending = () =>
                 !machine.Alarms.HasNoSpace && (WalRetention.Reclaim() || Housekeeping.IsReclaimingSpace),
         };
-        Housekeeping.UsedQuota = () => Quota.UsedFraction(0);
-        // The applier may lag far behind the WAL, so the disk could fill up before it notices the growth.
-        core.Writer.Grew = () => CheckGrowth(storage.Entries.BytesAfter(core.State.AppliedIndex));
-        Housekeeping.StoreGrew = () => CheckGrowth(0);
         WatchHub = new WatchHub(machine.Store, options.ForWatches());
         machine.Store.WatchSink = WatchHub;
         WatchHub.SubscribeToAuthChanges(machine.Auth);
@@ -155,8 +155,8 @@ internal sealed class MemberComponents : IDisposable
         Backups.Dispose();
     }
 
-    // Retained WAL segments are freed before a lack of space raises the alarm.
-    private void CheckGrowth(long unappliedBytes)
+    /// <summary>Raises the NOSPACE alarm if space is short, unless retained WAL segments can be freed.</summary>
+    public void CheckGrowth(long unappliedBytes)
     {
         if (!WalRetention.Reclaim())
             Quota.CheckGrowth(unappliedBytes);

@@ -27,7 +27,7 @@ namespace EtcdNet.Server;
 /// <see cref="Open"/> recovers the data, <see cref="StartAsync"/> completes when the member can serve, and
 /// <see cref="DisposeAsync"/> shuts it down gracefully.
 /// </summary>
-public sealed class RunningMember : IAsyncDisposable
+public sealed class RunningMember : IAsyncDisposable, ICoreOwner
 {
     private static readonly TimeSpan s_stopTimeout = TimeSpan.FromSeconds(10);
 
@@ -56,15 +56,12 @@ public sealed class RunningMember : IAsyncDisposable
         var recovered =
             new RecoveredState(storage.Log, storage.Entries, storage.Machine, storage.Configuration, storage);
         _core = new MemberCore(
-            recovered, options.ForCore(storage.MemberId, time, log), core => new Housekeeping(storage, options, core, result => Checkpointed?.Invoke(result), log), time, log);
+            recovered, options.ForCore(storage.MemberId, time, log), core => new StageRouter(core, this), time, log);
         StorageSizing.Report(storage, options, _log);
         _threads = new ConsensusThreads(_core.Loop, _core.Writer, _core.Applier, _core.InlineWritePath, fatal, log);
         storage.WriteFailed = _threads.Fail;
-        _parts = new MemberComponents(options, storage, _core, OnRemoved, time, log, _stopping.Token);
-        _core.LeaderChanged = OnLeaderChanged;
-        _core.NewTermApplied = OnNewTermApplied;
-        _core.Applier.StateReplaced = WatchHub.OnRestored;
-        _core.Applier.Removed = OnRemoved;
+        _parts = new MemberComponents(
+            options, storage, _core, OnRemoved, result => Checkpointed?.Invoke(result), time, log, _stopping.Token);
     }
 
     /// <summary>The services that implement the client API.</summary>
@@ -157,6 +154,8 @@ public sealed class RunningMember : IAsyncDisposable
 
     internal Housekeeping Housekeeping => _parts.Housekeeping;
 
+    IHousekeeping ICoreOwner.Housekeeping => _parts.Housekeeping;
+
     /// <summary>Recovers a member from its data directory, or bootstraps a new one if the directory is empty.</summary>
     /// <param name="options">The member's settings.</param>
     /// <param name="fatal">Called when the member cannot continue and the process must exit.</param>
@@ -196,8 +195,7 @@ public sealed class RunningMember : IAsyncDisposable
     /// </param>
     public void Connect(IPeerTransport transport, IPeerClient? client = null)
     {
-        _core.Client = client;
-        _core.Loop.Transport = transport;
+        _core.Connect(transport, client);
         transport.MembersChanged(Machine.Members.Members, Machine.Members.Removed);
     }
 
@@ -321,7 +319,7 @@ public sealed class RunningMember : IAsyncDisposable
         await _firstElection.ConfigureAwait(false);
     }
 
-    private void OnLeaderChanged(LeaderChange change)
+    void ICoreOwner.OnLeaderChanged(LeaderChange change)
     {
         if (change.Leader != 0)
             LeaderChanges++;
@@ -332,13 +330,20 @@ public sealed class RunningMember : IAsyncDisposable
             _leaderKnown.TrySetResult();
     }
 
+    // The applier may lag far behind the WAL, so the disk could fill up before it notices the growth.
+    void ICoreOwner.OnWalGrew() => _parts.CheckGrowth(_storage.Entries.BytesAfter(_core.State.AppliedIndex));
+
+    void ICoreOwner.OnStateReplaced() => WatchHub.OnRestored();
+
+    void ICoreOwner.OnRemoved() => OnRemoved();
+
     private void OnRemoved()
     {
         if (_removed.TrySetResult())
             _log.Error("the member has been permanently removed from the cluster; member {LocalMemberId:x}", _storage.MemberId);
     }
 
-    private void OnNewTermApplied(ulong term)
+    void ICoreOwner.OnNewTermApplied(ulong term)
     {
         if (!Leases.Promote(term, _options.ElectionTimeout))
             return;

@@ -16,7 +16,7 @@ namespace EtcdNet.Simulation;
 /// A simulated machine that runs the real Raft loop, log writer and applier from scheduled events. It can lose power at
 /// any time or at any disk operation, after which only durable data remains.
 /// </summary>
-internal sealed class SimMember
+internal sealed class SimMember : ICoreOwner
 {
     private const int DiskTime = 300;
     private readonly World _world;
@@ -49,6 +49,9 @@ internal sealed class SimMember
     public MemberCore? Core { get; private set; }
 
     public SimStore Store { get; private set; } = null!;
+
+    /// <inheritdoc/>
+    public IHousekeeping Housekeeping { get; private set; } = null!;
 
     public SimWatchSink Watchers { get; private set; } = null!;
 
@@ -156,13 +159,13 @@ internal sealed class SimMember
     /// <summary>Lets the running checkpoint finish after a delay, concurrently with the member's other parts.</summary>
     public void PlanCheckpoint(long delay) => Plan(Part.Checkpointer, delay);
 
-    private void PlanWriter()
+    public void PlanWriter()
     {
         long delay = _world.Random.Next(DiskTime) + DiskDelay;
         Plan(Part.Writer, Math.Max(delay, DiskStalledUntil - _world.Schedule.Now));
     }
 
-    private void PlanApplier() => Plan(Part.Applier, _world.Random.Next(300));
+    public void PlanApplier() => Plan(Part.Applier, _world.Random.Next(300));
 
     /// <summary>Schedules a read of the WAL for a follower. The member continues in the meantime.</summary>
     private void PlanWalRead(Action read)
@@ -200,21 +203,11 @@ internal sealed class SimMember
             RunInBackground = PlanWalRead,
         };
         var parts = new RecoveredState(Store.Wal, Store.Entries, Store.Machine, ConfStateCodec.Decode(Store.Machine.ConfState), Store);
-        Core = new MemberCore(parts, core, made => new SimHousekeeping(this, made, _world), Clock, Logger.None);
-        Core.Loop.AppendWork = OnAppend;
-        Core.Loop.ApplyWork = OnApply;
-        Core.Loop.Transport = new SimTransport(_world, this);
-        Core.Writer.Install = state =>
-        {
-            Core.Applier.Install(state);
-            PlanApplier();
-        };
-        Core.LeaderChanged = change => _world.Say(this, $"sees leader {_world.NameOf(change.Leader)} of term {change.Term}");
-        Core.Applier.Removed = () => PlanLeaving("has applied its removal");
-        Core.Applier.StateReplaced = OnStateReplaced;
+        Core = new MemberCore(parts, core, made => new SimRouter(made, this, _world), Clock, Logger.None);
+        Housekeeping = new SimHousekeeping(this, Core, _world);
+        Core.Connect(new SimTransport(_world, this), client: null);
         Watchers = new SimWatchSink(this);
         Store.Machine.Store.WatchSink = Watchers;
-        _world.Mutation.OnStart(this);
     }
 
     /// <summary>
@@ -231,29 +224,26 @@ internal sealed class SimMember
         });
     }
 
-    private void OnStateReplaced()
+    void ICoreOwner.OnLeaderChanged(LeaderChange change) =>
+        _world.Say(this, $"sees leader {_world.NameOf(change.Leader)} of term {change.Term}");
+
+    void ICoreOwner.OnRemoved() => PlanLeaving("has applied its removal");
+
+    void ICoreOwner.OnWalGrew()
+    {
+        // The simulation has no quotas.
+    }
+
+    void ICoreOwner.OnNewTermApplied(ulong term)
+    {
+        // The simulation has no lease expirer to promote.
+    }
+
+    void ICoreOwner.OnStateReplaced()
     {
         _world.Say(this, $"goes on from a snapshot at entry {Machine.ConsistentIndex}");
         if (!_world.Mutation.ForgetsWatchersOfSnapshot)
             Watchers.OnRestored();
-    }
-
-    private void OnAppend(Message message)
-    {
-        _world.Oracle.Written(this, message);
-        if (message.Vote != 0 && message.Entries.Count == 0)
-            _world.Tempt(this);
-        message = _world.Mutation.OnAppend(this, message);
-        Core!.Writer.Append(message);
-        PlanWriter();
-    }
-
-    private void OnApply(Message message)
-    {
-        _world.Oracle.Applied(this, message.Entries);
-        _world.Mutation.OnApply(this, message.Entries);
-        Core!.Applier.Apply(message);
-        PlanApplier();
     }
 
     private void RunLoop()
@@ -290,7 +280,7 @@ internal sealed class SimMember
             new EntryTrimmer(Store.Entries, Core.State, catchUpEntries: 0, slack: 0).Trim();
         _world.Oracle.CompareState(this);
         _world.PollClients();
-        if (Core!.Housekeeping.HasWork)
+        if (Housekeeping.HasWork)
             PlanApplier();
         // Sometimes leave the apply notification for the loop's next scheduled iteration.
         if (_world.Random.Next(3) != 0)

@@ -3,14 +3,12 @@ using EtcdNet.Server.Consensus.Apply;
 namespace EtcdNet.Server.Compaction;
 
 /// <summary>Lets <c>compaction --physical</c> wait until the compacted revisions are released.</summary>
-internal sealed class CompactionWaiters
+/// <param name="stopped">Signals that the member has stopped, which fails all waits.</param>
+internal sealed class CompactionWaiters(CancellationToken stopped)
 {
     private readonly Lock _gate = new();
     private readonly List<(long Revision, TaskCompletionSource Done)> _waits = [];
     private long _finished;
-
-    /// <summary>Signals that the member has stopped, which fails all waits. Set before the first wait.</summary>
-    public CancellationToken Stopped { get; set; }
 
     /// <summary>Completes when the compaction at <paramref name="revision"/> has finished on this member.</summary>
     public Task WaitAsync(long revision, CancellationToken cancellation)
@@ -21,7 +19,7 @@ internal sealed class CompactionWaiters
                 return Task.CompletedTask;
             var done = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
             _waits.Add((revision, done));
-            return StageCall.WaitAsync(done.Task, Stopped, cancellation);
+            return StageCall.WaitAsync(done.Task, stopped, cancellation);
         }
     }
 

@@ -36,6 +36,8 @@ internal sealed class Housekeeping : IHousekeeping
     private readonly MemberStorage _storage;
     private readonly MemberOptions _options;
     private readonly MemberCore _core;
+    private readonly Func<double> _usedQuota;
+    private readonly Action _storeGrew;
     private readonly EntryTrimmer _entries;
     private readonly ILogger _log;
     private readonly CompactionHasher _hasher;
@@ -50,14 +52,20 @@ internal sealed class Housekeeping : IHousekeeping
     /// <param name="storage">The storage to maintain.</param>
     /// <param name="options">The checkpoint and collection settings.</param>
     /// <param name="core">Provides the applier, and the WAL writer that releases segments after a checkpoint.</param>
+    /// <param name="usedQuota">Returns the used fraction of the fuller quota.</param>
+    /// <param name="storeGrew">Called when keys have been put, whichever member proposed them.</param>
     /// <param name="checkpointed">Called for each checkpoint.</param>
     /// <param name="log">The process log.</param>
     public Housekeeping(
-        MemberStorage storage, MemberOptions options, MemberCore core, Action<CheckpointResult> checkpointed, ILogger log)
+        MemberStorage storage, MemberOptions options, MemberCore core, Func<double> usedQuota, Action storeGrew,
+        Action<CheckpointResult> checkpointed, ILogger log)
     {
         _storage = storage;
         _options = options;
         _core = core;
+        _usedQuota = usedQuota;
+        _storeGrew = storeGrew;
+        Compactions = new CompactionWaiters(core.Stopped);
         _entries = new EntryTrimmer(
             storage.Entries, core.State, options.CatchUpEntries, options.SnapshotCount, options.CatchUpBytes);
         _log = log.ForContext<Housekeeping>();
@@ -69,12 +77,6 @@ internal sealed class Housekeeping : IHousekeeping
         _checkpoints = new CheckpointScheduler(
             storage, core, _collector, options.CheckpointAfterBytes, checkpointed, _log);
     }
-
-    /// <summary>Called when keys have been put since the last call, whichever member proposed them.</summary>
-    public Action StoreGrew { get; set; } = static () => { };
-
-    /// <summary>Returns the used fraction of the fuller quota.</summary>
-    public Func<double> UsedQuota { get; set; } = static () => 0;
 
     /// <summary>Called with the duration of each compaction slice, and whether it was the last one.</summary>
     public Action<TimeSpan, bool> Compacted { get; set; } = static (_, _) => { };
@@ -95,7 +97,7 @@ internal sealed class Housekeeping : IHousekeeping
         _collector.IsCollecting || IsCheckpointDue || _checkpoints.IsRunning || _core.Writer.IsReleasing;
 
     /// <summary>Clients that wait for a physical compaction.</summary>
-    public CompactionWaiters Compactions { get; } = new();
+    public CompactionWaiters Compactions { get; }
 
     /// <inheritdoc/>
     public bool HasWork => HasSlices && _pace.Rest == TimeSpan.Zero;
@@ -110,7 +112,7 @@ internal sealed class Housekeeping : IHousekeeping
         _checkpoints.Poll();
         _hasher.Step();
         // The compactor waits for the hashes, and above a quota the writes wait for the compactor.
-        if (_hasher.IsBusy && UsedQuota() > 1 && !_storage.Machine.Alarms.HasNoSpace)
+        if (_hasher.IsBusy && _usedQuota() > 1 && !_storage.Machine.Alarms.HasNoSpace)
             _hasher.CancelPending();
         _collector.Observe();
         _storage.CloseRetired();
@@ -158,7 +160,7 @@ internal sealed class Housekeeping : IHousekeeping
     private bool IsBehind => _collector.IsBehind || (_storage.Machine.Compactor.HasWork && IsNearQuota);
 
     // Near a quota, compaction must keep pace with writes.
-    private bool IsNearQuota => UsedQuota() >= NearQuotaFraction;
+    private bool IsNearQuota => _usedQuota() >= NearQuotaFraction;
 
     private bool WorkASlice()
     {
@@ -202,7 +204,7 @@ internal sealed class Housekeeping : IHousekeeping
         if (puts == _puts)
             return;
         _puts = puts;
-        StoreGrew();
+        _storeGrew();
     }
 
     private bool Compact()

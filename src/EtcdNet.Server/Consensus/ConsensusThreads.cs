@@ -17,7 +17,7 @@ internal sealed class ConsensusThreads
     private readonly RaftLoop _loop;
     private readonly WalWriter _writer;
     private readonly Applier _applier;
-    private readonly InlineWritePath _standIn;
+    private readonly InlineWritePath _inlinePath;
     private readonly Action<Exception> _fatal;
     private readonly ILogger _log;
     private readonly List<Thread> _threads = [];
@@ -25,12 +25,13 @@ internal sealed class ConsensusThreads
     private volatile bool _isAbandoned;
     private volatile bool _hasApplierEnded;
 
-    public ConsensusThreads(RaftLoop loop, WalWriter writer, Applier applier, InlineWritePath standIn, Action<Exception> fatal, ILogger log)
+    public ConsensusThreads(RaftLoop loop, WalWriter writer, Applier applier, InlineWritePath inlinePath,
+        Action<Exception> fatal, ILogger log)
     {
         _loop = loop;
         _writer = writer;
         _applier = applier;
-        _standIn = standIn;
+        _inlinePath = inlinePath;
         _fatal = fatal;
         _log = log.ForContext<ConsensusThreads>();
     }
@@ -58,7 +59,7 @@ internal sealed class ConsensusThreads
         _threads.Add(Start("applier", RunApplier, EntryReader.StackBytes));
         // This thread is never joined: it may be running a client continuation that waits for this member to stop, and
         // it cannot run a stage that has stopped.
-        Start(InlineWritePath.ThreadName, _standIn.Run);
+        Start(InlineWritePath.ThreadName, _inlinePath.Run);
     }
 
     /// <summary>Stops the threads in pipeline order, letting each finish its queued work.</summary>
@@ -67,7 +68,7 @@ internal sealed class ConsensusThreads
     {
         if (!Stop("raft-loop", _loop.Stop) || !Stop("log-writer", _writer.Stop) || !Stop("applier", _applier.Stop))
             return false;
-        _standIn.Stop();
+        _inlinePath.Stop();
         return true;
     }
 
@@ -87,7 +88,7 @@ internal sealed class ConsensusThreads
         _loop.Stop();
         _writer.Stop();
         _applier.Abandon();
-        _standIn.Stop();
+        _inlinePath.Stop();
         bool haveEnded = _threads.TrueForAll(thread => thread.Join(patience));
         FailClientsOfApplier();
         return haveEnded;

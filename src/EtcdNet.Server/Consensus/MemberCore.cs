@@ -6,6 +6,8 @@ using EtcdNet.Server.Consensus.Peers;
 using EtcdNet.Server.Consensus.Proposals;
 using EtcdNet.Server.Consensus.Reads;
 using EtcdNet.Server.Consensus.Snapshots;
+using EtcdNet.Server.Threading;
+using EtcdNet.StateMachine.Cluster;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.Storage.WriteAhead;
 using Serilog;
@@ -19,7 +21,7 @@ namespace EtcdNet.Server.Consensus;
 internal sealed class MemberCore : IDisposable
 {
     private readonly TimeProvider _time;
-    private readonly OutgoingSnapshots _outgoing;
+    private readonly MembershipStore _members;
     private readonly ILogger _log;
     private readonly TimeSpan _electionTimeout;
     private readonly TimeSpan _requestTimeout;
@@ -28,8 +30,18 @@ internal sealed class MemberCore : IDisposable
     private long _expired;
     private volatile LeaderStart _leaderStart = new(0, 0);
 
-    public MemberCore(RecoveredState parts, CoreSettings settings, Func<MemberCore, IHousekeeping> housekeeping, TimeProvider time, ILogger log)
+    /// <param name="parts">The state that was recovered from disk.</param>
+    /// <param name="settings">Timing settings and limits.</param>
+    /// <param name="createRouter">Creates the router between the stages. It must not use the core yet.</param>
+    /// <param name="time">The clock.</param>
+    /// <param name="log">The process log.</param>
+    public MemberCore(
+        RecoveredState parts, CoreSettings settings, Func<MemberCore, StageRouter> createRouter, TimeProvider time,
+        ILogger log)
     {
+        StageRouter router = createRouter(this);
+        var inlineThread = new InlineThread();
+        _members = parts.Machine.Members;
         _time = time;
         _log = log.ForContext<MemberCore>();
         _electionTimeout = settings.ElectionTicks * settings.TickInterval;
@@ -44,37 +56,29 @@ internal sealed class MemberCore : IDisposable
         Stopped = _stopped.Token;
         CatchUps = new FollowerCatchUps(parts.Wal, parts.Entries, State, work => Loop!.Post(work), settings, time, log);
         var node = new RaftNode(settings.ForRaft(identity.MemberId, machine.AppliedIndex, CatchUps), parts.Entries);
-        Loop = new RaftLoop(node, State, Pending, settings.TickInterval, time, log) { Stopped = Stopped };
+        Loop = new RaftLoop(node, State, Pending, router, inlineThread, settings.TickInterval, time, log)
+        {
+            Stopped = Stopped,
+        };
         // Read rounds also start at a random number, so that responses meant for a previous process or another member
         // are not mistaken for ours.
         Reads = new ReadIndexGate(BitOperations.RotateLeft(settings.FirstRequestId, 32), State, Loop.ReadIndex, settings.Proposals.RequestTimeout, time);
-        Writer = new WalWriter(parts.Wal, parts.Entries, Loop.Incoming, Deliver, Loop.Wake, time);
-        Housekeeping = housekeeping(this);
+        Writer = new WalWriter(parts.Wal, parts.Entries, Loop.Incoming, router, inlineThread, time);
         ulong committed = parts.Entries.InitialState().HardState.Commit;
-        Applier = new Applier(machine, State, Pending, Loop, Housekeeping, committed, time, log) { SlowApply = settings.SlowApply };
-        InlineWritePath = new InlineWritePath(Loop, Writer, Applier);
+        Applier = new Applier(machine, State, Pending, Loop, router, inlineThread, committed, time, log)
+        {
+            SlowApply = settings.SlowApply,
+        };
+        InlineWritePath = new InlineWritePath(Loop, Writer, Applier, inlineThread);
         Proposer = new Proposer(State, Pending, Ids, Loop, InlineWritePath, settings.Proposals, time);
-        _outgoing = new OutgoingSnapshots(
+        Outgoing = new OutgoingSnapshots(
             State, () => Math.Max(parts.Entries.FirstIndex, parts.Wal.Reader.FirstIndex), Applier.Run,
             () => parts.States.Capture(Applier.Configuration));
         Inbox = new PeerInbox(State, Loop, machine.Members, Loop.Incoming, parts.States)
         {
             IsApplyBacklogFull = new ApplyBacklog(parts.Entries, State, settings.ApplyBacklogBytesMax).IsFull,
         };
-        parts.Entries.SetSnapshotSource(_outgoing.Offer);
-        Loop.Outgoing = _outgoing;
-        Loop.SendingSnapshot = CatchUps.Begin;
-        Loop.AppendWork = Writer.Append;
-        Loop.ApplyWork = Applier.Apply;
-        Loop.ReadConfirmed = Reads.Confirmed;
-        Loop.Ticked = OnTick;
-        Loop.LeaderChanged = OnLeaderChanged;
-        Writer.Install = Applier.Install;
-        Writer.RespondedLast = Loop.WakeOrRunInline;
-        Applier.Applied = Reads.Applied;
-        Applier.NewTermApplied = OnNewTermApplied;
-        Applier.MembersChanged = () => Loop.Transport.MembersChanged(
-            machine.Members.Members, [.. machine.Members.Removed.Except(Applier.Configuration.VotersOutgoing)]);
+        parts.Entries.SetSnapshotSource(Outgoing.Offer);
     }
 
     public ConsensusState State { get; }
@@ -97,7 +101,8 @@ internal sealed class MemberCore : IDisposable
 
     public InlineWritePath InlineWritePath { get; }
 
-    public IHousekeeping Housekeeping { get; }
+    /// <summary>Provides snapshots for peers.</summary>
+    public OutgoingSnapshots Outgoing { get; }
 
     public Proposer Proposer { get; }
 
@@ -106,19 +111,20 @@ internal sealed class MemberCore : IDisposable
     /// <summary>Receives messages from the peer transport.</summary>
     public PeerInbox Inbox { get; }
 
-    /// <summary>
-    /// Called on the Raft loop's thread after a leader change, once the waiting reads have been notified.
-    /// </summary>
-    public Action<LeaderChange> LeaderChanged { get; set; } = static _ => { };
-
-    /// <summary>Called on the applier's thread when the first entry of a term is applied.</summary>
-    public Action<ulong> NewTermApplied { get; set; } = static _ => { };
+    /// <summary>Carries Raft messages to other members.</summary>
+    public IPeerTransport Transport { get; private set; } = new NoPeers();
 
     /// <summary>The client for non-Raft requests to peers; null without a peer transport.</summary>
-    public IPeerClient? Client { get; set; }
+    public IPeerClient? Client { get; private set; }
 
     /// <summary>The number of proposals that exceeded the client's deadline or the request timeout.</summary>
     public long ProposalsFailed => _expired + Proposer.Expired;
+
+    /// <summary>
+    /// Connects the core to its peers. The transport needs <see cref="Inbox"/>, so it cannot be a constructor argument.
+    /// Call before the stages run.
+    /// </summary>
+    public void Connect(IPeerTransport transport, IPeerClient? client) => (Transport, Client) = (transport, client);
 
     /// <summary>
     /// Fails all present and future proposals, reads and <see cref="StageCall"/>s with "server stopped". It may be
@@ -139,20 +145,17 @@ internal sealed class MemberCore : IDisposable
         _stopped.Dispose();
         CatchUps.Dispose();
         Proposer.Dispose();
-        _outgoing.Dispose();
+        Outgoing.Dispose();
     }
 
-    /// <summary>Routes a response from the WAL writer. Most are addressed to this member.</summary>
-    private void Deliver(Message message)
-    {
-        if (message.To == State.MemberId)
-            Loop.StepLazily(message);
-        else
-            Loop.Transport.Send(message);
-    }
+    /// <summary>Passes the applied membership to the transport. Called by the applier.</summary>
+    public void OnMembersChanged() => Transport.MembersChanged(
+        _members.Members, [.. _members.Removed.Except(Applier.Configuration.VotersOutgoing)]);
 
-    private void OnTick()
+    /// <summary>Expires proposals, reads and snapshots. Called by the Raft loop once per tick.</summary>
+    public void OnTick()
     {
+        Outgoing.Tick();
         long now = _time.GetTimestamp();
         _expired += Pending.Expire(now, TimeoutError);
         Pending.ForgetLost(now, (long)(_requestTimeout.TotalSeconds * _time.TimestampFrequency), Loop.Node.LastIndex, State.AppliedIndex);
@@ -161,7 +164,8 @@ internal sealed class MemberCore : IDisposable
         TransferLeadershipWhenStalled();
     }
 
-    private void OnLeaderChanged(LeaderChange change)
+    /// <summary>Retries the waiting reads and notes when the new term began. Called by the Raft loop.</summary>
+    public void OnLeaderChanged(LeaderChange change)
     {
         if (change.Leader != 0)
         {
@@ -170,7 +174,6 @@ internal sealed class MemberCore : IDisposable
             if (_leaderStart.Term != change.Term)
                 _leaderStart = new LeaderStart(change.Term, Loop.LastProposed);
         }
-        LeaderChanged(change);
     }
 
     /// <summary>
@@ -178,12 +181,11 @@ internal sealed class MemberCore : IDisposable
     /// term. They were almost certainly lost (at best they are forwarded again), so their clients need not wait for a
     /// timeout.
     /// </summary>
-    private void OnNewTermApplied(ulong term)
+    public void OnNewTermApplied(ulong term)
     {
         LeaderStart start = _leaderStart;
         if (start.Term == term && start.LastProposed != 0)
             Pending.FailUpTo(start.LastProposed, EtcdError.TimeoutDueToLeaderFail.ToException());
-        NewTermApplied(term);
     }
 
     /// <summary>

@@ -19,6 +19,7 @@ public sealed class Mailbox<T>
 {
     private readonly Lock _gate = new();
     private readonly ThreadParking _parking = ThreadParking.Create();
+    private readonly InlineThread? _inlineThread;
     private List<T> _incoming = [];
     private Urgency _urgency;
     private Urgency _wakesAt;
@@ -27,11 +28,13 @@ public sealed class Mailbox<T>
     private bool _closed;
     private ExceptionDispatchInfo? _failure;
 
-    /// <summary>
-    /// The inline thread, whose posts do not wake the consumer because it handles them itself. May be null. Set before
-    /// anything is posted.
-    /// </summary>
-    internal InlineThread? InlineWritePath { get; set; }
+    /// <summary>Creates a mailbox for which no thread is special.</summary>
+    public Mailbox()
+    {
+    }
+
+    /// <param name="inlineThread">A thread whose posts do not wake the consumer, because it handles them.</param>
+    internal Mailbox(InlineThread inlineThread) => _inlineThread = inlineThread;
 
     /// <summary>Whether the queue is currently empty.</summary>
     internal bool IsEmpty
@@ -248,7 +251,7 @@ public sealed class Mailbox<T>
     {
         if (urgency > _urgency)
             _urgency = urgency;
-        if (!_consumerWaits || _isRunningInline || urgency < _wakesAt || InlineWritePath is { IsCurrentThread: true })
+        if (!_consumerWaits || _isRunningInline || urgency < _wakesAt || _inlineThread is { IsCurrentThread: true })
             return false;
         _consumerWaits = false;
         return true;

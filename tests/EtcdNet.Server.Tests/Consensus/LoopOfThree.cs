@@ -1,13 +1,11 @@
 using EtcdNet.Raft;
 using EtcdNet.Server.Consensus;
 using EtcdNet.Server.Consensus.Loop;
-using EtcdNet.Server.Consensus.Peers;
 using EtcdNet.Server.Consensus.Proposals;
-using EtcdNet.Server.Consensus.Snapshots;
+using EtcdNet.Server.Threading;
 using EtcdNet.Storage.WriteAhead;
 using EtcdNet.Testing;
 using Serilog.Core;
-using Member = EtcdNet.StateMachine.Cluster.Member;
 
 namespace EtcdNet.Server.Tests.Consensus;
 
@@ -15,7 +13,7 @@ namespace EtcdNet.Server.Tests.Consensus;
 /// The Raft loop of member 1 in a cluster of three. The test plays the peers. Writes are durable immediately, and
 /// nothing is applied.
 /// </summary>
-internal sealed class LoopOfThree : IPeerTransport
+internal sealed class LoopOfThree : IRaftLoopOutput
 {
     private readonly RaftEntryLog _log = new(new HardState(2, 0, 0), new ConfState { Voters = [1, 2, 3] }, default, []);
 
@@ -25,12 +23,8 @@ internal sealed class LoopOfThree : IPeerTransport
         {
             Id = 1, ElectionTick = 10, HeartbeatTick = 1, AsyncStorageWrites = true, MaxInflightMessages = 1000, Random = new Random(1),
         };
-        Loop = new RaftLoop(new RaftNode(options, _log), State, Pending, TickInterval, Time, Logger.None)
-        {
-            AppendWork = Write,
-            ApplyWork = static _ => { },
-            Transport = this,
-        };
+        Loop = new RaftLoop(
+            new RaftNode(options, _log), State, Pending, this, new InlineThread(), TickInterval, Time, Logger.None);
     }
 
     public static TimeSpan TickInterval { get; } = TimeSpan.FromSeconds(1);
@@ -45,6 +39,12 @@ internal sealed class LoopOfThree : IPeerTransport
 
     /// <summary>The messages sent to the peers.</summary>
     public List<Message> Sent { get; } = [];
+
+    /// <summary>The read rounds that the loop has confirmed.</summary>
+    public List<(ulong Round, ulong Index)> Confirmed { get; } = [];
+
+    /// <summary>Each new leader, with the ID up to which the loop had proposed requests at that moment.</summary>
+    public List<(ulong Leader, ulong LastProposed)> LeaderChanges { get; } = [];
 
     /// <summary>Runs the loop until it is idle.</summary>
     public void Settle()
@@ -79,13 +79,21 @@ internal sealed class LoopOfThree : IPeerTransport
 
     public void Send(Message message) => Sent.Add(message);
 
-    public void SendSnapshot(Message message, IOutgoingSnapshot state) => state.Dispose();
+    public void SendSnapshot(Message message, Snapshot snapshot) => Send(message);
 
-    public void MembersChanged(IReadOnlyList<Member> members, IReadOnlyList<ulong> removed)
+    public void OnReadConfirmed(ulong round, ulong index) => Confirmed.Add((round, index));
+
+    public void OnLeaderChanged(LeaderChange change) => LeaderChanges.Add((change.Leader, Loop.LastProposed));
+
+    public void OnTick()
     {
     }
 
-    private void Write(Message work)
+    public void Apply(Message work)
+    {
+    }
+
+    public void Append(Message work)
     {
         if (work.Entries.Count > 0)
             _log.Append(work.Entries);

@@ -49,7 +49,7 @@ public sealed class MailboxStandInTests(ITestOutputHelper output)
     {
         using var consumer = new Consumer();
         bool hasEnded = true;
-        Assert.Equal(InlineRunResult.Done, consumer.InlineWritePath(static _ => true, () =>
+        Assert.Equal(InlineRunResult.Done, consumer.RunInline(static _ => true, () =>
         {
             consumer.Box.Close();
             hasEnded = consumer.Thread.Join(TimeSpan.FromMilliseconds(20));
@@ -64,7 +64,8 @@ public sealed class MailboxStandInTests(ITestOutputHelper output)
     public void What_is_too_much_for_a_stand_in_wakes_the_consumer()
     {
         using var consumer = new Consumer();
-        Assert.Equal(InlineRunResult.Declined, consumer.InlineWritePath(static _ => false, static () => throw new InvalidOperationException("it was too much")));
+        Assert.Equal(InlineRunResult.Declined,
+            consumer.RunInline(static _ => false, static () => throw new InvalidOperationException("it was too much")));
         Assert.True(SpinWait.SpinUntil(() => consumer.Taken == consumer.Posted, _long));
     }
 
@@ -72,7 +73,8 @@ public sealed class MailboxStandInTests(ITestOutputHelper output)
     public void What_a_stand_in_throws_fails_the_consumer()
     {
         using var consumer = new Consumer();
-        Assert.Equal(InlineRunResult.Idle, consumer.InlineWritePath(static _ => true, static () => throw new IOException("the disk is gone")));
+        Assert.Equal(InlineRunResult.Idle,
+            consumer.RunInline(static _ => true, static () => throw new IOException("the disk is gone")));
         Assert.True(consumer.Thread.Join(_long));
         Assert.Equal("the disk is gone", Assert.IsType<IOException>(consumer.Failure).Message);
     }
@@ -81,7 +83,7 @@ public sealed class MailboxStandInTests(ITestOutputHelper output)
     public void What_the_stand_in_posts_wakes_nobody_until_it_says_so()
     {
         using var consumer = new Consumer();
-        consumer.Box.InlineWritePath!.Enter();
+        consumer.Inline.Enter();
         Assert.True(SpinWait.SpinUntil(() => consumer.Box.Post(1) && consumer.Box.WakeWhenDue(), _long));
         Assert.False(consumer.Box.WakeWhenDue());
     }
@@ -128,12 +130,12 @@ public sealed class MailboxStandInTests(ITestOutputHelper output)
                     break;
                 case 1:
                     Box.Post(poster, Urgency.Lazy);
-                    InlineWritePath(Urgency.Now);
+                    RunInline(Urgency.Now);
                     break;
                 default:
                     Box.PostWithoutWake(poster, Urgency.Soon, out bool wouldWake);
                     if (wouldWake)
-                        InlineWritePath(Urgency.Lazy);
+                        RunInline(Urgency.Lazy);
                     break;
             }
             long begun = Environment.TickCount64;
@@ -146,7 +148,7 @@ public sealed class MailboxStandInTests(ITestOutputHelper output)
             return true;
         }
 
-        private void InlineWritePath(Urgency urgency) => Box.TryRunInline(
+        private void RunInline(Urgency urgency) => Box.TryRunInline(
             ref _batch,
             static waiting => waiting.Count < 3,
             () =>
@@ -177,12 +179,14 @@ public sealed class MailboxStandInTests(ITestOutputHelper output)
 
         public Consumer()
         {
-            Box.InlineWritePath = new InlineThread();
+            Box = new Mailbox<int>(Inline);
             Thread = new Thread(Run);
             Thread.Start();
         }
 
-        public Mailbox<int> Box { get; } = new();
+        public Mailbox<int> Box { get; }
+
+        public InlineThread Inline { get; } = new();
 
         public Thread Thread { get; }
 
@@ -193,7 +197,7 @@ public sealed class MailboxStandInTests(ITestOutputHelper output)
         public Exception? Failure { get; private set; }
 
         /// <summary>Posts items until the consumer is asleep, and then runs the iteration inline.</summary>
-        public InlineRunResult InlineWritePath(Func<List<int>, bool> canRunInline, Func<Urgency> turn)
+        public InlineRunResult RunInline(Func<List<int>, bool> canRunInline, Func<Urgency> turn)
         {
             Assert.True(SpinWait.SpinUntil(
                 () =>

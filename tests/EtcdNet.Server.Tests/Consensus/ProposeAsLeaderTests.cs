@@ -74,12 +74,6 @@ public sealed class ProposeAsLeaderTests
     public async Task Writes_that_a_leader_held_while_it_handed_over_do_not_count_as_lost_with_it()
     {
         _member.Lead();
-        var lastProposed = new List<ulong>();
-        _member.Loop.LeaderChanged = change =>
-        {
-            if (change.Leader == 3)
-                lastProposed.Add(_member.Loop.LastProposed);
-        };
         // With concurrent clients, the higher ID may arrive first.
         Write(8);
         Write(11);
@@ -98,7 +92,8 @@ public sealed class ProposeAsLeaderTests
 
         Assert.Equal([10, 12, 13], Forwarded());
         // Simulate applying the new leader's first entry.
-        _member.Pending.FailUpTo(Assert.Single(lastProposed), EtcdError.TimeoutDueToLeaderFail.ToException());
+        ulong lastProposed = Assert.Single(_member.LeaderChanges, static change => change.Leader == 3).LastProposed;
+        _member.Pending.FailUpTo(lastProposed, EtcdError.TimeoutDueToLeaderFail.ToException());
         Assert.All([10UL, 12UL, 13UL], id => Assert.True(_member.Pending.Contains(id), $"{id} was held and has failed"));
         Assert.False(_member.Pending.Contains(8));
     }

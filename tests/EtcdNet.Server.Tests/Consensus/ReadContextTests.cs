@@ -8,8 +8,6 @@ public sealed class ReadContextTests
     public void Each_try_of_a_round_has_a_name_of_its_own_and_any_answer_confirms_it()
     {
         var world = new LoopOfThree();
-        var confirmed = new List<(ulong Round, ulong Index)>();
-        world.Loop.ReadConfirmed = (round, index) => confirmed.Add((round, index));
         world.HearOfLeader3(term: 3);
         world.Loop.ReadIndex(7);
         world.Loop.ReadIndex(7);
@@ -20,6 +18,6 @@ public sealed class ReadContextTests
         foreach (Message one in tries)
             world.Loop.Step(new Message { Type = MessageType.ReadIndexResp, From = 3, To = 1, Term = 3, Index = 5, Entries = one.Entries });
         world.Settle();
-        Assert.Equal([(7UL, 5UL), (7UL, 5UL)], confirmed);
+        Assert.Equal([(7UL, 5UL), (7UL, 5UL)], world.Confirmed);
     }
 }

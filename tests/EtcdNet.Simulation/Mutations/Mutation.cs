@@ -44,11 +44,6 @@ internal class Mutation
     /// <summary>Writes are acknowledged as soon as the leader appends them.</summary>
     public virtual bool AnswersBeforeCommit => false;
 
-    /// <summary>Called after a member starts.</summary>
-    public virtual void OnStart(SimMember member)
-    {
-    }
-
     /// <summary>Intercepts a message to the log writer.</summary>
     public virtual Message OnAppend(SimMember member, Message message) => message;
 
@@ -56,6 +51,9 @@ internal class Mutation
     public virtual void OnApply(SimMember member, IReadOnlyList<Entry> entries)
     {
     }
+
+    /// <summary>Intercepts the index that a confirmed read waits for.</summary>
+    public virtual ulong OnReadConfirmed(ulong index) => index;
 
     /// <summary>Intercepts an outgoing message.</summary>
     public virtual Message OnSend(SimMember member, Message message) => message;

@@ -15,11 +15,7 @@ internal sealed class ReadsBeforeApplied : Mutation
 
     public override string What => "a confirmed read does not wait until its index is applied";
 
-    public override void OnStart(SimMember member)
-    {
-        var core = member.Core!;
-        core.Loop.ReadConfirmed = (round, _) => core.Reads.Confirmed(round, 0);
-    }
+    public override ulong OnReadConfirmed(ulong index) => 0;
 }
 
 internal sealed class AnswersBeforeCommitted : Mutation

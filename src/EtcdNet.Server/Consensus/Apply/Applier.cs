@@ -22,7 +22,7 @@ internal sealed class Applier
     private readonly ConsensusState _state;
     private readonly PendingProposals _pending;
     private readonly RaftLoop _loop;
-    private readonly IHousekeeping _housekeeping;
+    private readonly IApplierOutput _output;
     private readonly TimeProvider _time;
     private readonly ILogger _log;
     // The Raft loop hands out at most 1 MiB of entries before it waits for an acknowledgement. Those entries are
@@ -34,7 +34,7 @@ internal sealed class Applier
 
     private const int CalmBatchesMin = 32;
 
-    private readonly Mailbox<ApplierWork> _inbox = new();
+    private readonly Mailbox<ApplierWork> _inbox;
     private readonly List<Message> _messages = [];
     private readonly List<AppliedProposal> _settled = [];
     private readonly CompletionDispatcher _answers = new();
@@ -48,7 +48,7 @@ internal sealed class Applier
     private TimeSpan _requestTime;
     private readonly Func<List<ApplierWork>, bool> _isInlineEntry;
     private readonly Func<Urgency> _turn;
-    private InlineWritePath? _standIn;
+    private ReadOnlyMemory<byte> _inlineEntry;
     private int _inlineRuns;
     private long _calmBatches; // consecutive single-entry batches
     private AppliedProposal? _appliedInline;
@@ -56,29 +56,21 @@ internal sealed class Applier
 
     public Applier(
         StateMachine.StateMachine machine, ConsensusState state, PendingProposals pending, RaftLoop loop,
-        IHousekeeping housekeeping, ulong committedAtStart, TimeProvider time, ILogger log)
+        IApplierOutput output, InlineThread inlineThread, ulong committedAtStart, TimeProvider time, ILogger log)
     {
         _machine = machine;
         _state = state;
         _pending = pending;
         _loop = loop;
-        _housekeeping = housekeeping;
+        _output = output;
+        _inbox = new Mailbox<ApplierWork>(inlineThread);
         _catchUpTo = committedAtStart;
         _configuration = state.Configuration;
         _time = time;
         _log = log.ForContext<Applier>();
-        _isInlineEntry = waiting => waiting is [{ Message.Entries: [var entry] }] && _standIn!.Carries(entry);
+        _isInlineEntry = waiting =>
+            waiting is [{ Message.Entries: [{ Type: EntryType.Normal } entry] }] && entry.Data.Equals(_inlineEntry);
         _turn = RunInline;
-    }
-
-    /// <summary>Sets the inline write path, which may apply its own entry. Set before anything is applied.</summary>
-    public InlineWritePath InlineWritePath
-    {
-        set
-        {
-            _standIn = value;
-            _inbox.InlineWritePath = value.Thread;
-        }
     }
 
     /// <summary>The duration above which an apply is logged as slow (<c>--warning-apply-duration</c>).</summary>
@@ -89,21 +81,6 @@ internal sealed class Applier
 
     /// <summary>Notified of every applied request; may be null.</summary>
     public IApplyObserver? Observer { get; set; }
-
-    /// <summary>Called after each batch, when its effects are visible.</summary>
-    public Action Applied { get; set; } = static () => { };
-
-    /// <summary>Called when the first entry of a term is applied, with that term.</summary>
-    public Action<ulong> NewTermApplied { get; set; } = static _ => { };
-
-    /// <summary>Called when the membership may have changed.</summary>
-    public Action MembersChanged { get; set; } = static () => { };
-
-    /// <summary>Called when this member has been removed from the cluster and must stop.</summary>
-    public Action Removed { get; set; } = static () => { };
-
-    /// <summary>Called when a snapshot from the leader has replaced the state and is visible to readers.</summary>
-    public Action StateReplaced { get; set; } = static () => { };
 
     /// <summary>The last applied configuration. Read only on the applier's thread.</summary>
     public ConfState Configuration => _configuration;
@@ -128,11 +105,12 @@ internal sealed class Applier
     /// <summary>Runs the applier until <see cref="Stop"/> is called.</summary>
     public void Run()
     {
+        IHousekeeping housekeeping = _output.Housekeeping;
         ReportCaughtUp();
-        while (_inbox.Wait(_housekeeping.HasWork ? TimeSpan.Zero : _housekeeping.Interval))
+        while (_inbox.Wait(housekeeping.HasWork ? TimeSpan.Zero : housekeeping.Interval))
             RunOnce();
         if (!_isAbandoned)
-            _housekeeping.Finish();
+            housekeeping.Finish();
     }
 
     /// <summary>Makes <see cref="Run"/> return after it has processed the queue.</summary>
@@ -168,13 +146,16 @@ internal sealed class Applier
     /// <summary>
     /// Applies the inline write path's entry on the calling thread, if the applier is asleep and has no other work.
     /// </summary>
+    /// <param name="entry">The only entry that may be applied. It is small and needs little stack.</param>
     /// <param name="settled">
     /// The proposal to complete once the caller owns no stage; null if its client has left.
     /// </param>
-    public InlineRunResult TryRunInline(out AppliedProposal? settled)
+    public InlineRunResult TryRunInline(ReadOnlyMemory<byte> entry, out AppliedProposal? settled)
     {
+        _inlineEntry = entry;
         _appliedInline = null;
         InlineRunResult turn = _inbox.TryRunInline(ref _batch, _isInlineEntry, _turn);
+        _inlineEntry = default;
         settled = _appliedInline;
         return turn;
     }
@@ -201,7 +182,7 @@ internal sealed class Applier
                 Replace(state);
         }
         ApplyBatch();
-        return _housekeeping.Step() || worked;
+        return _output.Housekeeping.Step() || worked;
     }
 
     private Urgency RunInline()
@@ -244,7 +225,7 @@ internal sealed class Applier
         _isBatchPublished = true;
         if (settles)
             Settle();
-        Applied();
+        _output.OnApplied();
         foreach (Message message in _messages)
             Respond(message);
         if (bytes > QuietBytesMax)
@@ -262,8 +243,8 @@ internal sealed class Applier
         _state.PublishApplied(_machine.ConsistentIndex, _machine.ConsistentTerm);
         _loop.Incoming.Installed();
         _log.Information("the state was replaced by the leader's snapshot at entry {Index}", _machine.ConsistentIndex);
-        StateReplaced();
-        Applied();
+        _output.OnStateReplaced();
+        _output.OnApplied();
         _membersChanged = true;
         ReportMembers();
         ReportCaughtUp();
@@ -274,11 +255,11 @@ internal sealed class Applier
         if (!_membersChanged)
             return;
         _membersChanged = false;
-        MembersChanged();
+        _output.OnMembersChanged();
         ulong self = _state.MemberId;
         if (_machine.Members.Removed.Contains(self) && !_configuration.Voters.Contains(self)
             && !_configuration.VotersOutgoing.Contains(self) && !_configuration.Learners.Contains(self))
-            Removed();
+            _output.OnRemoved();
     }
 
     private void ApplyEntry(in Entry entry)
@@ -298,7 +279,7 @@ internal sealed class Applier
             bool isFirst = entry.Term > _machine.ConsistentTerm;
             _machine.ApplyEmpty(entry.Index, entry.Term);
             if (isFirst)
-                NewTermApplied(entry.Term);
+                _output.OnNewTermApplied(entry.Term);
             return;
         }
         // Reuse the parsed request if it was proposed here. The proposer verified that it matches the entry.

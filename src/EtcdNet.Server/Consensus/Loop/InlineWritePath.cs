@@ -1,6 +1,5 @@
 using System.Diagnostics;
 using EtcdNet.Protocol.Etcdserverpb;
-using EtcdNet.Raft;
 using EtcdNet.Server.Consensus.Apply;
 using EtcdNet.Server.Consensus.Proposals;
 using EtcdNet.Server.Threading;
@@ -15,8 +14,7 @@ namespace EtcdNet.Server.Consensus.Loop;
 /// <remarks>
 /// <para>
 /// The thread owns one stage at a time, so the Raft loop can run during the disk write, and owns none while a client
-/// continuation runs. Its posts do not wake other threads (<see cref="Mailbox{T}.InlineWritePath"/>); at the end it
-/// wakes the
+/// continuation runs. Its posts do not wake other threads (see <see cref="Mailbox{T}"/>); at the end it wakes the
 /// stages that have work left. If it finds other work in a stage, it wakes that stage's thread and pauses. Under load
 /// the path is therefore unused and does not reduce batching.
 /// </para>
@@ -48,6 +46,7 @@ internal sealed class InlineWritePath
     private readonly RaftLoop _loop;
     private readonly WalWriter _writer;
     private readonly Applier _applier;
+    private readonly InlineThread _thread;
     private readonly ThreadParking _parking = ThreadParking.Create();
     private volatile bool _isAsked;
     private volatile bool _isStopped;
@@ -57,16 +56,9 @@ internal sealed class InlineWritePath
     private long _callbackDeadline = long.MaxValue;
     private int _slowWrites;
 
-    /// <summary>Attaches the inline write path to the stages. Call before they run.</summary>
-    public InlineWritePath(RaftLoop loop, WalWriter writer, Applier applier)
-    {
-        (_loop, _writer, _applier) = (loop, writer, applier);
-        loop.InlineWritePath = writer.InlineWritePath = Thread;
-        applier.InlineWritePath = this;
-    }
-
-    /// <summary>Identifies the thread that runs the stages inline.</summary>
-    public InlineThread Thread { get; } = new();
+    /// <summary>Creates the path for stages that were constructed with <paramref name="thread"/>.</summary>
+    public InlineWritePath(RaftLoop loop, WalWriter writer, Applier applier, InlineThread thread) =>
+        (_loop, _writer, _applier, _thread) = (loop, writer, applier, thread);
 
     /// <summary>
     /// Queues a proposal like <see cref="RaftLoop.Propose"/>, using the inline path if possible. Returns false if the
@@ -113,17 +105,11 @@ internal sealed class InlineWritePath
         _parking.Unpark();
     }
 
-    /// <summary>
-    /// Returns whether this is the entry of the current inline write, which is known to be small and to need little
-    /// stack.
-    /// </summary>
-    public bool Carries(in Entry entry) => entry.Type == EntryType.Normal && entry.Data.Equals(_entry);
-
     private void Work()
     {
-        Thread.Enter();
+        _thread.Enter();
         AppliedProposal? settled = Carry();
-        Thread.Leave();
+        _thread.Leave();
         WakeOthers();
         Volatile.Write(ref _callbackDeadline, Environment.TickCount64 + CallbackMillisecondsMax);
         End();
@@ -148,7 +134,7 @@ internal sealed class InlineWritePath
         // Proposals that arrived in the meantime must not wait for this client.
         if (_writer.WakeWhenDue())
             Pause();
-        HasDone(_applier.TryRunInline(out AppliedProposal? settled));
+        HasDone(_applier.TryRunInline(_entry, out AppliedProposal? settled));
         return settled;
     }
 

@@ -1,7 +1,6 @@
 using System.Buffers.Binary;
 using EtcdNet.Raft;
 using EtcdNet.Server.Consensus.Apply;
-using EtcdNet.Server.Consensus.Peers;
 using EtcdNet.Server.Consensus.Proposals;
 using EtcdNet.Server.Consensus.Snapshots;
 using EtcdNet.Server.Threading;
@@ -27,7 +26,8 @@ public sealed class RaftLoop
     private const int InlineItemsMax = 8;
     private const int ReadContextBytes = 3 * sizeof(ulong);
 
-    private readonly Mailbox<RaftInput> _inbox = new();
+    private readonly Mailbox<RaftInput> _inbox;
+    private readonly IRaftLoopOutput _output;
     private readonly Func<List<RaftInput>, bool> _isRoutine;
     private readonly Func<List<RaftInput>, bool> _canRunInline;
     private readonly Func<Urgency> _turn;
@@ -42,8 +42,11 @@ public sealed class RaftLoop
     private bool _snapshotPending;
 
     internal RaftLoop(
-        RaftNode node, ConsensusState state, PendingProposals pending, TimeSpan tickInterval, TimeProvider time, ILogger log)
+        RaftNode node, ConsensusState state, PendingProposals pending, IRaftLoopOutput output,
+        InlineThread inlineThread, TimeSpan tickInterval, TimeProvider time, ILogger log)
     {
+        _inbox = new Mailbox<RaftInput>(inlineThread);
+        _output = output;
         _node = node;
         _state = state;
         _proposals = new ProposalQueue(node, pending);
@@ -61,41 +64,11 @@ public sealed class RaftLoop
         };
     }
 
-    /// <summary>Sets the thread that may run this stage inline. Set before the loop runs.</summary>
-    internal InlineThread? InlineWritePath
-    {
-        set => _inbox.InlineWritePath = value;
-    }
-
-    /// <summary>Receives the node's WAL writes. Set before the loop runs.</summary>
-    internal Action<Message> AppendWork { get; set; } = static _ => throw new InvalidOperationException("no log writer");
-
-    /// <summary>Receives committed entries. Set before the loop runs.</summary>
-    internal Action<Message> ApplyWork { get; set; } = static _ => throw new InvalidOperationException("no applier");
-
-    /// <summary>Receives the round number and index of each confirmed read. Set before the loop runs.</summary>
-    internal Action<ulong, ulong> ReadConfirmed { get; set; } = static (_, _) => { };
-
-    /// <summary>Carries messages to other members.</summary>
-    internal IPeerTransport Transport { get; set; } = new NoPeers();
-
     /// <summary>Tracks the snapshot that is being received.</summary>
     internal IncomingSnapshots Incoming { get; } = new();
 
-    /// <summary>Provides snapshots for peers. Set before the loop runs.</summary>
-    internal OutgoingSnapshots? Outgoing { get; set; }
-
-    /// <summary>Called on the loop's thread with the receiver of each snapshot, before it is sent.</summary>
-    internal Action<ulong, SnapshotMetadata> SendingSnapshot { get; set; } = static (_, _) => { };
-
     /// <summary>Signals that the member has stopped, so that queued work may never run.</summary>
     internal CancellationToken Stopped { get; init; }
-
-    /// <summary>Called on the loop's thread when leader or term have changed.</summary>
-    internal Action<LeaderChange> LeaderChanged { get; set; } = static _ => { };
-
-    /// <summary>Called on the loop's thread once a tick.</summary>
-    internal Action Ticked { get; set; } = static () => { };
 
     /// <summary>The ID up to which all requests have been passed to the node. Read only on the loop's thread.</summary>
     internal ulong LastProposed => _proposals.LastProposed;
@@ -286,8 +259,7 @@ public sealed class RaftLoop
             _log.Warning("raft loop stalled for {Elapsed} (overloaded CPU?)", elapsed);
         _hasTicked = true;
         _node.Tick();
-        Outgoing?.Tick();
-        Ticked();
+        _output.OnTick();
         return true;
     }
 
@@ -401,20 +373,14 @@ public sealed class RaftLoop
         {
             if (message.Responses is [.., { Type: MessageType.StorageAppendResp }])
                 _writes++;
-            AppendWork(message);
+            _output.Append(message);
         }
         else if (message.To == LocalThreads.Apply)
-            ApplyWork(message);
+            _output.Apply(message);
         else if (message.Type == MessageType.Snap)
-            SendSnapshot(message, message.Snapshot!);
+            _output.SendSnapshot(message, message.Snapshot!);
         else
-            Transport.Send(message);
-    }
-
-    private void SendSnapshot(Message message, Snapshot snapshot)
-    {
-        SendingSnapshot(message.To, snapshot.Metadata);
-        Transport.SendSnapshot(message, Outgoing!.Take(snapshot));
+            _output.Send(message);
     }
 
     /// <summary>Confirms a read round. Responses to requests that this member did not send are ignored.</summary>
@@ -422,7 +388,7 @@ public sealed class RaftLoop
     {
         ReadOnlySpan<byte> context = read.Context.Span;
         if (context.Length == ReadContextBytes && BinaryPrimitives.ReadUInt64BigEndian(context) == _node.Id)
-            ReadConfirmed(BinaryPrimitives.ReadUInt64BigEndian(context[sizeof(ulong)..]), read.Index);
+            _output.OnReadConfirmed(BinaryPrimitives.ReadUInt64BigEndian(context[sizeof(ulong)..]), read.Index);
     }
 
     /// <summary>
@@ -470,7 +436,7 @@ public sealed class RaftLoop
         if (_state.PublishLeadership(_node.Term, _node.Leader, _node.CommitIndex) is { } change)
         {
             LogLeader(change);
-            LeaderChanged(change);
+            _output.OnLeaderChanged(change);
         }
     }
 }

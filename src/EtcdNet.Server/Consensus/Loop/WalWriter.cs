@@ -22,9 +22,8 @@ internal sealed class WalWriter
     private readonly Wal _wal;
     private readonly RaftEntryLog _entries;
     private readonly IncomingSnapshots _snapshots;
-    private readonly Action<Message> _respond;
-    private readonly Action _responded;
-    private readonly Mailbox<LogWork> _inbox = new();
+    private readonly IWalWriterOutput _output;
+    private readonly Mailbox<LogWork> _inbox;
     private readonly List<Entry> _toWrite = [];
     private readonly List<Message> _responses = [];
     private readonly TimeProvider _time;
@@ -38,43 +37,27 @@ internal sealed class WalWriter
     /// <param name="wal">The WAL to write.</param>
     /// <param name="entries">The in-memory log that Raft reads. It receives entries once they are durable.</param>
     /// <param name="snapshots">Holds the state of an accepted snapshot.</param>
-    /// <param name="respond">Receives each response once its write is durable.</param>
-    /// <param name="responded">Called after all responses of a batch, so that they share one wake-up.</param>
+    /// <param name="output">Receives the responses and installs snapshots.</param>
+    /// <param name="inlineThread">The thread that may run this stage inline.</param>
     /// <param name="time">The clock.</param>
-    public WalWriter(Wal wal, RaftEntryLog entries, IncomingSnapshots snapshots, Action<Message> respond, Action responded, TimeProvider time)
+    public WalWriter(
+        Wal wal, RaftEntryLog entries, IncomingSnapshots snapshots, IWalWriterOutput output, InlineThread inlineThread,
+        TimeProvider time)
     {
         _time = time;
-        _responded = RespondedLast = responded;
+        _inbox = new Mailbox<LogWork>(inlineThread);
         _wal = wal;
         _promised = (wal.HardState.Term, wal.HardState.Vote);
         _entries = entries;
         _snapshots = snapshots;
-        _respond = respond;
+        _output = output;
         _turn = () =>
         {
             Work();
-            _responded();
+            _output.OnResponded(isIdle: false);
             return Urgency.Soon;
         };
     }
-
-    /// <summary>Sets the thread that may run this stage inline. Set before anything is appended.</summary>
-    public InlineThread? InlineWritePath
-    {
-        set => _inbox.InlineWritePath = value;
-    }
-
-    /// <summary>Receives a snapshot's state once the WAL refers to it. Set before anything is appended.</summary>
-    public Action<IReceivedState> Install { get; set; } = static _ => throw new InvalidOperationException("no applier");
-
-    /// <summary>
-    /// Replaces the constructor's <c>responded</c> callback when the writer's own thread has no more work. Set before
-    /// anything is appended.
-    /// </summary>
-    public Action RespondedLast { get; set; }
-
-    /// <summary>Called as the WAL grows, regardless of how far the applier lags.</summary>
-    public Action Grew { get; set; } = static () => { };
 
     /// <summary>The timestamp at which the current write began, or 0 if there is none. Any thread.</summary>
     public long WritingSince => Volatile.Read(ref _writingSince);
@@ -121,10 +104,7 @@ internal sealed class WalWriter
         if (!_inbox.TryTakeAll(ref _batch))
             return false;
         Work();
-        if (_inbox.IsEmpty)
-            RespondedLast();
-        else
-            _responded();
+        _output.OnResponded(isIdle: _inbox.IsEmpty);
         return true;
     }
 
@@ -198,7 +178,7 @@ internal sealed class WalWriter
         if (_wal.WrittenBytes - _reportedBytes < UnreportedBytesMax)
             return;
         _reportedBytes = _wal.WrittenBytes;
-        Grew();
+        _output.OnWalGrew();
     }
 
     /// <summary>
@@ -216,7 +196,7 @@ internal sealed class WalWriter
         _wal.Save(hardState with { Commit = Math.Max(hardState.Commit, snapshot.Index) }, message.Entries);
         _entries.Reset(new EntryId(snapshot.Term, snapshot.Index));
         // Queue the install before responding: the entries that Raft then commits must be applied after it.
-        Install(state);
+        _output.Install(state);
         Finish(new LogWork(message, 0));
         Respond();
     }
@@ -226,7 +206,7 @@ internal sealed class WalWriter
         for (int i = 0; i < _responses.Count; i++)
         {
             if (!MessageCoalescer.IsSuperseded(_responses, i))
-                _respond(_responses[i]);
+                _output.Respond(_responses[i]);
         }
         _responses.Clear();
     }

@@ -9,10 +9,10 @@ namespace EtcdNet.Server.Consensus.Proposals;
 /// per peer. Thread-safe.
 /// </summary>
 /// <param name="loop">Receives batches.</param>
-/// <param name="standIn">Receives single proposals; may be null.</param>
+/// <param name="inlinePath">Receives single proposals; may be null.</param>
 /// <param name="pending">The registered proposals.</param>
 internal sealed class ProposalBatch(
-    RaftLoop loop, InlineWritePath? standIn, PendingProposals pending) : IThreadPoolWorkItem
+    RaftLoop loop, InlineWritePath? inlinePath, PendingProposals pending) : IThreadPoolWorkItem
 {
     /// <summary>
     /// A batch of this size is submitted at once, so that the disk works while more requests are read.
@@ -64,7 +64,7 @@ internal sealed class ProposalBatch(
             (last, _last, _bytes) = (_last!, null, 0);
             _asked.Clear();
         }
-        if (!(batch.Count == 1 && standIn is not null ? standIn.Propose(last) : loop.ProposeInline(batch)))
+        if (!(batch.Count == 1 && inlinePath is not null ? inlinePath.Propose(last) : loop.ProposeInline(batch)))
         {
             foreach (RaftInput proposal in batch)
                 pending.Remove(proposal.Number)?.Fail(EtcdError.Stopped.ToException());

@@ -38,7 +38,7 @@ internal sealed class Proposer : IProposer, IDisposable
     private readonly PendingProposals _pending;
     private readonly RequestIdGenerator _ids;
     private readonly RaftLoop _loop;
-    private readonly InlineWritePath? _standIn;
+    private readonly InlineWritePath? _inlinePath;
     private readonly ProposalBatch _batch;
     private readonly TimeProvider _time;
     private readonly ProposerLimits _limits;
@@ -47,14 +47,15 @@ internal sealed class Proposer : IProposer, IDisposable
     private long _expired;
 
     public Proposer(
-        ConsensusState state, PendingProposals pending, RequestIdGenerator ids, RaftLoop loop, InlineWritePath? standIn, ProposerLimits limits, TimeProvider time)
+        ConsensusState state, PendingProposals pending, RequestIdGenerator ids, RaftLoop loop,
+            InlineWritePath? inlinePath, ProposerLimits limits, TimeProvider time)
     {
         _state = state;
         _pending = pending;
         _ids = ids;
         _loop = loop;
-        _standIn = standIn;
-        _batch = new ProposalBatch(loop, standIn, pending);
+        _inlinePath = inlinePath;
+        _batch = new ProposalBatch(loop, inlinePath, pending);
         _limits = limits;
         _time = time;
         _timeoutTicks = (long)(limits.RequestTimeout.TotalSeconds * time.TimestampFrequency);
@@ -111,7 +112,8 @@ internal sealed class Proposer : IProposer, IDisposable
             _deadlines.Expect(deadline);
         if (term == 0 && client?.PostBatch is { } post)
             _batch.Add(pending, post);
-        else if (!(term != 0 ? _loop.ProposeAsLeader(id, data, term) : _standIn?.Propose(pending) ?? _loop.Propose(id, data)))
+        else if (!(term != 0 ? _loop.ProposeAsLeader(id, data, term) : _inlinePath?.Propose(pending)
+            ?? _loop.Propose(id, data)))
             _pending.Remove(id)?.Fail(EtcdError.Stopped.ToException());
         return pending;
     }

@@ -1,0 +1,28 @@
+using EtcdNet.Raft;
+
+namespace EtcdNet.Server.Consensus.Loop;
+
+/// <summary>Receives the output of the <see cref="RaftLoop"/>, on the thread that is running the loop.</summary>
+internal interface IRaftLoopOutput
+{
+    /// <summary>Queues a WAL write.</summary>
+    void Append(Message work);
+
+    /// <summary>Queues committed entries to be applied.</summary>
+    void Apply(Message work);
+
+    /// <summary>Sends a message to a peer.</summary>
+    void Send(Message message);
+
+    /// <summary>Sends a snapshot message to a peer, together with the state that it describes.</summary>
+    void SendSnapshot(Message message, Snapshot snapshot);
+
+    /// <summary>Reports the index that a read round must wait for.</summary>
+    void OnReadConfirmed(ulong round, ulong index);
+
+    /// <summary>Reports that the leader or the term has changed.</summary>
+    void OnLeaderChanged(LeaderChange change);
+
+    /// <summary>Reports that the Raft node has ticked.</summary>
+    void OnTick();
+}

@@ -1,0 +1,21 @@
+using EtcdNet.Raft;
+using EtcdNet.Server.Consensus.Snapshots;
+
+namespace EtcdNet.Server.Consensus.Loop;
+
+/// <summary>Receives the output of the <see cref="WalWriter"/>, on the thread that is running the writer.</summary>
+internal interface IWalWriterOutput
+{
+    /// <summary>Delivers a response whose write is durable.</summary>
+    void Respond(Message response);
+
+    /// <summary>Reports that all responses of a batch are delivered, so that they can share one wake-up.</summary>
+    /// <param name="isIdle">Whether the caller is the writer's own thread and has no more work.</param>
+    void OnResponded(bool isIdle);
+
+    /// <summary>Queues the installation of a snapshot that the WAL now refers to.</summary>
+    void Install(IReceivedState state);
+
+    /// <summary>Reports that the WAL has grown, regardless of how far the applier lags.</summary>
+    void OnWalGrew();
+}
