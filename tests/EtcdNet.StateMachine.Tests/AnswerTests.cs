@@ -1,6 +1,7 @@
 using EtcdNet.Protocol;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.StateMachine.Errors;
+using EtcdNet.StateMachine.Tests.Support;
 using EtcdNet.StateMachine.Txn;
 
 namespace EtcdNet.StateMachine.Tests;

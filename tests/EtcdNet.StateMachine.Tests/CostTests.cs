@@ -2,6 +2,8 @@ using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.StateMachine.Mvcc;
 using EtcdNet.StateMachine.Mvcc.Index;
 using EtcdNet.StateMachine.Tests.Auth;
+using EtcdNet.StateMachine.Tests.Mvcc.Index;
+using EtcdNet.StateMachine.Tests.Support;
 using EtcdNet.StateMachine.Txn;
 
 namespace EtcdNet.StateMachine.Tests;

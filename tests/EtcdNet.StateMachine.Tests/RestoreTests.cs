@@ -1,5 +1,6 @@
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.StateMachine.Mvcc;
+using EtcdNet.StateMachine.Tests.Support;
 
 namespace EtcdNet.StateMachine.Tests;
 

@@ -3,6 +3,7 @@ using EtcdNet.Protocol.Mvccpb;
 using EtcdNet.Raft;
 using EtcdNet.StateMachine;
 using EtcdNet.StateMachine.Mvcc;
+using EtcdNet.Storage.Tests.Support;
 using EtcdNet.Storage.WriteAhead;
 using EtcdNet.Testing;
 using Google.Protobuf;

@@ -1,4 +1,5 @@
 using EtcdNet.Storage.Disk;
+using EtcdNet.Storage.Tests.Support;
 
 namespace EtcdNet.Storage.Tests;
 

@@ -1,5 +1,6 @@
 using System.Text;
 using EtcdNet.Storage.Disk;
+using EtcdNet.Storage.Tests.Support;
 using EtcdNet.Testing;
 
 namespace EtcdNet.Storage.Tests;

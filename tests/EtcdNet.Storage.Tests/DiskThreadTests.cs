@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using EtcdNet.Storage.Tests.Support;
 using EtcdNet.Storage.WriteAhead;
 using EtcdNet.Testing;
 

@@ -1,5 +1,6 @@
 using EtcdNet.Raft;
 using EtcdNet.Storage.Disk;
+using EtcdNet.Storage.Tests.Support;
 using EtcdNet.Storage.WriteAhead;
 using EtcdNet.Testing;
 

@@ -1,6 +1,7 @@
 using EtcdNet.Raft;
 using EtcdNet.StateMachine;
 using EtcdNet.Storage.Faster;
+using EtcdNet.Storage.Tests.Support;
 using EtcdNet.Storage.WriteAhead;
 using EtcdNet.Testing;
 

@@ -1,3 +1,6 @@
+using EtcdNet.Storage.Tests.Durability;
+using EtcdNet.Storage.Tests.Support;
+
 namespace EtcdNet.Storage.Tests;
 
 /// <summary>The child process of <see cref="KillTests"/>: writes and reports each acknowledged entry until it is killed.</summary>

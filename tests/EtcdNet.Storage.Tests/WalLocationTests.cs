@@ -1,4 +1,5 @@
 using EtcdNet.Storage.Disk;
+using EtcdNet.Storage.Tests.Support;
 using EtcdNet.Testing;
 
 namespace EtcdNet.Storage.Tests;

@@ -1,6 +1,7 @@
 using EtcdNet.Protocol.Authpb;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.StateMachine.Auth;
+using EtcdNet.StateMachine.Tests.Support;
 
 namespace EtcdNet.StateMachine.Tests.Auth;
 

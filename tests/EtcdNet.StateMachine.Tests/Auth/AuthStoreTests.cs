@@ -2,6 +2,7 @@ using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Wire;
 using EtcdNet.StateMachine.Auth;
 using EtcdNet.StateMachine.Errors;
+using EtcdNet.StateMachine.Tests.Support;
 using Google.Protobuf;
 using static EtcdNet.StateMachine.Tests.Auth.AuthMachine;
 

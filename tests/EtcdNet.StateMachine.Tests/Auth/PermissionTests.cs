@@ -1,6 +1,7 @@
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.StateMachine.Auth;
 using EtcdNet.StateMachine.Errors;
+using EtcdNet.StateMachine.Tests.Support;
 using static EtcdNet.StateMachine.Tests.Auth.AuthMachine;
 
 namespace EtcdNet.StateMachine.Tests.Auth;

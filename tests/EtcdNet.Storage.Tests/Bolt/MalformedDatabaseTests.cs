@@ -3,6 +3,7 @@ using EtcdNet.Protocol.Authpb;
 using EtcdNet.Protocol.Mvccpb;
 using EtcdNet.StateMachine.Mvcc;
 using EtcdNet.Storage.Bolt;
+using EtcdNet.Storage.Tests.Support;
 using Google.Protobuf;
 
 namespace EtcdNet.Storage.Tests.Bolt;

@@ -2,6 +2,7 @@ using System.Buffers;
 using EtcdNet.StateMachine.Mvcc;
 using EtcdNet.Storage.Disk;
 using EtcdNet.Storage.Faster;
+using EtcdNet.Storage.Tests.Support;
 using EtcdNet.Testing;
 
 namespace EtcdNet.Storage.Tests.Durability;

@@ -1,7 +1,10 @@
 using System.Buffers;
 using EtcdNet.StateMachine.Mvcc;
 using EtcdNet.Storage.Checkpoints;
+using EtcdNet.Storage.Disk;
 using EtcdNet.Storage.Faster;
+using EtcdNet.Storage.Tests.Faster;
+using EtcdNet.Storage.Tests.Support;
 using EtcdNet.Testing;
 using FASTER.core;
 
@@ -17,7 +20,7 @@ public sealed class CollisionTests : IDisposable
 
     private static readonly FasterOptions s_options = new() { PageBits = 21, MemoryBits = 23, SegmentBits = 22 };
     private readonly TempDirectory _directory = new();
-    private readonly Disk.FileDisk _disk = Disk.FileDisk.Create();
+    private readonly FileDisk _disk = FileDisk.Create();
 
     public void Dispose() => _directory.Dispose();
 

@@ -2,7 +2,9 @@ using System.Buffers.Binary;
 using System.Globalization;
 using System.Text;
 using EtcdNet.Raft;
+using EtcdNet.Storage.Disk;
 using EtcdNet.Storage.Etcd;
+using EtcdNet.Storage.Tests.Support;
 using EtcdNet.Storage.WriteAhead;
 using EtcdNet.Testing;
 using EtcdNet.Testing.Etcd;
@@ -54,7 +56,7 @@ public sealed class EtcdWalReaderTests(ITestOutputHelper output)
             sparse.Write(BitConverter.GetBytes(1L << 31));
             sparse.SetLength(3L << 30);
         }
-        var reader = new EtcdWalReader(Disk.FileDisk.Create(), directory.Path);
+        var reader = new EtcdWalReader(FileDisk.Create(), directory.Path);
         var error = Assert.Throws<WalCorruptedException>(reader.Summarize);
         Assert.Contains("is too large", error.Message, StringComparison.Ordinal);
     }

@@ -3,6 +3,7 @@ using EtcdNet.StateMachine;
 using EtcdNet.StateMachine.Mvcc;
 using EtcdNet.Storage.Disk;
 using EtcdNet.Storage.Faster;
+using EtcdNet.Storage.Tests.Support;
 using EtcdNet.Testing;
 using Xunit.Abstractions;
 

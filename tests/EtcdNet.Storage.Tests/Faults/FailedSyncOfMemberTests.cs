@@ -1,6 +1,8 @@
 using EtcdNet.Raft;
 using EtcdNet.StateMachine.Mvcc;
 using EtcdNet.Storage.Disk;
+using EtcdNet.Storage.Tests.Faster;
+using EtcdNet.Storage.Tests.Support;
 using EtcdNet.Storage.WriteAhead;
 using EtcdNet.Testing;
 using Xunit.Abstractions;

@@ -1,5 +1,6 @@
 using EtcdNet.Storage.Disk;
 using EtcdNet.Storage.Faster;
+using EtcdNet.Storage.Tests.Support;
 using EtcdNet.Testing;
 
 namespace EtcdNet.Storage.Tests.Faults;

@@ -1,9 +1,11 @@
 using System.Runtime.Versioning;
 using EtcdNet.Raft;
 using EtcdNet.Storage.Disk;
+using EtcdNet.Storage.Tests.Support;
 using EtcdNet.Storage.WriteAhead;
 using EtcdNet.Testing;
 using EtcdNet.Testing.Processes;
+using TempDirectory = EtcdNet.Storage.Tests.Support.TempDirectory;
 
 namespace EtcdNet.Storage.Tests.Faults;
 

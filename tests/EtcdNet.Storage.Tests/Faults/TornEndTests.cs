@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using EtcdNet.StateMachine;
+using EtcdNet.Storage.Tests.Support;
 using EtcdNet.Storage.WriteAhead;
 using EtcdNet.Testing;
 
