@@ -5,6 +5,7 @@ using EtcdNet.Testing.Processes;
 namespace EtcdNet.Conformance.EtcdCtl;
 
 /// <summary>Runs <c>etcdctl check perf</c>, which sends puts from 50 clients for a minute.</summary>
+[Trait("load", "idle")]
 public sealed partial class CheckPerfTests(ServerFixture fixture) : IClassFixture<ServerFixture>
 {
     /// <summary>The pass threshold of etcdctl: 90% of the small load's 150 writes per second.</summary>
