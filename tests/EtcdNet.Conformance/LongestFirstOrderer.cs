@@ -9,10 +9,11 @@ namespace EtcdNet.Conformance;
 /// </summary>
 public sealed class LongestFirstOrderer : ITestCollectionOrderer
 {
-    // Two classes run at a time. Patroni has short timeouts, so it starts together with a class that is nearly idle.
+    // Two classes run at a time. Patroni has short timeouts, so its two mostly idle classes start together.
     private static readonly Type[] s_longest =
     [
-        typeof(Patroni.PatroniTests),
+        typeof(Patroni.PatroniTests.Plain),
+        typeof(Patroni.PatroniTests.Secure),
         typeof(EtcdCtl.CheckPerfTests),
         typeof(EtcdCtl.SessionTests),
         typeof(Crash.KillRoundsTests),

@@ -7,6 +7,7 @@ namespace EtcdNet.Cluster.Tests.Deployment;
 /// Runs <c>compose.cluster.yaml</c> as plain processes: three members, HAProxy and Prometheus. Uses the files in
 /// <c>docker/</c> with only ports and names replaced.
 /// </summary>
+[Collection(nameof(RunsAlone))]
 public sealed class ClusterTests
 {
     private static readonly TimeSpan _limit = TimeSpan.FromSeconds(60);

@@ -13,6 +13,7 @@ namespace EtcdNet.Cluster.Tests.Faults;
 /// <summary>
 /// Checks that a member without a quorum fails each call at the client's deadline, not at its own 7 s request timeout.
 /// </summary>
+[Collection(nameof(RunsAlone))]
 public sealed partial class ClientDeadlineTests
 {
     private static readonly TimeSpan s_deadline = TimeSpan.FromSeconds(1);

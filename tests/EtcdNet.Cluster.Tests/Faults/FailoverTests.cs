@@ -10,6 +10,7 @@ using Xunit.Abstractions;
 namespace EtcdNet.Cluster.Tests.Faults;
 
 /// <summary>Measures how long writes are unavailable after the leader's process dies, with default timeouts.</summary>
+[Collection(nameof(RunsAlone))]
 public sealed class FailoverTests(ITestOutputHelper output)
 {
     private const int Rounds = 10;

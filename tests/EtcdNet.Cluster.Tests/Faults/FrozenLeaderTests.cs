@@ -10,6 +10,7 @@ namespace EtcdNet.Cluster.Tests.Faults;
 /// Freezes the leader with SIGSTOP, so its connections stay open and accept data. Requests forwarded to it must be
 /// retried on the next leader, and it must do no harm when it resumes.
 /// </summary>
+[Collection(nameof(RunsAlone))]
 public sealed class FrozenLeaderTests
 {
     private const long Lease = 77;

@@ -9,6 +9,7 @@ namespace EtcdNet.Cluster.Tests.Faults;
 /// <summary>
 /// Checks that a member with an unrecoverable store fetches a peer's snapshot at startup and keeps its identity.
 /// </summary>
+[Collection(nameof(RunsAlone))]
 public sealed class LostStoreTests
 {
     private const int LargeValue = 1_400_000;

@@ -4,6 +4,7 @@ using EtcdNet.Testing.Processes;
 namespace EtcdNet.Cluster.Tests.Faults;
 
 /// <summary>Tests graceful restarts with Go clients that use password authentication.</summary>
+[Collection(nameof(RunsAlone))]
 public sealed class RollingRestartTests
 {
     private static readonly TimeSpan s_limit = TimeSpan.FromSeconds(60);

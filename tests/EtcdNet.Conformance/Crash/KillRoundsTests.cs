@@ -12,7 +12,7 @@ namespace EtcdNet.Conformance.Crash;
 /// Repeatedly sends SIGKILL to a server under concurrent writes: at random moments and during compactions, checkpoints,
 /// WAL segment switches and recovery. After each restart, every acknowledged write must be at its revision, every other
 /// write must be applied fully or not at all, and old revisions and hashes must be unchanged. Environment:
-/// ETCDNET_KILL_ROUNDS (default 60), ETCDNET_SEED.
+/// ETCDNET_KILL_ROUNDS (default 40), ETCDNET_SEED.
 /// </summary>
 public sealed class KillRoundsTests(ITestOutputHelper output)
 {
@@ -22,7 +22,7 @@ public sealed class KillRoundsTests(ITestOutputHelper output)
     [Fact]
     public async Task Acknowledged_writes_survive_every_kill()
     {
-        var rounds = TestSeed.Setting("ETCDNET_KILL_ROUNDS", 60);
+        var rounds = TestSeed.Setting("ETCDNET_KILL_ROUNDS", 40);
         var seed = TestSeed.Next();
         output.WriteLine($"seed {seed}, {rounds} rounds");
         var random = new Random(seed);

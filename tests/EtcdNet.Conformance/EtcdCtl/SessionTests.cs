@@ -45,10 +45,10 @@ public sealed class SessionTests
         var wrong = new List<string>();
         foreach (var line in session)
         {
-            var expected = await there.RunAsync(line);
+            var results = await Task.WhenAll(there.RunAsync(line), here.RunAsync(line));
+            var (expected, actual) = (results[0], results[1]);
             if ((expected.ExitCode != 0) != line.Fails)
                 wrong.Add($"{line}\n--- {etcd.Target.Name} {expected.ExitCode}: the file is wrong\n{expected.Printed}");
-            var actual = await here.RunAsync(line);
             if (actual != expected)
                 wrong.Add($"{line}\n--- {etcd.Target.Name} {expected.ExitCode}\n{expected.Printed}--- {server.Target.Name} {actual.ExitCode}\n{actual.Printed}");
             if (line.Expected is { } recorded && recorded != actual.Printed)

@@ -11,23 +11,31 @@ namespace EtcdNet.Conformance.Patroni;
 /// and a long-lived watch. Replication is synchronous, so no acknowledged row may be lost.
 /// </summary>
 [SupportedOSPlatform("linux")]
-public sealed class PatroniTests
+public static class PatroniTests
 {
-    [Fact]
-    public async Task It_elects_fails_over_switches_over_and_outlives_the_death_of_etcd()
+    /// <summary>Without TLS or authentication. Each case has its own class so that both run concurrently.</summary>
+    public sealed class Plain
     {
-        await using var etcd = await ServerProcess.StartAsync();
-        await RunAsync(etcd, new PatroniCluster(etcd.Endpoint, null, null));
+        [Fact]
+        public async Task It_elects_fails_over_switches_over_and_outlives_the_death_of_etcd()
+        {
+            await using var etcd = await ServerProcess.StartAsync();
+            await RunAsync(etcd, new PatroniCluster(etcd.Endpoint, null, null));
+        }
     }
 
     /// <summary>Both members lose their tokens when etcd is killed, and must authenticate again.</summary>
-    [Fact]
-    public async Task So_it_does_with_certificates_and_a_password()
+    public sealed class Secure
     {
-        using var authority = new TestCertificates();
-        await using var etcd = await SecureServer.StartAsync(ServerTarget.UnderTest, authority, "--trusted-ca-file", authority.Authority, "--client-cert-auth");
-        await EnableAuthAsync(new EtcdCtlTool(etcd.Process, EtcdCtlPrograms.Debian), "secret");
-        await RunAsync(etcd.Process, new PatroniCluster(new Uri(etcd.Url).Authority, "secret", authority));
+        [Fact]
+        public async Task Failover_also_works_with_certificates_and_a_password()
+        {
+            using var authority = new TestCertificates();
+            await using var etcd = await SecureServer.StartAsync(
+                ServerTarget.UnderTest, authority, "--trusted-ca-file", authority.Authority, "--client-cert-auth");
+            await EnableAuthAsync(new EtcdCtlTool(etcd.Process, EtcdCtlPrograms.Debian), "secret");
+            await RunAsync(etcd.Process, new PatroniCluster(new Uri(etcd.Url).Authority, "secret", authority));
+        }
     }
 
     private static async Task RunAsync(ServerProcess etcd, PatroniCluster made)
