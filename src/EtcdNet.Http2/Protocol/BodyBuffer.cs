@@ -49,7 +49,7 @@ internal sealed class BodyBuffer
             Volatile.Write(ref _taken, _taken + count);
             if (next is not null && head.Start == head.End)
             {
-                // The built-in block is never freed, so it must not keep the later blocks alive.
+                // Unlink the block. The first one lives as long as this buffer and would keep its successors alive.
                 (_head, head.Next) = (next, null);
                 GiveBack(head);
             }

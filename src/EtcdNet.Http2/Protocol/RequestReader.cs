@@ -29,7 +29,10 @@ internal sealed class RequestReader(
     /// <summary>Whether the current batch has opened a request.</summary>
     public bool HasNewRequests => _arrived.Count > 0;
 
-    /// <summary>Whether a new stream can be accepted or refused now. If not, it has to wait.</summary>
+    /// <summary>
+    /// Whether the next new stream can be processed. Reading pauses while a full batch of streams awaits dispatch, or
+    /// while too many handlers of closed streams are still running.
+    /// </summary>
     public bool CanOpenStream => _arrived.Count < BatchMax && !streams.IsFull;
 
     /// <summary>Returns whether frames were written in reply since the last call.</summary>

@@ -4,10 +4,10 @@ using System.Text.RegularExpressions;
 namespace EtcdNet.Server.Backups;
 
 /// <summary>
-/// The name of an archived log file: <c>BACKUP.FIRST-LAST_20261220T031510Z-AFTER.log</c>, where BACKUP is the backup
-/// that started the chain. The files of a chain are contiguous, and their names sort in index order.
+/// The name of an archived log file: <c>BACKUP.FIRST-LAST_20261220T031510Z-AFTER.log</c>, where BACKUP names its chain.
+/// A chain is a run of files that continues a backup without a gap. Its file names sort in index order.
 /// </summary>
-/// <param name="Chain">The backup that started the chain. Later backups share the chain until a new one starts.</param>
+/// <param name="Chain">The backup that started the chain. Later backups use the same chain while it has no gap.</param>
 /// <param name="First">The index of the first entry.</param>
 /// <param name="Last">The index of the last entry.</param>
 /// <param name="Time">When the file was written, in whole seconds. Never earlier than the previous file.</param>

@@ -25,8 +25,9 @@ internal sealed class ConsensusThreads
     private volatile bool _isAbandoned;
     private volatile bool _hasApplierEnded;
 
-    public ConsensusThreads(RaftLoop loop, WalWriter writer, Applier applier, InlineWritePath inlinePath,
-        Action<Exception> fatal, ILogger log)
+    public ConsensusThreads(
+        RaftLoop loop, WalWriter writer, Applier applier, InlineWritePath inlinePath, Action<Exception> fatal,
+        ILogger log)
     {
         _loop = loop;
         _writer = writer;

@@ -28,11 +28,12 @@ public sealed class Mailbox<T>
     private bool _closed;
     private ExceptionDispatchInfo? _failure;
 
-    /// <summary>Creates a mailbox for which no thread is special.</summary>
+    /// <summary>Creates a mailbox whose consumer is woken by the posts of every thread.</summary>
     public Mailbox()
     {
     }
 
+    /// <summary>Creates the mailbox of a stage that the inline write path can run.</summary>
     /// <param name="inlineThread">A thread whose posts do not wake the consumer, because it handles them.</param>
     internal Mailbox(InlineThread inlineThread) => _inlineThread = inlineThread;
 

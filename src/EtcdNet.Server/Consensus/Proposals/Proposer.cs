@@ -48,7 +48,7 @@ internal sealed class Proposer : IProposer, IDisposable
 
     public Proposer(
         ConsensusState state, PendingProposals pending, RequestIdGenerator ids, RaftLoop loop,
-            InlineWritePath? inlinePath, ProposerLimits limits, TimeProvider time)
+        InlineWritePath? inlinePath, ProposerLimits limits, TimeProvider time)
     {
         _state = state;
         _pending = pending;
@@ -112,8 +112,9 @@ internal sealed class Proposer : IProposer, IDisposable
             _deadlines.Expect(deadline);
         if (term == 0 && client?.PostBatch is { } post)
             _batch.Add(pending, post);
-        else if (!(term != 0 ? _loop.ProposeAsLeader(id, data, term) : _inlinePath?.Propose(pending)
-            ?? _loop.Propose(id, data)))
+        else if (!(term != 0
+            ? _loop.ProposeAsLeader(id, data, term)
+            : _inlinePath?.Propose(pending) ?? _loop.Propose(id, data)))
             _pending.Remove(id)?.Fail(EtcdError.Stopped.ToException());
         return pending;
     }
