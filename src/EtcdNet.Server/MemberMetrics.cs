@@ -58,7 +58,6 @@ public static class MemberMetrics
     private static void SetStaticMetrics(ConsensusMetrics metrics, RunningMember member)
     {
         metrics.ServerId.Tell(member.Status.Current.MemberId.ToString("x", CultureInfo.InvariantCulture));
-        metrics.ServerVersion.Tell(EtcdVersion.Server);
         metrics.RuntimeVersion.Tell($"dotnet{Environment.Version}");
         // Create these series up front: gateway requests carry no client version.
         metrics.ClientRequests.WithLabels("unknown", "unary");
@@ -84,6 +83,7 @@ public static class MemberMetrics
         metrics.CatchUpsAbandoned.IncTo(member.CatchUps.Abandoned);
         metrics.CatchUpEntries.IncTo(member.CatchUps.EntriesRead);
         metrics.QuotaBackendBytes.Set(Math.Max(0, member.Quota.QuotaBytes));
+        metrics.ServerVersion.Tell(EtcdVersion.ServerIn(member.Machine.Members.ClusterVersion));
         metrics.ClusterVersion.Tell(ClusterVersion(member.Machine.Members.ClusterVersion));
     }
 

@@ -8,11 +8,8 @@ namespace EtcdNet.Hosting.Configuration;
 /// <summary>The versions that the program reports.</summary>
 public static class Versions
 {
-    /// <summary>The etcd release whose behaviour is followed; what /version and Status report.</summary>
+    /// <summary>The etcd release whose behaviour is followed, unless the cluster is at 3.7.</summary>
     public static string Etcd => EtcdVersion.Server;
-
-    /// <summary>Version of a new cluster, and of the data.</summary>
-    public static string EtcdCluster => EtcdVersion.Cluster;
 
     /// <summary>The version of EtcdNet itself.</summary>
     public static string EtcdNet { get; } = Informational().Split('+')[0];

@@ -104,7 +104,8 @@ public sealed class HttpEndpoints
     public string VersionJson()
     {
         var known = versions();
-        return $"{{\"etcdserver\":{JsonText.Quote(Versions.Etcd)},\"etcdcluster\":{JsonText.Quote(known.Cluster ?? "not_decided")}," +
+        return $"{{\"etcdserver\":{JsonText.Quote(known.Server)}," +
+            $"\"etcdcluster\":{JsonText.Quote(known.Cluster ?? "not_decided")}," +
             $"\"storage\":{JsonText.Quote(known.Storage ?? "")},\"etcdnet\":{JsonText.Quote(Versions.EtcdNet)}}}";
     }
 

@@ -12,6 +12,7 @@ namespace EtcdNet.Server.Membership;
 /// <summary>
 /// Determines the cluster version. The leader queries every member's version and proposes the lowest minor version if
 /// it is higher than the current one. If no version is set yet and a member does not respond, it proposes "3.0.0".
+/// It never proposes 3.7, because that would exclude etcd 3.6 and earlier EtcdNet releases from the cluster.
 /// </summary>
 internal sealed class ClusterVersionMonitor(
     MembershipStore members, IConsensusStatus status, IProposer proposer, Func<IPeerClient?> client, TimeProvider time, ILogger log)
@@ -19,7 +20,8 @@ internal sealed class ClusterVersionMonitor(
 {
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(4);
     private static readonly Version Undecided = new(3, 0);
-    private static readonly Version Own = Minor(EtcdVersion.Server)!;
+    private static readonly Version HighestProposed = Minor(EtcdVersion.Server)!;
+    private static readonly Version HighestSupported = Minor(EtcdVersion.Cluster)!;
     private static readonly Version OldestPeer = Minor(EtcdVersion.OldestPeer)!;
 
     private readonly ILogger _log = log.ForContext<ClusterVersionMonitor>();
@@ -85,6 +87,8 @@ internal sealed class ClusterVersionMonitor(
         Version? lowest = releases.All(static release => release >= OldestPeer) ? releases.Min() : null;
         if (lowest is null && agreed is null)
             lowest = Undecided;
+        if (lowest > HighestProposed)
+            lowest = HighestProposed;
         if (lowest is null || (agreed is not null && lowest <= agreed))
             return;
         await ProposeAsync(agreed, lowest, releases, cancellation).ConfigureAwait(false);
@@ -133,8 +137,10 @@ internal sealed class ClusterVersionMonitor(
     /// <exception cref="InvalidOperationException">The cluster is newer than this release.</exception>
     public void ThrowIfTooOld()
     {
-        if (Minor(members.ClusterVersion) is { } agreed && agreed > Own)
-            throw new InvalidOperationException($"invalid downgrade; server version {EtcdVersion.Server} is lower than the determined cluster version {members.ClusterVersion}");
+        if (Minor(members.ClusterVersion) is { } agreed && agreed > HighestSupported)
+            throw new InvalidOperationException(
+                $"invalid downgrade; server version {EtcdVersion.ServerIn(EtcdVersion.Cluster)} is lower than the "
+                + $"determined cluster version {members.ClusterVersion}");
     }
 
     private async Task WaitAsync(CancellationToken cancellation)

@@ -71,7 +71,7 @@ public sealed class MaintenanceService
         var response = new StatusResponse
         {
             Header = _headers.Header(_machine.Store.CurrentRevision),
-            Version = EtcdVersion.Server,
+            Version = EtcdVersion.ServerIn(_machine.Members.ClusterVersion),
             StorageVersion = EtcdVersion.Storage(_machine.Members.ClusterVersion),
             DbSize = Math.Max(_backend.SizeInBytes, EmptyDatabaseBytes),
             DbSizeInUse = Math.Max(_backend.SizeInUseInBytes, EmptyDatabaseBytes),

@@ -5,11 +5,11 @@ namespace EtcdNet.Server.Versioning;
 /// </summary>
 public static class EtcdVersion
 {
-    /// <summary>Reported by Status and /version.</summary>
+    /// <summary>The version that a member reports unless its cluster is at 3.7. See <see cref="ServerIn"/>.</summary>
     public const string Server = "3.6.14";
 
     /// <summary>The highest cluster version that this release supports.</summary>
-    public const string Cluster = "3.6.0";
+    public const string Cluster = "3.7.0";
 
     /// <summary>
     /// The oldest etcd version that can be a peer. Older versions crash permanently on entries that newer ones write,
@@ -17,10 +17,24 @@ public static class EtcdVersion
     /// </summary>
     public const string OldestPeer = "3.5.0";
 
+    private const string Server37 = "3.7.1";
+
+    private static readonly Version s_37 = new(3, 7);
+
     // Since these versions, a put in a transaction needs permission on its lease's keys, and read permission for
     // prev_kv.
     private static readonly Version s_strict35 = new(3, 5, 30);
     private static readonly Version s_strict36 = new(3, 6, 11);
+
+    /// <summary>Returns whether a cluster version is 3.7 or later.</summary>
+    public static bool IsAtLeast37(string? clusterVersion) => Minor(clusterVersion) >= s_37;
+
+    /// <summary>
+    /// Returns the version that a member reports to clients and peers. A leader raises the cluster version to the
+    /// lowest reported version, so reporting 3.7 only in a 3.7 cluster keeps other clusters open to etcd 3.6. In a 3.7
+    /// cluster it is required: an etcd leader does not start a downgrade while a member reports an older version.
+    /// </summary>
+    public static string ServerIn(string? clusterVersion) => IsAtLeast37(clusterVersion) ? Server37 : Server;
 
     /// <summary>The storage version that a member reports. As in etcd, it follows the cluster version.</summary>
     public static string Storage(string clusterVersion) =>

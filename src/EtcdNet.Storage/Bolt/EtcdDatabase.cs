@@ -10,29 +10,33 @@ using Google.Protobuf;
 namespace EtcdNet.Storage.Bolt;
 
 /// <summary>
-/// Exports a member's state as an etcd 3.6 database (<c>member/snap/db</c>), which etcd 3.5 and later and their tools
-/// can open. Bucket names and value encodings are etcd's. Keys are read from the pinned state while the file is
-/// generated.
+/// Exports a member's state as an etcd database (<c>member/snap/db</c>) for etcd and its tools. Bucket names and
+/// value encodings are etcd's. Keys are read from the pinned state while the file is generated.
 /// </summary>
 public static class EtcdDatabase
 {
     /// <summary>
-    /// The schema version of the files (<c>storageVersion</c>). etcd 3.5 ignores fields that it does not know.
+    /// The default schema version (<c>storageVersion</c>). etcd 3.5 ignores fields that it does not know.
     /// </summary>
     public const string StorageVersion = "3.6.0";
 
+    /// <summary>The newest supported schema version. It has the same buckets and encodings as 3.6.</summary>
+    public const string NewestStorageVersion = "3.7.0";
+
     private const string DowngradedVersion = "3.5.0";
 
-    /// <summary>The schema of a cluster's databases: 3.5.0 while the cluster version is 3.5, otherwise 3.6.0.</summary>
+    /// <summary>The schema of a cluster's databases: the cluster version if it is 3.5 or 3.7, otherwise 3.6.</summary>
     public static string SchemaVersion(string clusterVersion) =>
-        clusterVersion == DowngradedVersion ? DowngradedVersion : StorageVersion;
+        clusterVersion is DowngradedVersion or NewestStorageVersion ? clusterVersion : StorageVersion;
 
     /// <summary>The <c>storageVersion</c> of a state's database; empty for schema 3.5, which has no such key.</summary>
     public static string RecordedVersion(PinnedState state)
     {
+        if (state.ClusterVersion != DowngradedVersion)
+            return SchemaVersion(state.ClusterVersion);
         // Without the key, etcd 3.6 recognizes the schema by the term and the Raft configuration.
         bool isRecognizable = state.AppliedTerm > 0 && !state.ConfState.IsEmpty;
-        return SchemaVersion(state.ClusterVersion) == DowngradedVersion && isRecognizable ? "" : StorageVersion;
+        return isRecognizable ? "" : StorageVersion;
     }
 
     /// <summary>Creates the database for a state. The state must stay pinned while the file is read.</summary>

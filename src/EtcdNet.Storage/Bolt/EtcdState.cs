@@ -16,10 +16,11 @@ public sealed record EtcdState(ulong Index, ulong Term, string StorageVersion, l
     /// <exception cref="InvalidDataException">The schema is too new.</exception>
     public void RejectNewerSchema()
     {
-        if (Version.TryParse(StorageVersion, out Version? release) && new Version(release.Major, release.Minor, 0) > Version.Parse(EtcdDatabase.StorageVersion))
+        if (Version.TryParse(StorageVersion, out Version? release)
+            && new Version(release.Major, release.Minor, 0) > Version.Parse(EtcdDatabase.NewestStorageVersion))
             throw new InvalidDataException(
                 $"it is a database of etcd {StorageVersion}; the newest supported version is "
-                + $"{EtcdDatabase.StorageVersion}");
+                + $"{EtcdDatabase.NewestStorageVersion}");
     }
 
     /// <summary>Converts the state for <see cref="StateMachine.StateMachine.Import"/>.</summary>

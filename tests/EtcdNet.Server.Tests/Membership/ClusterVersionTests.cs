@@ -23,6 +23,9 @@ public sealed class ClusterVersionTests
     [InlineData("3.5.0", "3.6.14 3.6.14", "3.6.0")]
     [InlineData("3.6.0", "3.6.14 3.6.14", null)]
     [InlineData("3.6.0", "3.6.14 3.5.30", null)] // never lower
+    [InlineData("", "3.7.1 3.7.1", "3.6.0")]
+    [InlineData("3.6.0", "3.7.1 3.7.1", null)]
+    [InlineData("3.7.0", "3.7.1 3.6.14", null)]
     public async Task The_lowest_release_counts(string agreed, string releases, string? proposed)
     {
         var (monitor, proposer) = Monitor(agreed, releases);
@@ -76,7 +79,8 @@ public sealed class ClusterVersionTests
     }
 
     [Theory]
-    [InlineData("3.7.0", true)]
+    [InlineData("3.8.0", true)]
+    [InlineData("3.7.0", false)]
     [InlineData("4.0.0", true)]
     [InlineData("3.6.0", false)]
     [InlineData("", false)]

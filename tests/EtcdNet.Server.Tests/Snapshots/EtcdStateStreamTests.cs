@@ -79,9 +79,9 @@ public sealed class EtcdStateStreamTests(ITestOutputHelper output) : IAsyncLifet
     public void A_database_of_a_later_release_is_refused()
     {
         int at = _database.AsSpan().IndexOf("storageVersion3.6.0"u8);
-        "storageVersion3.7.0"u8.CopyTo(_database.AsSpan(at));
+        "storageVersion3.8.0"u8.CopyTo(_database.AsSpan(at));
         var error = Assert.Throws<InvalidDataException>(() => Receive(_message, _database));
-        Assert.Equal("the database is from etcd 3.7.0, but this member supports up to 3.6.0", error.Message);
+        Assert.Equal("the database is from etcd 3.8.0, but this member supports up to 3.7.0", error.Message);
     }
 
     [Fact]

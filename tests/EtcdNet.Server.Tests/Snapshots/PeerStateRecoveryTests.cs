@@ -72,12 +72,13 @@ public sealed class PeerStateRecoveryTests : IDisposable, ILogEventSink
     [Fact]
     public void The_state_of_a_cluster_of_a_later_release_is_refused()
     {
-        var small = new SmallState { ClusterVersion = "3.7.0" };
+        var small = new SmallState { ClusterVersion = "3.8.0" };
         var state = new MemoryStream();
         StateStream.Write(state, new StateImage(9, 1, 1, 0, 0, 0, 0, small.ToByteArray()), new MemoryBackend());
         _source.Answer = _ => new MemoryStream(state.ToArray());
         Assert.Equal([null, null], Ask().Select(static fetch => fetch(null!)));
-        Assert.Equal(2, _lines.Count(static line => line.Contains("the cluster version is 3.7.0, but this release supports up to 3.6.0", StringComparison.Ordinal)));
+        Assert.Equal(2, _lines.Count(static line => line.Contains(
+            "the cluster version is 3.8.0, but this release supports up to 3.7.0", StringComparison.Ordinal)));
     }
 
     private Task WaitsAsync() => Deadline.UntilAsync(() => _time.ActiveTimers == 1, "a pause");

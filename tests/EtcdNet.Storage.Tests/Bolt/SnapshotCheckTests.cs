@@ -73,14 +73,17 @@ public sealed class SnapshotCheckTests : IDisposable
 
     [Theory]
     [InlineData("3.5.9", true)]
-    [InlineData("3.7.0", false)]
+    [InlineData("3.7.0", true)]
+    [InlineData("3.8.0", false)]
     [InlineData("4.0.0", false)]
     public void A_later_release_is_named(string release, bool passes)
     {
         byte[] other = [.. _database];
         int at = other.AsSpan().IndexOf("storageVersion"u8) + "storageVersion".Length;
         System.Text.Encoding.ASCII.GetBytes(release).CopyTo(other, at);
-        Assert.Equal(passes ? [] : [$"it is a database of etcd {release}; the newest supported version is 3.6.0"], Check(other, needsChecksum: false));
+        Assert.Equal(
+            passes ? [] : [$"it is a database of etcd {release}; the newest supported version is 3.7.0"],
+            Check(other, needsChecksum: false));
     }
 
     [Fact]
