@@ -15,11 +15,7 @@ namespace EtcdNet.Server.Membership;
 /// </summary>
 internal sealed class PeerVersions(ulong self, MembershipStore members, Func<IPeerClient?> client, TimeProvider time, ILogger log)
 {
-    private static readonly Version Own = EtcdVersion.Minor(EtcdVersion.Server)!;
     private static readonly Version Oldest = EtcdVersion.Minor(EtcdVersion.OldestPeer)!;
-
-    /// <summary>The first etcd version that no longer accepts v2 API requests.</summary>
-    private static readonly Version WithoutV2 = new(3, 7);
 
     private static readonly TimeSpan s_interval = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan s_poll = TimeSpan.FromMilliseconds(20);
@@ -73,36 +69,47 @@ internal sealed class PeerVersions(ulong self, MembershipStore members, Func<IPe
     /// </exception>
     public async Task<InternalRaftRequest> AttributesAsync(string name, IReadOnlyList<string> clientUrls, CancellationToken cancellation)
     {
+        var request = new InternalRaftRequest
+        {
+            ClusterMemberAttrSet = new ClusterMemberAttrSetRequest
+            {
+                MemberID = self,
+                MemberAttributes = new Attributes { Name = name, ClientUrls = { clientUrls } },
+            },
+        };
         if (!IsDecided)
         {
             (Member, string?)[] others = await AskOthersAsync(cancellation).ConfigureAwait(false);
             ThrowIfTooOld(others);
             if (NeedV2(Releases(others)))
-                return Put(MemberJson.AttributesPath(self), MemberJson.WriteAttributes(name, clientUrls));
+                request.V2 = Put(MemberJson.AttributesPath(self), MemberJson.WriteAttributes(name, clientUrls));
         }
-        var attributes = new Attributes { Name = name, ClientUrls = { clientUrls } };
-        return new InternalRaftRequest { ClusterMemberAttrSet = new ClusterMemberAttrSetRequest { MemberID = self, MemberAttributes = attributes } };
+        return request;
     }
 
     /// <summary>Builds the request that sets the cluster version, in a format that every member understands.</summary>
     /// <param name="version">The version to set.</param>
     /// <param name="releases">The result of <see cref="AskAsync"/>.</param>
-    public InternalRaftRequest ClusterVersion(string version, IReadOnlyList<Version?> releases) => !IsDecided && NeedV2(releases)
-        ? Put("/0/version", version)
-        : new InternalRaftRequest { ClusterVersionSet = new ClusterVersionSetRequest { Ver = version } };
+    public InternalRaftRequest ClusterVersion(string version, IReadOnlyList<Version?> releases) => new()
+    {
+        ClusterVersionSet = new ClusterVersionSetRequest { Ver = version },
+        V2 = !IsDecided && NeedV2(releases) ? Put("/0/version", version) : null,
+    };
 
     /// <summary>Whether the cluster version is at least 3.5, which rules out older members.</summary>
     private bool IsDecided => EtcdVersion.Minor(members.ClusterVersion) >= Oldest;
 
     /// <summary>
-    /// Returns whether to use the v2 format, which all versions up to 3.6 understand. Until the cluster version is set,
-    /// an unresponsive member could run any version.
+    /// Returns whether a request must also carry its v2 form. Until the cluster version is set, an unresponsive member
+    /// could run any version. etcd up to 3.6 applies only the v2 form of such a request, and 3.7 only the v3 form.
     /// </summary>
-    private static bool NeedV2(IReadOnlyList<Version?> releases) =>
-        !releases.All(static release => release >= Oldest) && !releases.Any(static release => release >= WithoutV2);
+    private static bool NeedV2(IReadOnlyList<Version?> releases) => !releases.All(static release => release >= Oldest);
 
-    private static Version?[] Releases((Member Member, string? Release)[] others) =>
-        [Own, .. others.Select(static other => EtcdVersion.Minor(other.Release))];
+    private Version?[] Releases((Member Member, string? Release)[] others) =>
+    [
+        EtcdVersion.Minor(EtcdVersion.ServerIn(members.ClusterVersion)),
+        .. others.Select(static other => EtcdVersion.Minor(other.Release)),
+    ];
 
     /// <summary>
     /// Whether this member has published its URLs. If so, it keeps running and only avoids an outdated peer, because
@@ -121,7 +128,7 @@ internal sealed class PeerVersions(ulong self, MembershipStore members, Func<IPe
         }
     }
 
-    private static InternalRaftRequest Put(string path, string value) => new() { V2 = new Request { Method = "PUT", Path = path, Val = value } };
+    private static Request Put(string path, string value) => new() { Method = "PUT", Path = path, Val = value };
 
     private Task<(Member Member, string? Release)[]> AskOthersAsync(CancellationToken cancellation)
     {

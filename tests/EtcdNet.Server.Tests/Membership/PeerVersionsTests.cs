@@ -24,14 +24,17 @@ public sealed class PeerVersionsTests
     [InlineData("", "3.5.0 3.6.14", false)]
     [InlineData("", "3.5.30 ?", true)]
     [InlineData("3.0.0", "3.6.14 ?", true)]
-    [InlineData("3.0.0", "3.7.1 ?", false)] // does not know the old form any more
+    [InlineData("3.0.0", "3.7.1 ?", true)]
+    [InlineData("3.7.0", "?", false)]
     public async Task The_old_form_is_for_members_whose_release_is_unknown(string agreed, string releases, bool isOld)
     {
         PeerVersions peers = Peers(agreed, releases, hasStarted: false);
         InternalRaftRequest attributes = await peers.AttributesAsync("me", ["http://c"], CancellationToken.None);
         InternalRaftRequest version = peers.ClusterVersion("3.0.0", await peers.AskAsync(CancellationToken.None));
         Assert.Equal((isOld, isOld), (attributes.V2 is not null, version.V2 is not null));
-        Assert.Equal((!isOld, !isOld), (attributes.ClusterMemberAttrSet is not null, version.ClusterVersionSet is not null));
+        // etcd 3.7 crashes on a request that has only the v2 form.
+        Assert.NotNull(attributes.ClusterMemberAttrSet);
+        Assert.NotNull(version.ClusterVersionSet);
 
         // Both formats must have the same effect.
         var machine = new StateMachine.StateMachine(new MemoryBackend(), minLeaseTtl: 1);

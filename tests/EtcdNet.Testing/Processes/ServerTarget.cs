@@ -51,6 +51,12 @@ public sealed partial record ServerTarget(string Name, string Binary, Version Ve
     /// <summary>The etcd that is installed on the system.</summary>
     public static ServerTarget Installed => FromBinary("etcd", DebianEtcd, false);
 
+    /// <summary>Returns the etcd whose path is in an environment variable.</summary>
+    public static ServerTarget FromVariable(string name) => FromBinary(
+        "etcd",
+        Environment.GetEnvironmentVariable(name) ?? throw new InvalidOperationException($"{name} is not set"),
+        false);
+
     /// <summary>Returns whether the program is expected to behave like the given etcd version or later.</summary>
     public bool AtLeast(int major, int minor) => Version >= new Version(major, minor);
 
