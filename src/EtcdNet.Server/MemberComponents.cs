@@ -183,7 +183,7 @@ internal sealed class MemberComponents : IDisposable
             new MaintenanceService(
                 machine, machine.Backend, core.State, core.Proposer, core.Reads, Guard, Headers, Quota,
                 core.Applier.Run, Housekeeping.DefragmentAsync, Leadership, health, Snapshots, audit, core.Stopped),
-            new AuthService(machine.Auth, core.Proposer, core.Reads, Headers, Guard, _tokens, _passwords, audit, log),
+            new AuthService(machine, core.Proposer, core.Reads, Headers, Guard, _tokens, _passwords, audit, log),
             new LockService(kv, Headers, queue),
             new ElectionService(Headers, queue),
             health);

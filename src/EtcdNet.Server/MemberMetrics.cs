@@ -23,6 +23,7 @@ public static class MemberMetrics
         member.Housekeeping.Compacted = new CompactionMetrics(metrics.Mvcc).OnSlice;
         var applied = new ApplyMetrics(metrics, member.SlowApply, member.Log);
         member.ApplyObserver = applied;
+        member.WatchHub.SendObserver = metrics.WatchSends;
         member.Snapshots.Sent = metrics.Disk.BackendSnapshot.Observe;
         foreach (Backups.BackupSchedule backups in member.Backups)
             metrics.Backups.Observe(backups);

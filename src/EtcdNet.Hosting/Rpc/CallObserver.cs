@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using EtcdNet.Grpc;
 using EtcdNet.Hosting.Observability;
 using EtcdNet.Protocol;
@@ -27,7 +28,11 @@ internal sealed class CallObserver : IGrpcObserver
         var series = new GrpcServerMetrics(registry.Factory(), labels.Values, extensive);
         Dictionary<string, Action<GrpcStatusCode, TimeSpan>> special = Special(metrics);
         foreach (GrpcMethod method in methods)
-            method.Tag = new MethodSeries(series[labels[method]], special.GetValueOrDefault(method.Path));
+        {
+            method.Tag = new MethodSeries(
+                series[labels[method]], special.GetValueOrDefault(method.Path),
+                RequestDurations.For(method, metrics.Consensus.RequestDuration));
+        }
     }
 
     /// <summary>
@@ -70,8 +75,13 @@ internal sealed class CallObserver : IGrpcObserver
         var series = (MethodSeries)call.Method.Tag!;
         series.Common.Handled((GrpcStatus)code, elapsed);
         series.Special?.Invoke(code, elapsed);
-        if (_tracing is not null)
+        series.Durations?.Observe(call, code == GrpcStatusCode.OK, elapsed);
+        if (_tracing is not null && call.ObserverState is Activity span)
+        {
+            if (call.State is GrpcCallContext context)
+                RequestSpans.Add(span, context, elapsed);
             CallTracing.End(call, code, message);
+        }
         _slow.Note(call, code, message, elapsed);
     }
 
@@ -88,5 +98,6 @@ internal sealed class CallObserver : IGrpcObserver
         _ => "bidi_stream",
     };
 
-    private sealed record MethodSeries(GrpcMethodMetrics Common, Action<GrpcStatusCode, TimeSpan>? Special);
+    private sealed record MethodSeries(
+        GrpcMethodMetrics Common, Action<GrpcStatusCode, TimeSpan>? Special, RequestDurations? Durations);
 }

@@ -93,6 +93,10 @@ public sealed class ConsensusMetrics(IMetricFactory factory)
     public Histogram RangeDuration { get; } = factory.CreateHistogram("etcd_server_range_duration_seconds",
             "The latency distributions of txn.Range", ["success"], Buckets.Request);
 
+    /// <summary>The duration of client requests, by type.</summary>
+    public Histogram RequestDuration { get; } = factory.CreateHistogram("etcd_server_request_duration_seconds",
+            "Response latency distribution in seconds for each type.", ["success", "type"], Buckets.Disk);
+
     /// <summary>The total number of client requests per client version.</summary>
     public Counter ClientRequests { get; } = factory.CreateCounter("etcd_server_client_requests_total",
             "The total number of client requests per client version.", ["client_api_version", "type"]);

@@ -39,6 +39,9 @@ public sealed class ServerMetrics(IMetricFactory factory)
     /// <summary>Leases and authentication.</summary>
     public LeaseMetrics Lease { get; } = new(factory);
 
+    /// <summary>The time that watch streams take to send.</summary>
+    internal WatchSendMetrics WatchSends { get; } = new(factory);
+
     /// <summary>
     /// Counts a unary or streaming request under the label <paramref name="clientApiVersion"/>. Versions that exceed
     /// the limits count as <c>unknown</c>.

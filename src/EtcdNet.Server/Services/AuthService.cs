@@ -4,6 +4,7 @@ using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Server.Auth;
 using EtcdNet.Server.Calls;
 using EtcdNet.Server.Consensus.Proposals;
+using EtcdNet.Server.Versioning;
 using EtcdNet.StateMachine.Auth;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.StateMachine.Txn;
@@ -13,14 +14,15 @@ using Serilog;
 namespace EtcdNet.Server.Services;
 
 /// <summary>
-/// Implements etcdserverpb.Auth: users, roles, permissions and tokens. All requests, including reads, go through the
-/// Raft log.
+/// Implements etcdserverpb.Auth: users, roles, permissions and tokens. Requests, including reads, go through the Raft
+/// log, except for AuthStatus in a 3.7 cluster.
 /// </summary>
 public sealed class AuthService
 {
     private const int LoggedNameMax = 128;
 
     private readonly AuthStore _store;
+    private readonly StateMachine.StateMachine _machine;
     private readonly IProposer _proposer;
     private readonly IReadIndexGate _reads;
     private readonly HeaderSource _headers;
@@ -31,10 +33,11 @@ public sealed class AuthService
     private readonly ILogger _log;
 
     internal AuthService(
-        AuthStore store, IProposer proposer, IReadIndexGate reads, HeaderSource headers, AuthGuard guard, ITokenProvider tokens,
-        Passwords passwords, AuditLog audit, ILogger log)
+        StateMachine.StateMachine machine, IProposer proposer, IReadIndexGate reads, HeaderSource headers,
+        AuthGuard guard, ITokenProvider tokens, Passwords passwords, AuditLog audit, ILogger log)
     {
-        _store = store;
+        _store = machine.Auth;
+        _machine = machine;
         _proposer = proposer;
         _reads = reads;
         _headers = headers;
@@ -54,9 +57,29 @@ public sealed class AuthService
     public ValueTask<AuthDisableResponse> AuthDisableAsync(AuthDisableRequest request, CallContext call) =>
         ProposeAndAuditAsync<AuthDisableResponse>(new InternalRaftRequest { AuthDisable = request }, call, static answer => answer.Header);
 
-    /// <summary>Returns whether authentication is enabled, and the auth revision.</summary>
-    public ValueTask<AuthStatusResponse> AuthStatusAsync(AuthStatusRequest request, CallContext call) =>
-        ProposeAndAuditAsync<AuthStatusResponse>(new InternalRaftRequest { AuthStatus = request }, call, static answer => answer.Header);
+    /// <summary>
+    /// Returns whether authentication is enabled, and the auth revision. The caller needs the root role, except in a
+    /// 3.7 cluster.
+    /// </summary>
+    public async ValueTask<AuthStatusResponse> AuthStatusAsync(AuthStatusRequest request, CallContext call)
+    {
+        if (!EtcdVersion.IsAtLeast37(_machine.Members.ClusterVersion))
+        {
+            return await ProposeAndAuditAsync<AuthStatusResponse>(
+                new InternalRaftRequest { AuthStatus = request }, call, static answer => answer.Header)
+                .ConfigureAwait(false);
+        }
+        // As in etcd, a token is optional but must be valid. A linearizable read keeps anonymous calls out of the log.
+        await _guard.IdentifyAsync(call).ConfigureAwait(false);
+        await _reads.WaitAsync(call.Cancellation).ConfigureAwait(false);
+        AuthView auth = _store.View;
+        return new AuthStatusResponse
+        {
+            Header = _headers.Header(_machine.Store.CurrentRevision),
+            Enabled = auth.Enabled,
+            AuthRevision = auth.Revision,
+        };
+    }
 
     /// <summary>Verifies a user's password and issues a token.</summary>
     /// <exception cref="EtcdException">

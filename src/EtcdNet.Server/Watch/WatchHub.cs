@@ -47,6 +47,9 @@ public sealed class WatchHub : IWatchSink
         Dispatcher = new WatchDispatcher(this, history, options);
     }
 
+    /// <summary>Receives the send durations of all streams. Null if the member has no metrics.</summary>
+    internal IWatchSendObserver? SendObserver { get; set; }
+
     /// <summary>Watchers of all streams (etcd_debugging_mvcc_watcher_total).</summary>
     public int WatcherTotal => Volatile.Read(ref _watchers);
 

@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Server.Calls;
 
@@ -20,6 +21,11 @@ internal sealed class WatchSessionWriter(WatchHub hub, WatchStream stream, IHead
 
     private readonly Queue<CatchUpJob> _jobs = new();
 
+    // What has been written since the last report.
+    private long _events;
+    private bool _hasControl;
+    private bool _hasProgress;
+
     /// <summary>Runs until cancelled or until the client cannot be written to.</summary>
     public async Task RunAsync(CancellationToken cancellation)
     {
@@ -30,12 +36,14 @@ internal sealed class WatchSessionWriter(WatchHub hub, WatchStream stream, IHead
             while (!cancellation.IsCancellationRequested)
             {
                 stream.TakeAll(ref queue, ref behind);
+                long started = Stopwatch.GetTimestamp();
                 for (int i = 0; i < queue.Count; i++)
                     await WriteAsync(queue[i], cancellation);
                 AddJobs(behind);
                 queue.Clear();
                 behind = Emptied(behind);
                 await output.FlushAsync(cancellation);
+                ReportBatch(started);
                 for (int step = 0; step < StepsPerRound && _jobs.Count > 0; step++)
                     await hub.Dispatcher.Turns.TakeAsync(() => StepAsync(_jobs.Dequeue(), cancellation), cancellation);
                 if (_jobs.Count == 0)
@@ -58,10 +66,35 @@ internal sealed class WatchSessionWriter(WatchHub hub, WatchStream stream, IHead
         return list;
     }
 
-    private ValueTask WriteAsync(QueuedResponse queued, CancellationToken cancellation) =>
-        queued.Slice is { } slice
-            ? output.WriteEventsAsync((HubWatcher)queued.Target, slice, slice.Events[0].Revision, cancellation)
-            : output.WriteControlAsync((WatchResponse)queued.Target, cancellation);
+    private ValueTask WriteAsync(QueuedResponse queued, CancellationToken cancellation)
+    {
+        if (queued.Slice is { } slice)
+        {
+            _events += slice.Count;
+            return output.WriteEventsAsync((HubWatcher)queued.Target, slice, slice.Events[0].Revision, cancellation);
+        }
+        var response = (WatchResponse)queued.Target;
+        if (response.Created || response.Canceled)
+            _hasControl = true;
+        else
+            _hasProgress = true;
+        return output.WriteControlAsync(response, cancellation);
+    }
+
+    private void ReportBatch(long started)
+    {
+        if (hub.SendObserver is { } observer && (_events > 0 || _hasControl || _hasProgress))
+        {
+            TimeSpan took = Stopwatch.GetElapsedTime(started);
+            if (_events > 0)
+                observer.EventsSent(_events, took);
+            if (_hasControl)
+                observer.ControlSent(took);
+            if (_hasProgress)
+                observer.ProgressSent(took);
+        }
+        (_events, _hasControl, _hasProgress) = (0, false, false);
+    }
 
     private void AddJobs(List<HubWatcher> behind)
     {
@@ -85,6 +118,7 @@ internal sealed class WatchSessionWriter(WatchHub hub, WatchStream stream, IHead
                 return;
             long next = job.Next;
             (CatchUpOutcome outcome, HistoryChunk? piece) = await hub.Dispatcher.StepAsync(job, cancellation);
+            long started = Stopwatch.GetTimestamp();
             while (piece is not null && next <= piece.To)
             {
                 next = job.Response.Add(piece, next);
@@ -96,6 +130,7 @@ internal sealed class WatchSessionWriter(WatchHub hub, WatchStream stream, IHead
             if (piece is null)
                 await CancelCompactedAsync(job, cancellation);
             await output.FlushAsync(cancellation);
+            ReportBatch(started);
             keep = outcome == CatchUpOutcome.Behind;
         }
         finally
@@ -121,6 +156,7 @@ internal sealed class WatchSessionWriter(WatchHub hub, WatchStream stream, IHead
                 Canceled = true,
                 CompactRevision = hub.CompactRevision,
             };
+            _hasControl = true;
             await output.WriteControlAsync(answer, cancellation);
         }
     }
@@ -133,8 +169,10 @@ internal sealed class WatchSessionWriter(WatchHub hub, WatchStream stream, IHead
             List<EventSlice> events = job.Response.Events(equal.Key);
             if (events.Count == 0)
                 continue;
+            int count = events.Sum(static slice => slice.Count);
             foreach (HubWatcher watcher in equal)
             {
+                _events += count;
                 await output.WriteEventsAsync(watcher, events, job.HeaderRevision, cancellation);
                 hub.MarkActive(watcher);
             }

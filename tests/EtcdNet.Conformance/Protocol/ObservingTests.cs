@@ -2,8 +2,10 @@ using System.Net;
 using System.Net.Sockets;
 using System.Text.Json;
 using EtcdNet.Conformance.Authentication;
+using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Testing.Clients;
 using EtcdNet.Testing.Processes;
+using Google.Protobuf;
 
 namespace EtcdNet.Conformance.Protocol;
 
@@ -52,6 +54,37 @@ public sealed class ObservingTests
         ];
         Assert.All(moved, name => Assert.Contains(lines, line => line.StartsWith(name + " ", StringComparison.Ordinal) && !line.EndsWith(" 0", StringComparison.Ordinal)));
         Assert.True((await Command.RunAsync("promtool", ["check", "metrics"], text)).ExitCode is 0 or 3);
+    }
+
+    [Fact]
+    public async Task Request_and_watch_durations_are_recorded_by_kind()
+    {
+        await using var server = await ServerProcess.StartAsync(ServerTarget.EtcdNet);
+        using var http = new HttpClient { BaseAddress = server.ClientUrl };
+        using var client = new EtcdClient(server.ClientUrl);
+        using var watch = client.Watch();
+        watch.Send(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = ByteString.CopyFromUtf8("a") } });
+        await watch.NextAsync();
+        await client.PutAsync("a", "1");
+        await watch.NextAsync();
+        watch.Send(new WatchRequest { ProgressRequest = new WatchProgressRequest() });
+        await watch.NextAsync();
+        await client.RangeAsync(new RangeRequest());
+        await client.TxnAsync(new TxnRequest());
+        await http.PostAsync("/v3/auth/role/list", new StringContent("{}"));
+        string[] expected =
+        [
+            Request("true", "Put"), Request("false", "Range"), Request("true", "ReadonlyTxn"),
+            Request("true", "AuthRoleList"), Watch("watch_stream_duration"), Watch("watch_stream_duration_per_event"),
+            Watch("control_stream_duration"), Watch("progress_duration"),
+        ];
+        await Deadline.UntilAsync(
+            async () => !expected.Except((await http.GetStringAsync("/metrics")).Split('\n')).Any(), _limit);
+
+        static string Request(string success, string type) =>
+            $"etcd_server_request_duration_seconds_count{{success=\"{success}\",type=\"{type}\"}} 1";
+
+        static string Watch(string name) => $"etcd_debugging_server_watch_send_loop_{name}_seconds_count 1";
     }
 
     [Fact]

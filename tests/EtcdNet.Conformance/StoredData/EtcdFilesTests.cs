@@ -1,5 +1,8 @@
 using System.Text.Json;
 using EtcdNet.Conformance.EtcdCtl;
+using EtcdNet.Protocol;
+using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Testing.Clients;
 using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance.StoredData;
@@ -65,6 +68,19 @@ public sealed class EtcdFilesTests
             $$"""{"etcdserver":"{{version}}",""",
             await http.GetStringAsync(new Uri("/version", UriKind.Relative)),
             StringComparison.Ordinal);
+        await AssertAuthStatusAsync(member, isPublic: version == "3.7.1");
+    }
+
+    private static async Task AssertAuthStatusAsync(ServerProcess member, bool isPublic)
+    {
+        const string Path = "/etcdserverpb.Auth/AuthStatus";
+        using var client = new GrpcTestClient(member.ClientUrl);
+        var anonymous = await client.CallAsync<AuthStatusResponse>(Path, new AuthStatusRequest());
+        Assert.Equal(isPublic ? GrpcStatus.OK : GrpcStatus.InvalidArgument, anonymous.Status);
+        Assert.Equal(isPublic, anonymous.Value is { Enabled: true, AuthRevision: > 1, Header.Revision: > 1 });
+        var invalid = await client.CallRawAsync<AuthStatusResponse>(
+            Path, GrpcFrames.Encode(new AuthStatusRequest()), new Dictionary<string, string> { ["token"] = "unknown" });
+        Assert.Equal(GrpcStatus.Unauthenticated, invalid.Status);
     }
 
     private static string Fixture(string name) => Path.Combine(AppContext.BaseDirectory, "StoredData", name);

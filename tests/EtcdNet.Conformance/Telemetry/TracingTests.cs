@@ -70,7 +70,7 @@ public sealed class TracingTests
         await receiver.SpanAsync(_ => true);
         // Shutdown flushes the remaining spans.
         await server.TerminateAsync();
-        Assert.Equal(TraceId, Convert.ToHexStringLower(Assert.Single(receiver.Spans).TraceId.Span));
+        Assert.Equal(TraceId, Convert.ToHexStringLower(Assert.Single(receiver.Spans, IsCall).TraceId.Span));
     }
 
     [Fact]
@@ -85,7 +85,7 @@ public sealed class TracingTests
             await RangeAsync(client, NotSampled);
         }
         await server.TerminateAsync();
-        var spans = receiver.Spans;
+        var spans = receiver.Spans.Where(IsCall).ToList();
         // With 200 samples at 50%, the count falls outside this range once in 10^17 runs.
         Assert.InRange(spans.Count, 40, 160);
         Assert.All(spans, span => Assert.True(span.ParentSpanId.IsEmpty));
@@ -102,7 +102,8 @@ public sealed class TracingTests
         var refused = await client.RangeAsync(new RangeRequest());
         Assert.Equal(GrpcStatus.InvalidArgument, refused.Status);
         // A client error does not set the span's error status.
-        var span = await receiver.SpanAsync(span => Attributes(span.Attributes)["rpc.grpc.status_code"] == "3");
+        var span = await receiver.SpanAsync(
+            span => IsCall(span) && Attributes(span.Attributes)["rpc.grpc.status_code"] == "3");
         Assert.Null(span.Status);
 
         using (var http = new HttpClient { BaseAddress = server.ClientUrl })
@@ -120,6 +121,26 @@ public sealed class TracingTests
         Assert.Equal("etcdserver: server stopped", span.Status.Message);
         var resource = receiver.Traces.First().ResourceSpans[0].Resource;
         Assert.Equal("etcd", Assert.Single(Attributes(resource.Attributes)).Value);
+    }
+
+    [Fact]
+    public async Task A_write_has_nested_spans_for_its_operation_and_steps()
+    {
+        await using var receiver = await OtlpReceiver.StartAsync();
+        await using var server = await ServerProcess.StartAsync(ServerTarget.EtcdNet, null, Flags(receiver, 1_000_000));
+        using var client = new EtcdClient(server.ClientUrl);
+        await client.PutAsync("a", "confidential");
+        await server.TerminateAsync();
+        var spans = receiver.Spans.ToDictionary(span => span.Name);
+        Assert.Equal(4, spans.Count);
+        Assert.True(spans["etcdserverpb.KV/Put"].ParentSpanId.IsEmpty);
+        foreach (var (name, parentName) in new[] { ("put", "etcdserverpb.KV/Put"), ("raft", "put"), ("apply", "put") })
+        {
+            (Span span, Span parent) = (spans[name], spans[parentName]);
+            Assert.Equal((parent.TraceId, parent.SpanId), (span.TraceId, span.ParentSpanId));
+            Assert.InRange(span.StartTimeUnixNano, parent.StartTimeUnixNano, span.EndTimeUnixNano);
+        }
+        Assert.Equal(new KeyValuePair<string, string>("key", "a"), Assert.Single(Attributes(spans["put"].Attributes)));
     }
 
     [Fact]
@@ -157,6 +178,8 @@ public sealed class TracingTests
         Assert.Equal(0, await server.TerminateAsync());
         Assert.InRange(watch.Elapsed, TimeSpan.Zero, TimeSpan.FromSeconds(10));
     }
+
+    private static bool IsCall(Span span) => span.Kind == Span.Types.SpanKind.Server;
 
     private static async Task<(Span Span, Resource Resource)> OneSpanAsync(ServerTarget target)
     {

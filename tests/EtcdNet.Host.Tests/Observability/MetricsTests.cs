@@ -123,7 +123,9 @@ public sealed class MetricsTests
     [Fact]
     public void Names_types_and_help_are_those_of_etcd()
     {
-        var ours = Exposition.Of(Whole(out _, extensive: true));
+        var registry = Whole(out _, extensive: true, out var metrics);
+        metrics.Consensus.RequestDuration.WithLabels("true", "Put").Observe(1);
+        var ours = Exposition.Of(registry);
         var golden = GoldenMetrics();
         foreach (var (name, type) in ours.Types)
         {
@@ -139,9 +141,12 @@ public sealed class MetricsTests
         }
     }
 
-    /// <summary>A scrape of etcd 3.6.14: the names, types and help of the metrics that are built.</summary>
+    /// <summary>A scrape of etcd 3.6.14, and the metrics that 3.7.1 adds.</summary>
     private static Exposition GoldenMetrics() =>
-        Exposition.Parse(File.ReadAllText(Path.Combine(AppContext.BaseDirectory, "Golden", "metrics-3.6.14.txt")));
+        Exposition.Parse(GoldenText("metrics-3.6.14.txt") + GoldenText("metrics-added-in-3.7.1.txt"));
+
+    private static string GoldenText(string name) =>
+        File.ReadAllText(Path.Combine(AppContext.BaseDirectory, "Golden", name));
 
     private static CollectorRegistry Whole(out GrpcServerMetrics grpc, bool extensive) => Whole(out grpc, extensive, out _);
 
