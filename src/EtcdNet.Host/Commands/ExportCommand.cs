@@ -1,4 +1,5 @@
 using EtcdNet.Server.Migration;
+using EtcdNet.Server.Versioning;
 
 namespace EtcdNet.Host.Commands;
 
@@ -17,7 +18,14 @@ internal static class ExportCommand
         string target = call.Words[0];
         ExportedMember member = EtcdExport.Run(data, log, target);
         call.Terminal.Output.WriteLine($"{target} holds member {member.MemberId:x} of cluster {member.ClusterId:x} ({member.Members} members) at revision {member.Revision}.");
-        call.Terminal.Output.WriteLine("Start etcd 3.5 or later on it with the flags that this member had, and never start EtcdNet on its old data again.");
+        bool needs37 = EtcdVersion.IsAtLeast37(member.ClusterVersion);
+        call.Terminal.Output.WriteLine(
+            $"Start etcd {(needs37 ? "3.7" : "3.5")} or later on it with the flags that this member had, "
+            + "and never start EtcdNet on its old data again.");
+        if (needs37)
+            call.Terminal.Output.WriteLine(
+                $"For etcd 3.6, delete {target} instead, restart this member, run `etcdctl downgrade enable 3.6`, "
+                + "and export again.");
         return Task.FromResult(0);
     }
 }

@@ -63,23 +63,29 @@ public sealed class AuthService
     /// </summary>
     public async ValueTask<AuthStatusResponse> AuthStatusAsync(AuthStatusRequest request, CallContext call)
     {
-        if (!EtcdVersion.IsAtLeast37(_machine.Members.ClusterVersion))
+        if (IsCluster37)
         {
-            return await ProposeAndAuditAsync<AuthStatusResponse>(
-                new InternalRaftRequest { AuthStatus = request }, call, static answer => answer.Header)
-                .ConfigureAwait(false);
+            // As in etcd, a token is optional but must be valid. A read keeps anonymous calls out of the log.
+            await _guard.IdentifyAsync(call).ConfigureAwait(false);
+            await _reads.WaitAsync(call.Cancellation).ConfigureAwait(false);
+            AuthView auth = _store.View;
+            // A lagging member may have applied a downgrade while it waited.
+            if (IsCluster37)
+            {
+                return new AuthStatusResponse
+                {
+                    Header = _headers.Header(_machine.Store.CurrentRevision),
+                    Enabled = auth.Enabled,
+                    AuthRevision = auth.Revision,
+                };
+            }
         }
-        // As in etcd, a token is optional but must be valid. A linearizable read keeps anonymous calls out of the log.
-        await _guard.IdentifyAsync(call).ConfigureAwait(false);
-        await _reads.WaitAsync(call.Cancellation).ConfigureAwait(false);
-        AuthView auth = _store.View;
-        return new AuthStatusResponse
-        {
-            Header = _headers.Header(_machine.Store.CurrentRevision),
-            Enabled = auth.Enabled,
-            AuthRevision = auth.Revision,
-        };
+        return await ProposeAndAuditAsync<AuthStatusResponse>(
+            new InternalRaftRequest { AuthStatus = request }, call, static answer => answer.Header)
+            .ConfigureAwait(false);
     }
+
+    private bool IsCluster37 => EtcdVersion.IsAtLeast37(_machine.Members.ClusterVersion);
 
     /// <summary>Verifies a user's password and issues a token.</summary>
     /// <exception cref="EtcdException">
