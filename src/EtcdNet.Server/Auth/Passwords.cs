@@ -9,7 +9,7 @@ namespace EtcdNet.Server.Auth;
 /// </summary>
 /// <param name="cost">The bcrypt cost of new hashes.</param>
 /// <param name="threads">Starts the worker threads; null for the default scheduler.</param>
-internal sealed class Passwords(int cost, TaskScheduler? threads = null) : IDisposable
+public sealed class Passwords(int cost, TaskScheduler? threads = null) : IDisposable
 {
     // A few seconds of work at the default cost. Further requests are rejected and can be retried.
     private const int WaitingMax = 200;

@@ -1,0 +1,112 @@
+using EtcdNet.Hosting.Tls;
+using EtcdNet.Server.V2;
+using EtcdNet.StateMachine.Errors;
+using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.Http.Features;
+using Serilog;
+
+namespace EtcdNet.Hosting.Http.V2.Auth;
+
+/// <summary>Authenticates v2 requests and checks their permissions. Any error denies access.</summary>
+/// <param name="service">The v2 store.</param>
+/// <param name="clientCertAuth">Whether client certificates are verified and identify users.</param>
+/// <param name="bcryptCost">The cost of new password hashes.</param>
+/// <param name="log">The logger.</param>
+internal sealed class V2Authorizer(V2Service service, bool clientCertAuth, int bcryptCost, ILogger log)
+{
+    private readonly V2AuthRecords _records = new(service);
+
+    /// <summary>Hashes and verifies passwords.</summary>
+    public V2Passwords Passwords { get; } = new(bcryptCost);
+
+    /// <summary>The logger for auth events.</summary>
+    public ILogger Log { get; } = log.ForContext<V2Authorizer>();
+
+    /// <summary>
+    /// Returns whether the client may access a key, given without the /1 prefix. GET and HEAD require read
+    /// permission, and all other methods require write permission.
+    /// </summary>
+    public async ValueTask<bool> HasKeyAccessAsync(HttpContext context, string key, bool recursive)
+    {
+        CancellationToken cancellation = context.RequestAborted;
+        try
+        {
+            if (!await _records.IsEnabledAsync(cancellation).ConfigureAwait(false))
+                return true;
+            // The store resolves "..", so such a key could match a prefix and then leave it.
+            if (key.Contains("..", StringComparison.Ordinal) && Array.IndexOf(key.Split('/'), "..") >= 0)
+                return false;
+            V2User? user = await AuthenticateAsync(context).ConfigureAwait(false);
+            if (user is null && AuthorizationOf(context).Length > 0)
+                return false;
+            bool write = context.Request.Method is not ("GET" or "HEAD");
+            string[] roles = user is null ? [V2Names.Guest] : user.Roles ?? [];
+            foreach (string name in roles)
+            {
+                // Unlike in etcd, guests also need a prefix pattern for recursive access.
+                V2Role? role = await _records.RoleAsync(name, cancellation).ConfigureAwait(false);
+                if (role is not null && role.Allows(key, write, recursive))
+                    return true;
+            }
+            Log.Debug("denied v2 access to {Key} for {UserName}", key, user?.Name ?? V2Names.Guest);
+            return false;
+        }
+        catch (Exception error) when (error is EtcdException or V2RejectedException or V2AuthException)
+        {
+            return Deny(error);
+        }
+    }
+
+    /// <summary>Returns whether the client has the root role or authentication is disabled.</summary>
+    public async ValueTask<bool> HasRootAccessAsync(HttpContext context)
+    {
+        try
+        {
+            return !await _records.IsEnabledAsync(context.RequestAborted).ConfigureAwait(false)
+                || await AuthenticateAsync(context).ConfigureAwait(false) is { HasRootRole: true };
+        }
+        catch (Exception error) when (error is EtcdException or V2RejectedException or V2AuthException)
+        {
+            return Deny(error);
+        }
+    }
+
+    private static string AuthorizationOf(HttpContext context) =>
+        context.Request.Headers.Authorization is { Count: > 0 } values ? values[0] ?? "" : "";
+
+    private async ValueTask<V2User?> AuthenticateAsync(HttpContext context)
+    {
+        string header = AuthorizationOf(context);
+        if (header.Length > 0)
+        {
+            return V2BasicCredentials.Parse(header) is { } basic
+                ? await VerifyAsync(basic.Name, basic.Password, context.RequestAborted).ConfigureAwait(false)
+                : null;
+        }
+        // Only the client's own certificate identifies a user. etcd also accepts the names of its issuers.
+        return clientCertAuth && context.Features.Get<ITlsConnectionFeature>()?.ClientCertificate is { } leaf
+            ? await _records.UserAsync(CertificateNames.CommonName(leaf), context.RequestAborted).ConfigureAwait(false)
+            : null;
+    }
+
+    private async ValueTask<V2User?> VerifyAsync(string name, string password, CancellationToken cancellation)
+    {
+        V2User? user = await _records.UserAsync(name, cancellation).ConfigureAwait(false);
+        if (user is null || Passwords.IsVerified(password, user.Password))
+            return user;
+        if (!await Passwords.VerifyAsync(password, user.Password, cancellation).ConfigureAwait(false))
+        {
+            Log.Warning("incorrect password for v2 user {UserName}", name);
+            return null;
+        }
+        // Verification can wait for seconds, during which the password or the roles may have changed.
+        V2User? current = await _records.UserAsync(name, cancellation).ConfigureAwait(false);
+        return current?.Password == user.Password ? current : null;
+    }
+
+    private bool Deny(Exception error)
+    {
+        Log.Warning("denied a v2 request because its permissions could not be checked: {Reason}", error.Message);
+        return false;
+    }
+}

@@ -1,0 +1,88 @@
+using System.Text;
+using System.Text.RegularExpressions;
+using EtcdNet.Hosting.Http.V2.Auth;
+using EtcdNet.Testing;
+using Xunit.Abstractions;
+
+namespace EtcdNet.Host.Tests.Http.V2;
+
+/// <summary>Tests v2 permission matching and the parsers of credentials and auth records.</summary>
+public sealed class V2PermissionTests(ITestOutputHelper output)
+{
+    [Fact]
+    public void Matching_agrees_with_regular_expressions_and_recursive_access_covers_descendants()
+    {
+        Random random = Seeded(TestSeed.Next());
+        for (int i = 0; i < 3000; i++)
+        {
+            string[] patterns = [Text(random, "/a*", 4), Text(random, "/a*", 4)];
+            bool write = random.Next(2) == 0;
+            V2Permissions granted = write ? new V2Permissions(null, patterns) : new V2Permissions(patterns, null);
+            string key = Text(random, "/aA*", 5);
+            bool prefix = patterns.Any(p => p.EndsWith('*') && Regex.IsMatch(key, "^" + Regex.Escape(p[..^1])));
+            bool exact = key.Length > 0 && Array.IndexOf(patterns, key) >= 0;
+
+            Assert.Equal(prefix || exact, granted.Allows(key, write, recursive: false));
+            Assert.Equal(prefix, granted.Allows(key, write, recursive: true));
+            Assert.False(granted.Allows(key, !write, recursive: false));
+            Assert.False(granted.Revoke(granted).Allows(key, write, recursive: false));
+            if (prefix)
+                Assert.True(granted.Allows(key + "/" + Text(random, "/a*", 4), write, recursive: false));
+        }
+    }
+
+    [Fact]
+    public void Records_round_trip_and_truncated_records_are_rejected()
+    {
+        const string Alphabet = "a/*\"\\<&\n\0é\u2028";
+        Random random = Seeded(TestSeed.Next());
+        for (int i = 0; i < 300; i++)
+        {
+            string[] list = [Text(random, Alphabet, 6), Text(random, Alphabet, 6)];
+            byte[] user = Encoding.UTF8.GetBytes(V2AuthJsonWriter.StoredUser(new V2User(list[0], list[1], list)));
+            byte[] role = Encoding.UTF8.GetBytes(V2AuthJsonWriter.Role(new V2Role(list[0], new(list, null))));
+
+            Assert.Equal(list[1], V2AuthJsonReader.User(user)!.Password);
+            Assert.Equal(list, V2AuthJsonReader.User(user)!.Roles);
+            Assert.Equal(list, V2AuthJsonReader.Role(role)!.Permissions.Read);
+            Assert.Null(V2AuthJsonReader.Role(role)!.Permissions.Write);
+            Assert.Null(V2AuthJsonReader.User(user.AsSpan(0, random.Next(user.Length))));
+            Assert.Null(V2AuthJsonReader.Role(role.AsSpan(0, random.Next(role.Length))));
+        }
+    }
+
+    [Theory]
+    [InlineData("Basic YTpiOmM=", "a", "b:c")]
+    [InlineData("basic YTo=", "a", "")]
+    [InlineData("Basic YQ==", null, null)]
+    [InlineData("Basic YTr/", null, null)]
+    [InlineData("Basic !", null, null)]
+    [InlineData("Bearer YTpi", null, null)]
+    public void Basic_credentials_are_parsed(string header, string? name, string? password)
+    {
+        Assert.Equal(name, V2BasicCredentials.Parse(header)?.Name);
+        Assert.Equal(password, V2BasicCredentials.Parse(header)?.Password);
+    }
+
+    [Fact]
+    public async Task The_cache_accepts_only_the_verified_pair_of_password_and_hash()
+    {
+        var passwords = new V2Passwords(4);
+        string hash = await passwords.HashAsync("first", CancellationToken.None);
+        Assert.False(await passwords.VerifyAsync("second", hash, CancellationToken.None));
+        Assert.False(passwords.IsVerified("second", hash));
+        Assert.True(await passwords.VerifyAsync("first", hash, CancellationToken.None));
+        Assert.True(passwords.IsVerified("first", hash));
+        Assert.False(passwords.IsVerified("second", hash));
+        Assert.False(passwords.IsVerified("first", await passwords.HashAsync("second", CancellationToken.None)));
+    }
+
+    private Random Seeded(int seed)
+    {
+        output.WriteLine($"seed {seed}");
+        return new Random(seed);
+    }
+
+    private static string Text(Random random, string alphabet, int lengthMax) =>
+        new(random.GetItems(alphabet.AsSpan(), random.Next(lengthMax + 1)));
+}
