@@ -35,6 +35,7 @@ public sealed class DataDirectory : IDisposable
     private readonly IDisk _disk;
     private readonly IDisposable _lock;
     private readonly WalLocation _log;
+    private bool _hasV2Data;
 
     private DataDirectory(IDisk disk, string root, string? logDirectory, IDisposable @lock)
     {
@@ -139,6 +140,15 @@ public sealed class DataDirectory : IDisposable
         IsNew = false;
     }
 
+    /// <summary>Durably records in the marker whether the directory holds v2 data, if that has changed.</summary>
+    internal void MarkV2Data(bool hasV2Data)
+    {
+        if (hasV2Data == _hasV2Data)
+            return;
+        DataDirectoryMarker.Write(_disk, Path.Combine(Member, MarkerName), DataDirectoryMarker.State.Ready, hasV2Data);
+        _hasV2Data = hasV2Data;
+    }
+
     /// <summary>Releases the locks.</summary>
     public void Dispose()
     {
@@ -222,7 +232,7 @@ public sealed class DataDirectory : IDisposable
         // A killed process may have left directory entries that are not durable. Recovery is about to rely on them.
         _disk.SyncDirectory(Root);
         _disk.SyncDirectory(Member);
-        DataDirectoryMarker.State state = DataDirectoryMarker.Read(_disk, marker);
+        DataDirectoryMarker.State state = DataDirectoryMarker.Read(_disk, marker, out _hasV2Data);
         if (state == DataDirectoryMarker.State.Missing)
             RejectDataWithoutMarker(marker);
         if (state == DataDirectoryMarker.State.Ready)
@@ -249,7 +259,7 @@ public sealed class DataDirectory : IDisposable
     /// </summary>
     internal void Reinitialize()
     {
-        IsNew = true;
+        (IsNew, _hasV2Data) = (true, false);
         DataDirectoryMarker.Write(_disk, Path.Combine(Member, MarkerName), DataDirectoryMarker.State.BeingMade);
         // None of this data was acknowledged. Remove the WAL last: it is the evidence that the member is unused.
         foreach (string path in Parts.Reverse())

@@ -28,7 +28,7 @@ public sealed class MemberFiles : IDisposable
     private MemberFiles(IDisk disk, DataDirectory directory, MemberFilesOptions options)
     {
         (_disk, _directory, _options) = (disk, directory, options);
-        _checkpoints = new CheckpointStore(disk, directory.Checkpoint, directory.Store);
+        _checkpoints = new CheckpointStore(disk, directory.Checkpoint, directory.Store, directory.MarkV2Data);
         _problems.AddRange(_checkpoints.Problems);
     }
 

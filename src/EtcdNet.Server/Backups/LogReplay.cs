@@ -1,5 +1,6 @@
 using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Raft;
+using EtcdNet.Server.Consensus.Apply;
 using EtcdNet.Server.Consensus.Entries;
 using EtcdNet.StateMachine;
 using EtcdNet.Storage.Bolt;
@@ -61,8 +62,8 @@ internal sealed class LogReplay(StateMachine.StateMachine machine)
     }
 
     /// <summary>
-    /// Applies entries that the state does not contain yet, until it reaches the revision. Membership changes are
-    /// skipped, because a restore defines new members.
+    /// Applies entries that the state does not contain yet, until it reaches the revision. A restore defines new
+    /// members, but membership changes are still applied because they advance the index of the v2 store.
     /// </summary>
     /// <returns>False if the entries end before the revision.</returns>
     /// <exception cref="InvalidDataException">An entry is missing or is not a valid request.</exception>
@@ -89,8 +90,10 @@ internal sealed class LogReplay(StateMachine.StateMachine machine)
                 return true;
             if (entry.Index != machine.ConsistentIndex + 1)
                 throw new InvalidDataException($"entry {machine.ConsistentIndex + 1} of the log is missing: the next one is {entry.Index}");
-            if (entry.Type != EntryType.Normal || entry.Data.IsEmpty)
+            if (entry.Data.IsEmpty && entry.Type != EntryType.ConfChangeV2)
                 machine.ApplyEmpty(entry.Index, entry.Term);
+            else if (entry.Type != EntryType.Normal)
+                MembershipEntry.Read(entry, machine.Members, ConfStateCodec.Decode(machine.ConfState)).Apply(machine);
             else
                 machine.Apply(entry.Index, entry.Term, EntryReader.Read(entry.Data.Span), isAwaited: false);
             // Later files are not read, so damage in them does not matter.

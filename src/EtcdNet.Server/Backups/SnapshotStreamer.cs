@@ -40,7 +40,7 @@ internal sealed class SnapshotStreamer : IDisposable
     public SnapshotStreamer(PinnedState state, IResponseStream<SnapshotResponse> responses, TimeProvider time, ILogger log)
     {
         (_state, _responses, _time, _log) = (state, responses, time, log);
-        _file = EtcdDatabase.Of(state);
+        _file = EtcdDatabase.BackupOf(state);
         _storageVersion = EtcdDatabase.RecordedVersion(state);
         _started = time.GetTimestamp();
     }

@@ -144,17 +144,16 @@ public sealed class EtcdImporter
     }
 
     /// <summary>
-    /// Returns the last entry in the database and the entries after it. Also replaces the database's members with those
-    /// computed from the WAL.
+    /// Returns the last entry in the database and the entries after it. Also replaces the database's members and v2
+    /// store with those computed from the WAL.
     /// </summary>
     private (EntryId Last, IReadOnlyList<Entry> Behind) ReadLog(EtcdMemberFiles files)
     {
         EtcdSnapFile? snapshot = files.FindSnapshot();
         (EntryId last, IReadOnlyList<Entry> before, IReadOnlyList<Entry> behind) = files.ReadEntries(snapshot?.Mark ?? default, MembershipEntryScanner.Contains);
         ulong[] named = [.. files.State.Small.Members.Select(static member => member.ID)];
-        var members = new EtcdMembers(snapshot, _options.MaxLearners);
-        var v2 = new V2DataCheck(members, snapshot, files.State);
-        v2.Replay(before);
+        var members = new EtcdMembers(snapshot, _options.MaxLearners, files.State);
+        members.Replay(before);
         members.CopyTo(files.State);
         if (IsFromOtherCluster(files.State, last, named))
         {
@@ -162,7 +161,8 @@ public sealed class EtcdImporter
                 $"the WAL in {_handover.EtcdLog} and the database in {_handover.Member} belong to different "
                 + "clusters. Nothing was changed");
         }
-        v2.ThrowIfDataRemains(behind, files.Log.HardState.Commit, _time.GetUtcNow());
+        if (!_options.EnableV2)
+            V2DataCheck.ThrowIfDataRemains(members, behind, files.Log.HardState.Commit, _time.GetUtcNow());
         return (last, behind);
     }
 

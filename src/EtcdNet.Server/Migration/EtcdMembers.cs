@@ -1,10 +1,10 @@
 using EtcdNet.Protocol.Etcdnetpb;
-using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Raftpb;
 using EtcdNet.Raft.Membership;
 using EtcdNet.Server.Consensus.Entries;
 using EtcdNet.StateMachine;
 using EtcdNet.StateMachine.Cluster;
+using EtcdNet.StateMachine.V2;
 using EtcdNet.Storage;
 using EtcdNet.Storage.Bolt;
 using EtcdNet.Storage.Etcd;
@@ -13,13 +13,15 @@ using Google.Protobuf;
 using ConfChangeCodec = EtcdNet.Raft.ConfChangeCodec;
 using ConfState = EtcdNet.Raft.ConfState;
 using Entry = EtcdNet.Raft.Entry;
+using EntryType = EtcdNet.Raft.EntryType;
 
 namespace EtcdNet.Server.Migration;
 
 /// <summary>
-/// Computes the cluster membership at the last entry of an etcd database, from the newest snapshot file and the entries
-/// after it. The database's own membership is unreliable: up to etcd 3.5 it may miss changes, and after a <c>snapshot
-/// restore</c> by those releases it lists the members or voters of the previous cluster.
+/// Computes the cluster membership and the v2 store at the last entry of an etcd database, from the newest snapshot
+/// file and the entries after it. The database has no v2 store, and its membership is unreliable: up to etcd 3.5 it may
+/// miss changes, and after a <c>snapshot restore</c> by those releases it lists the members or voters of the previous
+/// cluster.
 /// </summary>
 internal sealed class EtcdMembers
 {
@@ -29,31 +31,33 @@ internal sealed class EtcdMembers
     /// <summary>Starts with the members of a snapshot file.</summary>
     /// <param name="snapshot">The snapshot file; null when the entries begin with the first one.</param>
     /// <param name="learnersMax">Most learners in the cluster.</param>
-    public EtcdMembers(EtcdSnapFile? snapshot, int learnersMax)
+    /// <param name="database">Identifies the release: etcd records the term from 3.5 on.</param>
+    public EtcdMembers(EtcdSnapFile? snapshot, int learnersMax, EtcdState database)
     {
         _machine = Begin(snapshot, learnersMax);
+        V2.UpdatesDirectories = database.Term == 0;
         _configuration = ConfStateCodec.Decode(_machine.ConfState);
     }
 
     /// <summary>Whether the cluster has a single voter, which commits every entry that it has stored.</summary>
     public bool HasSingleVoter => _configuration.Voters.Count == 1;
 
-    /// <summary>Applies a normal entry that <see cref="MembershipEntryScanner"/> selects.</summary>
-    public void Apply(in Entry entry, InternalRaftRequest request) =>
-        _machine.Apply(entry.Index, entry.Term, request, isAwaited: false);
+    /// <summary>The v2 store after the entries that were replayed.</summary>
+    public V2Store V2 => _machine.V2.Store;
 
-    /// <summary>Applies a configuration change as the applier does.</summary>
-    /// <returns>False if the change is rejected and has no effect.</returns>
-    public bool TryApply(in Entry entry, ConfChange change)
+    /// <summary>Applies the entries that <see cref="MembershipEntryScanner"/> selects.</summary>
+    public void Replay(IEnumerable<Entry> entries)
     {
-        bool isAccepted = _machine.Members.Validate(change) is null;
-        var effective = ConfChangeCodec.Decode(entry.Data) with { NodeId = isAccepted ? change.NodeId : 0 };
-        _configuration = ConfStateChange.After(_configuration, effective.AsV2());
-        _machine.ApplyConfChange(entry.Index, entry.Term, change, ConfStateCodec.Encode(_configuration));
-        return isAccepted;
+        foreach (Entry entry in entries.Where(static entry => entry.Data.Length > 0))
+        {
+            if (entry.Type != EntryType.Normal)
+                ApplyConfChange(entry);
+            else if (MembershipEntryScanner.Contains(entry.Type, entry.Data.Span))
+                _machine.Apply(entry.Index, entry.Term, EntryReader.Read(entry.Data.Span), isAwaited: false);
+        }
     }
 
-    /// <summary>Replaces the members in the database's state with the computed ones.</summary>
+    /// <summary>Replaces the members and the v2 store in the database's state with the computed ones.</summary>
     /// <param name="database">The database's state. Its cluster version is trusted only from etcd 3.6 on.</param>
     public void CopyTo(EtcdState database)
     {
@@ -62,10 +66,20 @@ internal sealed class EtcdMembers
         if (database.StorageVersion.Length == 0)
             state.ClusterVersion = known.ClusterVersion;
         state.ConfState = known.ConfState;
+        state.V2 = known.V2;
         state.Members.Clear();
         state.Members.Add(known.Members);
         state.RemovedMembers.Clear();
         state.RemovedMembers.Add(known.RemovedMembers);
+    }
+
+    private void ApplyConfChange(in Entry entry)
+    {
+        var change = ConfChange.Parser.ParseFrom(entry.Data.Span);
+        bool isAccepted = _machine.Members.Validate(change) is null;
+        var effective = ConfChangeCodec.Decode(entry.Data) with { NodeId = isAccepted ? change.NodeId : 0 };
+        _configuration = ConfStateChange.After(_configuration, effective.AsV2());
+        _machine.ApplyConfChange(entry.Index, entry.Term, change, ConfStateCodec.Encode(_configuration));
     }
 
     private static StateMachine.StateMachine Begin(EtcdSnapFile? snapshot, int learnersMax)
@@ -78,6 +92,7 @@ internal sealed class EtcdMembers
         EtcdMembership membership = EtcdV2Store.Read(snapshot.Store)
             ?? throw new DataDirectoryException(
                 $"etcd's snapshot file at index {snapshot.Mark.Index} lists no members. {RecoveryHints.Text}");
+        known.V2 = V2Backup.ImageOf(V2Store.Load(snapshot.Store), isUsed: false);
         known.ClusterVersion = membership.ClusterVersion;
         known.Members.Add(membership.Members.Select(MemberCodec.Write));
         known.RemovedMembers.Add(membership.Removed);

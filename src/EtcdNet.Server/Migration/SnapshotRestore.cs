@@ -81,7 +81,7 @@ public static class SnapshotRestore
     private static StateImage Fill(FasterBackend backend, SnapshotFile file, RestorePlan plan, Member[] members, EntryId last, long leaseTtlMin)
     {
         var reader = new EtcdDatabaseReader(file.OpenDatabase());
-        EtcdState state = reader.ReadState();
+        EtcdState state = reader.ReadBackupState();
         state.RejectNewerSchema();
         long newest = reader.CopyKeys(backend);
         if (plan.ToRevision > 0)
@@ -93,6 +93,8 @@ public static class SnapshotRestore
             (state, newest) = LogReplay.ReplayTo(backup, state, newest, backend, plan.ToRevision, leaseTtlMin);
         }
         ResetMembership(state.Small, members);
+        if (state.Small.V2 is not { Unknown: false })
+            state.Small.V2 = V2Backup.Empty();
         if (plan.BumpRevision > 0)
         {
             // A record with an empty key, which clients cannot read, advances the revision. Earlier revisions count as

@@ -60,6 +60,9 @@ public sealed record MemberOptions
     /// </summary>
     public bool StrictReconfigurationCheck { get; init; } = true;
 
+    /// <summary>Whether the v2 API is served (<c>--enable-v2</c>). Importing v2 data from etcd requires it.</summary>
+    public bool EnableV2 { get; init; }
+
     /// <summary>The maximum number of learners (<c>--max-learners</c>). Must be the same on every member.</summary>
     public int MaxLearners { get; init; } = MembershipStore.DefaultMaxLearners;
 

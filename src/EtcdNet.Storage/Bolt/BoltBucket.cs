@@ -8,4 +8,5 @@ public readonly record struct BoltPair(ReadOnlyMemory<byte> Key, ReadOnlyMemory<
 /// <param name="Pairs">
 /// The pairs in ascending key order. They are enumerated twice and must be the same both times.
 /// </param>
-public sealed record BoltBucket(string Name, IEnumerable<BoltPair> Pairs);
+/// <param name="Sequence">The bucket's sequence number, which etcd does not use.</param>
+public sealed record BoltBucket(string Name, IEnumerable<BoltPair> Pairs, ulong Sequence = 0);

@@ -69,6 +69,12 @@ public sealed class BoltDatabase
         }
     }
 
+    /// <summary>Returns the sequence number of a bucket, or 0 if the bucket is missing.</summary>
+    internal ulong SequenceOf(string bucket) =>
+        _buckets.TryGetValue(bucket, out byte[]? header) && header.Length >= BoltFormat.BucketBytes
+            ? BinaryPrimitives.ReadUInt64LittleEndian(header.AsSpan(sizeof(ulong)))
+            : 0;
+
     private static byte[] Header(ulong root)
     {
         byte[] header = new byte[BoltFormat.BucketBytes];

@@ -90,7 +90,7 @@ public sealed class BoltFile : IDisposable
         for (ulong id = 0; id < BoltFormat.FreelistId; id++)
             pages.Write(BoltFormat.PageBytes, (root, count), static (page, id, state) => BoltFormat.WriteMeta(page, id, Transaction + id, state.root, state.count));
         pages.Write(BoltFormat.PageBytes, 0, static (page, id, _) => BoltFormat.WritePageHeader(page, id, BoltFormat.FreelistPage, 0, 0));
-        var buckets = new List<(byte[] Name, ulong Root)>(_buckets.Length);
+        var buckets = new List<(byte[] Name, ulong Root, ulong Sequence)>(_buckets.Length);
         foreach (BoltBucket bucket in _buckets)
         {
             var tree = new BoltTree(pages);
@@ -100,7 +100,7 @@ public sealed class BoltFile : IDisposable
                 pairBytes += pair.Key.Length + pair.Value.Length;
                 yield return 0;
             }
-            buckets.Add((Encoding.UTF8.GetBytes(bucket.Name), tree.Finish()));
+            buckets.Add((Encoding.UTF8.GetBytes(bucket.Name), tree.Finish(), bucket.Sequence));
         }
         (_root, _pairBytes) = (WriteRoot(pages, buckets), pairBytes);
         if (root != 0 && (root, count, expectedBytes) != (_root, pages.Count, pairBytes))
@@ -109,13 +109,13 @@ public sealed class BoltFile : IDisposable
                 + $"{pairBytes} bytes");
     }
 
-    private static ulong WriteRoot(BoltPages pages, List<(byte[] Name, ulong Root)> buckets)
+    private static ulong WriteRoot(BoltPages pages, List<(byte[] Name, ulong Root, ulong Sequence)> buckets)
     {
         var tree = new BoltTree(pages);
         byte[] value = new byte[BoltFormat.BucketBytes];
-        foreach ((byte[] name, ulong root) in buckets)
+        foreach ((byte[] name, ulong root, ulong sequence) in buckets)
         {
-            BoltFormat.WriteBucket(value, root);
+            BoltFormat.WriteBucket(value, root, sequence);
             tree.Add(name, value, BoltFormat.BucketElement);
         }
         return tree.Finish();

@@ -82,10 +82,10 @@ internal static class BoltFormat
         BinaryPrimitives.WriteUInt64LittleEndian(meta[56..], Fnv1A(meta[..56]));
     }
 
-    public static void WriteBucket(Span<byte> bucket, ulong root)
+    public static void WriteBucket(Span<byte> bucket, ulong root, ulong sequence = 0)
     {
         BinaryPrimitives.WriteUInt64LittleEndian(bucket, root);
-        BinaryPrimitives.WriteUInt64LittleEndian(bucket[8..], 0);
+        BinaryPrimitives.WriteUInt64LittleEndian(bucket[8..], sequence);
     }
 
     /// <summary>Computes the 64-bit FNV-1a hash.</summary>

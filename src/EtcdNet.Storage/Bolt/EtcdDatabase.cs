@@ -36,7 +36,12 @@ public static class EtcdDatabase
     }
 
     /// <summary>Creates the database for a state. The state must stay pinned while the file is read.</summary>
-    public static BoltFile Of(PinnedState state) => new(
+    public static BoltFile Of(PinnedState state) => new(Buckets(state));
+
+    /// <summary>Like <see cref="Of"/>, but includes the v2 store (<see cref="V2Backup"/>).</summary>
+    public static BoltFile BackupOf(PinnedState state) => new(V2Backup.AddTo(Buckets(state), state));
+
+    private static BoltBucket[] Buckets(PinnedState state) =>
     [
         new BoltBucket("alarm", Sorted(state.Alarms.Select(static alarm => (alarm.ToByteArray(), Array.Empty<byte>())))),
         new BoltBucket("auth", Auth(state.Auth)),
@@ -48,7 +53,7 @@ public static class EtcdDatabase
         new BoltBucket("members", Sorted(state.Members.Select(static member => (IdName(member.Id), EtcdJson.Member(member))))),
         new BoltBucket("members_removed", Sorted(state.Removed.Select(static id => (IdName(id), "removed"u8.ToArray())))),
         new BoltBucket("meta", Meta(state)),
-    ]);
+    ];
 
     /// <summary>Builds the rows that hold the auth-enabled flag and the auth revision.</summary>
     private static BoltPair[] Auth(AuthView auth) =>

@@ -19,7 +19,7 @@ public sealed class EtcdDatabaseReader(BoltDatabase database)
 {
     private const long BytesPerReport = 1 << 20;
 
-    /// <summary>Reads everything except the keys.</summary>
+    /// <summary>Reads everything except the keys and the v2 store.</summary>
     /// <exception cref="InvalidDataException">The file is corrupt or is not an etcd database.</exception>
     public EtcdState ReadState()
     {
@@ -34,6 +34,18 @@ public sealed class EtcdDatabaseReader(BoltDatabase database)
         {
             throw new InvalidDataException($"the database is damaged: {e.Message}", e);
         }
+    }
+
+    /// <summary>
+    /// Like <see cref="ReadState"/>, but includes the v2 store of a saved snapshot. Do not use it for the database of
+    /// an etcd member, which keeps its v2 store elsewhere.
+    /// </summary>
+    /// <exception cref="InvalidDataException">The file is corrupt or is not an etcd database.</exception>
+    public EtcdState ReadBackupState()
+    {
+        EtcdState state = ReadState();
+        state.Small.V2 = V2Backup.Read(database, state);
+        return state;
     }
 
     /// <summary>Counts and measures all revisions of all keys.</summary>

@@ -10,7 +10,12 @@ namespace EtcdNet.Storage.Bolt;
 /// <summary>Encodes and decodes the JSON values in etcd's database.</summary>
 internal static class EtcdJson
 {
-    private static readonly JsonWriterOptions s_options = new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping };
+    private static readonly JsonWriterOptions s_options = new()
+    {
+        Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping,
+        // The v2 store is nested twice as deep as its longest path.
+        MaxDepth = int.MaxValue,
+    };
 
     /// <summary>Encodes a cluster member.</summary>
     public static byte[] Member(Member member) => Write(json => MemberJson.Write(json, member));

@@ -2,37 +2,32 @@ using System.Globalization;
 using System.Text.Json;
 using EtcdNet.StateMachine;
 using EtcdNet.StateMachine.Cluster;
+using EtcdNet.StateMachine.V2;
 
 namespace EtcdNet.Storage.Bolt;
 
 /// <summary>
-/// Encodes and decodes the v2 store that etcd up to 3.6 expects in a snapshot. EtcdNet writes only the members, the
-/// removed members and the cluster version. It does not keep user data of the v2 API.
+/// Encodes the v2 store that etcd up to 3.6 expects in a snapshot, and reads the membership from it. The members, the
+/// removed members and the cluster version are below <c>/0</c>. <see cref="V2Store"/> holds the rest.
 /// </summary>
 public static class EtcdV2Store
 {
-    // Each directory level of a key takes two levels of JSON.
-    private const int DepthMax = 1000;
+    // Each directory level of a key takes two levels of JSON. etcd reads at most 10,000 levels.
+    private const int DepthMax = 10_000;
 
     /// <summary>Encodes the v2 store of a state as JSON.</summary>
     public static byte[] Of(PinnedState state) => Of(state, state.ClusterVersion);
 
     /// <summary>Encodes the v2 store with the given cluster version. An empty version is omitted.</summary>
-    public static byte[] Of(PinnedState state, string clusterVersion) => EtcdJson.Write(json =>
+    public static byte[] Of(PinnedState state, string clusterVersion)
     {
-        json.WriteStartObject();
-        json.WritePropertyName("Root");
-        WriteDirectory(json, "/", () =>
-        {
-            json.WritePropertyName("0");
-            WriteDirectory(json, "/0", () => WriteCluster(json, state, clusterVersion));
-            json.WritePropertyName("1");
-            WriteDirectory(json, "/1", static () => { });
-        });
-        json.WriteNumber("CurrentIndex", 1);
-        json.WriteNumber("CurrentVersion", 2);
-        json.WriteEndObject();
-    });
+        V2Store store = V2Store.Load(state.V2?.Store.Memory ?? default);
+        // The membership nodes are written with index 1.
+        if (store.Index == 0)
+            store.ResetIndex(1);
+        return EtcdJson.Write(output => store.Save(
+            output, json => WriteDirectory(json, "/0", () => WriteCluster(json, state, clusterVersion))));
+    }
 
     /// <summary>
     /// Reads the membership from a v2 store that etcd wrote. Up to etcd 3.5, it takes precedence over the membership in
@@ -40,8 +35,21 @@ public static class EtcdV2Store
     /// </summary>
     /// <returns>Null if the store has no membership, which is possible since etcd 3.6.</returns>
     /// <exception cref="InvalidDataException">The store is corrupt.</exception>
-    public static EtcdMembership? Read(ReadOnlyMemory<byte> json) =>
-        Read(json, static store => ReadMembership(store.GetProperty("Root")));
+    public static EtcdMembership? Read(ReadOnlyMemory<byte> json)
+    {
+        if (json.IsEmpty)
+            return null;
+        try
+        {
+            using JsonDocument document = JsonDocument.Parse(json, new JsonDocumentOptions { MaxDepth = DepthMax });
+            return document.RootElement.TryGetProperty("Root", out JsonElement root) ? ReadMembership(root) : null;
+        }
+        catch (Exception e)
+            when (e is JsonException or InvalidOperationException or FormatException or OverflowException)
+        {
+            throw new InvalidDataException($"the v2 store of the snapshot is damaged: {e.Message}", e);
+        }
+    }
 
     private static EtcdMembership? ReadMembership(JsonElement root) => Child(Child(root, "0"), "members") is { } members
             ? new EtcdMembership(
@@ -49,22 +57,6 @@ public static class EtcdV2Store
                 [.. Children(Child(Child(root, "0"), "removed_members")).Select(static node => ParseId(node.Name))],
                 Text(Child(Child(root, "0"), "version")))
             : null;
-
-    /// <summary>Parses the store and passes its JSON object to a function. An empty store yields the default.</summary>
-    internal static T? Read<T>(ReadOnlyMemory<byte> json, Func<JsonElement, T?> read)
-    {
-        if (json.IsEmpty)
-            return default;
-        try
-        {
-            using JsonDocument document = JsonDocument.Parse(json, new JsonDocumentOptions { MaxDepth = DepthMax });
-            return document.RootElement.TryGetProperty("Root", out _) ? read(document.RootElement) : default;
-        }
-        catch (Exception e) when (e is JsonException or InvalidOperationException or FormatException or OverflowException)
-        {
-            throw new InvalidDataException($"the v2 store of the snapshot is damaged: {e.Message}", e);
-        }
-    }
 
     private static Member ReadMember(string id, JsonElement node)
     {

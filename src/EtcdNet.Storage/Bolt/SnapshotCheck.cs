@@ -48,7 +48,7 @@ public static class SnapshotCheck
     private static void CheckRecords(BoltDatabase database)
     {
         var reader = new EtcdDatabaseReader(database);
-        EtcdState state = reader.ReadState();
+        EtcdState state = reader.ReadBackupState();
         state.RejectNewerSchema();
         var records = new DatabaseRecords(database);
         new StateMachine.StateMachine(records, minLeaseTtl: 1).Import(state.ToImage(reader.MeasureKeys().Revision, state.Index, state.Term), records);

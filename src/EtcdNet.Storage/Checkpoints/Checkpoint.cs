@@ -1,4 +1,7 @@
+using EtcdNet.Protocol.Etcdnetpb;
+using EtcdNet.Protocol.Wire;
 using EtcdNet.StateMachine;
+using Google.Protobuf;
 
 namespace EtcdNet.Storage.Checkpoints;
 
@@ -47,4 +50,26 @@ public sealed record Checkpoint
     /// The raw CRC-32C register for each page from <see cref="BeginAddress"/> through <see cref="TailAddress"/>.
     /// </summary>
     public required IReadOnlyList<uint> PageChecksums { get; init; }
+
+    /// <summary>Returns whether the image holds v2 data, without parsing the rest of the state.</summary>
+    internal bool HasV2Data()
+    {
+        var state = new FieldReader(Image.SmallState.Span);
+        if (!TrySeek(ref state, SmallState.V2FieldNumber) || !state.TryReadBytes(out ReadOnlySpan<byte> bytes))
+            return false;
+        var image = new FieldReader(bytes);
+        return TrySeek(ref image, V2Image.HasDataFieldNumber) && image.TryReadVarint(out ulong value) && value != 0;
+    }
+
+    private static bool TrySeek(ref FieldReader reader, int field)
+    {
+        while (reader.TryReadTag(out uint tag))
+        {
+            if (WireFormat.GetTagFieldNumber(tag) == field)
+                return true;
+            if (!reader.TrySkip(tag))
+                break;
+        }
+        return false;
+    }
 }

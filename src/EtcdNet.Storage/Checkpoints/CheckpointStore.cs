@@ -19,6 +19,7 @@ public sealed class CheckpointStore
     private readonly IDisk _disk;
     private readonly string _directory;
     private readonly string _storeRoot;
+    private readonly Action<bool>? _markV2Data;
     private readonly List<Checkpoint> _checkpoints = [];
     private readonly List<string> _problems = [];
     private readonly HashSet<ulong> _openGenerations = [];
@@ -30,9 +31,16 @@ public sealed class CheckpointStore
     /// <summary>
     /// Loads the existing manifests. An unusable manifest is reported in <see cref="Problems"/> and left in place.
     /// </summary>
-    public CheckpointStore(IDisk disk, string checkpointDirectory, string storeRoot)
+    /// <param name="disk">The file system.</param>
+    /// <param name="checkpointDirectory">The directory of the manifests.</param>
+    /// <param name="storeRoot">The parent of the store directories.</param>
+    /// <param name="markV2Data">
+    /// Called with true before a checkpoint with v2 data becomes the newest one, and with false after a checkpoint
+    /// without v2 data has become the newest one. Calls never overlap.
+    /// </param>
+    public CheckpointStore(IDisk disk, string checkpointDirectory, string storeRoot, Action<bool>? markV2Data = null)
     {
-        (_disk, _directory, _storeRoot) = (disk, checkpointDirectory, storeRoot);
+        (_disk, _directory, _storeRoot, _markV2Data) = (disk, checkpointDirectory, storeRoot, markV2Data);
         foreach (string name in disk.List(checkpointDirectory))
             Load(name);
         foreach (string name in disk.List(storeRoot))
@@ -73,7 +81,7 @@ public sealed class CheckpointStore
         lock (_lock)
         {
             _openGenerations.Add(checkpoint.Generation);
-            RemoveNewerThan(checkpoint.Sequence);
+            MakeNewest(checkpoint, () => RemoveNewerThan(checkpoint.Sequence));
             RemoveUnneededStores();
         }
     }
@@ -164,7 +172,7 @@ public sealed class CheckpointStore
             }
 
             checkpoint = checkpoint with { Sequence = ++_lastSequence };
-            WriteManifest(checkpoint);
+            MakeNewest(checkpoint, () => WriteManifest(checkpoint));
             _checkpoints.Insert(0, checkpoint);
             while (_checkpoints.Count > Kept)
             {
@@ -183,6 +191,17 @@ public sealed class CheckpointStore
 
     private bool IsNeeded(ulong generation) =>
         _openGenerations.Contains(generation) || _checkpoints.Exists(known => known.Generation == generation);
+
+    /// <summary>Runs the durable change that makes a checkpoint the newest one, and updates the v2 mark.</summary>
+    private void MakeNewest(Checkpoint checkpoint, Action change)
+    {
+        bool hasV2Data = checkpoint.HasV2Data();
+        if (hasV2Data)
+            _markV2Data?.Invoke(true);
+        change();
+        if (!hasV2Data)
+            _markV2Data?.Invoke(false);
+    }
 
     private void WriteManifest(Checkpoint checkpoint)
     {

@@ -1,4 +1,6 @@
 using System.Text.Json;
+using EtcdNet.Conformance.Commands;
+using EtcdNet.Conformance.EtcdCtl;
 using EtcdNet.Testing;
 using EtcdNet.Testing.Clients;
 using EtcdNet.Testing.Processes;
@@ -6,7 +8,7 @@ using Xunit.Abstractions;
 
 namespace EtcdNet.Conformance.Takeover;
 
-/// <summary>An import is rejected exactly if etcd itself would serve v2 keys after a restart.</summary>
+/// <summary>Tests v2 data in imports, exports and restores, with a real etcd.</summary>
 public sealed class V2DataTests(ITestOutputHelper output) : IDisposable
 {
     private static readonly string[] s_paths = ["a", "b", "a/x", "a/y", "b/x", "a/x/z", "c"];
@@ -71,6 +73,52 @@ public sealed class V2DataTests(ITestOutputHelper output) : IDisposable
         using var after = new EtcdClient(member.ClientUrl);
         Assert.Equal("kept", (await after.RangeAsync("v3")).Answer.Kvs.Single().Value.ToStringUtf8());
     }
+
+    [Fact]
+    public async Task Keys_survive_import_recovery_export_and_restore()
+    {
+        if (!ServerTarget.UnderTest.IsEtcdNet)
+            return;
+        string[] flags = ["--enable-v2", "--heartbeat-interval=20", "--election-timeout=100"];
+        await using ServerProcess etcd = _etcd.Create(ServerTarget.Oracle, "data", [.. flags, "--snapshot-count=20"]);
+        await etcd.StartAsync();
+        for (int i = 0; i < 30; i++)
+            await SendAsync(i % 2 == 0 ? "PUT" : "POST", $"/dir{i % 4}/key?value={i}");
+        string imported = await ListAsync();
+        await etcd.TerminateAsync();
+
+        await using ServerProcess member = await _etcd.TakeOverAsync("data", [.. flags, "--force-new-cluster"]);
+        Assert.Equal(imported, await ListAsync());
+        long written = await WriteAsync();
+        string expected = await ListAsync();
+        CommandResult saved = await Command.RunAsync(
+            EtcdCtlPrograms.Debian, ["--endpoints", _etcd.Place.Endpoint, "snapshot", "save", _etcd.At("saved.db")]);
+        Assert.True(saved.ExitCode == 0, saved.Error);
+        await member.TerminateAsync();
+        byte[] marker = await File.ReadAllBytesAsync(_etcd.At("data/member/format"));
+        Assert.Equal(2, marker[^12]);
+
+        await EtcdNetCommand.SucceedAsync("export", "--data-dir", member.DataDirectory, _etcd.At("exported"));
+        await EtcdNetCommand.SucceedAsync(
+        [
+            "snapshot", "restore", _etcd.At("saved.db"), "--data-dir", _etcd.At("restored"),
+            .. EtcdNetCommand.FlagsOf(_etcd.Place),
+        ]);
+        foreach (string directory in new[] { "exported", "restored" })
+        {
+            ServerTarget target = directory == "exported" ? ServerTarget.Oracle : ServerTarget.UnderTest;
+            await using ServerProcess server = _etcd.Create(target, directory, flags);
+            await server.StartAsync();
+            Assert.Equal(expected, await ListAsync());
+            Assert.True(await WriteAsync() > written, $"the v2 index of the {directory} member decreased");
+        }
+    }
+
+    private async Task<long> WriteAsync() =>
+        (await SendAsync("POST", "/queue?value=new")).GetProperty("node").GetProperty("modifiedIndex").GetInt64();
+
+    private async Task<string> ListAsync() =>
+        (await SendAsync("GET", "/?recursive=true&sorted=true&quorum=true")).GetProperty("node").GetRawText();
 
     private static Comparer<(string Key, long Index)> KeyOrder =>
         Comparer<(string Key, long Index)>.Create(static (a, b) => string.CompareOrdinal(a.Key, b.Key));

@@ -63,7 +63,7 @@ internal sealed class Restorer : IDisposable
         using IDiskFile file = FileDisk.Create().Open(PathOf(backup), DiskOpenMode.Read);
         var reader = new EtcdDatabaseReader(new BoltDatabase(file));
         var backend = new MemoryBackend();
-        EtcdState state = reader.ReadState();
+        EtcdState state = reader.ReadBackupState();
         var machine = new StateMachine.StateMachine(backend, minLeaseTtl: 2);
         machine.Import(state.ToImage(reader.CopyKeys(backend), state.Index, state.Term), backend);
         return machine;

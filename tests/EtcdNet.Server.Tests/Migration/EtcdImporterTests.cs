@@ -2,6 +2,7 @@ using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Protocol.Raftpb;
 using EtcdNet.Server.Migration;
 using EtcdNet.Server.Options;
+using EtcdNet.StateMachine.V2;
 using EtcdNet.Storage;
 using EtcdNet.Storage.Faster;
 using EtcdNet.Storage.WriteAhead;
@@ -48,11 +49,35 @@ public sealed class EtcdImporterTests
             return;
         }
         Assert.Contains("v2 API (1: /app/key)", error?.Message, StringComparison.Ordinal);
+        Assert.Contains("--enable-v2", error?.Message, StringComparison.Ordinal);
         Assert.Equal(["member"], etcd.Disk.List(EtcdOnDisk.Root));
         Assert.Equal(["snap", "wal"], etcd.Disk.List("/data/member"));
 
         static byte[] V2(string method) =>
             new Protocol.Etcdserverpb.Request { ID = 1, Method = method, Path = "/1/app/key" }.ToByteArray();
+    }
+
+    /// <summary>The snapshot file has the first key, and the database ends at the second one.</summary>
+    [Fact]
+    public void The_v2_store_is_imported_at_the_index_of_the_database()
+    {
+        EtcdOnDisk etcd = NewEtcd(7);
+        StateMachine.StateMachine state = EtcdOnDisk.NewState(term: 2, keys: 4, 7);
+        for (ulong index = 6; index <= 8; index++)
+        {
+            var request = new Protocol.Etcdserverpb.Request { ID = index, Method = "PUT", Path = $"/1/k{index}" };
+            etcd.Log.Entry(index, 2, request.ToByteArray()).State(2, 7, index);
+            if (index <= 7)
+                state.Apply(index, 2, new() { V2 = request }, isAwaited: false);
+            if (index == 6)
+                etcd.StoreSnapshot(state);
+        }
+        etcd.StoreDatabase(state);
+        (_, IReadOnlyList<Entry> entries, SmallState known) = TakeOver(etcd, enableV2: true);
+        V2Store store = V2Store.Load(known.V2.Store.Memory);
+        Assert.Equal(["/k6", "/k7"], store.UserKeys(DateTimeOffset.UnixEpoch));
+        Assert.Equal(state.V2.Store.Index, store.Index);
+        Assert.Equal(8ul, Assert.Single(entries).Index);
     }
 
     /// <summary>etcd stopped after writing an entry and before writing the hard state with that entry's term.</summary>
@@ -147,10 +172,13 @@ public sealed class EtcdImporterTests
 
     private static string Key(Entry entry) => Protocol.Etcdserverpb.InternalRaftRequest.Parser.ParseFrom(entry.Data.Span).Put.Key.ToStringUtf8();
 
-    private static (HardState State, IReadOnlyList<Entry> Entries, SmallState Known) TakeOver(EtcdOnDisk etcd)
+    private static (HardState State, IReadOnlyList<Entry> Entries, SmallState Known) TakeOver(
+        EtcdOnDisk etcd, bool enableV2 = false)
     {
         etcd.Log.Store(etcd.Disk, "/data/member/wal");
-        EtcdImporter.RunIfDue(s_options, () => etcd.Disk, TimeProvider.System, new LoggerConfiguration().CreateLogger(), CancellationToken.None);
+        EtcdImporter.RunIfDue(
+            s_options with { EnableV2 = enableV2 }, () => etcd.Disk, TimeProvider.System,
+            new LoggerConfiguration().CreateLogger(), CancellationToken.None);
         using MemberFiles files = MemberFiles.Open(etcd.Disk, EtcdOnDisk.Root, new MemberFilesOptions { Faster = s_options.Store });
         files.Start(new WalMetadata(7, 9), static (_, _) => { });
         return (files.Contents.HardState, files.Contents.Entries, SmallState.Parser.ParseFrom(files.Recovered!.Image.SmallState.Span));
