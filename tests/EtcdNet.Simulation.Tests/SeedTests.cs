@@ -52,7 +52,7 @@ public sealed class SeedTests
             "goes on from a snapshot", "makes a checkpoint", "is asked to hand over", "is asked to compact", "add learner", "promote", "is asked to remove",
             "VotersOutgoing:[1", "JointExplicit", "JointImplicit", "leave the joint configuration", "has applied its removal", "has left the cluster",
             "has a clock of rate", "does not run for", "has a disk that hangs", "has a disk that takes", "refused", "lost", "swap",
-            "reads its WAL for a follower",
+            "reads its WAL for a follower", "receives v2 POST", "receives v2 SYNC",
         ];
         Assert.All(wanted, what => Assert.Contains(what, stories, StringComparison.Ordinal));
     }

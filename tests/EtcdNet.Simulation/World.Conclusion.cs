@@ -159,6 +159,7 @@ internal sealed partial class World
     {
         if (member.Machine.Hash() != leader.Machine.Hash())
             throw new SimulationFailure($"{member} and {leader} do not end in the same state");
+        _v2Client.Check(member.ToString(), member.Machine, leader);
         RaftLog log = member.Node.Log;
         foreach (Entry entry in Oracle.AppliedEntries)
         {
@@ -181,6 +182,7 @@ internal sealed partial class World
             Apply(machine, entry, ref configuration);
         if (machine.Hash() != leader.Machine.Hash())
             throw new SimulationFailure($"{leader} is not where the agreed entries lead");
+        _v2Client.Check("the replayed log", machine, leader);
         foreach (StoreEvent happened in events)
         {
             if (long.TryParse(happened.KeyValue.Value.ToStringUtf8(), out long value) && RefusedValues.Contains(value))

@@ -19,6 +19,7 @@ internal sealed partial class World
     private readonly List<SimMember> _members = [];
     private readonly List<SimClient> _clients = [];
     private readonly List<SimWatcher> _watchers = [];
+    private readonly SimV2Client _v2Client;
     private readonly Queue<ulong> _spareIds = new();
     private readonly IReadOnlyList<Entry> _founding;
     private readonly StringBuilder? _story;
@@ -38,6 +39,7 @@ internal sealed partial class World
             LateMax = Settings.LateMax,
         };
         Oracle = new Oracle(this);
+        _v2Client = new SimV2Client(this);
         Histories = [.. Enumerable.Range(0, Settings.Keys).Select(static _ => new List<RegisterOperation>())];
         _story?.AppendLine($"{Settings}");
         ulong[] ids = [.. Enumerable.Range(1, Settings.Members + Settings.Spares).Select(IdOf)];
@@ -88,6 +90,9 @@ internal sealed partial class World
             member.Start();
         foreach (SimClient client in _clients)
             PlanClient(client);
+        // Most clusters never use the v2 API, and no mutation concerns it.
+        if (Settings.Seed % 4 == 0 && Mutation == Mutation.None)
+            PlanV2Client();
         PlanWatchers();
         PlanFault();
         if (Settings.HasStraggler)
@@ -167,6 +172,14 @@ internal sealed partial class World
             return;
         client.Act();
         PlanClient(client);
+    });
+
+    private void PlanV2Client() => Schedule.After(Random.Next(60_000), () =>
+    {
+        if (!_faults)
+            return;
+        _v2Client.Act();
+        PlanV2Client();
     });
 
     private void PlanWatchers() => Schedule.After(Random.Next(60_000), () =>

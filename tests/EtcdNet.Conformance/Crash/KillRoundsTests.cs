@@ -26,7 +26,8 @@ public sealed class KillRoundsTests(ITestOutputHelper output)
         var seed = TestSeed.Next();
         output.WriteLine($"seed {seed}, {rounds} rounds");
         var random = new Random(seed);
-        await using var server = await ServerProcess.StartAsync();
+        await using var server = await ServerProcess.StartAsync(null, null, "--enable-v2");
+        var v2 = new V2LoadClient(server.ClientUrl);
         await GrantLeasesAsync(server);
         var check = new Check(random);
         Aim[] aims = Aims();
@@ -37,7 +38,7 @@ public sealed class KillRoundsTests(ITestOutputHelper output)
                 Console.Error.WriteLine($"kill round {round}, {DateTime.UtcNow:T}");
             try
             {
-                await RunAsync(server, aim, check, round, random);
+                await RunAsync(server, aim, check, v2, round, random);
             }
             catch (Exception e)
             {
@@ -49,6 +50,7 @@ public sealed class KillRoundsTests(ITestOutputHelper output)
             output.WriteLine(aim.ToString());
         output.WriteLine(check.ToString());
         Assert.True(check.Acknowledged > rounds, $"only {check.Acknowledged} writes were acknowledged: the server was killed before the load began");
+        Assert.True(v2.Acknowledged > rounds, $"only {v2.Acknowledged} v2 writes were acknowledged");
         Assert.True(check.Hashes >= rounds / 2, $"only {check.Hashes} hashes could be compared");
     }
 
@@ -64,7 +66,7 @@ public sealed class KillRoundsTests(ITestOutputHelper output)
         ];
     }
 
-    private async Task RunAsync(ServerProcess server, Aim aim, Check check, int number, Random random)
+    private async Task RunAsync(ServerProcess server, Aim aim, Check check, V2LoadClient v2, int number, Random random)
     {
         var ledger = new Ledger();
         using (var client = new EtcdClient(server.ClientUrl))
@@ -72,10 +74,11 @@ public sealed class KillRoundsTests(ITestOutputHelper output)
             var round = new KillRound(server, client, ledger, random, check.Revision, check.Compacted);
             await round.NoteHashAsync(check.Revision);
             var clients = Enumerable.Range(0, Clients).Select(i => new LoadClient(i, number, aim.Load, ledger, random.Next()).RunAsync(client)).ToArray();
+            Task v2Writes = v2.RunAsync();
             Task killed = aim.KillAsync(round);
             await round.WaitForWritesAsync(random.Next(1, 50), until: killed);
             await Task.WhenAll(killed, round.NoteHashAsync(ledger.HighestRevision));
-            await Task.WhenAll(clients).WaitAsync(TimeSpan.FromSeconds(60));
+            await Task.WhenAll(clients.Append(v2Writes)).WaitAsync(TimeSpan.FromSeconds(60));
             aim.Rounds++;
             aim.Hits += aim.IsHit(round) ? 1 : 0;
         }
@@ -84,6 +87,7 @@ public sealed class KillRoundsTests(ITestOutputHelper output)
         await server.StartAsync();
         _recovery.StartTime = started.Elapsed;
         await check.RunAsync(server, ledger);
+        await v2.CheckAsync();
         if (aim.Load == Load.Large)
             await check.CompactAsync(server);
     }

@@ -7,7 +7,7 @@ using EtcdNet.Testing.Processes;
 namespace EtcdNet.Conformance.Patroni;
 
 /// <summary>
-/// Two PostgreSQL servers that Patroni coordinates through one etcd server. Test rows are numbered from 1.
+/// Two PostgreSQL servers that Patroni coordinates through etcd. Test rows are numbered from 1.
 /// </summary>
 [SupportedOSPlatform("linux")]
 internal sealed class PatroniCluster : IAsyncDisposable
@@ -21,11 +21,13 @@ internal sealed class PatroniCluster : IAsyncDisposable
     /// <param name="etcd">The address of etcd.</param>
     /// <param name="password">The password of their etcd user, or null for no authentication.</param>
     /// <param name="authority">The CA for their client certificates, or null for no TLS.</param>
-    public PatroniCluster(string etcd, string? password, TestCertificates? authority)
+    /// <param name="v2">Whether to use the v2 API. The address is then a comma-separated list.</param>
+    public PatroniCluster(string etcd, string? password, TestCertificates? authority, bool v2 = false)
     {
         // The postgres user must be able to traverse this directory, which is private by default.
         File.SetUnixFileMode(_directory.Path, File.GetUnixFileMode(_directory.Path) | UnixFileMode.OtherExecute);
-        _members = [.. new[] { "anna", "bert" }.Select(name => new PatroniMember(name, _directory.Path, etcd, password, authority))];
+        string[] names = ["anna", "bert"];
+        _members = [.. names.Select(name => new PatroniMember(name, _directory.Path, etcd, password, authority, v2))];
     }
 
     /// <summary>Starts both members and waits until one is the leader and the other a synchronous standby.</summary>

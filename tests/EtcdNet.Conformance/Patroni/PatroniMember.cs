@@ -31,7 +31,9 @@ internal sealed class PatroniMember : IAsyncDisposable
     /// <param name="etcd">The address of etcd.</param>
     /// <param name="password">The password of <see cref="EtcdUser"/>, or null for no authentication.</param>
     /// <param name="authority">The CA for its client certificate, or null for no TLS.</param>
-    public PatroniMember(string name, string parent, string etcd, string? password, TestCertificates? authority)
+    /// <param name="v2">Whether to use the v2 API. The address is then a comma-separated list.</param>
+    public PatroniMember(
+        string name, string parent, string etcd, string? password, TestCertificates? authority, bool v2)
     {
         Name = name;
         _folder = Path.Combine(parent, name);
@@ -42,7 +44,9 @@ internal sealed class PatroniMember : IAsyncDisposable
         // This Patroni version lists etcd's members without a token, which newer etcd releases reject. use_proxies
         // skips that call.
         var login = password is null ? "" : $", username: {EtcdUser}, password: {password}, use_proxies: true";
-        File.WriteAllText(Settings, SettingsText(etcd, login + (authority is null ? "" : IdentityOf(name, authority))));
+        var access = login + (authority is null ? "" : IdentityOf(name, authority));
+        var section = v2 ? $"etcd: {{ hosts: '{etcd}'{access} }}" : $"etcd3: {{ host: {etcd}{access} }}";
+        File.WriteAllText(Settings, SettingsText(section));
     }
 
     /// <summary>The member's name in Patroni and etcd.</summary>
@@ -153,14 +157,14 @@ internal sealed class PatroniMember : IAsyncDisposable
     /// timeouts. Failsafe mode lets the leader continue without etcd while it reaches all members. fsync is off,
     /// because the page cache survives a killed process.
     /// </summary>
-    private string SettingsText(string etcd, string access) => string.Create(
+    private string SettingsText(string etcdSection) => string.Create(
         CultureInfo.InvariantCulture,
         $$"""
         scope: conformance
         name: {{Name}}
         log: {dir: {{_folder}}, level: INFO}
         restapi: { listen: {{_restApi}}, connect_address: {{_restApi}} }
-        etcd3: { host: {{etcd}}{{access}} }
+        {{etcdSection}}
         bootstrap:
           dcs:
             ttl: 8
