@@ -1,0 +1,232 @@
+using System.Buffers;
+using System.Text.Json;
+using EtcdNet.Protocol.Etcdnetpb;
+
+namespace EtcdNet.StateMachine.V2;
+
+/// <summary>
+/// The store of the v2 API, with the behavior of etcd 3.5. It holds keys below <c>/1</c> and users and roles below
+/// <c>/2</c>. Membership data below <c>/0</c> is not held; writes to it only advance the index.
+/// </summary>
+/// <remarks>The store is deterministic and thread-safe. Callers share its results and must not modify them.</remarks>
+public sealed partial class V2Store
+{
+    private const string AuthSwitch = "/2/enabled";
+
+    private readonly Lock _lock = new();
+    private readonly WatchRegistry _watches = new();
+
+    // Local reads are counted separately and not saved, so that all members save the same bytes.
+    private readonly StoreStatistics _localReads = new();
+
+    private NodeTree _tree;
+    private EventHistory _history;
+    private StoreStatistics _statistics;
+
+    /// <summary>Creates an empty store at index 0.</summary>
+    public V2Store()
+        : this(new NodeTree(), new EventHistory(0), new StoreStatistics())
+    {
+    }
+
+    private V2Store(NodeTree tree, EventHistory history, StoreStatistics statistics)
+    {
+        _tree = tree;
+        _history = history;
+        _statistics = statistics;
+    }
+
+    /// <summary>Whether the TTL of a directory can be updated. etcd 3.4 allows that; 3.5 fails the request.</summary>
+    public bool UpdatesDirectories { get; set; }
+
+    /// <summary>The index of the latest write.</summary>
+    public ulong Index
+    {
+        get
+        {
+            lock (_lock)
+                return _history.LastIndex;
+        }
+    }
+
+    /// <summary>An upper bound of the size of the nodes in JSON, including escapes but not the history.</summary>
+    public long SizeInBytes
+    {
+        get
+        {
+            lock (_lock)
+                return _tree.SizeInBytes;
+        }
+    }
+
+    /// <summary>The earliest expiration time in Unix nanoseconds, or 0 if no node expires.</summary>
+    public long NextExpiration
+    {
+        get
+        {
+            lock (_lock)
+                return _tree.NextToExpire?.Expiration ?? 0;
+        }
+    }
+
+    /// <summary>Whether a key or directory that a request created exists.</summary>
+    public bool HasData
+    {
+        get
+        {
+            lock (_lock)
+                return _tree.HasData;
+        }
+    }
+
+    /// <summary>The number of open watches.</summary>
+    public int WatcherCount
+    {
+        get
+        {
+            lock (_lock)
+                return _watches.OpenCount;
+        }
+    }
+
+    /// <summary>Loads snapshot JSON that etcd or EtcdNet wrote. Empty input yields an empty store.</summary>
+    /// <exception cref="InvalidDataException">The JSON is corrupt.</exception>
+    public static V2Store Load(ReadOnlyMemory<byte> json)
+    {
+        if (json.IsEmpty)
+            return new V2Store();
+        (NodeTree tree, EventHistory history, StoreStatistics statistics) = StoreJsonReader.Read(json.Span);
+        return new V2Store(tree, history, statistics);
+    }
+
+    /// <summary>Returns the store as etcd's snapshot JSON, without the membership.</summary>
+    public byte[] Save()
+    {
+        var buffer = new ArrayBufferWriter<byte>();
+        using (var json = new Utf8JsonWriter(buffer, StoreJsonWriter.Options))
+            Save(json, null);
+        return buffer.WrittenSpan.ToArray();
+    }
+
+    /// <summary>Writes the store as etcd's snapshot JSON. The callback writes the node <c>/0</c>.</summary>
+    public void Save(Utf8JsonWriter json, Action<Utf8JsonWriter>? writeMembership)
+    {
+        lock (_lock)
+            StoreJsonWriter.Write(json, _tree, _history, _statistics, writeMembership);
+    }
+
+    /// <summary>Takes over the contents of a store, which must not be used afterwards. Closes all watches.</summary>
+    public void Adopt(V2Store other)
+    {
+        lock (_lock)
+        {
+            _tree = other._tree;
+            _history = other._history;
+            _statistics = other._statistics;
+            _watches.CloseAll();
+        }
+    }
+
+    /// <summary>Advances the index and the event history by a number of writes to the membership data.</summary>
+    public void CountMembershipWrites(uint count)
+    {
+        lock (_lock)
+            _history.AddMembershipWrites(count);
+    }
+
+    /// <summary>Sets the index and clears the history. Closes all watches, which refer to the previous index.</summary>
+    public void ResetIndex(ulong index)
+    {
+        lock (_lock)
+        {
+            _history = new EventHistory(index);
+            _watches.CloseAll();
+        }
+    }
+
+    /// <summary>Reads a key or lists a directory.</summary>
+    /// <remarks>Listings are always sorted, since their order is unspecified if a client does not ask for it.</remarks>
+    public V2Result Get(string path, bool recursive, bool sorted)
+    {
+        lock (_lock)
+            return Read(path, recursive, _localReads);
+    }
+
+    /// <summary>Waits for changes at or after an index. Index 0 stands for the next write.</summary>
+    public V2Watch Watch(string path, bool recursive, bool stream, ulong sinceIndex)
+    {
+        path = StorePath.Clean(path);
+        lock (_lock)
+        {
+            ulong since = sinceIndex == 0 ? NextIndex : sinceIndex;
+            var watch = new V2Watch(this, path, stream, _history.LastIndex)
+            {
+                IsRecursive = recursive,
+                SinceIndex = since,
+            };
+            if (since < _history.FirstIndex)
+            {
+                string cause = $"the requested history has been cleared [{_history.FirstIndex}/{since}]";
+                watch.Error = new V2Error { Code = V2ErrorCodes.EventIndexCleared, Cause = cause };
+                watch.Complete();
+            }
+            else if (_history.Find(path, recursive, since) is { } past)
+            {
+                _watches.Replay(watch, past);
+            }
+            else
+            {
+                _watches.Add(watch);
+            }
+            return watch;
+        }
+    }
+
+    /// <summary>Returns the counters of /v2/stats/store in etcd's order.</summary>
+    public IReadOnlyList<KeyValuePair<string, ulong>> Statistics()
+    {
+        var counters = new List<KeyValuePair<string, ulong>>();
+        lock (_lock)
+        {
+            for (int i = 0; i < StoreStatistics.Names.Count; i++)
+                counters.Add(new(StoreStatistics.Names[i], _statistics.Values[i] + _localReads.Values[i]));
+            counters.Add(new("watchers", (ulong)_watches.Count));
+        }
+        return counters;
+    }
+
+    /// <summary>
+    /// Returns the sorted names of the keys, users and roles that have not expired at the given time. Empty
+    /// directories do not count, since deleting a key leaves its parents behind.
+    /// </summary>
+#pragma warning disable RS0030 // The time is an argument; no clock is read.
+    public IReadOnlyList<string> UserKeys(DateTimeOffset now)
+    {
+        Int128 cutoff = (Int128)(now - DateTimeOffset.UnixEpoch).Ticks * TimeSpan.NanosecondsPerTick;
+#pragma warning restore RS0030
+        var keys = new List<string>();
+        var pending = new Stack<StoreNode>();
+        lock (_lock)
+        {
+            pending.Push(_tree.Root);
+            while (pending.TryPop(out StoreNode? node))
+            {
+                if (node.Expiration != 0 && node.Expiration <= cutoff)
+                    continue;
+                string path = node.Path;
+                if (!node.IsDirectory && path != AuthSwitch)
+                    keys.Add(StorePath.IsBelow(path, StorePath.Keys) ? path[StorePath.Keys.Length..] : path);
+                foreach (StoreNode child in node.SortedChildren())
+                    pending.Push(child);
+            }
+        }
+        keys.Sort(StringComparer.Ordinal);
+        return keys;
+    }
+
+    internal void Unregister(V2Watch watch)
+    {
+        lock (_lock)
+            _watches.Close(watch);
+    }
+}

@@ -1,0 +1,52 @@
+using System.Threading.Channels;
+using EtcdNet.Protocol.Etcdnetpb;
+
+namespace EtcdNet.StateMachine.V2;
+
+/// <summary>A client's wait for changes to a path. Dispose it to unregister it.</summary>
+public sealed class V2Watch : IDisposable
+{
+    /// <summary>The number of unread events that a stream can hold. One more event closes the stream.</summary>
+    internal const int BacklogMax = 100;
+
+    private readonly V2Store _store;
+    private readonly Channel<V2Event> _events;
+
+    internal V2Watch(V2Store store, string path, bool stream, ulong startIndex)
+    {
+        _store = store;
+        // By default a channel runs the continuations of its readers on the thread pool.
+        _events = Channel.CreateBounded<V2Event>(stream ? BacklogMax : 1);
+        Path = path;
+        IsStream = stream;
+        StartIndex = startIndex;
+    }
+
+    /// <summary>The reason why the watch could not start, or null.</summary>
+    public V2Error? Error { get; internal set; }
+
+    /// <summary>The index of the store when the watch was created.</summary>
+    public ulong StartIndex { get; }
+
+    /// <summary>
+    /// The events. The channel completes after the first event unless the watch is a stream, when the reader falls too
+    /// far behind, and when the store is replaced.
+    /// </summary>
+    public ChannelReader<V2Event> Events => _events.Reader;
+
+    internal string Path { get; }
+
+    internal bool IsStream { get; }
+
+    internal bool IsRecursive { get; init; }
+
+    internal ulong SinceIndex { get; init; }
+
+    /// <inheritdoc/>
+    public void Dispose() => _store.Unregister(this);
+
+    /// <summary>Queues an event and returns whether the watch accepts further events.</summary>
+    internal bool Deliver(V2Event change) => _events.Writer.TryWrite(change) && IsStream;
+
+    internal void Complete() => _events.Writer.TryComplete();
+}
