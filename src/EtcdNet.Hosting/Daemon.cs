@@ -141,6 +141,7 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
                 if (started.IsCanceled && owner.Token.IsCancellationRequested)
                     LogStop(owner);
                 await started.ConfigureAwait(false);
+                listeners.MarkReady();
                 if (!early)
                     await listeners.StartClientsAsync().ConfigureAwait(false);
                 AnnounceReady(owner);

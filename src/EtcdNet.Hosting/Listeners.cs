@@ -4,6 +4,7 @@ using EtcdNet.Hosting.Common;
 using EtcdNet.Hosting.Configuration.Options;
 using EtcdNet.Hosting.Http;
 using EtcdNet.Hosting.Http.Gateway;
+using EtcdNet.Hosting.Http.V2;
 using EtcdNet.Hosting.Logging;
 using EtcdNet.Hosting.Observability;
 using EtcdNet.Hosting.Platform;
@@ -32,6 +33,8 @@ internal sealed class Listeners : IAsyncDisposable
     private readonly List<GrpcHost> _others = [];
     private readonly PeerNetwork _peers;
     private readonly PeerListener _peerListener;
+    private readonly V2Endpoints? _v2;
+    private readonly CancellationTokenSource _stopping = new();
 
     /// <param name="options">The options.</param>
     /// <param name="addresses">The bound addresses. The listeners close the ones that they serve.</param>
@@ -60,7 +63,9 @@ internal sealed class Listeners : IAsyncDisposable
             methods = [.. methods, .. ReflectionMethods.Of(gate, methods)];
         http.Add(new DebugVars(() => member.Status.Current));
         http.Add(new LogLevelEndpoint(serverLog.Level, member.Administration, log));
-        _peers = new PeerNetwork(options, peerTls, member, http.VersionJson, registry, log);
+        if (options.EnableV2)
+            http.Add(_v2 = new V2Endpoints(options, member, TimeProvider.System, log, _stopping.Token));
+        _peers = new PeerNetwork(options, peerTls, member, http.VersionJson, registry, _v2?.PeerObserver, log);
         var frameworkLog = new FrameworkLog(log);
         var slow = new SlowCalls(options.WarningApplyDuration, options.WarningUnaryRequestDuration, metrics.Consensus.SlowReads, log);
         GrpcServerOptions client = ClientOptions(options, connections - (connections / 4), new CallObserver(methods, registry, metrics, options.ExtensiveMetrics, slow, tracing, log), frameworkLog);
@@ -93,6 +98,9 @@ internal sealed class Listeners : IAsyncDisposable
             await host.StartAsync().ConfigureAwait(false);
     }
 
+    /// <summary>Reports that the member has joined a quorum and applied its log.</summary>
+    public void MarkReady() => _v2?.MarkReady();
+
     /// <summary>Aborts all connections, for use when the member can no longer respond.</summary>
     public Task CutAsync() => Task.WhenAll(_clients.Concat(_others)
         .Select(static host => host.StopAsync(new CancellationToken(canceled: true)))
@@ -100,12 +108,14 @@ internal sealed class Listeners : IAsyncDisposable
 
     public async ValueTask DisposeAsync()
     {
+        await _stopping.CancelAsync().ConfigureAwait(false);
         foreach (GrpcHost host in _clients)
             await host.DisposeAsync().ConfigureAwait(false);
         await _peers.DisposeAsync().ConfigureAwait(false);
         await _peerListener.DisposeAsync().ConfigureAwait(false);
         foreach (GrpcHost host in _others)
             await host.DisposeAsync().ConfigureAwait(false);
+        _stopping.Dispose();
     }
 
     private static GrpcServerOptions ClientOptions(EtcdOptions options, int maxConnections, CallObserver observer, FrameworkLog frameworkLog) => new()

@@ -36,6 +36,7 @@ internal static class MemberOptionsFactory
             ElectionTimeout = options.ElectionTimeout,
             ElectionTickAdvance = options.InitialElectionTickAdvance,
             PreVote = options.PreVote,
+            EnableV2 = options.EnableV2,
             DefragmentAtStartMegabytes = options.BootstrapDefragThresholdMegabytes,
             QuotaBytes = options.QuotaBackendBytes,
             MemoryQuotaBytes = options.MemoryQuotaBytes,

@@ -4,6 +4,7 @@ using EtcdNet.Hosting.Configuration;
 using EtcdNet.Hosting.Configuration.Options;
 using EtcdNet.Peer.Endpoints;
 using EtcdNet.Peer.Transport;
+using EtcdNet.Peer.Wire;
 using EtcdNet.Server;
 using EtcdNet.Server.Consensus.Proposals;
 using Microsoft.AspNetCore.Http;
@@ -19,7 +20,9 @@ internal sealed class PeerNetwork : IAsyncDisposable
     private readonly PeerTransport _transport;
     private readonly PeerEndpoints _endpoints;
 
-    public PeerNetwork(EtcdOptions options, Func<SslClientAuthenticationOptions> tls, RunningMember member, Func<string> versionJson, CollectorRegistry registry, ILogger log)
+    public PeerNetwork(
+        EtcdOptions options, Func<SslClientAuthenticationOptions> tls, RunningMember member, Func<string> versionJson,
+        CollectorRegistry registry, IPeerObserver? observer, ILogger log)
     {
         ConsensusStatus self = member.Status.Current;
         _streams = options.Transport.CreateOutgoingSockets("peers");
@@ -32,12 +35,15 @@ internal sealed class PeerNetwork : IAsyncDisposable
             WriteTimeout = options.RaftWriteTimeout,
             LocalAddress = options.PeerLocalAddress,
             Tls = tls,
+            Observer = observer,
             OpenStream = _streams is null ? null : _streams.Open,
             PostLast = _streams is null ? null : _streams.PostLast,
             AdvertisedUrls = [.. options.InitialAdvertisePeerUrls.Select(static url => url.Text)],
         };
         _transport = new PeerTransport(settings, member.Receiver, registry, log);
-        _endpoints = new PeerEndpoints(member.Machine.Members, self.ClusterId, versionJson, TimeProvider.System, _transport);
+        _endpoints = new PeerEndpoints(
+            member.Machine.Members, self.ClusterId, () => V2SupportJson.AddTo(versionJson(), member.V2.Support),
+            TimeProvider.System, _transport);
         member.Connect(_transport, new PeerClient(_transport));
     }
 

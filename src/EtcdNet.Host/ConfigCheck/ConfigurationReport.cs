@@ -45,6 +45,7 @@ internal sealed record ConfigurationReport(string File, IReadOnlyList<Setting> S
             sink.Findings.AddRange(StartupChecks.Find(options, log));
             sink.Findings.AddRange(PathChecks.Find(options));
             sink.Findings.AddRange([.. ClusterRisks.Find(options), .. NetworkRisks.Find(options), .. TlsRisks.Find(options, TimeProvider.System), .. DiskRisks.Find(options, loader.Path, log)]);
+            sink.Findings.AddRange(V2Risks.Find(options));
             sink.Findings.AddRange(SharedTrustRisks.Find(options, static () => [.. TrustStore.OfSystem.All]));
         }
         catch (ConfigurationException error)

@@ -102,6 +102,7 @@ public static class OptionsReader
             PreVote = values.Bool("pre-vote"),
             ExtensiveMetrics = values.Text("metrics") == "extensive",
             EnableGrpcGateway = values.Bool("enable-grpc-gateway"),
+            EnableV2 = values.Bool("enable-v2"),
             EnableGrpcReflection = values.Bool("etcdnet-grpc-reflection"),
             Cors = AllWhenEmpty(values.List("cors")),
             HostWhitelist = AllWhenEmpty(values.List("host-whitelist")),

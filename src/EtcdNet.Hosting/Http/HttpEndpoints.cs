@@ -1,6 +1,7 @@
 using EtcdNet.Hosting.Common;
 using EtcdNet.Hosting.Configuration;
 using EtcdNet.Hosting.Http.Gateway;
+using EtcdNet.Hosting.Http.V2;
 using EtcdNet.Server.Metrics;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
@@ -20,7 +21,10 @@ public sealed class HttpEndpoints
     private readonly LegacyHealth health;
     private readonly HealthChecks checks;
     private readonly Func<ClusterVersions> versions;
+    private readonly ILogger log;
     private JsonGateway? gateway;
+    private V2Endpoints? v2;
+    private bool hasLoggedV2Hint;
     private DebugVars? vars;
     private LogLevelEndpoint? logLevel;
 
@@ -32,6 +36,7 @@ public sealed class HttpEndpoints
     {
         this.access = access;
         this.versions = versions;
+        this.log = log;
         metricsEndpoint = new MetricsEndpoint(registry);
         health = new LegacyHealth(probe, metrics, log);
         checks = new HealthChecks(probe, metrics, log);
@@ -39,6 +44,9 @@ public sealed class HttpEndpoints
 
     /// <summary>Enables the JSON gateway.</summary>
     internal void Add(JsonGateway jsonGateway) => gateway = jsonGateway;
+
+    /// <summary>Enables the v2 API.</summary>
+    internal void Add(V2Endpoints endpoints) => v2 = endpoints;
 
     /// <summary>Enables /debug/vars.</summary>
     internal void Add(DebugVars debugVars) => vars = debugVars;
@@ -56,6 +64,11 @@ public sealed class HttpEndpoints
             return;
         }
         if (gateway is not null && await gateway.TryHandleAsync(context)) return;
+        if (context.Request.Path.Value?.StartsWith("/v2/", StringComparison.Ordinal) == true)
+        {
+            await (v2?.HandleAsync(context) ?? RejectV2Async(context));
+            return;
+        }
         if (vars is not null && context.Request.Path.Value == "/debug/vars")
         {
             vars.Handle(context);
@@ -106,6 +119,14 @@ public sealed class HttpEndpoints
         var known = versions();
         return $"{{\"etcdserver\":{JsonText.Quote(Versions.Etcd)},\"etcdcluster\":{JsonText.Quote(known.Cluster ?? "not_decided")}," +
             $"\"storage\":{JsonText.Quote(known.Storage ?? "")},\"etcdnet\":{JsonText.Quote(Versions.EtcdNet)}}}";
+    }
+
+    private Task RejectV2Async(HttpContext context)
+    {
+        if (!Interlocked.Exchange(ref hasLoggedV2Hint, true))
+            log.Warning("a client requested the v2 API, which is disabled; to serve it, set --enable-v2");
+        HttpResponseWriter.NotFound(context);
+        return Task.CompletedTask;
     }
 
     private void WriteVersion(HttpContext context) =>

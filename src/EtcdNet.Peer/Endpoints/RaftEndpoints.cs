@@ -135,6 +135,8 @@ internal sealed class RaftEndpoints(PeerTransport transport)
         }
 
         _metrics.ReceivedBytes.WithLabels(_metrics.LabelOf(message.From)).Inc(body.Length);
+        if (message.Type == Raft.MessageType.App)
+            transport.Options.Observer?.AppendReceived(message.From);
         var result = transport.Receiver.Receive(sender == 0 ? message.From : sender, message);
         if (RejectionReason(result) is { } reason)
             _refused.Note(context, "a message", reason);

@@ -124,6 +124,8 @@ internal sealed class IncomingStream(PeerLink link, StreamKind kind)
             counted = reader.Received;
             if (LinkHeartbeat.Is(message))
                 continue;
+            if (message.Type == Raft.MessageType.App)
+                _options.Observer?.AppendReceived(link.Id);
             if (link.Receiver.Receive(link.Id, message, _options.PostLast) is var verdict and not (ReceiveResult.Taken or ReceiveResult.Stopped))
                 link.Note(log => log.Warning("rejected a message of type {MessageType} from the peer: {Verdict}", message.Type, verdict));
         }

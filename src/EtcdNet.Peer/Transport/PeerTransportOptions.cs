@@ -11,6 +11,9 @@ public sealed class PeerTransportOptions
     /// <summary>The ID of this member.</summary>
     public required ulong MemberId { get; init; }
 
+    /// <summary>Observes appends and probes; null for none.</summary>
+    public IPeerObserver? Observer { get; init; }
+
     /// <summary>The cluster ID. Members of other clusters are rejected.</summary>
     public required ulong ClusterId { get; init; }
 

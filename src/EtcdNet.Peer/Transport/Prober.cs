@@ -43,10 +43,12 @@ internal sealed class Prober(PeerLink link, PeerMetrics metrics)
             if (!answer.IsSuccessStatusCode)
                 return;
             _roundTrip.Observe(took);
+            link.Options.Observer?.Probed(link.Id, took);
             await CompareClocksAsync(answer, took, watch.Token).ConfigureAwait(false);
         }
         catch (Exception e) when (e is HttpRequestException or IOException or OperationCanceledException or JsonException)
         {
+            link.Options.Observer?.Probed(link.Id, null);
             if (!cancellation.IsCancellationRequested)
                 link.Note(log => log.Warning("prober detected unhealthy status; no response from {PeerUrl}: {Reason}", PeerUri.Text(url), PeerLink.Root(e)));
         }

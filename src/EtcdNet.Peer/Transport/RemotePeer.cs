@@ -63,6 +63,8 @@ internal sealed class RemotePeer : IAsyncDisposable
     /// <summary>Sends a message on its stream or through the pipeline. Never blocks.</summary>
     public void Send(Message message)
     {
+        if (message.Type == MessageType.App)
+            Link.Options.Observer?.AppendSent(Id);
         var stream = message.Type == MessageType.App ? _appends : _messages;
         if (!stream.TrySend(message))
             _pipeline.Send(message);

@@ -98,11 +98,18 @@ public sealed class ConfigurationFileTests
     }
 
     [Fact]
+    public void The_v2_API_is_off_unless_enabled()
+    {
+        Assert.False(Starter.RunFile("name: x\n").Options.EnableV2);
+        Assert.True(Starter.RunFile("enable-v2: true\n").Options.EnableV2);
+    }
+
+    [Fact]
     public void Unknown_keys_are_ignored_with_a_warning()
     {
-        var run = Starter.RunFile("name: x\nenable-v2: true\nclient-transport-security:\n  nope: 1\n");
+        var run = Starter.RunFile("name: x\nenable-v1: true\nclient-transport-security:\n  nope: 1\n");
         Assert.Equal("x", run.Options.Name);
-        Assert.Contains("\"key\":\"enable-v2\",\"line\":2", run.Error, StringComparison.Ordinal);
+        Assert.Contains("\"key\":\"enable-v1\",\"line\":2", run.Error, StringComparison.Ordinal);
         Assert.Contains("\"key\":\"client-transport-security.nope\",\"line\":4", run.Error, StringComparison.Ordinal);
     }
 

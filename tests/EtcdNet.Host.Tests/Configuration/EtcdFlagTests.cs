@@ -151,7 +151,6 @@ public sealed partial class EtcdFlagTests
     }
 
     [Theory]
-    [InlineData("--enable-v2")]
     [InlineData("--experimental-enable-v2v3", "/v3")]
     [InlineData("--logger", "capnslog")]
     [InlineData("--log-package-levels", "etcdserver=DEBUG")]
@@ -167,6 +166,7 @@ public sealed partial class EtcdFlagTests
     }
 
     [Theory]
+    [InlineData("--enable-v2")]
     [InlineData("--enable-v2=false")]
     [InlineData("--logger=zap")]
     [InlineData("--proxy=off")]

@@ -222,6 +222,9 @@ public sealed record EtcdOptions
     /// <summary>Serve the methods as JSON under <c>/v3/</c>.</summary>
     public bool EnableGrpcGateway { get; init; } = true;
 
+    /// <summary>Serve the v2 API under <c>/v2/</c>.</summary>
+    public bool EnableV2 { get; init; }
+
     /// <summary>The implementation of sockets and HTTP/2, for all listeners and for connections to peers.</summary>
     public GrpcTransport Transport { get; init; } = GrpcTransport.Kestrel;
 

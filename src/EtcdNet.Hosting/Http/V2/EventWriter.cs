@@ -1,0 +1,124 @@
+using System.Text;
+using EtcdNet.Protocol.Etcdnetpb;
+using Microsoft.AspNetCore.Http;
+
+namespace EtcdNet.Hosting.Http.V2;
+
+/// <summary>
+/// Writes events as lines of JSON. Large events are sent in chunks and wait for the client, so the buffer stays small
+/// whatever the size of a value or a directory.
+/// </summary>
+internal sealed class EventWriter(HttpContext context, TimeProvider time, CancellationToken cancellation)
+{
+    private const int ChunkChars = 16 << 10;
+    private const long NanosecondsPerSecond = 1_000_000_000;
+
+    private readonly StringBuilder _json = new(256);
+    private long _now;
+
+    /// <summary>Removes the store's prefix from a key or from the cause of an error.</summary>
+    public static string WithoutPrefix(string path) =>
+        path.StartsWith(KeyRequestParser.StorePrefix, StringComparison.Ordinal)
+            ? path[KeyRequestParser.StorePrefix.Length..]
+            : path;
+
+    /// <summary>Sends an event. If the response has not started and the event is small, it sets the length.</summary>
+    public async ValueTask WriteAsync(V2Event change)
+    {
+        _now = time.GetUtcNow().UnixNanoseconds();
+        _json.Append("{\"action\":").AppendQuoted(change.Action);
+        if (change.Node is { } node)
+        {
+            _json.Append(",\"node\":");
+            await WriteTreeAsync(node).ConfigureAwait(false);
+        }
+        if (change.PrevNode is { } previous)
+        {
+            _json.Append(",\"prevNode\":");
+            await WriteTreeAsync(previous).ConfigureAwait(false);
+        }
+        _json.Append("}\n");
+        await FlushAsync(isLast: true).ConfigureAwait(false);
+    }
+
+    // Not recursive, because a tree imported from etcd can be deeper than the stack allows.
+    private async ValueTask WriteTreeAsync(V2Node node)
+    {
+        Stack<(V2Node Directory, int Next)>? parents = null;
+        int next = 0;
+        while (true)
+        {
+            if (next == 0)
+                await OpenAsync(node).ConfigureAwait(false);
+            if (_json.Length >= ChunkChars)
+                await FlushAsync(isLast: false).ConfigureAwait(false);
+            if (next < node.Nodes.Count)
+            {
+                (next == 0 ? Field("nodes") : _json).Append(next == 0 ? '[' : ',');
+                (parents ??= new()).Push((node, next + 1));
+                (node, next) = (node.Nodes[next], 0);
+                continue;
+            }
+            Close(node);
+            if (parents is not { Count: > 0 })
+                return;
+            (node, next) = parents.Pop();
+        }
+    }
+
+    private async ValueTask OpenAsync(V2Node node)
+    {
+        _json.Append('{');
+        if (WithoutPrefix(node.Key) is { Length: > 0 } key)
+            Field("key").AppendQuoted(key);
+        if (node.HasValue)
+        {
+            Field("value").Append('"');
+            ReadOnlyMemory<char> rest = node.Value.AsMemory();
+            while (rest.Length > ChunkChars)
+            {
+                int length = char.IsHighSurrogate(rest.Span[ChunkChars - 1]) ? ChunkChars - 1 : ChunkChars;
+                _json.AppendEscaped(rest.Span[..length]);
+                rest = rest[length..];
+                await FlushAsync(isLast: false).ConfigureAwait(false);
+            }
+            _json.AppendEscaped(rest.Span).Append('"');
+        }
+        if (node.Dir)
+            Field("dir").Append("true");
+        if (node.Expiration == 0)
+            return;
+        Field("expiration").AppendTime(node.Expiration);
+        // etcd adds a second for any remainder, even a negative one.
+        (long seconds, long remainder) = Math.DivRem(unchecked(node.Expiration - _now), NanosecondsPerSecond);
+        long ttl = remainder == 0 ? seconds : seconds + 1;
+        if (ttl != 0)
+            Field("ttl").Append(ttl);
+    }
+
+    private void Close(V2Node node)
+    {
+        if (node.Nodes.Count > 0)
+            _json.Append(']');
+        if (node.ModifiedIndex != 0)
+            Field("modifiedIndex").Append(node.ModifiedIndex);
+        if (node.CreatedIndex != 0)
+            Field("createdIndex").Append(node.CreatedIndex);
+        _json.Append('}');
+    }
+
+    private StringBuilder Field(string name) =>
+        _json.Append(_json.Length > 0 && _json[^1] == '{' ? "\"" : ",\"").Append(name).Append("\":");
+
+    private async ValueTask FlushAsync(bool isLast)
+    {
+        string text = _json.ToString();
+        _json.Clear();
+        HttpResponse response = context.Response;
+        if (isLast && !response.HasStarted)
+            response.ContentLength = Encoding.UTF8.GetByteCount(text);
+        if (!HttpMethods.IsHead(context.Request.Method))
+            Encoding.UTF8.GetBytes(text.AsSpan(), response.BodyWriter);
+        await response.BodyWriter.FlushAsync(cancellation).ConfigureAwait(false);
+    }
+}
