@@ -14,6 +14,7 @@ using EtcdNet.Server.Membership;
 using EtcdNet.Server.Options;
 using EtcdNet.Server.Persistence;
 using EtcdNet.Server.Services;
+using EtcdNet.Server.V2;
 using EtcdNet.Server.Watch;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.Storage.Disk;
@@ -62,10 +63,14 @@ public sealed class RunningMember : IAsyncDisposable, ICoreOwner
         storage.WriteFailed = _threads.Fail;
         _parts = new MemberComponents(
             options, storage, _core, OnRemoved, result => Checkpointed?.Invoke(result), time, log, _stopping.Token);
+        V2 = new V2Service(storage.Machine, _core, _stopping.Token);
     }
 
     /// <summary>The services that implement the client API.</summary>
     public MemberServices Services => _parts.Services;
+
+    /// <summary>The service behind the v2 API.</summary>
+    public V2Service V2 { get; }
 
     /// <summary>This member's view of the consensus state.</summary>
     public IConsensusStatus Status => _core.State;
@@ -248,8 +253,10 @@ public sealed class RunningMember : IAsyncDisposable, ICoreOwner
             await founding.RunAsync(cancellation).ConfigureAwait(false);
         var corruption = new CorruptionMonitor(_parts.Corruption, _options.CorruptCheckInterval, _options.CompactHashCheckInterval, _core.State, _time, _log);
         var defragmentation = new DefragmentationAtStart(_options.DefragmentAtStartMegabytes, Backend, RunOnApplier, Housekeeping.DefragmentAsync, _log);
+        var v2Expirer = new V2Expirer(Machine.V2, _core.State, _core.Proposer, _time, _log);
         Func<CancellationToken, Task>[] jobs =
-            [versions.RunAsync, corruption.RunAsync, defragmentation.RunAsync, _parts.Backups.RunAsync];
+            [versions.RunAsync, corruption.RunAsync, defragmentation.RunAsync, _parts.Backups.RunAsync,
+                v2Expirer.RunAsync];
         _monitored = Task.WhenAll(jobs.Select(MonitorAsync));
     }
 

@@ -1,3 +1,4 @@
+using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Leasepb;
 using EtcdNet.StateMachine.Auth;
@@ -46,6 +47,9 @@ public sealed class PinnedState : IDisposable
 
     /// <summary>The serialized raftpb.ConfState; empty before the first configuration change.</summary>
     public required ReadOnlyMemory<byte> ConfState { get; init; }
+
+    /// <summary>The store of the v2 API. It is shared and must not be modified.</summary>
+    public V2Image? V2 { get; init; }
 
     /// <inheritdoc/>
     public void Dispose() => History.Dispose();

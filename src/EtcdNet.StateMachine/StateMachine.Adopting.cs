@@ -23,6 +23,7 @@ public sealed partial class StateMachine
         Leases.Adopt(prepared.Leases);
         Alarms.Adopt(prepared.Alarms);
         Members.Adopt(prepared.Members);
+        V2.Adopt(prepared.V2);
         _confState = prepared._confState;
         Compactor.Reset(prepared.Compactor.FinishedRevision);
         Store.Adopt(prepared.Store);

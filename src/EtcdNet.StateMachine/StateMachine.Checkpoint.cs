@@ -17,7 +17,7 @@ public sealed partial class StateMachine
         Invariant.Check(!_inBatch && Store.IsPublished);
         return new StateImage(
             _index, _term, Store.WorkingRevision, Math.Max(0, Store.WorkingCompactRevision), Compactor.FinishedRevision,
-            Store.RecordCount, Store.RecordCrcSum, CaptureSmallState())
+            Store.RecordCount, Store.RecordCrcSum, CaptureSmallState(V2.Capture()))
         {
             ReleasedBytes = Compactor.PassBytes,
         };
@@ -69,6 +69,7 @@ public sealed partial class StateMachine
         Members.Restore(small.Members.Select(MemberCodec.Read), small.RemovedMembers);
         Members.SetClusterVersion(small.ClusterVersion);
         Members.SetDowngrade(small.Downgrade is { Enabled: true } downgrade ? downgrade.TargetVersion : null);
+        V2.Restore(small.V2);
         return small;
     }
 
@@ -81,7 +82,7 @@ public sealed partial class StateMachine
         Volatile.Write(ref _publishedIndex, _index);
     }
 
-    private byte[] CaptureSmallState()
+    private byte[] CaptureSmallState(V2Image? v2)
     {
         var small = new SmallState
         {
@@ -89,6 +90,7 @@ public sealed partial class StateMachine
             ClusterVersion = Members.ClusterVersion,
             ConfState = ByteString.CopyFrom(_confState.Span),
             Auth = AuthCodec.Write(Auth.View),
+            V2 = v2,
         };
         small.Leases.AddRange(
             from lease in Leases.Snapshot()

@@ -24,6 +24,7 @@ public sealed partial class StateMachine
             ClusterVersion = Members.ClusterVersion,
             DowngradeTarget = Members.DowngradeTarget,
             ConfState = _confState,
+            V2 = V2.Capture(),
         };
     }
 
@@ -34,6 +35,7 @@ public sealed partial class StateMachine
     public PinnedHash PinHash()
     {
         Invariant.Check(!_inBatch && Store.IsPublished);
-        return new PinnedHash(Store, CaptureSmallState());
+        // The v2 store is left out, so that the hash stays comparable with that of older releases.
+        return new PinnedHash(Store, CaptureSmallState(v2: null));
     }
 }

@@ -72,14 +72,14 @@ public sealed partial class StateMachine
         if (request.Alarm is { } alarm)
             return ApplyResult.Of(ApplyAlarm(alarm));
         if (request.ClusterVersionSet is { } version)
-            Members.SetClusterVersion(version.Ver);
+            SetClusterVersion(version.Ver);
         else if (request.ClusterMemberAttrSet is { } attributes)
-            Members.SetAttributes(
+            SetAttributes(
                 attributes.MemberID, attributes.MemberAttributes?.Name ?? "", attributes.MemberAttributes?.ClientUrls ?? []);
         else if (request.DowngradeInfoSet is { } downgrade)
             Members.SetDowngrade(downgrade.Enabled ? downgrade.Ver : null);
         else if (request.V2 is { } old)
-            ApplyV2Request(index, old);
+            return ApplyV2Request(index, old);
         else if (request.DowngradeVersionTest is null)
             return null;
         return default(ApplyResult);
@@ -128,20 +128,35 @@ public sealed partial class StateMachine
             throw EtcdError.NoSpace.ToException();
     }
 
+    private void SetClusterVersion(string version)
+    {
+        Members.SetClusterVersion(version);
+        V2.CountMembershipWrites(1);
+    }
+
+    private void SetAttributes(ulong id, string name, IEnumerable<string> clientUrls)
+    {
+        if (Members.Find(id) is null)
+            return;
+        Members.SetAttributes(id, name, clientUrls);
+        V2.CountMembershipWrites(1);
+    }
+
     /// <summary>
     /// Applies a v2 API request. etcd 3.5 and earlier use paths under /0 to publish member attributes and the cluster
-    /// version. Other paths hold v2 user data, which is not part of the v3 state and is ignored.
+    /// version. All other paths belong to the v2 store.
     /// </summary>
-    private void ApplyV2Request(ulong index, Request request)
+    private ApplyResult ApplyV2Request(ulong index, Request request)
     {
         if (!request.Path.StartsWith("/0/", StringComparison.Ordinal))
-            return;
+            return new ApplyResult(V2.Apply(request), null);
         if (request.Method == "PUT" && request.Path == "/0/version")
-            Members.SetClusterVersion(request.Val);
+            SetClusterVersion(request.Val);
         else if (request.Method == "PUT" && Cluster.MemberJson.ReadAttributesPath(request.Path) is { } id)
             ApplyV2Attributes(index, id, request.Val);
         else
             throw new UnknownEntryException(index, $"{request.Method} {request.Path}");
+        return default;
     }
 
     private void ApplyV2Attributes(ulong index, ulong id, string json)
@@ -149,7 +164,7 @@ public sealed partial class StateMachine
         try
         {
             Cluster.Member attributes = Cluster.MemberJson.Read(json);
-            Members.SetAttributes(id, attributes.Name, attributes.ClientUrls);
+            SetAttributes(id, attributes.Name, attributes.ClientUrls);
         }
         catch (JsonException)
         {

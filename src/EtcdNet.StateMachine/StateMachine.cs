@@ -7,6 +7,7 @@ using EtcdNet.StateMachine.Errors;
 using EtcdNet.StateMachine.Leases;
 using EtcdNet.StateMachine.Mvcc;
 using EtcdNet.StateMachine.Txn;
+using EtcdNet.StateMachine.V2;
 
 namespace EtcdNet.StateMachine;
 
@@ -64,6 +65,9 @@ public sealed partial class StateMachine
 
     /// <summary>Users, roles and permissions.</summary>
     public AuthStore Auth { get; } = new();
+
+    /// <summary>The store of the v2 API.</summary>
+    public V2State V2 { get; } = new();
 
     /// <summary>The cluster membership and version.</summary>
     public MembershipStore Members { get; }
@@ -160,7 +164,7 @@ public sealed partial class StateMachine
             return default;
         EtcdError? error = Members.Validate(change);
         if (error is null)
-            Members.Apply(change);
+            ApplyMemberChange(change);
         _confState = confState;
         PublishIndex();
         return error is null ? default : ApplyResult.Rejected(error);
@@ -178,7 +182,7 @@ public sealed partial class StateMachine
         if (error is null)
         {
             foreach (ConfChange change in changes)
-                Members.Apply(change);
+                ApplyMemberChange(change);
         }
         _confState = confState;
         PublishIndex();
@@ -200,6 +204,13 @@ public sealed partial class StateMachine
         uint? hash = pinned.Compute(CancellationToken.None);
         Invariant.Check(hash is not null);
         return hash!.Value;
+    }
+
+    private void ApplyMemberChange(ConfChange change)
+    {
+        Members.Apply(change);
+        // For a removal, etcd deletes the member and records its ID.
+        V2.CountMembershipWrites(change.Type == ConfChangeType.ConfChangeRemoveNode ? 2u : 1u);
     }
 
     private bool Advance(ulong index, ulong term)

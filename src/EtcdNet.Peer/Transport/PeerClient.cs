@@ -34,6 +34,12 @@ public sealed class PeerClient(PeerTransport transport) : IPeerClient
         : new((string?)null);
 
     /// <inheritdoc/>
+    public ValueTask<V2Support> AskV2SupportAsync(ulong member, CancellationToken cancellation) =>
+        transport.FindMember(member) is { } peer
+            ? PeerJsonRequest.AskVersionAsync(peer.Link, V2SupportJson.Read, cancellation)
+            : new(V2Support.Unreachable);
+
+    /// <inheritdoc/>
     public ValueTask<MemberHash?> AskHashAsync(ulong member, long revision, CancellationToken cancellation) => transport.FindMember(member) is { } peer
         ? PeerJsonRequest.AskAsync(peer.Link, "/members/hashkv", HashKvJson.Question(revision), peer.Link.Options.HashTimeout, json => HashKvJson.ReadAnswer(json, revision), cancellation)
         : new((MemberHash?)null);

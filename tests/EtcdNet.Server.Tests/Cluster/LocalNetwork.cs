@@ -16,15 +16,22 @@ internal sealed class LocalNetwork
     private readonly ConcurrentDictionary<ulong, int> _hashesUnderWay = new();
     private Action<byte[]>? _damageOnce;
     private int _snapshots;
+    private int _rejectedSnapshots;
 
     /// <summary>The number of snapshots delivered.</summary>
     public int Snapshots => Volatile.Read(ref _snapshots);
+
+    /// <summary>The number of snapshots that a receiver rejected.</summary>
+    public int RejectedSnapshots => Volatile.Read(ref _rejectedSnapshots);
 
     /// <summary>The ID of a member that reports a wrong hash, as if its data differed.</summary>
     public ulong Liar { get; set; }
 
     /// <summary>Whether snapshots are sent in the format of an etcd leader.</summary>
     public bool SendsAsEtcd { get; set; }
+
+    /// <summary>Returns what a member reports about the v2 API.</summary>
+    public Func<RunningMember, V2Support> V2SupportOf { get; set; } = static member => member.V2.Support;
 
     /// <summary>Snapshots arrive only when this task has completed.</summary>
     public Task SnapshotTransfer { get; set; } = Task.CompletedTask;
@@ -84,6 +91,7 @@ internal sealed class LocalNetwork
                 catch (Exception refused) when (refused is InvalidDataException or IOException)
                 {
                     // The receiver rejected the snapshot. The leader sends it again.
+                    Interlocked.Increment(ref network._rejectedSnapshots);
                 }
             }
 
@@ -118,6 +126,9 @@ internal sealed class LocalNetwork
 
         public override ValueTask<string?> AskServerVersionAsync(ulong member, CancellationToken cancellation) =>
             new(network.Find(self, member) is null ? null : EtcdVersion.Server);
+
+        public override ValueTask<V2Support> AskV2SupportAsync(ulong member, CancellationToken cancellation) =>
+            new(network.FindMember(self, member) is { } asked ? network.V2SupportOf(asked) : V2Support.Unreachable);
 
         public override async ValueTask<MemberHash?> AskHashAsync(ulong member, long revision, CancellationToken cancellation)
         {

@@ -13,6 +13,9 @@ internal abstract class SilentClient : IPeerClient
 
     public virtual ValueTask<string?> AskServerVersionAsync(ulong member, CancellationToken cancellation) => new((string?)null);
 
+    public virtual ValueTask<V2Support> AskV2SupportAsync(ulong member, CancellationToken cancellation) =>
+        new(V2Support.Unreachable);
+
     public virtual ValueTask<MemberHash?> AskHashAsync(ulong member, long revision, CancellationToken cancellation) => new((MemberHash?)null);
 
     public virtual ValueTask<long> RenewLeaseAsync(ulong leader, long id, CancellationToken cancellation) => throw EtcdError.NotLeader.ToException();

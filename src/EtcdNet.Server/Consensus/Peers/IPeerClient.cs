@@ -17,6 +17,9 @@ public interface IPeerClient
     /// </summary>
     ValueTask<string?> AskServerVersionAsync(ulong member, CancellationToken cancellation);
 
+    /// <summary>Returns whether a member can apply v2 requests.</summary>
+    ValueTask<V2Support> AskV2SupportAsync(ulong member, CancellationToken cancellation);
+
     /// <summary>
     /// Returns a member's key-value hash at a revision. Returns null if the member does not respond in time, has not
     /// reached the revision, or has compacted it.

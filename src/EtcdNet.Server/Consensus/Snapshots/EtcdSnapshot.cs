@@ -14,8 +14,11 @@ public sealed class EtcdSnapshot : IDisposable
     /// <summary>Reads the entire state once to compute the file size, which may take seconds.</summary>
     /// <param name="state">The state, which must stay pinned.</param>
     /// <param name="cancellation">Cancels the read.</param>
+    /// <exception cref="IOException">The state lacks v2 writes that the receiver would lose.</exception>
     internal EtcdSnapshot(PinnedState state, CancellationToken cancellation)
     {
+        if (state.V2 is { Unknown: true, Used: true })
+            throw new IOException("this member has missed v2 writes; move the leadership to another member");
         V2Store = EtcdV2Store.Of(state);
         _file = EtcdDatabase.Of(state);
         try

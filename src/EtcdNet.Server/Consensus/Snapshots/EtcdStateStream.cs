@@ -36,6 +36,8 @@ internal static class EtcdStateStream
         ThrowUnlessExpected(state, metadata);
         state.Small.ConfState = ByteString.CopyFrom(ConfStateCodec.Encode(metadata.ConfState));
         SetMembers(state.Small, message);
+        // etcd keeps its v2 store in the message, never in the database.
+        state.Small.V2 = message.Data.IsEmpty ? null : new V2Image { Store = ByteString.CopyFrom(message.Data.Span) };
         long newest = reader.CopyKeys(incoming.Backend, _ => more());
         machine.Import(state.ToImage(newest, metadata.Index, metadata.Term), incoming.Backend);
         return machine.Capture();

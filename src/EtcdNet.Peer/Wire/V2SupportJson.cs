@@ -1,0 +1,25 @@
+using System.Text.Json;
+using EtcdNet.Server.Consensus.Peers;
+using EtcdNet.Server.Versioning;
+
+namespace EtcdNet.Peer.Wire;
+
+/// <summary>Writes and reads a member's <see cref="V2Support"/> in the <c>/version</c> of its peer port.</summary>
+public static class V2SupportJson
+{
+    private const string Field = "etcdnetV2";
+
+    /// <summary>Adds the field to a JSON object that has at least one other field.</summary>
+    public static string AddTo(string json, V2Support support) => $"{json[..^1]},\"{Field}\":{(int)support}}}";
+
+    /// <summary>Reads the field, or infers it from the version of a member that does not report it.</summary>
+    internal static V2Support Read(JsonElement json)
+    {
+        if (json.TryGetProperty(Field, out JsonElement field))
+            return (V2Support)field.GetInt32() is var known && Enum.IsDefined(known) ? known : V2Support.Unsupported;
+        bool isEtcd35 = !json.TryGetProperty("etcdnet", out _)
+            && json.TryGetProperty("etcdserver", out JsonElement version)
+            && EtcdVersion.Minor(version.GetString()) is { Major: 3, Minor: 5 };
+        return isEtcd35 ? V2Support.Etcd : V2Support.Unsupported;
+    }
+}

@@ -1,0 +1,55 @@
+using System.Net;
+using System.Text;
+using EtcdNet.Protocol.Etcdserverpb;
+
+namespace EtcdNet.Server.V2;
+
+/// <summary>The limits of the v2 API. They are enforced before a request is proposed.</summary>
+public static class V2Limits
+{
+    /// <summary>The maximum number of segments in a key.</summary>
+    public const int PathDepthMax = 128;
+
+    /// <summary>The maximum length of a key in bytes.</summary>
+    public const int PathBytesMax = 4096;
+
+    /// <summary>
+    /// The maximum size of the store as JSON. With the event history, it must fit in the 64 MiB that etcd allows for a
+    /// snapshot message.
+    /// </summary>
+    public const long StoreBytesMax = 32 << 20;
+
+    /// <summary>The maximum number of waiting clients per member.</summary>
+    public const int WatchersMax = 10_000;
+
+    // Upper bounds for the JSON of a node without its strings, and of an escaped character.
+    private const int NodeBytes = 256;
+    private const int EscapeBytes = 6;
+
+    // Every path begins with /1 or /2, which the client does not see.
+    private const int PrefixBytes = 2;
+
+    /// <exception cref="V2RejectedException">The path is too deep or too long.</exception>
+    internal static void CheckPath(string path)
+    {
+        if (path.AsSpan().Count('/') > PathDepthMax + 1)
+            throw BadRequest($"the key has more than {PathDepthMax} path segments");
+        if (Encoding.UTF8.GetByteCount(path) > PathBytesMax + PrefixBytes)
+            throw BadRequest($"the key is longer than {PathBytesMax} bytes");
+    }
+
+    /// <summary>Estimates how much a request adds to the store, assuming that it creates every parent.</summary>
+    internal static long Growth(Request request) => request.Method == "DELETE" || request.Refresh
+        ? 0
+        : JsonBytes(request.Val) + (request.Path.AsSpan().Count('/') * (NodeBytes + (2 * JsonBytes(request.Path))));
+
+    private static long JsonBytes(string text)
+    {
+        long bytes = 0;
+        foreach (char c in text)
+            bytes += c is < ' ' or > '~' or '"' or '\\' or '<' or '>' or '&' or '\'' or '+' or '`' ? EscapeBytes : 1;
+        return bytes;
+    }
+
+    private static V2RejectedException BadRequest(string message) => new((int)HttpStatusCode.BadRequest, message);
+}

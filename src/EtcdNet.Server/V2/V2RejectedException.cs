@@ -1,0 +1,10 @@
+namespace EtcdNet.Server.V2;
+
+/// <summary>Thrown when a v2 request is rejected before it reaches the store.</summary>
+/// <param name="httpStatus">The status of the response.</param>
+/// <param name="message">The reason, for the client.</param>
+public sealed class V2RejectedException(int httpStatus, string message) : Exception(message)
+{
+    /// <summary>The status of the response.</summary>
+    public int HttpStatus { get; } = httpStatus;
+}

@@ -1,0 +1,115 @@
+using System.Net;
+using EtcdNet.Protocol.Etcdnetpb;
+using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Server.Consensus;
+using EtcdNet.Server.Consensus.Peers;
+using EtcdNet.StateMachine.Errors;
+using EtcdNet.StateMachine.V2;
+
+namespace EtcdNet.Server.V2;
+
+/// <summary>Runs v2 requests against the replicated v2 store. The caller must authorize them.</summary>
+public sealed class V2Service
+{
+    private readonly StateMachine.StateMachine _machine;
+    private readonly MemberCore _core;
+    private readonly V2Readiness _readiness;
+    private long _reservedBytes;
+
+    internal V2Service(StateMachine.StateMachine machine, MemberCore core, CancellationToken stopping)
+    {
+        (_machine, _core, Stopping) = (machine, core, stopping);
+        _readiness = new V2Readiness(
+            core.State.MemberId, machine.V2, machine.Members, core.Proposer, core.Reads, () => core.Client);
+    }
+
+    /// <summary>The local store.</summary>
+    public V2Store Store => _machine.V2.Store;
+
+    /// <summary>What this member reports to its peers.</summary>
+    public V2Support Support => _readiness.Own;
+
+    /// <summary>The maximum size of a request in bytes (<c>--max-request-bytes</c>).</summary>
+    public int RequestBytesMax => _core.Proposer.RequestBytesMax;
+
+    /// <summary>Cancelled when the member begins to shut down.</summary>
+    public CancellationToken Stopping { get; }
+
+    /// <summary>Runs a request. A read is local unless it asks for a quorum.</summary>
+    /// <exception cref="V2RejectedException">The request exceeds a limit, or the cluster is not ready for it.</exception>
+    /// <exception cref="EtcdException">There is no leader, the request timed out, or the member is stopping.</exception>
+    public ValueTask<V2Result> DoAsync(Request request, CancellationToken cancellation) => request.Method switch
+    {
+        "GET" or "HEAD" or "QGET" => GetAsync(request, cancellation),
+        "PUT" or "POST" or "DELETE" => WriteAsync(request, cancellation),
+        _ => throw new ArgumentException($"{request.Method} is not a method of the v2 API", nameof(request)),
+    };
+
+    /// <summary>Starts a watch. The caller must dispose it.</summary>
+    /// <exception cref="V2RejectedException">Too many clients are waiting, or the store is unknown.</exception>
+    public V2Watch Watch(Request request)
+    {
+        ThrowIfUnknown();
+        V2Limits.CheckPath(request.Path);
+        V2Watch watch = Store.Watch(request.Path, request.Recursive, request.Stream, request.Since);
+        if (Store.WatcherCount <= V2Limits.WatchersMax)
+            return watch;
+        watch.Dispose();
+        throw new V2RejectedException(
+            (int)HttpStatusCode.TooManyRequests, $"this member already has {V2Limits.WatchersMax} waiting v2 clients");
+    }
+
+    private async ValueTask<V2Result> GetAsync(Request request, CancellationToken cancellation)
+    {
+        if (!_machine.V2.IsKnown)
+            await _readiness.EnsureAsync(cancellation).ConfigureAwait(false);
+        if (request.Quorum || request.Method == "QGET")
+            await _core.Reads.WaitAsync(cancellation).ConfigureAwait(false);
+        V2Result result = Store.Get(request.Path, request.Recursive, request.Sorted);
+        // A snapshot may have replaced the store in the meantime.
+        ThrowIfUnknown();
+        return result;
+    }
+
+    private async ValueTask<V2Result> WriteAsync(Request request, CancellationToken cancellation)
+    {
+        // An entry with any other prefix would change the membership, or stop every member.
+        if (request.Path is not (['/', '1' or '2'] or ['/', '1' or '2', '/', ..]))
+            throw new ArgumentException("a v2 request must be below /1 or /2", nameof(request));
+        // Keys that an etcd member accepted can always be deleted.
+        if (request.Method != "DELETE")
+            V2Limits.CheckPath(request.Path);
+        if (Support != V2Support.Used)
+            await _readiness.EnsureAsync(cancellation).ConfigureAwait(false);
+        long growth = V2Limits.Growth(request);
+        long reserved = Interlocked.Add(ref _reservedBytes, growth);
+        try
+        {
+            if (growth > 0)
+                CheckSpace(reserved);
+            var entry = new InternalRaftRequest { V2 = request };
+            return await _core.Proposer.ProposeAsync(entry, cancellation).ConfigureAwait(false) as V2Result
+                ?? throw V2Readiness.Incomplete(_core.State.MemberId);
+        }
+        finally
+        {
+            Interlocked.Add(ref _reservedBytes, -growth);
+        }
+    }
+
+    private void CheckSpace(long reserved)
+    {
+        const int Status = (int)HttpStatusCode.InsufficientStorage;
+        if (_machine.Alarms.HasNoSpace)
+            throw new V2RejectedException(Status, "the cluster has a NOSPACE alarm; free space and disarm it");
+        if (Store.SizeInBytes + reserved > V2Limits.StoreBytesMax)
+            throw new V2RejectedException(
+                Status, $"the v2 store would exceed its limit of {V2Limits.StoreBytesMax >> 20} MiB; delete keys first");
+    }
+
+    private void ThrowIfUnknown()
+    {
+        if (!_machine.V2.IsKnown)
+            throw V2Readiness.Incomplete(_core.State.MemberId);
+    }
+}
