@@ -19,7 +19,10 @@ internal sealed class V2Expirer(
     /// <summary>Runs until cancelled. It sets no timer until the v2 store is used.</summary>
     public async Task RunAsync(CancellationToken cancellation)
     {
-        await state.FirstUse.WaitAsync(cancellation).ConfigureAwait(false);
+        var used = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        state.FirstUsed += () => used.TrySetResult();
+        if (!state.IsUsed)
+            await used.Task.WaitAsync(cancellation).ConfigureAwait(false);
         bool wasKnown = true;
         while (true)
         {

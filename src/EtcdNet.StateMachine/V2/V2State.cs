@@ -14,7 +14,6 @@ public sealed class V2State
 {
     private const string InitializationPath = "/etcdnet/initialize";
 
-    private readonly TaskCompletionSource _firstUse = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private volatile bool _isKnown = true;
     private volatile bool _isUsed;
     private V2Image? _image;
@@ -28,8 +27,8 @@ public sealed class V2State
     /// <summary>Whether the log is known to contain a write by a v2 client.</summary>
     public bool IsUsed => _isUsed;
 
-    /// <summary>Completes when <see cref="IsUsed"/> first becomes true.</summary>
-    public Task FirstUse => _firstUse.Task;
+    /// <summary>Raised on the applier thread when <see cref="IsUsed"/> becomes true.</summary>
+    public event Action? FirstUsed;
 
     /// <summary>
     /// Creates the request that gives an unused store the same index on every member. It is a SYNC request that expires
@@ -95,8 +94,9 @@ public sealed class V2State
 
     private void SetUsed(bool isUsed)
     {
+        bool isFirst = isUsed && !_isUsed;
         _isUsed = isUsed;
-        if (isUsed)
-            _firstUse.TrySetResult();
+        if (isFirst)
+            FirstUsed?.Invoke();
     }
 }

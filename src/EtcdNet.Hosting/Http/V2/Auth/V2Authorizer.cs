@@ -7,7 +7,7 @@ using Serilog;
 
 namespace EtcdNet.Hosting.Http.V2.Auth;
 
-/// <summary>Authenticates v2 requests and checks their permissions. Any error denies access.</summary>
+/// <summary>Authenticates v2 requests and checks their permissions. No error ever grants access.</summary>
 /// <param name="service">The v2 store.</param>
 /// <param name="clientCertAuth">Whether client certificates are verified and identify users.</param>
 /// <param name="bcryptCost">The cost of new password hashes.</param>
@@ -51,7 +51,7 @@ internal sealed class V2Authorizer(V2Service service, bool clientCertAuth, int b
             Log.Debug("denied v2 access to {Key} for {UserName}", key, user?.Name ?? V2Names.Guest);
             return false;
         }
-        catch (Exception error) when (error is EtcdException or V2RejectedException or V2AuthException)
+        catch (Exception error) when (error is EtcdException or V2AuthException)
         {
             return Deny(error);
         }
@@ -65,7 +65,7 @@ internal sealed class V2Authorizer(V2Service service, bool clientCertAuth, int b
             return !await _records.IsEnabledAsync(context.RequestAborted).ConfigureAwait(false)
                 || await AuthenticateAsync(context).ConfigureAwait(false) is { HasRootRole: true };
         }
-        catch (Exception error) when (error is EtcdException or V2RejectedException or V2AuthException)
+        catch (Exception error) when (error is EtcdException or V2AuthException)
         {
             return Deny(error);
         }
