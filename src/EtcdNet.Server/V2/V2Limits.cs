@@ -19,6 +19,9 @@ public static class V2Limits
     /// </summary>
     public const long StoreBytesMax = 32 << 20;
 
+    /// <summary>The space beyond <see cref="StoreBytesMax"/> that only users and roles may use.</summary>
+    public const long AuthReserveBytes = 1 << 20;
+
     /// <summary>The maximum number of waiting clients per member.</summary>
     public const int WatchersMax = 10_000;
 
@@ -39,9 +42,13 @@ public static class V2Limits
     }
 
     /// <summary>Estimates how much a request adds to the store, assuming that it creates every parent.</summary>
-    internal static long Growth(Request request) => request.Method == "DELETE" || request.Refresh
+    internal static long Growth(Request request) => request.Method == "DELETE" || IsRefresh(request)
         ? 0
         : JsonBytes(request.Val) + (request.Path.AsSpan().Count('/') * (NodeBytes + (2 * JsonBytes(request.Path))));
+
+    // A request that creates a key ignores the refresh option.
+    private static bool IsRefresh(Request request) =>
+        request is { Refresh: true, Method: "PUT" } and not { HasPrevExist: true, PrevExist: false };
 
     private static long JsonBytes(string text)
     {

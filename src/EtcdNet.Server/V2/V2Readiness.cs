@@ -9,7 +9,8 @@ namespace EtcdNet.Server.V2;
 
 /// <summary>
 /// Holds back a cluster's first v2 write until every member can apply it. Older EtcdNet releases would drop the write,
-/// and etcd 3.6 and later would crash. After a rolling upgrade, it also initializes the store on all members.
+/// and etcd 3.6 and later would crash. It also gives all members the same index, which may differ if their states come
+/// from such releases.
 /// </summary>
 internal sealed class V2Readiness(
     ulong self, V2State state, MembershipStore members, IProposer proposer, IReadIndexGate reads,
@@ -45,7 +46,7 @@ internal sealed class V2Readiness(
         bool hasEtcd = all.Any(static member => member.Support == V2Support.Etcd);
         foreach ((ulong id, V2Support support) in all)
             ThrowUnlessReady(id, support, hasEtcd);
-        if (!all.Any(static member => member.Support == V2Support.Uninitialized))
+        if (hasEtcd)
             return;
         var request = new InternalRaftRequest { V2 = V2State.Initialization(state.Store.Index) };
         await proposer.ProposeAsync(request, cancellation).ConfigureAwait(false);

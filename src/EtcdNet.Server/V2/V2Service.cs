@@ -86,7 +86,7 @@ public sealed class V2Service
         try
         {
             if (growth > 0)
-                CheckSpace(reserved);
+                CheckSpace(reserved, isAuth: request.Path[1] == '2');
             var entry = new InternalRaftRequest { V2 = request };
             return await _core.Proposer.ProposeAsync(entry, cancellation).ConfigureAwait(false) as V2Result
                 ?? throw V2Readiness.Incomplete(_core.State.MemberId);
@@ -97,12 +97,13 @@ public sealed class V2Service
         }
     }
 
-    private void CheckSpace(long reserved)
+    // A client that fills the store must not be able to prevent the revocation of its own permissions.
+    private void CheckSpace(long reserved, bool isAuth)
     {
         const int Status = (int)HttpStatusCode.InsufficientStorage;
-        if (_machine.Alarms.HasNoSpace)
+        if (_machine.Alarms.HasNoSpace && !isAuth)
             throw new V2RejectedException(Status, "the cluster has a NOSPACE alarm; free space and disarm it");
-        if (Store.SizeInBytes + reserved > V2Limits.StoreBytesMax)
+        if (Store.SizeInBytes + reserved > V2Limits.StoreBytesMax + (isAuth ? V2Limits.AuthReserveBytes : 0))
             throw new V2RejectedException(
                 Status, $"the v2 store would exceed its limit of {V2Limits.StoreBytesMax >> 20} MiB; delete keys first");
     }

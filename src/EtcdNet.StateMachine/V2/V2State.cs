@@ -45,7 +45,8 @@ public sealed class V2State
         {
             if (_isUsed)
                 return null;
-            Store.ResetIndex(request.Since);
+            if (!_isKnown || Store.Index != request.Since)
+                Store.ResetIndex(request.Since);
             _isKnown = true;
             return new V2Result { Index = Store.Index };
         }

@@ -31,14 +31,17 @@ public sealed class V2ServiceTests
         Assert.Equal("set", (await SetAsync(leader, "/1/b")).Event.Action);
     }
 
-    [Fact]
-    public async Task Members_that_were_upgraded_at_different_points_agree_on_the_index()
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Members_that_were_upgraded_at_different_points_agree_on_the_index(bool fromEtcd36)
     {
         await using var world = new ClusterWorld(3);
         await world.StartAllAsync();
         await world.AgreeAsync();
-        await ForgetAsync(world[1]);
-        await ForgetAsync(world[2]);
+        // A snapshot of etcd 3.6 has a v2 store, but its index is arbitrary.
+        await ForgetAsync(world[1], fromEtcd36 ? new V2Image() : null);
+        await ForgetAsync(world[2], fromEtcd36 ? new V2Image() : null);
         Assert.NotEqual(world[3].V2.Store.Index, world[1].V2.Store.Index);
 
         V2Result created = await DoAsync(world[1], new Request { Method = "POST", Path = "/1/queue", Val = "v" });
@@ -102,8 +105,15 @@ public sealed class V2ServiceTests
         Assert.Equal(507, await StatusAsync(SetAsync(member, "/1/more", value)));
         Assert.Equal(400, await StatusAsync(SetAsync(member, "/1" + string.Concat(Enumerable.Repeat("/d", 129)))));
         Assert.Equal(400, await StatusAsync(SetAsync(member, "/1/" + new string('k', V2Limits.PathBytesMax))));
+        for (int i = 0; member.V2.Store.SizeInBytes < V2Limits.StoreBytesMax - 100_000; i++)
+            await SetAsync(member, $"/1/small{i}", value[..10_000]);
+        string deep = "/1" + string.Concat(Enumerable.Repeat("/directory-with-a-long-name", 100));
+        var create = new Request { Method = "POST", Path = deep, Refresh = true };
+        Assert.Equal(507, await StatusAsync(DoAsync(member, create)));
+        Assert.Null((await DoAsync(member, new Request { Method = "PUT", Path = "/1/k1", Refresh = true })).Error);
+        Assert.Null((await SetAsync(member, "/2/roles/guest", value[..50_000])).Error);
         await DoAsync(member, new Request { Method = "DELETE", Path = "/1/k0" });
-        Assert.Null((await SetAsync(member, "/1/more", value)).Error);
+        Assert.Null((await SetAsync(member, "/1/more", value[..500_000])).Error);
 
         var wait = new Request { Path = "/1/w" };
         V2Watch[] watches = [.. Enumerable.Range(0, V2Limits.WatchersMax).Select(_ => member.V2.Watch(wait))];
@@ -114,12 +124,12 @@ public sealed class V2ServiceTests
     }
 
     /// <summary>Gives a member the v2 state that it has after loading a checkpoint of an older release.</summary>
-    private static Task ForgetAsync(RunningMember member)
+    private static Task ForgetAsync(RunningMember member, V2Image? image = null)
     {
         var done = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         Assert.True(member.RunOnApplier(() =>
         {
-            member.Machine.V2.Restore(null);
+            member.Machine.V2.Restore(image);
             done.SetResult();
         }));
         return done.Task;
