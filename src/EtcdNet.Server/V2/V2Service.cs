@@ -36,8 +36,8 @@ public sealed class V2Service
     public CancellationToken Stopping { get; }
 
     /// <summary>Runs a request. A read is local unless it asks for a quorum.</summary>
-    /// <exception cref="V2RejectedException">The request exceeds a limit, or the cluster is not ready for it.</exception>
-    /// <exception cref="EtcdException">There is no leader, the request timed out, or the member is stopping.</exception>
+    /// <exception cref="V2RejectedException">The request exceeds a limit, or the cluster is not ready.</exception>
+    /// <exception cref="EtcdException">There is no leader, the request timed out, or the member stops.</exception>
     public ValueTask<V2Result> DoAsync(Request request, CancellationToken cancellation) => request.Method switch
     {
         "GET" or "HEAD" or "QGET" => GetAsync(request, cancellation),
@@ -105,7 +105,8 @@ public sealed class V2Service
             throw new V2RejectedException(Status, "the cluster has a NOSPACE alarm; free space and disarm it");
         if (Store.SizeInBytes + reserved > V2Limits.StoreBytesMax + (isAuth ? V2Limits.AuthReserveBytes : 0))
             throw new V2RejectedException(
-                Status, $"the v2 store would exceed its limit of {V2Limits.StoreBytesMax >> 20} MiB; delete keys first");
+                Status,
+                $"the v2 store would exceed its limit of {V2Limits.StoreBytesMax >> 20} MiB; delete keys first");
     }
 
     private void ThrowIfUnknown()
