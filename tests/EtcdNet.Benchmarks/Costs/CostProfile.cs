@@ -52,7 +52,7 @@ internal static class CostProfile
 
     private static async Task<Column[]> MeasureAsync(Row row)
     {
-        await using Fleet fleet = await Fleet.StartAsync(ServerTarget.EtcdNet, row.Members, row.IsSecured);
+        await using Fleet fleet = await Fleet.StartAsync(ServerTarget.EtcdNet, row);
         await row.Prepare(fleet);
         await row.RunAsync(fleet, 0, row.Requests);
         ServerProcess[] members = [.. fleet.Members.Take(2)];

@@ -32,7 +32,7 @@ internal static class ProfileRun
         {
             Console.WriteLine(row.Title);
             Environment.SetEnvironmentVariable("DOTNET_PGODataPath", counted.At(row.Word));
-            await using Fleet fleet = await Fleet.StartAsync(ServerTarget.EtcdNet, row.Members, row.IsSecured);
+            await using Fleet fleet = await Fleet.StartAsync(ServerTarget.EtcdNet, row);
             await row.Prepare(fleet);
             await row.RunAsync(fleet, 0, row.Requests);
             await fleet.StopAsync();

@@ -8,6 +8,8 @@ internal static class Calls
 {
     public const string PutPath = "/etcdserverpb.KV/Put";
 
+    public const string V2Path = "/v2/keys/benchmark";
+
     public const string RangePath = "/etcdserverpb.KV/Range";
 
     public const string TxnPath = "/etcdserverpb.KV/Txn";
@@ -32,6 +34,15 @@ internal static class Calls
 
     /// <summary>Overwrites one key through the JSON gateway.</summary>
     public static Call PutJson(int round) => Put(round) with { Path = "/v3/kv/put" };
+
+    /// <summary>Overwrites one key of the v2 API.</summary>
+    public static Call SetV2(int round) => new(V2Path, new Request { Method = "PUT", Val = new string('v', 256) });
+
+    /// <summary>Reads the key that <see cref="SetV2"/> writes.</summary>
+    public static Call GetV2(int round) => new(V2Path, new Request { Method = "GET" });
+
+    /// <summary>Creates the key that <see cref="GetV2"/> reads.</summary>
+    public static Task SetV2Async(Fleet fleet) => H2Load.RunAsync(fleet.Plain, SetV2(0), new Clients(1, 1), 1);
 
     /// <summary>Overwrites a value of 1.5 MB.</summary>
     public static Call PutLarge(int round) => new(PutPath, new PutRequest { Key = Filler.Key(round), Value = _large });

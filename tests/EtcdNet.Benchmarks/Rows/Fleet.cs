@@ -13,14 +13,14 @@ internal sealed class Fleet : IAsyncDisposable
     private static readonly TimeSpan _startLimit = TimeSpan.FromSeconds(60);
     private static readonly TimeSpan _afterwards = TimeSpan.FromMilliseconds(200);
     private readonly TestCertificates? _authority;
-    private readonly string[] _transport;
+    private readonly string[] _flags;
     private ServerProcess[] _members = [];
 
-    private Fleet(ServerTarget target, bool isSecured, string? transport)
+    private Fleet(ServerTarget target, Row row, string? transport)
     {
         Target = target;
-        _transport = transport is null ? [] : ["--etcdnet-transport", transport];
-        _authority = isSecured ? new TestCertificates() : null;
+        _flags = transport is null ? [.. row.Flags] : [.. row.Flags, "--etcdnet-transport", transport];
+        _authority = row.IsSecured ? new TestCertificates() : null;
     }
 
     /// <summary>The server program.</summary>
@@ -36,16 +36,14 @@ internal sealed class Fleet : IAsyncDisposable
     public Uri Plain => _members[0].ClientUrl;
 
     /// <summary>
-    /// Starts the members and waits for a leader. <c>isSecured</c> adds a TLS listener for the load. <c>transport</c>
-    /// selects EtcdNet's transport; null means the default.
+    /// Starts the members and waits for a leader. <c>transport</c> selects EtcdNet's transport; null means the default.
     /// </summary>
-    public static async Task<Fleet> StartAsync(
-        ServerTarget target, int members, bool isSecured, string? transport = null)
+    public static async Task<Fleet> StartAsync(ServerTarget target, Row row, string? transport = null)
     {
-        var fleet = new Fleet(target, isSecured, transport);
+        var fleet = new Fleet(target, row, transport);
         try
         {
-            await fleet.StartAsync(members);
+            await fleet.StartAsync(row.Members);
         }
         catch
         {
@@ -144,7 +142,7 @@ internal sealed class Fleet : IAsyncDisposable
 
     private string[] Arguments(ServerPlace place, Uri? secured)
     {
-        string[] arguments = ["--quota-backend-bytes", "17179869184", .. _transport];
+        string[] arguments = ["--quota-backend-bytes", "17179869184", .. _flags];
         if (secured is null)
             return arguments;
         (string certificate, string key) = _authority!.Issue("server");

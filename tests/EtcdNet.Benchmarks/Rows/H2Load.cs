@@ -22,14 +22,17 @@ internal static class H2Load
     public static async Task<Played> RunAsync(Uri server, Call call, Clients clients, int requests)
     {
         using var files = new TempDirectory();
-        await File.WriteAllBytesAsync(files.At("body"), call.Body());
-        string[] kind = call.IsJson
-            ? ["--h1", "-H", "content-type: application/json"]
-            : ["-H", "content-type: application/grpc", "-H", "te: trailers"];
+        byte[] body = call.Body();
+        await File.WriteAllBytesAsync(files.At("body"), body);
+        List<string> kind = [.. call.Headers.SelectMany(static header => new[] { "-H", header })];
+        if (call.IsHttp)
+            kind.Add("--h1");
+        if (body.Length > 0)
+            kind.AddRange(["-d", files.At("body")]);
         string[] arguments =
         [
             "-c", $"{Math.Min(clients.Connections, requests)}", "-m", $"{clients.Streams}", "-n", $"{requests}", "-t", "1",
-            "-d", files.At("body"), "--log-file", files.At("log"), .. kind, new Uri(server, call.Path).ToString(),
+            "--log-file", files.At("log"), .. kind, new Uri(server, call.Path).ToString(),
         ];
         CommandResult result = await Command.RunAsync("h2load", arguments, limit: _limit);
         return result.ExitCode == 0 && result.Output.Contains($" {requests} succeeded", StringComparison.Ordinal)

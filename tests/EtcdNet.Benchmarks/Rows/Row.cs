@@ -21,6 +21,9 @@ internal abstract class Row(string word, string title, int requests)
     /// <summary>Whether clients use TLS.</summary>
     public bool IsSecured { get; init; }
 
+    /// <summary>Additional flags for every server.</summary>
+    public IReadOnlyList<string> Flags { get; init; } = [];
+
     /// <summary>The row's position in a scaling series, if any.</summary>
     public Scale? Scale { get; init; }
 

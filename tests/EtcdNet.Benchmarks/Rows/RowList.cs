@@ -95,6 +95,9 @@ internal static class RowList
         new UnaryRow("json-put", "Put through the JSON gateway", 5_000, _ten, Calls.PutJson) { Bounds = Cpu() },
         new UnaryRow("json-range", "Range through the JSON gateway", 5_000, _ten, Calls.GetJson)
             { Prepare = Calls.Keys(1), Bounds = Cpu() },
+        new UnaryRow("v2-set", "v2 set", 10_000, _ten, Calls.SetV2) { Flags = ["--enable-v2"], Bounds = Cpu(0.5) },
+        new UnaryRow("v2-get", "v2 get", 20_000, _ten, Calls.GetV2)
+            { Flags = ["--enable-v2"], Prepare = Calls.SetV2Async, Bounds = Cpu(0.5) },
         new UnaryRow("large-put", "Put of 1.5 MB", 80, new Clients(4, 1), Calls.PutLarge) { Bounds = Cpu() },
         new UnaryRow("large-get", "Range of one value of 1.5 MB", 400, new Clients(4, 1), Calls.Get)
             { Prepare = Calls.PutLargeAsync, Bounds = Cpu() },

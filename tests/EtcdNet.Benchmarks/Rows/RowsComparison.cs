@@ -59,7 +59,7 @@ internal static class RowsComparison
             {
                 foreach (Row row in rows)
                 {
-                    Fleet fleet = await Fleet.StartAsync(target, row.Members, row.IsSecured, transport);
+                    Fleet fleet = await Fleet.StartAsync(target, row, transport);
                     players.Add(new Player(row, fleet, options.IsQuick ? row.Requests / QuickShare : row.Requests));
                 }
             }

@@ -22,7 +22,7 @@ internal sealed class UnaryRow(string word, string title, int requests, Clients 
         Call request = call(round);
         Uri[] servers = AsksAll ? [.. fleet.Urls] : [fleet.Urls[0]];
         int share = requests / servers.Length;
-        long handled = request.IsJson ? 0 : await fleet.HandledAsync(request.Path);
+        long handled = request.IsHttp ? 0 : await fleet.HandledAsync(request.Path);
         Command[] busy = [.. Enumerable.Range(0, BusyLoops).Select(static _ => Command.Start("sh", ["-c", "while :; do :; done"]))];
         Measurement result;
         try
@@ -37,7 +37,7 @@ internal sealed class UnaryRow(string word, string title, int requests, Clients 
         }
 
         // The gateway reports errors in the HTTP status, but gRPC does not.
-        long done = request.IsJson ? share * servers.Length : await fleet.HandledAsync(request.Path) - handled;
+        long done = request.IsHttp ? share * servers.Length : await fleet.HandledAsync(request.Path) - handled;
         return done == share * servers.Length
             ? result
             : throw new InvalidOperationException($"{fleet.Target.Name} answered {done} of {share * servers.Length} calls of {request.Path} with OK");
