@@ -26,7 +26,7 @@ public static class OptionsReader
     /// <exception cref="ConfigurationException">A value is invalid.</exception>
     public static EtcdOptions Read(FlagValues values)
     {
-        return ReadAllButTls(values) with
+        return ReadCore(values) with
         {
             ClientTls = TlsReader.Client(values),
             PeerTls = TlsReader.Peer(values),
@@ -34,6 +34,9 @@ public static class OptionsReader
             CipherSuites = values.List("cipher-suites"),
             SelfSignedCertValidity = values.Integer("self-signed-cert-validity"),
             Transport = Transport(values.Text("etcdnet-transport")),
+            EnableGrpcGateway = values.Bool("enable-grpc-gateway"),
+            EnableV2 = values.Bool("enable-v2"),
+            EnableGrpcReflection = values.Bool("etcdnet-grpc-reflection"),
         };
     }
 
@@ -41,7 +44,7 @@ public static class OptionsReader
         ? transport
         : throw new ConfigurationException($"--etcdnet-transport={name} needs Linux; use {GrpcTransport.Kestrel}");
 
-    private static EtcdOptions ReadAllButTls(FlagValues values)
+    private static EtcdOptions ReadCore(FlagValues values)
     {
         var name = values.Text("name");
         var advertisePeer = AdvertisedPeerUrls(values, name);
@@ -101,9 +104,6 @@ public static class OptionsReader
             UnsafeNoFsync = values.Bool("unsafe-no-fsync"),
             PreVote = values.Bool("pre-vote"),
             ExtensiveMetrics = values.Text("metrics") == "extensive",
-            EnableGrpcGateway = values.Bool("enable-grpc-gateway"),
-            EnableV2 = values.Bool("enable-v2"),
-            EnableGrpcReflection = values.Bool("etcdnet-grpc-reflection"),
             Cors = AllWhenEmpty(values.List("cors")),
             HostWhitelist = AllWhenEmpty(values.List("host-whitelist")),
             LogLevel = Level(values),

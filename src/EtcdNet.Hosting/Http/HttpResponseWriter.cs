@@ -37,10 +37,20 @@ internal static class HttpResponseWriter
     {
         context.Response.Headers.Location = path;
         if (HttpMethods.IsGet(context.Request.Method) || HttpMethods.IsHead(context.Request.Method))
-            Write(context, StatusCodes.Status301MovedPermanently, "text/html; charset=utf-8", $"<a href=\"{path}\">Moved Permanently</a>.\n\n");
+        {
+            string link = $"<a href=\"{EscapeHtml(path)}\">Moved Permanently</a>.\n\n";
+            Write(context, StatusCodes.Status301MovedPermanently, "text/html; charset=utf-8", link);
+        }
         else
+        {
             context.Response.StatusCode = StatusCodes.Status301MovedPermanently;
+        }
     }
+
+    // WebUtility.HtmlEncode uses other entities than Go does.
+    private static string EscapeHtml(string text) => new StringBuilder(text)
+        .Replace("&", "&amp;").Replace("<", "&lt;").Replace(">", "&gt;").Replace("\"", "&#34;").Replace("'", "&#39;")
+        .ToString();
 
     /// <summary>Returns true for GET, and responds with 405 to any other method.</summary>
     public static bool AllowGet(HttpContext context)

@@ -9,8 +9,15 @@ public sealed class V2Watch : IDisposable
     /// <summary>The number of unread events that a stream can hold. One more event closes the stream.</summary>
     internal const int BacklogMax = 100;
 
+    /// <summary>The memory that the unread events of a stream can hold. A single event may be larger.</summary>
+    internal const long BacklogBytesMax = 16 << 20;
+
     private readonly V2Store _store;
     private readonly Channel<V2Event> _events;
+
+    // The sizes of the events that were unread at the last delivery. The store's lock protects both fields.
+    private readonly Queue<long> _sizes = new();
+    private long _backlogBytes;
 
     internal V2Watch(V2Store store, string path, bool stream, ulong startIndex)
     {
@@ -46,7 +53,21 @@ public sealed class V2Watch : IDisposable
     public void Dispose() => _store.Unregister(this);
 
     /// <summary>Queues an event and returns whether the watch accepts further events.</summary>
-    internal bool Deliver(V2Event change) => _events.Writer.TryWrite(change) && IsStream;
+    internal bool Deliver(V2Event change)
+    {
+        for (int unread = _events.Reader.Count; _sizes.Count > unread;)
+            _backlogBytes -= _sizes.Dequeue();
+        long size = SizeOf(change.Node) + SizeOf(change.PrevNode);
+        bool fits = _sizes.Count == 0 || _backlogBytes + size <= BacklogBytesMax;
+        if (!fits || !_events.Writer.TryWrite(change) || !IsStream)
+            return false;
+        _sizes.Enqueue(size);
+        _backlogBytes += size;
+        return true;
+    }
 
     internal void Complete() => _events.Writer.TryComplete();
+
+    private static long SizeOf(V2Node? node) =>
+        node is null ? 0 : sizeof(char) * ((long)node.Key.Length + node.Value.Length);
 }

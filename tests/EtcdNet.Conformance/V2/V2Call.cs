@@ -12,6 +12,9 @@ internal sealed record V2Call(string Method, string Target, string? Body = null,
     /// <summary>Whether the order of a directory's children in the response is defined.</summary>
     public bool IsSorted { get; init; }
 
+    /// <summary>The user and password for basic authentication, separated by a colon.</summary>
+    public string? Credentials { get; init; }
+
     public override string ToString() =>
         Body is null ? $"{Method} {Target}" : $"{Method} {Target} [{ContentType}] {Body}";
 }

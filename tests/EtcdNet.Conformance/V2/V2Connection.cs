@@ -54,6 +54,8 @@ internal sealed class V2Connection(ServerProcess server) : IDisposable
         var options = new UriCreationOptions { DangerousDisablePathAndQueryCanonicalization = true };
         var uri = new Uri($"http://{server.Endpoint}{call.Target}", in options);
         using var request = new HttpRequestMessage(new HttpMethod(call.Method), uri);
+        if (call.Credentials is { } credentials)
+            request.Headers.Authorization = new("Basic", Convert.ToBase64String(Encoding.UTF8.GetBytes(credentials)));
         if (call.Body is not null)
         {
             request.Content = new ByteArrayContent(Encoding.UTF8.GetBytes(call.Body));

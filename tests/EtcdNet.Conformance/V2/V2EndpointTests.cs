@@ -136,8 +136,38 @@ public sealed class V2EndpointTests(V2ServerFixture fixture) : IClassFixture<V2S
 
         var rejected = await v2.PutAsync(key, $"value={new string('w', bytes)}");
 
-        Assert.InRange(rejected.Status, 400, 413);
+        Assert.Equal(413, rejected.Status);
         Assert.Equal(value, (string?)(await v2.GetAsync(key)).Json["node"]!["value"]);
+    }
+
+    [Fact]
+    public async Task A_redirect_escapes_its_link()
+    {
+        using var v2 = new V2Connection(fixture.Server);
+        var reply = await v2.GetAsync("/v2/keys//a?x=1&y='");
+        Assert.Equal("<a href=\"/v2/keys/a?x=1&amp;y=&#39;\">Moved Permanently</a>.\n\n", reply.Body);
+    }
+
+    [Fact]
+    public async Task Unread_listings_delay_only_other_large_listings()
+    {
+        using var v2 = new V2Connection(fixture.Server);
+        // The listing must exceed the socket buffers.
+        for (var i = 0; i < 12; i++)
+            await v2.PutAsync($"/v2/keys/listed/{i}", $"value={new string('v', 1_400_000)}");
+        await v2.PutAsync("/v2/keys/listed/small/key", "value=1");
+        var listing = new V2Call("GET", "/v2/keys/listed");
+        var unread = await Task.WhenAll(Enumerable.Range(0, 4).Select(_ => v2.OpenAsync(listing)));
+
+        var waiting = v2.OpenAsync(listing);
+        Assert.Equal(200, (await v2.GetAsync("/v2/keys/listed/0")).Status);
+        Assert.Equal(200, (await v2.GetAsync("/v2/keys/listed/small")).Status);
+        Assert.False(waiting.IsCompleted);
+
+        Array.ForEach(unread, response => response.Dispose());
+        using var served = await waiting;
+        Assert.True(served.IsSuccessStatusCode);
+        await v2.SendAsync(new V2Call("DELETE", "/v2/keys/listed?recursive=true"));
     }
 
     private static V2Call AddMember(string url) =>

@@ -58,8 +58,13 @@ internal sealed class V2ServerPair(V2Connection oracle, V2Connection subject, Ac
         {
             var json = JsonNode.Parse(line)!;
             Count(json["errorCode"] is { } code ? $"error {code}" : $"{prefix}{(string?)json["action"]}");
-            if (json["refresh"] is not null)
-                Count("refresh");
+        }
+
+        // etcd's response does not show that a write was a refresh.
+        if (call.Method == "PUT" && expected.Status == 200
+            && call.ToString().Contains("refresh=true", StringComparison.Ordinal))
+        {
+            Count("refresh");
         }
 
         var left = V2Normalizer.Format(expected, call.IsSorted);

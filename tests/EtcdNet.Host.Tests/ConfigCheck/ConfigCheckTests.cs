@@ -343,6 +343,18 @@ public sealed class ConfigCheckTests : IDisposable
         Assert.Empty(Directory.GetFileSystemEntries(_directory.Path));
     }
 
+    [Theory]
+    [InlineData(true, true)]
+    [InlineData(true, false)]
+    [InlineData(false, true)]
+    public async Task The_v2_api_causes_a_warning_together_with_v3_authentication(bool hasV2, bool hasRoot)
+    {
+        Dictionary<string, string> environment = hasRoot ? new() { ["ETCD_ROOT_PASSWORD"] = Secret } : [];
+        (_, string output, _) = await RunAsync(
+            environment, hasV2 ? "--enable-v2" : "--enable-v2=false", "--data-dir", _directory.At("data"));
+        Assert.Equal(hasV2 && hasRoot, output.Contains("warning: --enable-v2 serves", StringComparison.Ordinal));
+    }
+
     private static async Task AssertSilentAsync(Dictionary<string, string> environment, params string[] arguments)
     {
         (_, string output, string error) = await RunAsync(environment, arguments);

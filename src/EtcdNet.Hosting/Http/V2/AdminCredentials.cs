@@ -1,4 +1,5 @@
 using System.Text;
+using EtcdNet.Hosting.Http.V2.Auth;
 using EtcdNet.Hosting.Tls;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Server;
@@ -36,9 +37,10 @@ internal sealed class AdminCredentials(RunningMember member, bool certificatesAr
             await member.Administration.RequireAdminAsync(call).ConfigureAwait(false);
             return call;
         }
-        catch (EtcdException error) when (error.Code is not
-            (Protocol.GrpcStatus.Unavailable or Protocol.GrpcStatus.ResourceExhausted))
+        catch (EtcdException error)
         {
+            if (error.Code is Protocol.GrpcStatus.Unavailable or Protocol.GrpcStatus.ResourceExhausted)
+                throw V2Rejections.Unchecked(error);
             return null;
         }
     }

@@ -15,6 +15,7 @@ internal sealed class EventWriter(HttpContext context, TimeProvider time, Cancel
 
     private readonly StringBuilder _json = new(256);
     private long _now;
+    private WriteDeadline _deadline;
 
     /// <summary>Removes the store's prefix from a key or from the cause of an error.</summary>
     public static string WithoutPrefix(string path) =>
@@ -26,6 +27,7 @@ internal sealed class EventWriter(HttpContext context, TimeProvider time, Cancel
     public async ValueTask WriteAsync(V2Event change)
     {
         _now = time.GetUtcNow().UnixNanoseconds();
+        _deadline = new WriteDeadline(time);
         _json.Append("{\"action\":").AppendQuoted(change.Action);
         if (change.Node is { } node)
         {
@@ -119,6 +121,6 @@ internal sealed class EventWriter(HttpContext context, TimeProvider time, Cancel
             response.ContentLength = Encoding.UTF8.GetByteCount(text);
         if (!HttpMethods.IsHead(context.Request.Method))
             Encoding.UTF8.GetBytes(text.AsSpan(), response.BodyWriter);
-        await response.BodyWriter.FlushAsync(cancellation).ConfigureAwait(false);
+        await _deadline.FlushAsync(context, cancellation).ConfigureAwait(false);
     }
 }

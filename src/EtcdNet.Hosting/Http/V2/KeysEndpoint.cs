@@ -24,6 +24,8 @@ internal sealed class KeysEndpoint(
     // Percent-encoding can triple the size of a value.
     private readonly int _bodyBytesMax = (int)Math.Min(FormBytesMax, (3L * service.RequestBytesMax) + 4096);
 
+    private readonly ListingLimiter _listings = new();
+
     /// <summary>Handles a request for a key, which is the decoded path after /v2/keys.</summary>
     public async Task HandleAsync(HttpContext context, string key)
     {
@@ -35,16 +37,23 @@ internal sealed class KeysEndpoint(
             V2Form form = await V2Form.ReadAsync(context, _bodyBytesMax).ConfigureAwait(false);
             (Request request, bool omitsNodes) =
                 KeyRequestParser.Parse(context.Request.Method, key, form, time.GetUtcNow());
-            if (!await authorizer.HasKeyAccessAsync(context, key, request.Recursive).ConfigureAwait(false))
-                V2Responses.WriteKeyError(context, V2ErrorCodes.Unauthorized, "Insufficient credentials");
+            V2KeyAccess access = await authorizer.KeyAccessAsync(context, key, request.Recursive).ConfigureAwait(false);
+            if (access == V2KeyAccess.Denied)
+                Deny(context);
             else if (request.Wait && !request.Quorum)
-                await WaitAsync(context, request).ConfigureAwait(false);
+                await WaitAsync(context, key, request).ConfigureAwait(false);
+            else if (request.Method is "GET" or "HEAD")
+                await ReadAsync(context, key, request, access).ConfigureAwait(false);
             else
-                await ExecuteAsync(context, request, omitsNodes).ConfigureAwait(false);
+                await WriteAsync(context, request, access, omitsNodes).ConfigureAwait(false);
         }
         catch (V2FormException error)
         {
             V2Responses.WriteKeyError(context, error.Code, error.Message);
+        }
+        catch (EtcdException error) when (V2Rejections.IsTooLarge(error))
+        {
+            throw V2Rejections.TooLarge();
         }
         catch (EtcdException error) when (!context.Response.HasStarted)
         {
@@ -52,9 +61,87 @@ internal sealed class KeysEndpoint(
         }
     }
 
-    private async Task ExecuteAsync(HttpContext context, Request request, bool omitsNodes)
+    private static void Deny(HttpContext context) =>
+        V2Responses.WriteKeyError(context, V2ErrorCodes.Unauthorized, "Insufficient credentials");
+
+    /// <summary>Returns whether a client with this access may see an event for the requested path.</summary>
+    private static bool Permits(V2KeyAccess access, Request request, V2Event? change) =>
+        access == V2KeyAccess.Granted
+        || (access == V2KeyAccess.DirectoryOnly
+            && !IsPlainKey(change?.Node, request.Path)
+            && !IsPlainKey(change?.PrevNode, request.Path));
+
+    private static bool IsPlainKey(V2Node? node, string path) => node is { Dir: false } && node.Key == path;
+
+    private async Task ReadAsync(HttpContext context, string key, Request request, V2KeyAccess access)
     {
-        V2Result result = await service.DoAsync(request, context.RequestAborted).ConfigureAwait(false);
+        bool hasSlot = false;
+        try
+        {
+            // Only the result shows whether a read is a large listing.
+            V2Result? result = await service.DoAsync(request, context.RequestAborted).ConfigureAwait(false);
+            bool isLarge = ListingLimiter.IsLarge(result.Event?.Node);
+            hasSlot = isLarge && _listings.TryEnter();
+            if (isLarge && !hasSlot)
+            {
+                // A waiting request must not keep its copy of the tree.
+                result = null;
+                await _listings.EnterAsync(context.RequestAborted).ConfigureAwait(false);
+                hasSlot = true;
+            }
+            result ??= await service.DoAsync(request, context.RequestAborted).ConfigureAwait(false);
+            // The permissions may have changed while the request waited for the quorum or for a slot.
+            if (request.Quorum || isLarge)
+                access = await authorizer.KeyAccessAsync(context, key, request.Recursive).ConfigureAwait(false);
+            if (Permits(access, request, result.Event))
+                await RespondAsync(context, result, omitsNodes: false).ConfigureAwait(false);
+            else
+                Deny(context);
+        }
+        finally
+        {
+            if (hasSlot)
+                _listings.Exit();
+        }
+    }
+
+    private async Task WriteAsync(HttpContext context, Request request, V2KeyAccess access, bool omitsNodes)
+    {
+        V2Result? result = access == V2KeyAccess.Granted
+            ? await service.DoAsync(request, context.RequestAborted).ConfigureAwait(false)
+            : await WriteDirectoryAsync(request, context.RequestAborted).ConfigureAwait(false);
+        if (result is not null && Permits(access, request, result.Event))
+            await RespondAsync(context, result, omitsNodes).ConfigureAwait(false);
+        else
+            Deny(context);
+    }
+
+    /// <summary>Runs a write, or returns null if it could affect a plain key at the requested path.</summary>
+    private async ValueTask<V2Result?> WriteDirectoryAsync(Request request, CancellationToken cancellation)
+    {
+        // Conditions apply only to plain keys, and a failed one reveals the value.
+        if (request.PrevIndex > 0 || request.PrevValue.Length > 0)
+            return null;
+        if (request.Method == "PUT")
+        {
+            if (!request.Dir || request.PrevExist || request.Refresh)
+                return null;
+            // Otherwise the new directory would replace a plain key.
+            request.PrevExist = false;
+        }
+        else if (request.Method == "DELETE")
+        {
+            // The store has no operation that deletes only a directory.
+            var lookup = new Request { Method = "GET", Path = request.Path, Quorum = true };
+            V2Result found = await service.DoAsync(lookup, cancellation).ConfigureAwait(false);
+            if (found.Event?.Node is not { Dir: true })
+                return found.Error is null ? null : found;
+        }
+        return await service.DoAsync(request, cancellation).ConfigureAwait(false);
+    }
+
+    private async Task RespondAsync(HttpContext context, V2Result result, bool omitsNodes)
+    {
         if (result.Error is { } error)
         {
             V2Responses.WriteKeyError(context, error.Code, EventWriter.WithoutPrefix(error.Cause), result.Index);
@@ -69,7 +156,7 @@ internal sealed class KeysEndpoint(
         await new EventWriter(context, time, context.RequestAborted).WriteAsync(change).ConfigureAwait(false);
     }
 
-    private async Task WaitAsync(HttpContext context, Request request)
+    private async Task WaitAsync(HttpContext context, string key, Request request)
     {
         using V2Watch watch = service.Watch(request);
         if (watch.Error is { } error)
@@ -80,13 +167,30 @@ internal sealed class KeysEndpoint(
         using var ended = CancellationTokenSource.CreateLinkedTokenSource(context.RequestAborted, stopping);
         SetHeaders(context.Response, watch.StartIndex);
         // Clients take the headers as the sign that the watch is registered.
-        await context.Response.BodyWriter.FlushAsync(context.RequestAborted).ConfigureAwait(false);
+        await new WriteDeadline(time).FlushAsync(context, context.RequestAborted).ConfigureAwait(false);
         var writer = new EventWriter(context, time, ended.Token);
         while (await NextAsync(watch, ended.Token).ConfigureAwait(false) is { } change)
         {
+            if (!await MayReceiveAsync(context, key, request, change).ConfigureAwait(false))
+                return;
             await writer.WriteAsync(change).ConfigureAwait(false);
             if (!request.Stream)
                 return;
+        }
+    }
+
+    /// <summary>Checks the current permissions of a waiting client, which can be revoked at any time.</summary>
+    private async ValueTask<bool> MayReceiveAsync(HttpContext context, string key, Request request, V2Event change)
+    {
+        try
+        {
+            V2KeyAccess access = await authorizer.KeyAccessAsync(context, key, request.Recursive).ConfigureAwait(false);
+            return Permits(access, request, change);
+        }
+        catch (V2RejectedException)
+        {
+            // The status is already sent. The client gets the error when it retries.
+            return false;
         }
     }
 

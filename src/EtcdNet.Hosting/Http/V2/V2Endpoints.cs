@@ -16,6 +16,7 @@ internal sealed class V2Endpoints
 {
     private readonly RunningMember _member;
     private readonly ILogger _log;
+    private readonly TimeProvider _time;
     private readonly KeysEndpoint _keys;
     private readonly MembersEndpoint _members;
     private readonly StatsEndpoint _stats;
@@ -27,6 +28,7 @@ internal sealed class V2Endpoints
         EtcdOptions options, RunningMember member, TimeProvider time, ILogger log, CancellationToken stopping)
     {
         _member = member;
+        _time = time;
         _log = log.ForContext<V2Endpoints>();
         bool certificates = options.ClientTls.ClientCertAuth;
         var authorizer = new V2Authorizer(member.V2, certificates, (int)options.BcryptCost, log);
@@ -58,6 +60,9 @@ internal sealed class V2Endpoints
         try
         {
             await RouteAsync(context).ConfigureAwait(false);
+            // The web server would send the buffered response without a deadline.
+            if (context.Response is { HasStarted: false, ContentLength: > 0 })
+                await new WriteDeadline(_time).FlushAsync(context, context.RequestAborted).ConfigureAwait(false);
         }
         catch (V2RejectedException error) when (!context.Response.HasStarted)
         {

@@ -1,6 +1,8 @@
 using System.Buffers;
 using System.Collections.Frozen;
 using System.Text;
+using EtcdNet.Hosting.Http.V2.Auth;
+using EtcdNet.Server.V2;
 using EtcdNet.StateMachine.V2;
 using Microsoft.AspNetCore.Http;
 
@@ -26,7 +28,8 @@ internal sealed class V2Form
     /// <summary>The value of a parameter, or null if it is absent.</summary>
     public string? this[string name] => _values.GetValueOrDefault(name);
 
-    /// <exception cref="V2FormException">The form is malformed or too large.</exception>
+    /// <exception cref="V2FormException">The form is malformed.</exception>
+    /// <exception cref="V2RejectedException">The body is too large.</exception>
     public static async ValueTask<V2Form> ReadAsync(HttpContext context, int bodyBytesMax)
     {
         var form = new V2Form();
@@ -34,7 +37,7 @@ internal sealed class V2Form
         if (request.Method is "PUT" or "POST" && IsForm(request.ContentType))
         {
             ReadOnlyMemory<byte> body = await RequestBody.ReadAsync(context, bodyBytesMax).ConfigureAwait(false)
-                ?? throw Invalid("http: POST too large");
+                ?? throw V2Rejections.TooLarge();
             form.Add(body.Span);
         }
         if (request.QueryString.Value is { Length: > 1 } query)

@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Text;
 using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Server.V2;
@@ -46,6 +47,10 @@ internal sealed class V2AuthEndpoints
         {
             reply = new Reply(error.HttpStatus, V2AuthJsonWriter.Error(error.Message));
         }
+        catch (EtcdException error) when (V2Rejections.IsOverload(error))
+        {
+            reply = new Reply(StatusCodes.Status429TooManyRequests, V2AuthJsonWriter.Error(error.Message));
+        }
         catch (EtcdException error)
         {
             _authorizer.Log.Warning("v2 auth request failed: {Reason}", error.Message);
@@ -60,7 +65,7 @@ internal sealed class V2AuthEndpoints
         if (reply.IsText)
             response.Headers.XContentTypeOptions = "nosniff";
         if (!HttpMethods.IsHead(context.Request.Method))
-            await response.Body.WriteAsync(body, context.RequestAborted).ConfigureAwait(false);
+            response.BodyWriter.Write(body);
     }
 
     private Task<Reply> RouteAsync(HttpContext context)

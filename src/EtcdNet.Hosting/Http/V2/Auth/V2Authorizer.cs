@@ -15,6 +15,7 @@ namespace EtcdNet.Hosting.Http.V2.Auth;
 internal sealed class V2Authorizer(V2Service service, bool clientCertAuth, int bcryptCost, ILogger log)
 {
     private readonly V2AuthRecords _records = new(service);
+    private bool _hasLoggedInvalidRecord;
 
     /// <summary>Hashes and verifies passwords.</summary>
     public V2Passwords Passwords { get; } = new(bcryptCost);
@@ -23,41 +24,50 @@ internal sealed class V2Authorizer(V2Service service, bool clientCertAuth, int b
     public ILogger Log { get; } = log.ForContext<V2Authorizer>();
 
     /// <summary>
-    /// Returns whether the client may access a key, given without the /1 prefix. GET and HEAD require read
-    /// permission, and all other methods require write permission.
+    /// Returns the client's access to a key, given without the /1 prefix. GET and HEAD require read permission, and
+    /// all other methods require write permission.
     /// </summary>
-    public async ValueTask<bool> HasKeyAccessAsync(HttpContext context, string key, bool recursive)
+    /// <exception cref="V2RejectedException">The permissions could not be checked.</exception>
+    public async ValueTask<V2KeyAccess> KeyAccessAsync(HttpContext context, string key, bool recursive)
     {
         CancellationToken cancellation = context.RequestAborted;
         try
         {
             if (!await _records.IsEnabledAsync(cancellation).ConfigureAwait(false))
-                return true;
+                return V2KeyAccess.Granted;
             // The store resolves "..", so such a key could match a prefix and then leave it.
             if (key.Contains("..", StringComparison.Ordinal) && Array.IndexOf(key.Split('/'), "..") >= 0)
-                return false;
+                return V2KeyAccess.Denied;
             V2User? user = await AuthenticateAsync(context).ConfigureAwait(false);
             if (user is null && AuthorizationOf(context).Length > 0)
-                return false;
+                return V2KeyAccess.Denied;
             bool write = context.Request.Method is not ("GET" or "HEAD");
             string[] roles = user is null ? [V2Names.Guest] : user.Roles ?? [];
+            string plainKey = key == "/" ? key : key.TrimEnd('/');
+            bool allowsKey = false, allowsPlainKey = false;
             foreach (string name in roles)
             {
+                if (await _records.RoleAsync(name, cancellation).ConfigureAwait(false) is not { } role)
+                    continue;
                 // Unlike in etcd, guests also need a prefix pattern for recursive access.
-                V2Role? role = await _records.RoleAsync(name, cancellation).ConfigureAwait(false);
-                if (role is not null && role.Allows(key, write, recursive))
-                    return true;
+                allowsKey |= role.Allows(key, write, recursive);
+                allowsPlainKey |= role.Allows(plainKey, write, recursive: false);
+                if (allowsKey && allowsPlainKey)
+                    return V2KeyAccess.Granted;
             }
+            if (allowsKey)
+                return V2KeyAccess.DirectoryOnly;
             Log.Debug("denied v2 access to {Key} for {UserName}", key, user?.Name ?? V2Names.Guest);
-            return false;
+            return V2KeyAccess.Denied;
         }
         catch (Exception error) when (error is EtcdException or V2AuthException)
         {
-            return Deny(error);
+            throw Reject(error);
         }
     }
 
     /// <summary>Returns whether the client has the root role or authentication is disabled.</summary>
+    /// <exception cref="V2RejectedException">The permissions could not be checked.</exception>
     public async ValueTask<bool> HasRootAccessAsync(HttpContext context)
     {
         try
@@ -67,7 +77,7 @@ internal sealed class V2Authorizer(V2Service service, bool clientCertAuth, int b
         }
         catch (Exception error) when (error is EtcdException or V2AuthException)
         {
-            return Deny(error);
+            throw Reject(error);
         }
     }
 
@@ -104,9 +114,12 @@ internal sealed class V2Authorizer(V2Service service, bool clientCertAuth, int b
         return current?.Password == user.Password ? current : null;
     }
 
-    private bool Deny(Exception error)
+    private V2RejectedException Reject(Exception error)
     {
-        Log.Warning("denied a v2 request because its permissions could not be checked: {Reason}", error.Message);
-        return false;
+        if (error is EtcdException failure)
+            return V2Rejections.Unchecked(failure);
+        if (!Interlocked.Exchange(ref _hasLoggedInvalidRecord, true))
+            Log.Warning("rejecting v2 requests whose permissions cannot be checked: {Reason}", error.Message);
+        return new V2RejectedException(StatusCodes.Status503ServiceUnavailable, "auth: A stored record is invalid.");
     }
 }

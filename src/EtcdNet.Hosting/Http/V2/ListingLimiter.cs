@@ -1,0 +1,57 @@
+using System.Diagnostics.CodeAnalysis;
+using EtcdNet.Protocol.Etcdnetpb;
+using EtcdNet.Server.V2;
+using Microsoft.AspNetCore.Http;
+
+namespace EtcdNet.Hosting.Http.V2;
+
+/// <summary>Limits the large listings in memory. Each is a copy of a subtree until its response is written.</summary>
+[SuppressMessage("Design", "CA1001", Justification = "A SemaphoreSlim without a wait handle needs no disposal.")]
+internal sealed class ListingLimiter
+{
+    /// <summary>The maximum number of concurrent large listings.</summary>
+    public const int SlotCount = 4;
+
+    // Smaller listings need no slot, so that clients that stop reading cannot delay them.
+    private const int SmallBytesMax = 64 << 10;
+    private const int NodeBytes = 128;
+
+    private static readonly TimeSpan s_waitMax = TimeSpan.FromSeconds(10);
+
+    private readonly SemaphoreSlim _slots = new(SlotCount);
+
+    /// <summary>Returns whether a node is a listing that needs a slot.</summary>
+    public static bool IsLarge(V2Node? node)
+    {
+        if (node is not { Nodes.Count: > 0 })
+            return false;
+        long bytes = 0;
+        var pending = new Stack<V2Node>([node]);
+        while (pending.TryPop(out V2Node? directory))
+        {
+            foreach (V2Node child in directory.Nodes)
+            {
+                bytes += NodeBytes + child.Key.Length + child.Value.Length;
+                if (bytes > SmallBytesMax)
+                    return true;
+                if (child.Dir)
+                    pending.Push(child);
+            }
+        }
+        return false;
+    }
+
+    /// <summary>Takes a slot if one is free.</summary>
+    public bool TryEnter() => _slots.Wait(0);
+
+    /// <summary>Waits for a slot.</summary>
+    /// <exception cref="V2RejectedException">No slot became free in time.</exception>
+    public async Task EnterAsync(CancellationToken cancellation)
+    {
+        if (!await _slots.WaitAsync(s_waitMax, cancellation).ConfigureAwait(false))
+            throw new V2RejectedException(StatusCodes.Status429TooManyRequests, "too many concurrent v2 listings");
+    }
+
+    /// <summary>Releases a slot.</summary>
+    public void Exit() => _slots.Release();
+}
