@@ -11,8 +11,8 @@ namespace EtcdNet.Server.Compaction;
 /// </summary>
 internal sealed class CheckpointScheduler
 {
-    // An upper bound on the manifest size of a store that fits on a small disk.
-    private const long ManifestBytesMax = 1 << 20;
+    // An upper bound on the manifest size of a store that fits on a small disk, without the v2 store.
+    private const long BaseManifestBytes = 1 << 20;
 
     private readonly MemberStorage _storage;
     private readonly MemberCore _core;
@@ -67,7 +67,11 @@ internal sealed class CheckpointScheduler
     // A checkpoint that finds the disk full would stop the member.
     private bool CanBegin =>
         _storage.Machine.ConsistentIndex > 0
-        && _storage.Space.HasBytes(_storage.Backend.UnwrittenBytes + ManifestBytesMax);
+        && _storage.Space.HasBytes(_storage.Backend.UnwrittenBytes + ManifestBytesMax(_storage.Machine));
+
+    /// <summary>Returns the disk space to allow for the manifest of a state. Any thread.</summary>
+    public static long ManifestBytesMax(StateMachine.StateMachine machine) =>
+        BaseManifestBytes + machine.V2.Store.SizeWithHistoryInBytes;
 
     /// <summary>Begins a checkpoint, unless there is nothing to store or no space for it.</summary>
     public bool TryBegin()

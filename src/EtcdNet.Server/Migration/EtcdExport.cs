@@ -32,6 +32,12 @@ public static class EtcdExport
         member.ApplyUpTo(member.Committed);
         RejectJointChanges(member);
         using PinnedState state = member.Machine.Pin();
+        if (state.V2 is { Unknown: true, Used: true })
+        {
+            throw new DataDirectoryException(
+                $"the member in {dataDirectory} has missed v2 writes, so its export would lack v2 data: export "
+                + "another member, or remove this one from the cluster and add it again with an empty data directory");
+        }
         EtcdDataDirectoryWriter.Make(
             FileDisk.Create(), Path.Combine(made.Staging, "member"), state, LogOf(member, state));
         made.Complete();

@@ -163,6 +163,9 @@ public sealed class EtcdImporter
         }
         if (!_options.EnableV2)
             V2DataCheck.ThrowIfDataRemains(members, behind, files.Log.HardState.Commit, _time.GetUtcNow());
+        else if (members.V2.UpdatesDirectories)
+            members.Replay(behind);
+        V2DataCheck.ThrowIfDirectoryUpdateRemains(members, last.Index);
         return (last, behind);
     }
 

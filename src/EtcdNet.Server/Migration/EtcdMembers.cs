@@ -45,6 +45,9 @@ internal sealed class EtcdMembers
     /// <summary>The v2 store after the entries that were replayed.</summary>
     public V2Store V2 => _machine.V2.Store;
 
+    /// <summary>The last replayed entry that updated a v2 directory, or 0. Only etcd 3.4 allows such updates.</summary>
+    public ulong LastDirectoryUpdateIndex { get; private set; }
+
     /// <summary>Applies the entries that <see cref="MembershipEntryScanner"/> selects.</summary>
     public void Replay(IEnumerable<Entry> entries)
     {
@@ -53,7 +56,7 @@ internal sealed class EtcdMembers
             if (entry.Type != EntryType.Normal)
                 ApplyConfChange(entry);
             else if (MembershipEntryScanner.Contains(entry.Type, entry.Data.Span))
-                _machine.Apply(entry.Index, entry.Term, EntryReader.Read(entry.Data.Span), isAwaited: false);
+                ApplyRequest(entry);
         }
     }
 
@@ -71,6 +74,14 @@ internal sealed class EtcdMembers
         state.Members.Add(known.Members);
         state.RemovedMembers.Clear();
         state.RemovedMembers.Add(known.RemovedMembers);
+    }
+
+    private void ApplyRequest(in Entry entry)
+    {
+        ApplyResult result =
+            _machine.Apply(entry.Index, entry.Term, EntryReader.Read(entry.Data.Span), isAwaited: false);
+        if (result.Response is V2Result { Event: { Action: "update", Node.Dir: true } })
+            LastDirectoryUpdateIndex = entry.Index;
     }
 
     private void ApplyConfChange(in Entry entry)

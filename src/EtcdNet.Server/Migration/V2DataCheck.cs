@@ -3,7 +3,7 @@ using EtcdNet.Storage;
 
 namespace EtcdNet.Server.Migration;
 
-/// <summary>Rejects an import of v2 data into a member that would not serve it.</summary>
+/// <summary>Rejects an import of v2 data that the member would not serve or would not reproduce.</summary>
 internal static class V2DataCheck
 {
     private const int ShownKeysMax = 5;
@@ -23,6 +23,23 @@ internal static class V2DataCheck
             ThrowIfAny(members.V2.UserKeys(now));
         members.Replay(entries.Where(entry => entry.Index > committed));
         ThrowIfAny(members.V2.UserKeys(now));
+    }
+
+    /// <summary>
+    /// Rejects a directory update that etcd 3.4 accepted after the database's last entry. The member applies those
+    /// entries by the rules of etcd 3.5, so it would fail the update and lose an acknowledged write.
+    /// </summary>
+    /// <param name="members">The state after the entire WAL was replayed.</param>
+    /// <param name="databaseIndex">The index of the database's last entry.</param>
+    /// <exception cref="DataDirectoryException">The WAL has such an update.</exception>
+    public static void ThrowIfDirectoryUpdateRemains(EtcdMembers members, ulong databaseIndex)
+    {
+        if (members.LastDirectoryUpdateIndex <= databaseIndex)
+            return;
+        throw new DataDirectoryException(
+            "etcd 3.4 updated the TTL of a v2 directory after its last v3 write, and the import would lose that "
+            + "update. Start etcd, pause its v2 clients, write any v3 key (ETCDCTL_API=3 etcdctl put KEY VALUE), "
+            + "and then stop etcd gracefully. Nothing was changed");
     }
 
     private static void ThrowIfAny(IReadOnlyList<string> keys)

@@ -161,7 +161,7 @@ internal sealed class MemberStorage : IStateStore, IDisposable
             StateImage image = StreamedDatabase.StartsWithMetaPage(opening)
                 ? EtcdStateStream.Read(opening, stream, announced, incoming, machine, CheckRoom)
                 : ReadNativeFormat(opening, stream, announced.Metadata, incoming.Backend, machine, CheckRoom);
-            if (!machine.V2.IsKnown && Machine.V2.Store.HasData)
+            if (!machine.V2.IsKnown && Machine.V2.Store.HasUserData)
                 throw new InvalidDataException(
                     "the leader's snapshot has no v2 store, so it would delete this member's v2 keys; "
                     + "move the leadership to another member");

@@ -18,6 +18,9 @@ internal sealed class EventHistory(ulong index)
     /// <summary>The lowest index from which a watch can start.</summary>
     public ulong FirstIndex => LastIndex + 1 - (ulong)_entries.Count;
 
+    /// <summary>An upper bound of the size of the events in JSON.</summary>
+    public long SizeInBytes => _bytes;
+
     public int Count => _entries.Count;
 
     public IEnumerable<V2Event?> Events => _entries.Select(static entry => entry.Change);

@@ -64,7 +64,12 @@ public sealed class V2State
 
     /// <summary>Serializes the state. The result is shared until the next change and must not be modified.</summary>
     internal V2Image Capture() => _image ??= _isKnown
-        ? new V2Image { Store = UnsafeByteOperations.UnsafeWrap(Store.Save()), Used = _isUsed, HasData = Store.HasData }
+        ? new V2Image
+        {
+            Store = UnsafeByteOperations.UnsafeWrap(Store.Save()),
+            Used = _isUsed,
+            HasData = Store.HasUserData,
+        }
         : new V2Image { Used = _isUsed, Unknown = true };
 
     /// <exception cref="StateCorruptedException">The store cannot be parsed.</exception>

@@ -59,6 +59,16 @@ public sealed partial class V2Store
         }
     }
 
+    /// <summary>An upper bound of the size of the nodes and the event history in JSON.</summary>
+    public long SizeWithHistoryInBytes
+    {
+        get
+        {
+            lock (_lock)
+                return _tree.SizeInBytes + _history.SizeInBytes;
+        }
+    }
+
     /// <summary>The earliest expiration time in Unix nanoseconds, or 0 if no node expires.</summary>
     public long NextExpiration
     {
@@ -76,6 +86,33 @@ public sealed partial class V2Store
         {
             lock (_lock)
                 return _tree.HasData;
+        }
+    }
+
+    /// <summary>
+    /// Whether a key, user or role exists, or authentication is enabled. Unlike <see cref="HasData"/>, it ignores what
+    /// deleting all of them leaves behind: empty directories and the record that authentication is disabled.
+    /// </summary>
+    public bool HasUserData
+    {
+        get
+        {
+            var pending = new Stack<StoreNode>();
+            lock (_lock)
+            {
+                pending.Push(_tree.Root);
+                while (pending.TryPop(out StoreNode? directory))
+                {
+                    foreach (StoreNode child in directory.Children!.Values)
+                    {
+                        if (child.IsDirectory)
+                            pending.Push(child);
+                        else if (child is not { Path: AuthSwitch, Value: "false" })
+                            return true;
+                    }
+                }
+            }
+            return false;
         }
     }
 

@@ -33,7 +33,7 @@ public static class V2Backup
     {
         Store = UnsafeByteOperations.UnsafeWrap(store.Save()),
         Used = isUsed || store.HasData,
-        HasData = store.HasData,
+        HasData = store.HasUserData,
     };
 
     /// <summary>Adds the v2 store of a state to the buckets of its database.</summary>
@@ -41,9 +41,10 @@ public static class V2Backup
     {
         if (state.V2 is not { Unknown: false } image)
             return buckets;
-        if (image.HasData)
+        // The image's flag ignores empty directories, which a backup must keep.
+        if (image.HasData || V2Store.Load(image.Store.Memory) is not { HasData: false } empty)
             return [.. buckets, new BoltBucket(BucketName, Rows(state, image.Store.Memory))];
-        ulong sequence = (V2Store.Load(image.Store.Memory).Index << FlagBits) | KnownFlag | (image.Used ? UsedFlag : 0);
+        ulong sequence = (empty.Index << FlagBits) | KnownFlag | (image.Used ? UsedFlag : 0);
         return buckets.Select(bucket => bucket.Name == MetaName ? bucket with { Sequence = sequence } : bucket);
     }
 

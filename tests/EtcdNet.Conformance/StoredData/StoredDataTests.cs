@@ -45,6 +45,41 @@ public sealed class StoredDataTests
         Assert.Equal(expected, await StoredDataReport.OfAsync(member));
     }
 
+    [Fact]
+    public async Task A_released_directory_has_format_2_only_while_it_holds_v2_keys()
+    {
+        if (!ServerTarget.UnderTest.IsEtcdNet)
+            return;
+        const string Fixture = "format1-a089ec9";
+        using var directory = new TempDirectory();
+        await UnpackAsync(Fixture, directory.Path);
+        await using var member = ServerProcess.Create(
+            ServerTarget.UnderTest, ServerPlace.OnLoopback("keep"), directory.At("keep"),
+            "--advertise-client-urls=http://127.0.0.1:23880", "--enable-v2");
+        using var http = new HttpClient();
+        http.DefaultRequestHeaders.ConnectionClose = true;
+        var key = new Uri(member.ClientUrl, "/v2/keys/dir/key");
+        Assert.Equal(1, await FormatAsync());
+
+        await member.StartAsync();
+        using var form = new FormUrlEncodedContent([new("value", "kept")]);
+        (await http.PutAsync(key, form)).EnsureSuccessStatusCode().Dispose();
+        Assert.Equal(0, await member.TerminateAsync());
+        Assert.Equal(2, await FormatAsync());
+
+        await member.StartAsync();
+        Assert.Contains("\"value\":\"kept\"", await http.GetStringAsync(key), StringComparison.Ordinal);
+        string expected = await File.ReadAllTextAsync(Path.Combine(Folder, Fixture + ".txt"));
+        Assert.Equal(expected, await StoredDataReport.OfAsync(member));
+
+        // The empty directory that remains does not prevent a rollback.
+        (await http.DeleteAsync(key)).EnsureSuccessStatusCode().Dispose();
+        Assert.Equal(0, await member.TerminateAsync());
+        Assert.Equal(1, await FormatAsync());
+
+        async Task<int> FormatAsync() => (await File.ReadAllBytesAsync(directory.At("keep/member/format")))[^12];
+    }
+
     /// <summary>
     /// Each key is named REVISION/POSITION after its write, and its value is its name. In a 2 MiB index, 93/8 collides
     /// with 13/92, and 444/123 with the second part of 397/8, whose value is zeros. The data was written with a 4 MiB

@@ -68,10 +68,44 @@ public sealed class V2DataTests(ITestOutputHelper output) : IDisposable
             await SendAsync("DELETE", $"{key}?prevIndex={index}");
         JsonElement late = (await SendAsync("POST", "/queue?value=late")).GetProperty("node");
         await SendAsync("DELETE", $"{late.GetProperty("key")}?prevIndex={late.GetProperty("modifiedIndex")}");
-        await etcd.KillAsync();
+        if (isInstalledEtcd)
+        {
+            // Move the database past the directory updates, which etcd 3.4 accepts.
+            using var again = new EtcdClient(etcd.ClientUrl);
+            _ = (await again.PutAsync("v3", "kept")).Answer;
+            await etcd.TerminateAsync();
+        }
+        else
+        {
+            await etcd.KillAsync();
+        }
         await using ServerProcess member = await _etcd.TakeOverAsync("data");
         using var after = new EtcdClient(member.ClientUrl);
         Assert.Equal("kept", (await after.RangeAsync("v3")).Answer.Kvs.Single().Value.ToStringUtf8());
+    }
+
+    [Fact]
+    public async Task A_directory_update_of_etcd_3_4_blocks_the_import_until_a_v3_write_follows()
+    {
+        if (!ServerTarget.UnderTest.IsEtcdNet)
+            return;
+        string[] flags = ["--enable-v2", "--heartbeat-interval=20", "--election-timeout=100"];
+        await using ServerProcess etcd = _etcd.Create(ServerTarget.Installed, "data", flags);
+        await etcd.StartAsync();
+        await SendAsync("PUT", "/dir?dir=true&ttl=9000");
+        await SendAsync("PUT", "/dir?dir=true&prevExist=true&ttl=");
+        string expected = await ListAsync();
+        await etcd.TerminateAsync();
+
+        await RefusalTests.AssertUnchangedByRefusalAsync(etcd.DataDirectory, "write any v3 key");
+        await RefusalTests.AssertUnchangedByRefusalAsync(etcd.DataDirectory, "write any v3 key", false, flags);
+
+        await etcd.StartAsync();
+        using var client = new EtcdClient(etcd.ClientUrl);
+        _ = (await client.PutAsync("v3", "any")).Answer;
+        await etcd.TerminateAsync();
+        await using ServerProcess member = await _etcd.TakeOverAsync("data", flags);
+        Assert.Equal(expected, await ListAsync());
     }
 
     [Fact]

@@ -124,7 +124,10 @@ public sealed class EtcdDatabaseReaderTests(ITestOutputHelper output)
 
     private static void AssertSame(StateImage expected, StateImage actual)
     {
-        Assert.Equal(expected.SmallState.ToArray(), actual.SmallState.ToArray());
+        // etcd's database has no v2 store.
+        var small = Protocol.Etcdnetpb.SmallState.Parser.ParseFrom(expected.SmallState.Span);
+        small.V2 = new() { Unknown = true };
+        Assert.Equal(small.ToByteArray(), actual.SmallState.ToArray());
         Assert.Equal(expected with { SmallState = default }, actual with { SmallState = default });
     }
 

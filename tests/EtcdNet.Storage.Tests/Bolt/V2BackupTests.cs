@@ -46,6 +46,24 @@ public sealed class V2BackupTests
         Assert.Equal((true, false), (image.Used, image.HasData));
     }
 
+    [Theory]
+    [InlineData("false", false)]
+    [InlineData("true", true)]
+    public void Empty_directories_and_disabled_auth_are_kept_but_do_not_count_as_data(string enabled, bool counts)
+    {
+        Apply("PUT", "/2/enabled", enabled);
+        foreach (string path in new[] { "/1/a/b/key", "/2/users/ann", "/2/roles/guest" })
+        {
+            Apply("PUT", path, "false");
+            Assert.True(_machine.V2.Store.HasUserData);
+            Apply("DELETE", path);
+        }
+        using PinnedState state = _machine.Pin();
+        using IDiskFile file = Store(EtcdDatabase.BackupOf(state));
+        Assert.Equal(counts, state.V2!.HasData);
+        Assert.Equal(state.V2, new EtcdDatabaseReader(new BoltDatabase(file)).ReadBackupState().Small.V2);
+    }
+
     [Fact]
     public void A_bucket_that_etcd_carried_to_a_later_index_is_ignored()
     {

@@ -33,7 +33,9 @@ public sealed class BoltReader
         {
             string name = Encoding.UTF8.GetString(bucket.Key);
             var pairs = new List<BoltPair>();
-            Require(bucket.Value.Length == 16 && U64(bucket.Value, 8) == 0, $"bucket {name} has an odd header");
+            Require(bucket.Value.Length == 16, $"bucket {name} has an invalid header");
+            // A backup keeps the v2 index in the sequence number of the meta bucket.
+            Require(name == "meta" || U64(bucket.Value, 8) == 0, $"bucket {name} has a sequence number");
             ReadTree(U64(bucket.Value, 0), name, bucketsExpected: false, pairs);
             _buckets.Add(name, [.. pairs]);
         }
