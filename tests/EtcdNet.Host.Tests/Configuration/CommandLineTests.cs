@@ -234,7 +234,15 @@ public sealed class CommandLineTests
     [Fact]
     public void Unknown_variables_and_those_of_dropped_flags_are_only_warned_of()
     {
-        var run = Starter.RunWith(new() { ["ETCD_ROOT_PASSWD"] = "secret", ["ETCD_EXPERIMENTAL_ENABLE_V2V3"] = "/v3", ["ETCD_DEBUG"] = "not etcd's", ["ETCD_VERSION"] = "v3.6.1", ["ETCDCTL_API"] = "3", ["ETCD_CERT_FILE"] = "" });
+        var run = Starter.RunWith(new()
+        {
+            ["ETCD_ROOT_PASSWD"] = "secret",
+            ["ETCD_EXPERIMENTAL_ENABLE_V2V3"] = "/v3",
+            ["ETCD_DEBUG"] = "not etcd's",
+            ["ETCD_VERSION"] = "v3.6.1",
+            ["ETCDCTL_API"] = "3",
+            ["ETCD_CERT_FILE"] = "",
+        });
         Assert.NotNull(run.Result.Options);
         Assert.Equal(2, run.Error.Split("unrecognized environment variable").Length - 1);
         Assert.Contains("\"flag-name\":\"experimental-enable-v2v3\"", run.Error, StringComparison.Ordinal);

@@ -126,27 +126,27 @@ public sealed class MetricsTests
         var registry = Whole(out _, extensive: true, out var metrics);
         metrics.Consensus.RequestDuration.WithLabels("true", "Put").Observe(1);
         var ours = Exposition.Of(registry);
-        var golden = GoldenMetrics();
+        Exposition all = GoldenMetrics("metrics-3.6.14.txt"), added = GoldenMetrics("metrics-added-in-3.7.1.txt");
+        Assert.Empty(added.Types.Keys.Except(ours.Types.Keys));
         foreach (var (name, type) in ours.Types)
         {
             if (name.StartsWith("etcdnet_", StringComparison.Ordinal)) continue;
+            var golden = added.Types.ContainsKey(name) ? added : all;
             Assert.True(golden.Types.TryGetValue(name, out var expected), name);
             Assert.Equal((name, expected, golden.Help[name]), (name, type, ours.Help[name]));
         }
         // Also compare the buckets of etcd's histograms that have no labels.
-        foreach (var bucket in golden.Samples.Keys.Where(key => key.Contains("_bucket{le=", StringComparison.Ordinal)))
+        var samples = all.Samples.Keys.Concat(added.Samples.Keys);
+        foreach (var bucket in samples.Where(key => key.Contains("_bucket{le=", StringComparison.Ordinal)))
         {
             if (ours.Types.ContainsKey(bucket[..bucket.IndexOf("_bucket", StringComparison.Ordinal)]))
                 Assert.Contains(bucket, ours.Samples.Keys);
         }
     }
 
-    /// <summary>A scrape of etcd 3.6.14, and the metrics that 3.7.1 adds.</summary>
-    private static Exposition GoldenMetrics() =>
-        Exposition.Parse(GoldenText("metrics-3.6.14.txt") + GoldenText("metrics-added-in-3.7.1.txt"));
-
-    private static string GoldenText(string name) =>
-        File.ReadAllText(Path.Combine(AppContext.BaseDirectory, "Golden", name));
+    /// <summary>Reads a scrape of etcd.</summary>
+    private static Exposition GoldenMetrics(string name) =>
+        Exposition.Parse(File.ReadAllText(Path.Combine(AppContext.BaseDirectory, "Golden", name)));
 
     private static CollectorRegistry Whole(out GrpcServerMetrics grpc, bool extensive) => Whole(out grpc, extensive, out _);
 

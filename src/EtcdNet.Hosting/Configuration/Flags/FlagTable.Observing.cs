@@ -55,7 +55,8 @@ public static partial class FlagTable
         new("feature-gates", FlagKind.Text, "", FlagGroup.Features, FlagStatus.Built,
             "Comma-separated Name=true or Name=false pairs that switch features on or off.") { Versions = "3.6–3.8" },
         new("v2-deprecation", FlagKind.Choice, "write-only", FlagGroup.Features, FlagStatus.Ignored,
-            "Phase of the v2 store's removal; only --enable-v2 controls the v2 API.") { Versions = "3.5–3.7", Choices = ["write-only", "write-only-drop-data", "gone", "not-yet"] },
+            "Phase of the v2 store's removal; only --enable-v2 controls the v2 API.")
+            { Versions = "3.5–3.7", Choices = ["write-only", "write-only-drop-data", "gone", "not-yet"] },
         new("next-cluster-version-compatible", FlagKind.Bool, "false", FlagGroup.Deprecated, FlagStatus.Removed,
             "Members of etcd 3.5 and later can always take part.") { Versions = "3.4" },
         new("enable-v2", FlagKind.Bool, "false", FlagGroup.Features, FlagStatus.Built,
