@@ -22,6 +22,10 @@ internal static class ExportCommand
         call.Terminal.Output.WriteLine(
             $"Start etcd {(needs37 ? "3.7" : "3.5")} or later on it with the flags that this member had, "
             + "and never start EtcdNet on its old data again.");
+        if (member.HasV2Data)
+            call.Terminal.Output.WriteLine(
+                "It holds v2 data, which only etcd 3.5 with --enable-v2 serves. "
+                + "etcd 3.6 refuses to start on it, and 3.7 drops it.");
         if (needs37)
             call.Terminal.Output.WriteLine(
                 $"For etcd 3.6, delete {target} instead, restart this member, run `etcdctl downgrade enable 3.6`, "

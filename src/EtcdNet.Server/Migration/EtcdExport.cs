@@ -41,7 +41,9 @@ public static class EtcdExport
         EtcdDataDirectoryWriter.Make(
             FileDisk.Create(), Path.Combine(made.Staging, "member"), state, LogOf(member, state));
         made.Complete();
-        return new ExportedMember(member.Id, member.Files.Wal.Metadata.ClusterId, member.Machine.Store.CurrentRevision, state.ClusterVersion, state.Members.Count);
+        return new ExportedMember(
+            member.Id, member.Files.Wal.Metadata.ClusterId, member.Machine.Store.CurrentRevision, state.ClusterVersion,
+            state.Members.Count, HasV2Data: state.V2 is { HasData: true });
     }
 
     private static void RejectJointChanges(StoppedMember member)
@@ -81,4 +83,6 @@ public static class EtcdExport
 /// <param name="Revision">The latest revision that is known to be committed.</param>
 /// <param name="ClusterVersion">The cluster version, or empty if none was agreed on.</param>
 /// <param name="Members">The number of members in the cluster.</param>
-public sealed record ExportedMember(ulong MemberId, ulong ClusterId, long Revision, string ClusterVersion, int Members);
+/// <param name="HasV2Data">Whether the export holds v2 keys, users or roles.</param>
+public sealed record ExportedMember(
+    ulong MemberId, ulong ClusterId, long Revision, string ClusterVersion, int Members, bool HasV2Data);

@@ -35,13 +35,10 @@ internal sealed class V2Expirer(
             await Task.Delay(s_interval, time, cancellation).ConfigureAwait(false);
             long now = (time.GetUtcNow() - DateTimeOffset.UnixEpoch).Ticks * TimeSpan.NanosecondsPerTick;
             ConsensusStatus current = status.Current;
-            if (current.IsLeader && IsDue(now))
+            if (current.IsLeader && state.Store.NextExpiration is > 0 and var next && next <= now)
                 await TrySyncAsync(now, current.Term, cancellation).ConfigureAwait(false);
         }
     }
-
-    // A leader without the data cannot tell, so it proposes every time on behalf of the members that have it.
-    private bool IsDue(long now) => !state.IsKnown || (state.Store.NextExpiration is > 0 and var next && next <= now);
 
     private async Task TrySyncAsync(long now, ulong term, CancellationToken cancellation)
     {

@@ -90,11 +90,11 @@ public sealed class V2State
     private void Replace(V2Store store, bool isKnown, bool isUsed)
     {
         _image = null;
+        bool hasMissedWrites = !isKnown && !_isKnown && _isUsed;
         // Readers must never take the empty store of an unknown state for a known one.
         _isKnown &= isKnown;
         Store.Adopt(store);
-        // An unknown state says nothing about the writes that this member has already seen.
-        SetUsed(isUsed || Store.HasData || (!isKnown && _isUsed));
+        SetUsed(isUsed || Store.HasData || hasMissedWrites);
         _isKnown = isKnown;
     }
 

@@ -22,6 +22,13 @@ public static class EtcdV2Store
     public static byte[] Of(PinnedState state, string clusterVersion)
     {
         V2Store store = V2Store.Load(state.V2?.Store.Memory ?? default);
+        // etcd 3.6 rejects even empty directories. While 3.5 members may exist, all members must keep the same tree.
+        if (!store.HasUserData && Version.TryParse(state.ClusterVersion, out Version? agreed) && agreed.Minor >= 6)
+        {
+            ulong index = store.Index;
+            store = new V2Store();
+            store.ResetIndex(index);
+        }
         // The membership nodes are written with index 1.
         if (store.Index == 0)
             store.ResetIndex(1);

@@ -59,7 +59,10 @@ public sealed class EtcdStateStreamTests(ITestOutputHelper output) : IAsyncLifet
         received.MakeDurable();
         received.Install();
         StateImage taken = _storage.Machine.Capture();
-        Assert.Equal(_expected.SmallState.ToArray(), taken.SmallState.ToArray());
+        // The cluster version is 3.6, so the sender has no v2 store that could be trusted.
+        var expected = Protocol.Etcdnetpb.SmallState.Parser.ParseFrom(_expected.SmallState.Span);
+        expected.V2 = new Protocol.Etcdnetpb.V2Image { Unknown = true };
+        Assert.Equal(expected.ToByteArray(), taken.SmallState.ToArray());
         Assert.Equal(_expected with { SmallState = default, ReleasedBytes = 0 }, taken with { SmallState = default, ReleasedBytes = 0 });
     }
 

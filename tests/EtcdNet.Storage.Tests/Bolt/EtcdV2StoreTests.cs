@@ -1,6 +1,7 @@
 using EtcdNet.Protocol.Raftpb;
 using EtcdNet.StateMachine;
 using EtcdNet.StateMachine.Cluster;
+using EtcdNet.StateMachine.V2;
 using EtcdNet.Storage.Bolt;
 using EtcdNet.Storage.Records;
 using Google.Protobuf;
@@ -32,6 +33,22 @@ public sealed class EtcdV2StoreTests
     [InlineData("{}")]
     [InlineData("""{"Root":{"Path":"/","Children":{"0":{"Path":"/0","Children":{}}}}}""")]
     public void An_empty_one_says_nothing(string json) => Assert.Null(EtcdV2Store.Read(System.Text.Encoding.UTF8.GetBytes(json)));
+
+    [Theory]
+    [InlineData("3.5.0", true, true)]
+    [InlineData("3.6.0", true, false)]
+    [InlineData("3.6.0", false, true)]
+    public void Empty_directories_are_omitted_once_etcd_3_6_may_read_the_store(string version, bool isEmpty, bool kept)
+    {
+        var machine = new StateMachine.StateMachine(new MemoryBackend(), minLeaseTtl: 1);
+        machine.Apply(1, 1, new() { ClusterVersionSet = new() { Ver = version } });
+        machine.Apply(2, 1, new() { V2 = new() { Method = "PUT", Path = "/1/a/b", Dir = isEmpty } });
+        using PinnedState state = machine.Pin();
+
+        V2Store written = V2Store.Load(EtcdV2Store.Of(state));
+
+        Assert.Equal((kept, machine.V2.Store.Index), (written.HasData, written.Index));
+    }
 
     [Fact]
     public void Damage_is_named() => Assert.Throws<InvalidDataException>(static () => EtcdV2Store.Read("{\"Root\":"u8.ToArray()));

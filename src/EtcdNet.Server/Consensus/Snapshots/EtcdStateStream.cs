@@ -36,8 +36,9 @@ internal static class EtcdStateStream
         ThrowUnlessExpected(state, metadata);
         state.Small.ConfState = ByteString.CopyFrom(ConfStateCodec.Encode(metadata.ConfState));
         SetMembers(state.Small, message);
-        // etcd keeps its v2 store in the message, never in the database.
-        state.Small.V2 = message.Data.IsEmpty ? null : new V2Image { Store = ByteString.CopyFrom(message.Data.Span) };
+        // etcd 3.5 sends its v2 store in the message. Later releases keep none and send only a placeholder.
+        bool hasV2Store = !message.Data.IsEmpty && EtcdVersion.Minor(state.Small.ClusterVersion) is not { Minor: >= 6 };
+        state.Small.V2 = hasV2Store ? new V2Image { Store = ByteString.CopyFrom(message.Data.Span) } : null;
         long newest = reader.CopyKeys(incoming.Backend, _ => more());
         machine.Import(state.ToImage(newest, metadata.Index, metadata.Term), incoming.Backend);
         return machine.Capture();
