@@ -63,7 +63,7 @@ internal sealed class DnsDiscovery(
             : throw Failed($"cannot find local etcd member \"{options.Name}\" in SRV records: "
                 + $"none of them matches {string.Join(',', options.InitialAdvertisePeerUrls)}");
 
-        // A member whose own name is a number must not be merged with another member.
+        // Other members are named by number. Skip this member's name if it is a number, or the two would be merged.
         string NextName()
         {
             string next = (number++).ToString(CultureInfo.InvariantCulture);
@@ -71,7 +71,10 @@ internal sealed class DnsDiscovery(
         }
     }
 
-    /// <summary>The distinct records that name a target. A failure leaves the other service to be tried.</summary>
+    /// <summary>
+    /// Returns the distinct SRV records that have a target. A failed query logs a warning and returns none, so that the
+    /// caller still tries the other SRV name (with or without <c>-ssl</c>).
+    /// </summary>
     private async Task<IEnumerable<ServiceRecord>> QueryAsync(string name, CancellationToken cancellation)
     {
         try
@@ -86,7 +89,10 @@ internal sealed class DnsDiscovery(
         }
     }
 
-    /// <summary>The advertised URLs that a record leads to; null if its target cannot be resolved.</summary>
+    /// <summary>
+    /// Returns this member's advertised peer URLs that have the record's port and its host or one of its addresses. The
+    /// list is empty for another member's record, and null if the target cannot be resolved.
+    /// </summary>
     private async Task<List<EtcdUrl>?> OwnUrlsAsync(
         EtcdOptions options, ServiceRecord record, CancellationToken cancellation)
     {

@@ -49,10 +49,11 @@ internal sealed class ListenAddresses : IDisposable
     }
 
     /// <summary>
-    /// Listens on the client and metrics ports to exclude other processes, as the last step before bootstrap. The peer
-    /// port keeps refusing connections, because other starting members would wait for a response. If that port is lost
-    /// at the last moment, the bootstrap can be discarded (<see cref="Storage.IncompleteBootstrap"/>). A restarting
-    /// member skips this step, so that clients fail over while it recovers.
+    /// Starts listening on the client and metrics ports just before bootstrap, so that no other process can take them.
+    /// The peer port keeps refusing connections, because other starting members would otherwise connect and wait for a
+    /// response. If another process takes the peer port in the meantime, the bootstrap can be discarded
+    /// (<see cref="Storage.IncompleteBootstrap"/>). A restarting member does not call this method, so that clients fail
+    /// over to other members while it recovers.
     /// </summary>
     /// <exception cref="GrpcBindException">
     /// Another process listens first, or two listeners share an address.

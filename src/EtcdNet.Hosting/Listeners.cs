@@ -21,7 +21,7 @@ namespace EtcdNet.Hosting;
 /// <summary>Runs the client, peer and metrics servers on the <see cref="ListenAddresses"/>.</summary>
 internal sealed class Listeners : IAsyncDisposable
 {
-    // How far a request may exceed the maximum entry size, to allow for its other fields.
+    // How far a gRPC message may exceed --max-request-bytes, to allow for the fields that are not in its log entry.
     private const int ReceiveOverheadBytes = 512 << 10;
 
     // As in etcd (reservedInternalFDNum), keep file descriptors for the WAL and the store. The .NET runtime needs some

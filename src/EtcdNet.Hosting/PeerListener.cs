@@ -5,7 +5,7 @@ namespace EtcdNet.Hosting;
 
 /// <summary>
 /// The HTTP server on the peer URLs. It normally starts once the member is open. A member with a damaged store starts
-/// it earlier, because the other members call back before they send their state.
+/// it earlier: it requests a snapshot from a peer, which calls back to confirm who sent the request.
 /// </summary>
 /// <param name="endpoints">The bound addresses.</param>
 /// <param name="options">The limits of the server.</param>

@@ -24,7 +24,7 @@ internal sealed class PreviousBootstrap(EtcdOptions options, ILogger log)
     /// <param name="ask">Queries the other members of <c>--initial-cluster</c> for their cluster.</param>
     public async Task<bool> CanReplaceAsync(Func<Task<IReadOnlyList<RunningCluster>>> ask)
     {
-        // A restart does not need the flag, so its absence does not invalidate the bootstrap.
+        // A restart does not need --initial-cluster, so omitting it is not a reason to discard the bootstrap.
         if (!options.NamesInitialCluster || options.ForceNewCluster || !options.InitialCluster.Members.TryGetValue(options.Name, out IReadOnlyList<EtcdUrl>? own))
             return false;
         if (IncompleteBootstrap.Find(FileDisk.Create(), options.DataDir, options.WalDir) is not { } founded
@@ -34,7 +34,7 @@ internal sealed class PreviousBootstrap(EtcdOptions options, ILogger log)
         bool isSomebodyElse = founded.MemberId != IdOf(own) && MembersOfFlags.Contains(founded.MemberId);
         if (answers.Any(cluster => cluster.ClusterId == founded.ClusterId) && !isSomebodyElse)
             return false;
-        // A joined member got its ID from the cluster. Keep it while no peer responds.
+        // A member that joined an existing cluster got its ID from that cluster. Keep its data if no peer responds.
         if (!options.IsNewCluster && answers.Count == 0)
             return false;
         _log.ForContext("data-dir", options.DataDir).ForContext("cluster-id", $"{founded.ClusterId:x}").ForContext("local-member-id", $"{founded.MemberId:x}")
@@ -67,16 +67,17 @@ internal sealed class PreviousBootstrap(EtcdOptions options, ILogger log)
     private ulong IdOf(IReadOnlyList<EtcdUrl> urls) => MemberIds.OfMember(urls.Select(static url => url.Text), options.InitialClusterToken);
 
     /// <summary>
-    /// Compares members by URL, because releases that kept an upper-case URL scheme derived different IDs.
+    /// Whether <c>--initial-cluster</c> lists exactly these members. It compares peer URLs instead of IDs, because
+    /// earlier releases kept an upper-case URL scheme and so derived different IDs from the same flag.
     /// </summary>
     private bool AreTheSame(IReadOnlyList<Member> members) =>
         members.Count == options.InitialCluster.Members.Count
         && members.All(member => EtcdUrl.TryParseList(member.PeerUrls, out IReadOnlyList<EtcdUrl> known) is null && options.InitialCluster.Members.Values.Any(known.SequenceEqual));
 
     /// <summary>
-    /// Whether membership changes explain the flag, which operators may or may not keep up to date. An unknown member
-    /// in the flag may have been added and removed since. An initial member that is missing from the flag but was never
-    /// removed indicates a different cluster.
+    /// Whether membership changes explain why <c>--initial-cluster</c> differs from the current members. Operators may
+    /// or may not keep the flag up to date. An unknown member in the flag may have been added and removed since. An
+    /// initial member that is missing from the flag but was never removed indicates a different cluster.
     /// </summary>
     private bool IsOrdinary(IReadOnlyList<Member> members, IReadOnlyList<ulong> removed)
     {

@@ -23,6 +23,6 @@ internal sealed class ServiceProcess(ShutdownSignals signals) : IMemberHost
     /// <inheritdoc/>
     public void Serving(RunningMember member)
     {
-        // Nothing to do: the daemon logs this.
+        // Nothing to do: the code that starts the member already logs that it is serving.
     }
 }

@@ -9,8 +9,8 @@ namespace EtcdNet.Hosting.Discovery;
 
 /// <summary>
 /// Registers one member with the discovery service and waits for the others. It uses the keys and ordering of etcd 3.6,
-/// so all participants compute the same list. Every step starts by reading the current state, so it can be retried
-/// after any interruption.
+/// so all participants compute the same list. Every attempt to register or wait starts by reading the current
+/// registrations, so it can be retried after any interruption.
 /// </summary>
 /// <param name="keys">The keys of the new cluster.</param>
 /// <param name="self">This member as <c>name=URL,…</c>.</param>

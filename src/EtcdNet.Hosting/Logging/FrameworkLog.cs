@@ -17,14 +17,14 @@ internal sealed class FrameworkLog(Serilog.ILogger log) : ILoggerFactory
 
     public void AddProvider(ILoggerProvider provider)
     {
-        // There is one destination.
+        // Providers are ignored, because all output goes to the server log.
     }
 
     public ILogger CreateLogger(string categoryName) => new Category(log.ForContext(Serilog.Core.Constants.SourceContextPropertyName, categoryName));
 
     public void Dispose()
     {
-        // The log outlives the web server.
+        // Do not dispose the server log, because it is still used after the web server stops.
     }
 
     private sealed class Category(Serilog.ILogger log) : ILogger

@@ -9,7 +9,7 @@ namespace EtcdNet.Hosting.Observability;
 /// </summary>
 internal readonly struct MetricFamily(ReadOnlyMemory<byte> text)
 {
-    // Go writes bucket bounds with more digits in exponent notation.
+    // Go writes a bucket bound in exponent notation if it has more digits than this: 1000000 becomes 1e+06.
     private const int PlainDigitsMax = 6;
 
     /// <summary>The lines, without an empty last one.</summary>

@@ -46,7 +46,7 @@ internal sealed class OtlpQueue<T>(string service, Func<IReadOnlyList<T>, IMessa
     /// <summary>Sends batches until <see cref="Complete"/> is called. Never throws.</summary>
     /// <param name="client">The collector's client.</param>
     /// <param name="sent">Counts the accepted records.</param>
-    /// <param name="stopping">Disables retries and delays.</param>
+    /// <param name="stopping">Signals shutdown. Once it is cancelled, batches are sent without delay or retry.</param>
     /// <param name="giveUp">Cancels all calls.</param>
     public async Task RunAsync(OtlpClient client, Counter.Child sent, CancellationToken stopping, CancellationToken giveUp)
     {

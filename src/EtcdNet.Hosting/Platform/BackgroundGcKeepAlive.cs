@@ -10,17 +10,23 @@ namespace EtcdNet.Hosting.Platform;
 internal sealed class BackgroundGcKeepAlive
 {
     /// <summary>
-    /// The number of timer ticks without a collection after which one is due, 10 to 15 seconds after the last.
+    /// A background GC is due after this many further timer ticks without one, counted from the tick that noticed the
+    /// previous GC. That is 10 to 15 seconds after the previous GC.
     /// </summary>
     internal const int StepsMax = 2;
 
-    /// <summary>A blocking collection of a smaller heap is short enough.</summary>
+    /// <summary>No GC is requested below this heap size, because a blocking GC would be short enough.</summary>
     internal const long HeapBytesMin = 64 << 20;
 
-    /// <summary>Collecting a larger heap this often would use a tenth of a CPU.</summary>
+    /// <summary>
+    /// No GC is requested above this heap size, because such frequent GCs would use a tenth of a CPU.
+    /// </summary>
     internal const long HeapBytesMax = 3L << 30;
 
-    /// <summary>A process that allocates less than this between collections is nearly idle and needs none.</summary>
+    /// <summary>
+    /// No GC is requested until this much has been allocated since the previous one. A process that allocates less is
+    /// nearly idle.
+    /// </summary>
     internal const long AllocatedBytesMin = 16 << 20;
 
     private static readonly TimeSpan s_step = TimeSpan.FromSeconds(5);

@@ -27,7 +27,9 @@ internal sealed class DnsLookup(ResolverConfiguration configuration)
         ExtendedDnsBufferSize = 1232,
     };
 
-    /// <summary>The SRV records of the first search candidate that has any, by priority.</summary>
+    /// <summary>
+    /// Tries the name with the resolver's search domains, and returns the first SRV records found, sorted by priority.
+    /// </summary>
     /// <param name="name">For example <c>_etcd-server._tcp.example.com</c>.</param>
     /// <param name="cancellation">Cancels the lookup.</param>
     /// <exception cref="IOException">No records were found, and at least one query failed.</exception>
@@ -50,7 +52,10 @@ internal sealed class DnsLookup(ResolverConfiguration configuration)
         return [.. records.Select(static record => Text(record.PtrDomainName))];
     }
 
-    /// <summary>The name as the server sent it. DnsClient decodes punycode, which URLs and certificates use.</summary>
+    /// <summary>
+    /// Returns the name in ASCII, as the server sent it. DnsClient decodes punycode to Unicode, but URLs and
+    /// certificates use punycode.
+    /// </summary>
     private static string Text(DnsString name)
     {
         string text = name.Value.TrimEnd('.');

@@ -11,7 +11,8 @@ internal static class HostNames
         : "/etc/hosts";
 
     /// <summary>
-    /// A TLS handshake waits for the lookup, and DnsClient notices a name server that is down only by a timeout.
+    /// The timeout of a reverse lookup. It is short because a TLS handshake waits for the lookup, and DnsClient detects
+    /// an unreachable name server only by timing out.
     /// </summary>
     private static readonly TimeSpan s_reverseTimeout = TimeSpan.FromSeconds(1);
 

@@ -6,10 +6,15 @@ namespace EtcdNet.Hosting.Platform;
 /// </summary>
 internal static class StartupGarbage
 {
-    /// <summary>A larger heap would pause the member for too long, and is collected after recovery.</summary>
+    /// <summary>
+    /// The largest heap that is collected here. A larger one would pause the member for too long, and is left to the GC
+    /// that follows recovery.
+    /// </summary>
     private const long HeapBytesMax = 48 << 20;
 
-    /// <summary>Pauses the whole process, so it must not be called inside another application.</summary>
+    /// <summary>
+    /// Runs a blocking, compacting GC. It pauses the whole process, so an embedded member must not call it.
+    /// </summary>
     public static void Release()
     {
         if (GC.GetTotalMemory(forceFullCollection: false) <= HeapBytesMax)

@@ -12,7 +12,7 @@ internal static class ErrorTranslation
     public static Status? Translate(Exception error) => error switch
     {
         EtcdException etcd => new Status((StatusCode)etcd.Code, etcd.Message),
-        // Only transactions can be nested this deeply.
+        // Only nested transactions can exceed the depth limit, so report the error for an oversized transaction.
         MessageTooDeepException => Translate(EtcdError.TooManyOps.ToException()),
         BackendCorruptedException damaged => new Status(StatusCode.DataLoss, damaged.Message),
         _ => null,

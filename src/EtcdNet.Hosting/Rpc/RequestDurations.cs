@@ -15,7 +15,8 @@ internal sealed class RequestDurations
     private readonly Histogram _histogram;
     private readonly string _type;
 
-    // Indexed by success, plus 2 for a read-only transaction. Racing threads store the same child.
+    // The cached series of the histogram. The index is 1 for success or 0 for failure, plus 2 for a read-only
+    // transaction. No lock is needed, because racing threads store the same object.
     private readonly Histogram.Child?[] _series = new Histogram.Child?[4];
 
     private RequestDurations(Histogram histogram, string type) => (_histogram, _type) = (histogram, type);

@@ -7,8 +7,9 @@ using Google.Protobuf;
 namespace EtcdNet.Hosting.Rpc;
 
 /// <summary>
-/// Adds child spans to a traced call: one for the operation, named as in etcd 3.7, and one for each of its steps. They
-/// are built from the call's timestamps when it ends, so the request path does no tracing work.
+/// Adds child spans to a traced call: one for the operation, named as in etcd 3.7, and one for each of its steps, such
+/// as <c>read_index</c>, <c>raft</c> and <c>apply</c>. They are built from the call's timestamps when it ends, so the
+/// request path does no tracing work.
 /// </summary>
 internal static class RequestSpans
 {
@@ -20,7 +21,8 @@ internal static class RequestSpans
     {
         if (Describe(call.Request) is not var (name, tags))
             return;
-        // The call started before its span. Measure back from the end, and keep every step inside the parent.
+        // The call started slightly before its span, so their start times differ. Place each timestamp relative to the
+        // end of the call instead, and clamp it to the parent span.
         long now = Stopwatch.GetTimestamp();
         DateTime start = parent.StartTimeUtc, end = start + took;
         parent.SetEndTime(end);

@@ -141,8 +141,8 @@ internal sealed class RpcTable(CallGate gate)
     private static GrpcMessageReader<T> ReaderOf<T>(GrpcMessageReader<T>? first = null)
         where T : class, IMessage<T>, new()
     {
-        // Avoid parsing here: native code caches only the first 64 types that reach a call site in the parser, and
-        // looks up later types on every call.
+        // Do not parse a message while creating the reader. Native AOT code caches only the first 64 types that reach a
+        // call site in the parser, and looks up later types on every call, so unused types must not fill the cache.
         var reader = new MessageReader(new T().Descriptor, LevelsMax);
         return (in message) => first?.Invoke(message) ?? (T)reader.Read(message);
     }

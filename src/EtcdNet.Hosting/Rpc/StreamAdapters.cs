@@ -18,8 +18,8 @@ internal sealed class RequestStream<T>(GrpcStreamReader<T> requests) : IRequestS
 internal sealed class ResponseStream<T>(GrpcOutput output) : IResponseStream<T>, IRawResponseStream
     where T : class, IMessage<T>
 {
-    // How much is buffered before a flush. The limit is small for new streams and slow clients, because there may be
-    // thousands of them.
+    // The range of the number of bytes that are buffered before a flush. The limit doubles after each flush that does
+    // not wait. New streams and slow clients get the minimum, because there may be thousands of them.
     private const int UnflushedBytesMin = 4 << 10;
     private const int UnflushedBytesMax = 16 << 10;
 

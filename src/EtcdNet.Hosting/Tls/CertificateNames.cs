@@ -58,7 +58,8 @@ internal static class CertificateNames
     /// <summary>The SANs; empty if the extension is malformed, in which case chain validation fails.</summary>
     private static GeneralNames Alternatives(X509Certificate2 certificate)
     {
-        // Validation ignores the extensions of older versions, so their names were not checked against constraints.
+        // Chain validation ignores the extensions of X.509 version 1 and 2 certificates, so their SANs were not checked
+        // against name constraints and must not be used.
         if (certificate.Version < 3)
             return new GeneralNames();
         try

@@ -15,7 +15,7 @@ internal sealed class ExpiringFile
     /// <summary>The path of the file.</summary>
     public string Path { get; }
 
-    /// <summary>Returns one file, or none if <paramref name="files"/> is null.</summary>
+    /// <summary>Returns a sequence with one file, or an empty sequence if <paramref name="files"/> is null.</summary>
     public static IEnumerable<ExpiringFile> Of<T>(
         string flag, string path, ReloadedFiles<T>? files, Func<T, IEnumerable<Expiry>> describe)
         where T : class =>

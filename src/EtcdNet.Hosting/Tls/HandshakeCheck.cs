@@ -72,7 +72,8 @@ internal sealed class HandshakeCheck(
         }
         else
         {
-            // Cipher suites restrict only the server's key, so they play no part here.
+            // The configured cipher suites are not applied to a client certificate, because they restrict only the type
+            // of the server's key.
             client.ClientCertificateContext = context;
             server.ServerCertificateContext = CreateServerCertificate();
             server.ClientCertificateRequired = true;

@@ -29,7 +29,8 @@ internal sealed class PresentedChain
         _candidates =
         [
             .. others.Where(other => !roots.Any(root => ReferenceEquals(root, other)))
-                // One weak certificate in the chain makes OpenSSL fail every handshake, so optional ones are left out.
+                // One weak certificate in the chain makes OpenSSL fail every handshake. Leave it out if the file also
+                // has a self-signed certificate with the same subject, which makes it optional.
                 .Where(other => CertificateWeakness.Of(other) is null
                     || !roots.Any(root => SameName(root.Subject, other.Subject)))
                 .GroupBy(IssuerOf)
@@ -50,7 +51,8 @@ internal sealed class PresentedChain
     public SslStreamCertificateContext CreateContext()
     {
         X509Certificate2Collection issuers = [.. _path[1..]];
-        // A trust list keeps the system's roots from ending the path early. This one has no root, so it trusts nothing.
+        // Without a custom trust list, .NET would end the path early at a CA that the system trusts. This list has no
+        // self-signed certificate, so it does not make any CA trusted.
         SslCertificateTrust? trust = issuers.Count > 0 ? SslCertificateTrust.CreateForX509Collection(issuers) : null;
         return SslStreamCertificateContext.Create(_path[0], issuers, offline: true, trust);
     }

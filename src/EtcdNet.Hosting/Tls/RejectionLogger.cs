@@ -6,8 +6,9 @@ namespace EtcdNet.Hosting.Tls;
 
 /// <summary>
 /// Logs rejected connections with the certificate and the reason. Any client can trigger these lines, so there are at
-/// most <see cref="LinesMax"/> per <see cref="Window"/>, each of a few kilobytes at most. A client that keeps failing
-/// for the same reason gets one line in each later window. The next line reports how many were omitted.
+/// most <see cref="LinesMax"/> per <see cref="Window"/>, each of a few kilobytes at most. An address that was logged
+/// for the same reason in the previous window gets only one line in the current one. Each line reports how many were
+/// omitted since the previous line.
 /// </summary>
 /// <param name="message">etcd's log message for the listener.</param>
 /// <param name="time">The clock.</param>

@@ -14,7 +14,10 @@ namespace EtcdNet.Hosting.Tls;
 internal sealed class ReloadedFiles<T>
     where T : class
 {
-    /// <summary>Unusable files are read again this often, because changes of permissions leave no mark.</summary>
+    /// <summary>
+    /// Unusable files are read again this often, because fixing their permissions changes neither their modification
+    /// time nor their length.
+    /// </summary>
     private static readonly TimeSpan s_retryInterval = TimeSpan.FromSeconds(1);
 
     private readonly string[] _paths;

@@ -80,7 +80,8 @@ internal sealed class TlsListener(TransportSecurity security, bool comparesAddre
             SslServerAuthenticationOptions options =
                 security.ForCaller(protocols, verdict => (isValidated, refusal) = (true, verdict));
             await tls.AuthenticateAsServerAsync(options, either.Token).ConfigureAwait(false);
-            // The callback did not run, as in a resumed session, which may have been validated against older files.
+            // Reject the client if the validation callback did not run. That happens in a resumed session, whose
+            // certificate may have been validated against older CA or CRL files.
             if (!isValidated)
                 refusal = new Refusal("tls: the certificate of the client was not seen in this handshake", null);
             else if (comparesAddress && tls.RemoteCertificate is X509Certificate2 certificate && connection.RemoteEndPoint is not UnixDomainSocketEndPoint)

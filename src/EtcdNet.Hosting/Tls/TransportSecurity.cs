@@ -32,7 +32,8 @@ internal sealed class TransportSecurity
         TlsRoles roles = TlsRoles.None)
     {
         (Options, _versions, _cipherSuites, _isSelfSigned) = (options, versions, cipherSuites, options.Auto);
-        // Peers are configured alike: they ask for a client certificate only if this member does.
+        // A certificate that is unusable as a client certificate is an error only if this member requires client
+        // certificates itself. Its peers are assumed to have the same configuration.
         TlsRoles required = roles.HasFlag(TlsRoles.Server) && options.RequiresCertificate ? roles : TlsRoles.Server;
         var check = new HandshakeCheck(versions, cipherSuites, required, log.ForContext<HandshakeCheck>());
         // A certificate without its key is rejected elsewhere if TLS is in use, and is ignored otherwise.

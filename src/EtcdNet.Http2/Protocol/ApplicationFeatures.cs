@@ -3,7 +3,10 @@ using Microsoft.AspNetCore.Hosting.Server.Abstractions;
 
 namespace EtcdNet.Http2.Protocol;
 
-/// <summary>Passes the requests of a stream to the application, which may reuse its context for each of them.</summary>
+/// <summary>
+/// Passes a stream's request to the ASP.NET Core application. The object is reused for later requests, and keeps the
+/// application's context so that it can be reused too.
+/// </summary>
 internal sealed class ApplicationFeatures<TContext>(
     IHttpApplication<TContext> application, Http2Stream stream, Http2Connection connection)
     : StreamFeatures(stream, connection), IHostContextContainer<TContext>

@@ -1,8 +1,9 @@
 namespace EtcdNet.Http2.Protocol;
 
 /// <summary>
-/// Defers the RST_STREAM with NO_ERROR that follows an early response (RFC 9113, section 8.1), if the request body has
-/// not started yet. Such a request usually ends with its next frame, and then needs no reset. Thread-safe.
+/// Defers the RST_STREAM with NO_ERROR that follows a response that ends before its request (RFC 9113, section 8.1), if
+/// the request body has not started yet. Such a request usually ends with its next frame, and then needs no reset. The
+/// connection's heartbeat writes the resets that remain. Thread-safe.
 /// </summary>
 internal sealed class DeferredResets(FrameWriter output)
 {
@@ -25,7 +26,10 @@ internal sealed class DeferredResets(FrameWriter output)
         }
     }
 
-    /// <summary>Removes a stream after a frame of its client. Returns whether its reset was written.</summary>
+    /// <summary>
+    /// Resolves a deferred reset when the client sends another frame on the stream. Writes the reset unless the client
+    /// has closed the stream or the server has already reset it. Returns whether it was written.
+    /// </summary>
     public bool Settle(ReceiveState state)
     {
         if (!state.MayOweReset)
@@ -39,7 +43,10 @@ internal sealed class DeferredResets(FrameWriter output)
         return true;
     }
 
-    /// <summary>Writes all deferred resets and defers no more: Kestrel has no heartbeat during a shutdown.</summary>
+    /// <summary>
+    /// Writes all deferred resets and stops deferring, because Kestrel's heartbeat, which would write them later, does
+    /// not run during a shutdown.
+    /// </summary>
     public void Stop()
     {
         lock (_gate)

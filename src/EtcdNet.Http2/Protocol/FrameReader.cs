@@ -17,7 +17,10 @@ internal sealed class FrameReader(Http2Connection connection, RequestReader requ
     private bool _hasReplied;
     private bool _isProbed;
 
-    /// <summary>Whether the last <see cref="Read"/> stopped at a frame that has to wait for capacity.</summary>
+    /// <summary>
+    /// Whether the last <see cref="Read"/> stopped at a frame because too much output is unsent, or because the
+    /// connection cannot open another stream yet.
+    /// </summary>
     public bool IsPaused { get; private set; }
 
     /// <summary>Returns whether frames were written in reply since the last call.</summary>
@@ -102,7 +105,10 @@ internal sealed class FrameReader(Http2Connection connection, RequestReader requ
         return true;
     }
 
-    /// <summary>Reading never pauses inside a header block, so that its timeout measures only the client.</summary>
+    /// <summary>
+    /// Whether reading must pause before this frame. It never pauses inside a header block, so that the block's timeout
+    /// measures only delays caused by the client.
+    /// </summary>
     private bool PausesAt(in FrameHeader header)
     {
         bool mustWait = !connection.Output.HasReplyCapacity
@@ -224,7 +230,7 @@ internal sealed class FrameReader(Http2Connection connection, RequestReader requ
             uint value = BinaryPrimitives.ReadUInt32BigEndian(payload[2..]);
             Apply(BinaryPrimitives.ReadUInt16BigEndian(payload), value, ref window, ref shrinksTable);
         }
-        // Only the last value is applied, because each change visits all streams.
+        // Apply only the frame's last initial window size, because each change has to update every open stream.
         if (window != connection.Output.InitialWindow)
             requests.OnInitialWindow(window);
         connection.Output.AcknowledgeSettings(shrinksTable);
@@ -268,14 +274,17 @@ internal sealed class FrameReader(Http2Connection connection, RequestReader requ
         }
         else
         {
-            // Acknowledgements keep the order of their pings.
+            // Write any deferred acknowledgement first, so that pings are acknowledged in order.
             connection.Output.WriteOwed();
             connection.Output.Write(FrameType.Ping, FrameFlags.Ack, 0, payload);
         }
         _hasReplied = true;
     }
 
-    /// <summary>Runs after the frames that came with the probe, because requests usually follow it.</summary>
+    /// <summary>
+    /// Acknowledges a pending bandwidth probe (a PING). This runs after the frames that arrived with the probe, because
+    /// they usually include requests, and the acknowledgement can then be sent with a response.
+    /// </summary>
     private void AcknowledgeProbe()
     {
         if (_isProbed)

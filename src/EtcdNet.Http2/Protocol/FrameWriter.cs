@@ -9,8 +9,8 @@ namespace EtcdNet.Http2.Protocol;
 internal sealed class FrameWriter
 {
     /// <summary>
-    /// Data stays in its stream while the send buffer holds this many bytes. Including frame headers, the buffer then
-    /// fits a 64 KiB array.
+    /// Response data stays in its stream's body buffer while the send buffer holds this many bytes. With this limit,
+    /// the send buffer fits a 64 KiB array, including frame headers.
     /// </summary>
     private const int BufferedBytesMax = 62 << 10;
 
@@ -18,7 +18,8 @@ internal sealed class FrameWriter
     private const int UnsentBytesMax = 64 << 10;
 
     /// <summary>
-    /// Replaces <see cref="UnsentBytesMax"/> while the queued streams exceed <see cref="QueuedBytesMax"/>.
+    /// Replaces <see cref="UnsentBytesMax"/> while the streams that wait for the connection's window or for buffer
+    /// space have more than <see cref="QueuedBytesMax"/> unsent bytes in total.
     /// </summary>
     private const int UnsentBytesMaxWhenCongested = 4 << 10;
 
@@ -34,8 +35,9 @@ internal sealed class FrameWriter
     private const int DefaultWindow = 65_535;
 
     /// <summary>
-    /// The amount of data since the last bandwidth probe below which its acknowledgement may be delayed. It is well
-    /// below the two thirds of a window at which a client enlarges the window.
+    /// The acknowledgement of a bandwidth probe (a client's PING) may be delayed only if less data than this was sent
+    /// since the previous probe. A client enlarges its window when it receives two thirds of a window during a probe,
+    /// and this limit is well below that.
     /// </summary>
     private const int ProbedBytesMin = 16 << 10;
 
@@ -104,9 +106,9 @@ internal sealed class FrameWriter
     }
 
     /// <summary>
-    /// Acknowledges a <see cref="Probe"/>. If responses are due and too little data was sent for a useful estimate, the
-    /// acknowledgement is deferred until the next response or <see cref="WriteOwed"/>. Sending it separately would
-    /// double the system calls on both sides.
+    /// Acknowledges a bandwidth <see cref="Probe"/>. If new requests will soon produce responses, and too little data
+    /// was sent for the client to estimate bandwidth, the acknowledgement is deferred until the next response or
+    /// <see cref="WriteOwed"/>. Sending it separately would double the system calls on both sides.
     /// </summary>
     public void AcknowledgeProbe(bool areResponsesDue)
     {
@@ -162,8 +164,8 @@ internal sealed class FrameWriter
     }
 
     /// <summary>
-    /// Whether this response is the only one that waits for the connection. Its thread can then send without being kept
-    /// busy by other responses.
+    /// Whether this response is the only one that waits for the connection's window or for buffer space. Its handler
+    /// can then flush on its own thread, without being kept busy sending the data of other responses.
     /// </summary>
     public bool IsAloneInQueue(Http2Response response)
     {
@@ -324,7 +326,10 @@ internal sealed class FrameWriter
             stream.Closed();
     }
 
-    /// <summary>Advances a response outside its handler, and resumes the handler if enough has been sent.</summary>
+    /// <summary>
+    /// Writes more frames of a waiting response on behalf of its handler. Resumes the handler's pending flush once the
+    /// unsent bytes have dropped to half of the limit.
+    /// </summary>
     private void AdvanceLater(Http2Response response)
     {
         Advance(response);

@@ -16,7 +16,9 @@ namespace EtcdNet.Hosting.Http.Gateway;
 /// that the client cannot mistake the partial body for a complete one.
 /// </remarks>
 /// <param name="exchange">The client.</param>
-/// <param name="unsplitBytesMax">How much JSON is buffered where a message should not be split.</param>
+/// <param name="unsplitBytesMax">
+/// The buffer limit for JSON that should be sent in one piece: a line of an HTTP/1.1 stream, or an HTTP/1.0 response.
+/// </param>
 /// <param name="log">Receives the cause of an abort, which an HTTP client cannot be given.</param>
 internal sealed class GatewayResponse(GatewayExchange exchange, long unsplitBytesMax, ILogger log)
 {

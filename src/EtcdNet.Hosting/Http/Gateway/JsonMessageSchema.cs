@@ -19,7 +19,7 @@ internal sealed class JsonMessageSchema
         Fields = [.. message.Fields.InDeclarationOrder().Select(static (field, index) => new JsonField(field, index))];
         foreach (JsonField field in Fields)
         {
-            // The JSON name wins, as in protojson.
+            // If one field's JSON name equals another field's proto name, the JSON name wins, as in protojson.
             _byName[field.Descriptor.JsonName] = field;
             _byName.TryAdd(field.Descriptor.Name, field);
         }

@@ -17,7 +17,9 @@ namespace EtcdNet.Hosting.Http.Gateway;
 /// response and pads every brace.
 /// </remarks>
 /// <param name="output">Receives the JSON.</param>
-/// <param name="escapeHtml">Whether to escape <c>&lt; &gt; &amp;</c> in strings, as streams require.</param>
+/// <param name="escapeHtml">
+/// Whether to escape <c>&lt; &gt; &amp;</c> in strings, as etcd does in streamed responses.
+/// </param>
 internal readonly ref struct JsonMessageWriter(PooledBuffer output, bool escapeHtml)
 {
     private const int NumberBytesMax = 20;

@@ -97,7 +97,10 @@ internal sealed class WebSocketExchange : GatewayExchange
         return CloseAsync(WebSocketCloseStatus.InternalServerError, Encoding.UTF8.GetString(truncated[..length]));
     }
 
-    /// <summary>Kestrel offers WebSockets over HTTP/2 (RFC 8441), and browsers then use nothing else.</summary>
+    /// <summary>
+    /// Returns the request's extended CONNECT feature if it opens a WebSocket over HTTP/2 (RFC 8441), or null. Kestrel
+    /// advertises this mechanism, and browsers then use it instead of an HTTP/1.1 upgrade.
+    /// </summary>
     private static IHttpExtendedConnectFeature? ExtendedConnect(HttpContext context) =>
         context.Features.Get<IHttpExtendedConnectFeature>() is { IsExtendedConnect: true } connect
         && connect.Protocol.Equals("websocket", StringComparison.OrdinalIgnoreCase) ? connect : null;

@@ -23,7 +23,9 @@ internal sealed class EventWriter(HttpContext context, TimeProvider time, Cancel
             ? path[KeyRequestParser.StorePrefix.Length..]
             : path;
 
-    /// <summary>Sends an event. If the response has not started and the event is small, it sets the length.</summary>
+    /// <summary>
+    /// Sends an event. If the response has not started and the event is small, it also sets Content-Length.
+    /// </summary>
     public async ValueTask WriteAsync(V2Event change)
     {
         _now = time.GetUtcNow().UnixNanoseconds();
@@ -91,7 +93,7 @@ internal sealed class EventWriter(HttpContext context, TimeProvider time, Cancel
         if (node.Expiration == 0)
             return;
         Field("expiration").AppendTime(node.Expiration);
-        // etcd adds a second for any remainder, even a negative one.
+        // Round the TTL as etcd does: add a second for any remainder, even a negative one.
         (long seconds, long remainder) = Math.DivRem(unchecked(node.Expiration - _now), NanosecondsPerSecond);
         long ttl = remainder == 0 ? seconds : seconds + 1;
         if (ttl != 0)

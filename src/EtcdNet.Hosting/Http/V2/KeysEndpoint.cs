@@ -78,7 +78,7 @@ internal sealed class KeysEndpoint(
         bool hasSlot = false;
         try
         {
-            // Only the result shows whether a read is a large listing.
+            // Read before taking a ListingLimiter slot, because only the result shows whether the listing is large.
             V2Result? result = await service.DoAsync(request, context.RequestAborted).ConfigureAwait(false);
             bool isLarge = ListingLimiter.IsLarge(result.Event?.Node);
             hasSlot = isLarge && _listings.TryEnter();
@@ -116,17 +116,20 @@ internal sealed class KeysEndpoint(
             Deny(context);
     }
 
-    /// <summary>Runs a write, or returns null if it could affect a plain key at the requested path.</summary>
+    /// <summary>
+    /// Runs a write for a client that has access only to a directory at the path. Returns null, which denies the
+    /// request, if the write could affect a plain key (not a directory) at the requested path.
+    /// </summary>
     private async ValueTask<V2Result?> WriteDirectoryAsync(Request request, CancellationToken cancellation)
     {
-        // Conditions apply only to plain keys, and a failed one reveals the value.
+        // prevIndex and prevValue apply only to plain keys, and the error of a failed comparison reveals the value.
         if (request.PrevIndex > 0 || request.PrevValue.Length > 0)
             return null;
         if (request.Method == "PUT")
         {
             if (!request.Dir || request.PrevExist || request.Refresh)
                 return null;
-            // Otherwise the new directory would replace a plain key.
+            // Require that the path does not exist, because the new directory would otherwise replace a plain key.
             request.PrevExist = false;
         }
         else if (request.Method == "DELETE")

@@ -5,14 +5,17 @@ using Microsoft.AspNetCore.Http;
 
 namespace EtcdNet.Hosting.Http.V2;
 
-/// <summary>Limits the large listings in memory. Each is a copy of a subtree until its response is written.</summary>
+/// <summary>
+/// Limits how many large directory listings are in memory at once. Each holds a copy of a subtree, and occupies one
+/// slot until its response is written.
+/// </summary>
 [SuppressMessage("Design", "CA1001", Justification = "A SemaphoreSlim without a wait handle needs no disposal.")]
 internal sealed class ListingLimiter
 {
     /// <summary>The maximum number of concurrent large listings.</summary>
     public const int SlotCount = 4;
 
-    // Smaller listings need no slot, so that clients that stop reading cannot delay them.
+    // Listings up to this size need no slot, so they are not delayed when stalled clients hold all slots.
     private const int SmallBytesMax = 64 << 10;
     private const int NodeBytes = 128;
 

@@ -83,7 +83,8 @@ internal sealed class StatsEndpoint : IPeerObserver
             .Append(",\"leaderInfo\":{\"leader\":").AppendQuoted(status.Leader == 0 ? "" : $"{status.Leader:x}");
         lock (_gate)
         {
-            // A member without peers sends no appends, and has led since it started.
+            // Refresh the leader only if an append has been sent or received. A member without peers sends none, and
+            // has been the leader since it started, so it keeps its start time.
             if (_leader != 0 && status.Leader != 0)
                 NoteLeader(status.Leader);
             return json.Append(",\"uptime\":").AppendQuoted(GoValue.FormatDuration(_time.GetUtcNow() - _leaderSince))

@@ -60,7 +60,7 @@ internal sealed class V2Endpoints
         try
         {
             await RouteAsync(context).ConfigureAwait(false);
-            // The web server would send the buffered response without a deadline.
+            // Flush a buffered response here, because Kestrel would send it without a deadline.
             if (context.Response is { HasStarted: false, ContentLength: > 0 })
                 await new WriteDeadline(_time).FlushAsync(context, context.RequestAborted).ConfigureAwait(false);
         }

@@ -23,7 +23,7 @@ internal readonly struct WriteDeadline(TimeProvider time)
         }
         TimeSpan left = Limit - time.GetElapsedTime(_start);
         using var expiry = new CancellationTokenSource(left > TimeSpan.Zero ? left : TimeSpan.Zero, time);
-        // The abort completes the flush.
+        // At the deadline, abort the request, which makes the pending flush complete.
         using (expiry.Token.Register(context.Abort))
             await flush.ConfigureAwait(false);
         expiry.Token.ThrowIfCancellationRequested();

@@ -76,7 +76,10 @@ internal sealed class CertificatePolicies
 
     private static int SkipCount(BigInteger value) => value < 0 || value > int.MaxValue ? int.MaxValue : (int)value;
 
-    /// <summary>The policies that are valid for this certificate; null once a certificate had no policies.</summary>
+    /// <summary>
+    /// Returns the expected policies that this certificate also asserts, taking anyPolicy into account. Returns null if
+    /// this certificate or an earlier one in the path has no policies.
+    /// </summary>
     private HashSet<string>? Intersect(HashSet<string>? expected, bool allowsAnyPolicy)
     {
         if (expected is null || _policies.Count == 0)

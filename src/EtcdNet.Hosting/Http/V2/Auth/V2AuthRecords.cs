@@ -91,7 +91,8 @@ internal sealed class V2AuthRecords(V2Service service)
 
     private async ValueTask<bool> WriteAsync(Request request, CancellationToken cancellation)
     {
-        // Each etcd process sends these requests before its first auth write, and they advance the store's index.
+        // Like etcd, try to create the auth directories and the "enabled" key before the process's first auth write.
+        // These requests advance the store's index, so omitting them would make it differ from etcd's.
         if (!_hasLayout)
         {
             foreach (string path in s_directories)

@@ -35,7 +35,7 @@ internal sealed class V2Authorizer(V2Service service, bool clientCertAuth, int b
         {
             if (!await _records.IsEnabledAsync(cancellation).ConfigureAwait(false))
                 return V2KeyAccess.Granted;
-            // The store resolves "..", so such a key could match a prefix and then leave it.
+            // The store resolves "..", so "/app/../secret" would match the pattern "/app/*" but access "/secret".
             if (key.Contains("..", StringComparison.Ordinal) && Array.IndexOf(key.Split('/'), "..") >= 0)
                 return V2KeyAccess.Denied;
             V2User? user = await AuthenticateAsync(context).ConfigureAwait(false);
