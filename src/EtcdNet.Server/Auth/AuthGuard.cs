@@ -128,7 +128,8 @@ public sealed class AuthGuard(AuthStore store, LeaseStore leases, ITokenProvider
             if (!admission.Auth.IsAdmin(admission.Caller))
                 Check(admission, access, keys);
         }
-        // as in etcd, only the per-key check rejects a stale token, so root and empty leases accept it
+        // As in etcd, only the per-key check rejects a token from an older auth revision. Such a token is therefore
+        // accepted for a root user and for a lease without keys.
         while (!IsStillValid(admission, ++attempt, context));
     }
 
@@ -175,8 +176,9 @@ public sealed class AuthGuard(AuthStore store, LeaseStore leases, ITokenProvider
     }
 
     /// <summary>
-    /// Returns the caller together with a matching auth state. Validating a token may wait for entries to be applied,
-    /// and those entries may create the token's user.
+    /// Returns the caller and the auth state that was current while the caller was identified. Validating a token may
+    /// wait for entries to be applied, and those entries may create the token's user, so it is repeated if the auth
+    /// state changes.
     /// </summary>
     /// <exception cref="EtcdException">
     /// InvalidAuthToken, or AuthOldRevision if the auth state keeps changing.

@@ -32,7 +32,9 @@ internal static class Bcrypt
             ? ((hash[4] - '0') * 10) + (hash[5] - '0')
             : null;
 
-    /// <summary>Returns a short password for which <see cref="Verify"/> has the same result.</summary>
+    /// <summary>
+    /// Shortens a very long password, to save memory, without changing the result of <see cref="Verify"/>.
+    /// </summary>
     public static string Shorten(string password) =>
         password.Length <= PasswordBytesMax + 1 ? password
         : password.Contains('\0') ? "\0"

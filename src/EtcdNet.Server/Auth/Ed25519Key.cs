@@ -126,7 +126,9 @@ internal sealed partial class Ed25519Key : SecurityKey, ICryptoProvider
         }
     }
 
-    /// <summary>Creates a key, which is always the first call into libcrypto.</summary>
+    /// <summary>
+    /// Creates a native key. This is always the first call into libcrypto, so a missing library is reported here.
+    /// </summary>
     private static NativeKey Load(Func<NativeKey> create)
     {
         const string Missing = "Ed25519 requires Linux with OpenSSL 3";

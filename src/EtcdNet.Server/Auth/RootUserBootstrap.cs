@@ -88,8 +88,9 @@ internal sealed class RootUserBootstrap(
     }
 
     /// <summary>
-    /// Returns whether steps remain to be run. Once a user exists, key writes are ignored: a member without this
-    /// account configured may already serve clients, and stopping would leave the cluster unprotected.
+    /// Returns whether steps remain to be run. Before the first user exists, a key write shows that the cluster is not
+    /// new. Later key writes do not stop the procedure: a member without this account configured may already serve
+    /// clients, and stopping would leave the cluster unprotected.
     /// </summary>
     private bool IsOpen(AuthView auth) => !auth.Enabled && HasOnlySteps(auth) && (auth.Revision > 2 || machine.Store.CurrentRevision <= 1);
 

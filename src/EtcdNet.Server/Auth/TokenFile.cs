@@ -42,7 +42,7 @@ internal sealed class TokenFile(string path, string member, DateTimeOffset lastW
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
-            // Clients authenticate again.
+            // The older release's tokens are lost, so their clients have to log in again.
         }
         string store = Path.GetDirectoryName(path)!;
         string[] parents = [store, Path.GetDirectoryName(store)!, dataDirectory];

@@ -4,7 +4,8 @@ using EtcdNet.Storage.WriteAhead;
 namespace EtcdNet.Server.Backups;
 
 /// <summary>
-/// A position in a chain of log files, and the rules that relate the chain to the WAL.
+/// The position up to which a chain has been archived, and the rules that relate the chain to the WAL. A chain is a
+/// sequence of archived log files that continues a backup without a gap.
 /// </summary>
 /// <remarks>
 /// A restored cluster can have the same IDs and indexes as its predecessor, but request IDs never repeat. Each file
@@ -31,7 +32,8 @@ internal sealed record ArchiveChain(BackupName Backup, ulong Next, ulong HeldFro
     {
         ulong first = wal.Reader.FirstIndex;
         ArchiveChain position = After(backup, file);
-        // Only the first file after a leader's snapshot has no request. It borders on the beginning of the WAL.
+        // Only the first file after a leader's snapshot has no request to compare. The WAL continues such a file if it
+        // begins with the entry that follows the file.
         if (!file.Any(IsRequest) && file[0].Index != first)
             return position.Next == first ? position : null;
         try
@@ -80,7 +82,8 @@ internal sealed record ArchiveChain(BackupName Backup, ulong Next, ulong HeldFro
                 break;
         }
         entries.Reverse();
-        // The backup contains this entry, so a restore compares only its index and term.
+        // If the WAL no longer has the backup's last entry, write a placeholder without data. The backup already
+        // contains that entry, so a restore compares only its index and term.
         return entries.Count > 0 ? entries : [new Entry(EntryType.Normal, last.Term, last.Index, default)];
     }
 

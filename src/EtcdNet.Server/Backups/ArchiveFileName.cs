@@ -49,7 +49,10 @@ public sealed partial record ArchiveFileName(BackupName Chain, ulong First, ulon
     /// <param name="index">The last index in the backup.</param>
     public bool IsOf(BackupName backup, ulong index) => Last <= index || (After >= backup.Sequence && Time >= backup.Time);
 
-    /// <summary>Whether a restore of the backup can need this file: same chain, and written after it began.</summary>
+    /// <summary>
+    /// Whether a restore of the backup can need this file: the backup is not older than the file's chain, and the file
+    /// was written after the backup began.
+    /// </summary>
     internal bool IsNeededBy(BackupName backup) => backup.Sequence >= Chain.Sequence && backup.Sequence <= After;
 
     /// <summary>Formats the file name.</summary>

@@ -8,15 +8,17 @@ namespace EtcdNet.Server.Backups;
 /// supplies candidates: it may lack files, or contain files that are damaged or gone. Not thread-safe.
 /// </summary>
 /// <remarks>
-/// Verification survives restarts without extra files. Number N + 1 is used only after backup N was verified, and
-/// otherwise a number is skipped, so a backup with a direct successor need not be read again to be counted.
+/// The sequence numbers record which backups were verified, so that this survives restarts without extra files. Number
+/// N + 1 is used only after backup N was verified; otherwise that number is skipped. If backup N + 1 exists, backup N
+/// therefore counts toward the retention without being read again.
 /// </remarks>
 internal sealed class BackupCatalog(BackupOwner owner, IBackupTarget target, TimeProvider time, ILogger log)
 {
     private readonly Dictionary<BackupName, State> _backups = [];
     private readonly HashSet<ulong> _otherClusters = [];
 
-    // Attempts since the last success. They stay discarded even if they vanish from the listing and reappear.
+    // Backups that failed since the last success. They stay discarded even if they vanish from the listing and
+    // reappear.
     private readonly HashSet<BackupName> _rejected = [];
 
     // Backups that were missing from the first listing although they are newer than the ones in it.
@@ -114,7 +116,8 @@ internal sealed class BackupCatalog(BackupOwner owner, IBackupTarget target, Tim
     }
 
     /// <summary>
-    /// Returns the backups that count toward the retention. Verifies each backup that has no direct successor.
+    /// Returns the backups that count toward the retention. An unread backup N is verified first, unless backup N + 1
+    /// shows that it was verified earlier.
     /// </summary>
     public async Task<IReadOnlySet<BackupName>> FindCountedAsync(CancellationToken cancellation)
     {
@@ -180,14 +183,15 @@ internal sealed class BackupCatalog(BackupOwner owner, IBackupTarget target, Tim
     }
 
     /// <summary>
-    /// Returns whether archived log files were named while the listing lacked this backup. Such files carry a lower
-    /// number, and a restore from this backup rejects them. The backup therefore must not replace the older backup that
-    /// they continue.
+    /// Returns whether log files were archived while this backup was missing from the listing. The names of such files
+    /// contain an older backup's sequence number, so a restore from this backup rejects them. This backup therefore
+    /// must not replace the older backup that the files continue.
     /// </summary>
     private bool IsUnknownToLog(BackupName backup)
     {
         IReadOnlyList<ArchiveFileName> files = owner.SegmentsIn(Files);
-        // The times of log files never decrease, so after the clock was corrected they say nothing about the order.
+        // Ignore log files dated in the future. Their times never decrease, so after the clock was set back they do not
+        // show whether a file was written before or after the backup.
         DateTimeOffset now = time.GetUtcNow();
         return (files.Count > 0 && _listedLate.Contains(backup)) || files.Any(file =>
             file.Chain.Time < backup.Time && file.Time > backup.Time && file.Time <= now

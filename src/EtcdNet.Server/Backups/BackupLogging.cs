@@ -6,7 +6,10 @@ namespace EtcdNet.Server.Backups;
 /// <summary>Fields that the log lines about backups share.</summary>
 internal static class BackupLogging
 {
-    /// <summary>Describes a failure. A failed backup disk does not stop the member, so that part is omitted.</summary>
+    /// <summary>
+    /// Describes a failure. For a disk failure it omits the part of the message that says that the member stops,
+    /// because a failed backup disk does not stop the member.
+    /// </summary>
     public static string Reason(Exception error) =>
         error is DiskFailedException failed ? failed.Summary : error.Message;
 

@@ -15,7 +15,8 @@ internal sealed class BackupPruner(
     TimeProvider time,
     ILogger log)
 {
-    // One locked file must not block the others, but a destination that forbids all deletions may have many files.
+    // Deletion continues after a failure, because one locked file must not block the others. It stops after this many
+    // failures, because a destination that forbids all deletions may have many files.
     private const int FailuresMax = 10;
 
     /// <summary>Prunes after a backup was saved and verified.</summary>
@@ -29,7 +30,10 @@ internal sealed class BackupPruner(
     }
 
     /// <summary>Prunes before a failed backup is retried.</summary>
-    /// <param name="isFull">Also delete the backup that the missing one would replace under a count limit.</param>
+    /// <param name="isFull">
+    /// Whether the destination is full. If so, the backup to be retried already counts toward the maximum number of
+    /// backups, so that the backup that it would replace is deleted first.
+    /// </param>
     /// <param name="cancellation">Cancels the work.</param>
     /// <returns>Whether a file was deleted.</returns>
     public async Task<bool> BeforeRetryAsync(bool isFull, CancellationToken cancellation)
@@ -89,7 +93,8 @@ internal sealed class BackupPruner(
     private IEnumerable<ArchiveFileName> UnneededLogFiles()
     {
         IReadOnlyList<BackupName> kept = catalog.Kept;
-        // Later files stay even if no known backup needs them, because the listing may lack their backup.
+        // Keep log files written since the newest verified backup began, even if no known backup needs them. The backup
+        // that needs them may be missing from the listing.
         long newest = catalog.Newest?.Sequence ?? 0;
         return owner.SegmentsIn(catalog.Files).Where(piece =>
             archive?.IsAbandoned(piece.Chain) == true

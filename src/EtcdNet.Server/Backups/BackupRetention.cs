@@ -27,7 +27,8 @@ public readonly record struct BackupRetention(int Count, TimeSpan Age)
                 surplus.Add(backup);
             if (isVerified?.Invoke(backup) ?? true)
                 (highest, newer) = (Math.Max(highest, backup.Revision), newer + 1);
-            // Space is needed, and a damaged file takes as much of it as an intact one.
+            // When space is needed for a pending backup, an unverified file counts too: it takes as much space as an
+            // intact one.
             else if (pending > 0)
                 newer++;
         }

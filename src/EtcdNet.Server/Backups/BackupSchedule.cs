@@ -91,7 +91,7 @@ internal sealed class BackupSchedule
             await SaveAsync(snapshots, cancellation).ConfigureAwait(false);
     }
 
-    /// <summary>Saves a backup if one is due, and returns the time until the next step.</summary>
+    /// <summary>Saves a backup if one is due, and returns the time to wait before the next call.</summary>
     private async Task<TimeSpan> StepAsync(DatabaseSnapshots snapshots, CancellationToken cancellation)
     {
         await InspectAsync(cancellation).ConfigureAwait(false);
@@ -100,7 +100,7 @@ internal sealed class BackupSchedule
         if (age < spacing)
             return Backoff.Min(spacing - age.Value, s_inspectionInterval);
         BackupName saved = await SaveOrPruneAsync(snapshots, cancellation).ConfigureAwait(false);
-        // Early backups in quick succession are spaced further and further apart.
+        // If backups are needed ahead of schedule in quick succession, double the minimum delay between them.
         if (age < Backoff.Min(_interval, 2 * Backoff.Limit))
             _early.Next(Backoff.Limit);
         else
@@ -119,14 +119,20 @@ internal sealed class BackupSchedule
             Archive?.Confirm(newest);
     }
 
-    /// <summary>Null without a backup, or if the clock was set back, which must not postpone backups.</summary>
+    /// <summary>
+    /// Returns the age of the last backup. Returns null, which makes a backup due, if there is none or if the clock was
+    /// set back to before it.
+    /// </summary>
     private TimeSpan? AgeOfLastBackup()
     {
         TimeSpan? age = _time.GetUtcNow() - (_catalog.LastSaved ?? _catalog.Newest)?.Time;
         return age >= TimeSpan.Zero ? age : null;
     }
 
-    /// <summary>While failed attempts leave files that cannot be deleted, retries slow down to the interval.</summary>
+    /// <summary>
+    /// Returns the delay before a failed backup is retried. While failed attempts leave files that cannot be deleted,
+    /// the delay may grow up to the backup interval or one day, so that fewer such files accumulate.
+    /// </summary>
     private TimeSpan NextRetry()
     {
         bool leavesFiles = _catalog.Discarded is [var last, ..] && last.Sequence > (_catalog.Newest?.Sequence ?? 0);

@@ -32,7 +32,10 @@ internal static class BackupVerifier
         return bytes;
     }
 
-    /// <summary>Hashes the previous tail and the chunk except for their last 32 bytes, and returns these.</summary>
+    /// <summary>
+    /// Hashes <c>tail</c> followed by <c>chunk</c>, except for the last 32 bytes, which may be the file's checksum.
+    /// Returns those bytes as the next tail.
+    /// </summary>
     private static byte[] HashAllButTail(IncrementalHash hash, ReadOnlySpan<byte> tail, ReadOnlySpan<byte> chunk)
     {
         int content = Math.Max(0, tail.Length + chunk.Length - ChecksumBytes);

@@ -95,7 +95,7 @@ public sealed class DirectoryTarget(string directory, Func<IDisk> newDisk) : IBa
         // Remove partial files that a killed process left.
         foreach (string unfinished in disk.List(directory).Where(file => IsUnfinished(file, name)))
             disk.Delete(Path.Combine(directory, unfinished));
-        // A quarter more than the reserve, so that a backup does not bring the member to the brink of NOSPACE.
+        // Leave 125% of the member's disk reserve free, so that a backup does not bring the member close to NOSPACE.
         long reserved = _reserves.Where(reserve => SharesVolume(disk, reserve.Directory))
             .Select(static reserve => reserve.Bytes + (reserve.Bytes / 4)).DefaultIfEmpty().Max();
         long free = disk.FreeBytes(directory);

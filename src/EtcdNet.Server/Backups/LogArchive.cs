@@ -7,8 +7,8 @@ namespace EtcdNet.Server.Backups;
 
 /// <summary>
 /// Copies applied entries from the WAL to a backup destination (<c>--backup-log</c>), so that every revision between
-/// backups can be restored. A hold keeps WAL segments until they are archived. If entries are lost anyway, the archive
-/// reports a gap and the next backup starts a new chain. Thread-safe.
+/// backups can be restored. A <c>WalHold</c> keeps WAL segments until they are archived. If entries are lost anyway,
+/// the archive reports a gap and the next backup starts a new chain of log files. Thread-safe.
 /// </summary>
 internal sealed class LogArchive : IDisposable
 {
@@ -112,7 +112,10 @@ internal sealed class LogArchive : IDisposable
             ? Task.CompletedTask
             : TryAsync(() => ExclusivelyAsync(() => ResumeAsync(files, cancellation), cancellation), cancellation);
 
-    /// <summary>Call before a backup pins its state. Files that are named from now on carry its number.</summary>
+    /// <summary>
+    /// Records a backup's sequence number, which the names of later log files contain. Call before the backup pins its
+    /// state.
+    /// </summary>
     public void Announce(long sequence)
     {
         lock (_gate)
@@ -143,7 +146,7 @@ internal sealed class LogArchive : IDisposable
             ? Task.CompletedTask
             : TryAsync(() => ExclusivelyAsync(() => CopyNextFileAsync(0, cancellation), cancellation), cancellation);
 
-    /// <summary>Records that a backup is verified: its chain can be restored from it on.</summary>
+    /// <summary>Records that a backup is verified, so that it and the log archived after it can be restored.</summary>
     public void Confirm(BackupName backup)
     {
         lock (_gate)

@@ -25,7 +25,8 @@ internal sealed class CheckpointScheduler
     private volatile bool _isRunning;
     private ulong _index;
 
-    // Positions in the log, in bytes written since startup. A checkpoint covers only the applied part of the log.
+    // How much of the WAL was written, and how much was applied, when the newest checkpoint began. Both are in bytes
+    // since startup. A checkpoint covers only the applied part.
     private long _writtenAtNewest;
     private long _appliedAtNewest;
     private bool _keepsLongLog;
@@ -50,7 +51,7 @@ internal sealed class CheckpointScheduler
         _keepsLongLog = storage.Checkpointer.LowestNeededIndex <= _index;
     }
 
-    /// <summary>A checkpoint has begun and its log has not been released yet. Any thread.</summary>
+    /// <summary>Whether a checkpoint has begun and the WAL that it covers is not released yet. Any thread.</summary>
     public bool IsRunning => _isRunning;
 
     /// <summary>
@@ -130,7 +131,8 @@ internal sealed class CheckpointScheduler
         _index = _storage.Machine.ConsistentIndex;
         _writtenAtNewest = _storage.Log.WrittenBytes;
         long applied = _writtenAtNewest - _storage.Entries.BytesAfter(_index);
-        // The log is kept from the older checkpoint on, which may be far back after a slow checkpoint.
+        // The WAL is kept from the older of the two kept checkpoints on, which may be far back after a slow checkpoint.
+        // The next checkpoint then frees a lot of space.
         _keepsLongLog = (applied - _appliedAtNewest) / 2 >= _intervalBytes;
         _appliedAtNewest = applied;
         _log.Information("checkpoint begins; applied index {AppliedIndex}", _index);

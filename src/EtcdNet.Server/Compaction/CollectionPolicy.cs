@@ -10,8 +10,9 @@ namespace EtcdNet.Server.Compaction;
 internal readonly record struct StoreUsage(long InUseBytes, long DeadBytes, long DeadRecords, bool IsDiskShort);
 
 /// <summary>
-/// Decides when dead records are collected and how fast. Collection rewrites the live records in front of the dead
-/// ones, so it trades disk writes against size: the closer the store is to a limit, the less dead space is tolerated.
+/// Decides when dead records are collected and how fast. Collection scans the store from its oldest record and rewrites
+/// the live records that it passes, so it trades disk writes against size: the closer the store is to a limit, the less
+/// dead space is tolerated.
 /// </summary>
 /// <param name="deadBytesMin">Less dead space than this is never collected.</param>
 /// <param name="quotaBytes">The store's quota; negative for no limit.</param>
@@ -28,7 +29,8 @@ internal sealed class CollectionPolicy(long deadBytesMin, long quotaBytes, long 
     // Scanning 8 bytes for each written byte keeps the store below 8/7 of the bytes in use, whatever the write rate.
     private const int ScanRatioMax = 8;
 
-    // Collection yields to writes until it is this far behind, or a quarter of the store if that is more.
+    // Collection pauses for writes until its backlog of bytes to scan exceeds both this size and a quarter of the bytes
+    // in use.
     private const long BacklogBytesMin = 16L << 20;
     private const int BacklogShare = 4;
 
@@ -61,7 +63,8 @@ internal sealed class CollectionPolicy(long deadBytesMin, long quotaBytes, long 
         long owed = bytes * Math.Min(ratio, ScanRatioMax);
         _backlog += owed;
         IsBehind = _backlog > Math.Max(BacklogBytesMin, usage.InUseBytes / BacklogShare);
-        // Twice the owed amount also reduces a backlog from the time when collection could not run.
+        // Scan twice what these writes require, to also reduce the backlog that built up while collection could not
+        // run.
         RequiredBytes = IsBehind ? Math.Min(RequiredBytes + (2 * owed), SliceBytesMax) : 0;
     }
 

@@ -18,19 +18,20 @@ namespace EtcdNet.Server.Compaction;
 /// </summary>
 internal sealed class Housekeeping : IHousekeeping
 {
-    // Under a small quota, dead space of 1/16 of the quota is already collected.
+    // Caps the minimum dead space for a collection at 1/16 of the quota, which matters if the quota is small.
     private const int QuotaShare = 16;
 
-    // Kept small, because each record may need a disk read.
+    // The compactor's budget between two checks of the clock. It is small, because each record may need a disk read.
     private const int RecordsPerStep = 20;
 
     private const double NearQuotaFraction = 0.75;
 
-    // Compacting one write costs two units of the compactor's budget. Near a quota, slices do twice that.
+    // The compactor's budget counts keys visited and records released, so compacting one write costs two units. Near a
+    // quota, a slice spends twice that for each new write, so that compaction outpaces the writes.
     private const int UnitsPerWrite = 4;
     private const int RequiredUnitsMax = 50_000;
 
-    // Deleting a WAL segment takes tens of milliseconds.
+    // How often to check whether WAL segments have been deleted. Deleting one takes tens of milliseconds.
     private static readonly TimeSpan s_releaseCheck = TimeSpan.FromMilliseconds(10);
 
     private readonly MemberStorage _storage;
@@ -111,7 +112,7 @@ internal sealed class Housekeeping : IHousekeeping
         _entries.Trim(_core.Applier.IsLightlyLoaded);
         _checkpoints.Poll();
         _hasher.Step();
-        // The compactor waits for the hashes, and above a quota the writes wait for the compactor.
+        // Above a quota, writes wait for the compactor, which waits for the hashes. Skip the hashes to unblock them.
         if (_hasher.IsBusy && _usedQuota() > 1 && !_storage.Machine.Alarms.HasNoSpace)
             _hasher.CancelPending();
         _collector.Observe();
@@ -175,7 +176,7 @@ internal sealed class Housekeeping : IHousekeeping
         return true;
     }
 
-    // A defragmentation starts the checkpoints that release its space itself.
+    // During a defragmentation, collected space does not make a checkpoint due: the defragmentation starts its own.
     private bool IsCheckpointDue => _checkpoints.IsDueForLog || (!IsDefragmenting && _checkpoints.IsDueForStore);
 
     // Earlier compactions finish first, so that the defragmentation reclaims their space.
@@ -214,7 +215,8 @@ internal sealed class Housekeeping : IHousekeeping
         if (!_storage.Machine.Compactor.HasWork)
             return false;
         bool isUrgent = IsNearQuota;
-        // Collection cannot run during a pass, so passes that follow each other directly would starve it.
+        // Collection cannot run during a compaction pass. If it is behind, delay the next pass so that it is not
+        // starved.
         if (!isUrgent && !_storage.Machine.Compactor.IsRunning && _collector is { IsBehind: true, IsCollecting: true })
             return false;
         long started = Stopwatch.GetTimestamp();

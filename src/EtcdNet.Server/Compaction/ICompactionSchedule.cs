@@ -17,7 +17,7 @@ internal interface ICompactionSchedule
 
     /// <summary>
     /// Records that the due compaction is complete, whichever member proposed it. After a failure this is not called,
-    /// so the compaction is due again at the next step.
+    /// so the compaction is still due at the next check.
     /// </summary>
     void Done(long compacted, TimeSpan elapsed);
 }

@@ -7,17 +7,18 @@ using Serilog;
 namespace EtcdNet.Server.Compaction;
 
 /// <summary>
-/// Reclaims dead space in the store, one slice at a time. Files are deleted only two checkpoints later, because older
-/// checkpoints still need them. Runs on the applier's thread.
+/// Reclaims dead space in the store, one slice (a few milliseconds of work) at a time. Files are deleted only two
+/// checkpoints later, because older checkpoints still need them. Runs on the applier's thread.
 /// </summary>
 internal sealed class StoreCollector
 {
-    // A few hundred records, which take a fraction of a slice.
+    // The bytes scanned between two checks of the clock: a few hundred records, which take a fraction of a slice.
     private const long BytesPerStep = 32 << 10;
 
     private const int CheckpointsToRelease = 2;
 
-    // On a disk that is filling up, at most 1/8 of the reserve is collected before checkpoints have released it.
+    // On a disk that is filling up, collection pauses when the collected space that checkpoints have not released yet
+    // reaches 1/8 of the disk reserve.
     private const int UnreleasedReserveShare = 8;
 
     private readonly MemberStorage _storage;
@@ -93,7 +94,9 @@ internal sealed class StoreCollector
     /// <summary>
     /// Records the end of a checkpoint. Storing it released the files that only the evicted checkpoint needed.
     /// </summary>
-    /// <param name="isStored">False if it was discarded; the snapshot that replaces the store then starts over.</param>
+    /// <param name="isStored">
+    /// False if the checkpoint was discarded because a snapshot from the leader replaces the store.
+    /// </param>
     public void CheckpointEnded(bool isStored)
     {
         _collectedAtOlder = isStored ? _collectedAtNewest : _collectedAtRunning;
@@ -124,7 +127,10 @@ internal sealed class StoreCollector
     public bool CollectIfWorthwhile(MaintenanceThrottle pace) =>
         _isCollecting = _policy.IsWorthwhile(Usage) && MayMove && Collect(pace) > 0;
 
-    /// <summary>Requests a slice, because there may be new dead space or new space to work in.</summary>
+    /// <summary>
+    /// Requests another slice of collection, because there may be more dead space to reclaim or more free disk space to
+    /// move records to.
+    /// </summary>
     public void Resume() => _isCollecting = true;
 
     /// <summary>Records that automatic collection cannot run at present.</summary>

@@ -107,7 +107,7 @@ internal sealed class ConsensusThreads
         if (Failed.IsCompleted)
             return false;
         stop();
-        // The thread may be waiting for one that has failed.
+        // Join with a timeout, because this thread may be waiting forever for another thread that has failed.
         Thread? thread = _threads.Find(thread => thread.Name == name);
         bool hasEnded = thread is null;
         while (!hasEnded && !Failed.IsCompleted)
@@ -148,7 +148,7 @@ internal sealed class ConsensusThreads
         }
         catch (OutOfMemoryException)
         {
-            // The owner still has to learn of the failure.
+            // Logging failed, but the failure must still be reported to the owner below.
         }
         Fail(error);
     }

@@ -60,8 +60,8 @@ internal sealed class MemberCore : IDisposable
         {
             Stopped = Stopped,
         };
-        // Read rounds also start at a random number, so that responses meant for a previous process or another member
-        // are not mistaken for ours.
+        // Like request IDs, the numbers of ReadIndex rounds start at a random value, so that responses meant for a
+        // previous process or another member are not mistaken for ours.
         Reads = new ReadIndexGate(BitOperations.RotateLeft(settings.FirstRequestId, 32), State, Loop.ReadIndex, settings.Proposals.RequestTimeout, time);
         Writer = new WalWriter(parts.Wal, parts.Entries, Loop.Incoming, router, inlineThread, time);
         ulong committed = parts.Entries.InitialState().HardState.Commit;
@@ -282,7 +282,9 @@ internal sealed record CoreSettings
     /// <summary>How long the WAL is retained for a follower that acknowledges nothing after a snapshot.</summary>
     public required TimeSpan CatchUpStallLimit { get; init; }
 
-    /// <summary>Starts blocking disk work on its own thread, because the thread pool sends heartbeats.</summary>
+    /// <summary>
+    /// Starts blocking disk work on its own thread. Blocking the thread pool could delay heartbeats, which it sends.
+    /// </summary>
     public Action<Action> RunInBackground { get; init; } = static work =>
         Task.Factory.StartNew(work, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
 

@@ -12,9 +12,10 @@ using Serilog;
 namespace EtcdNet.Server.Consensus.Apply;
 
 /// <summary>
-/// Applies committed entries in order, and is the only writer of the state machine. A batch becomes visible to readers
-/// before its clients get responses, so clients can read their own writes. Between batches the applier installs
-/// snapshots from the leader and runs housekeeping, such as compaction slices and starting checkpoints.
+/// Applies committed entries in order, and is the only writer of the state machine. Entries that are queued together
+/// are applied as one batch. A batch becomes visible to readers before its clients get responses, so clients can read
+/// their own writes. Between batches the applier installs snapshots from the leader and runs housekeeping, such as
+/// compacting for a few milliseconds or starting a checkpoint.
 /// </summary>
 internal sealed class Applier
 {
@@ -25,8 +26,9 @@ internal sealed class Applier
     private readonly IApplierOutput _output;
     private readonly TimeProvider _time;
     private readonly ILogger _log;
-    // The Raft loop hands out at most 1 MiB of entries before it waits for an acknowledgement. Those entries are
-    // applied in at most two batches, so if the loop is waiting, one batch exceeds this size and wakes it.
+    // A batch up to this size is acknowledged without waking the Raft loop. The loop hands out at most 1 MiB of entries
+    // before it waits for an acknowledgement. Those entries are applied in at most two batches, so if the loop is
+    // waiting, one batch exceeds this size and wakes it.
     private const int QuietBytesMax = 128 << 10;
 
     // Housekeeping runs only on the applier's thread, so that thread is woken after this many inline runs.
@@ -76,7 +78,9 @@ internal sealed class Applier
     /// <summary>The duration above which an apply is logged as slow (<c>--warning-apply-duration</c>).</summary>
     public TimeSpan SlowApply { get; init; } = TimeSpan.FromMilliseconds(100);
 
-    /// <summary>The number of batches that were slow, excluding the time spent in their requests.</summary>
+    /// <summary>
+    /// The number of batches whose overhead was slow: the time spent other than in applying their requests.
+    /// </summary>
     public long SlowApplies { get; private set; }
 
     /// <summary>Notified of every applied request; may be null.</summary>
@@ -124,8 +128,9 @@ internal sealed class Applier
     }
 
     /// <summary>
-    /// Completes the proposals of a failed batch, which no longer have a deadline. Call only after the applier's thread
-    /// has exited, or the member's own proposals would report "server stopped" before the cause is known.
+    /// Completes the proposals of a failed batch, which would otherwise wait forever because they can no longer time
+    /// out. Call only after the applier's thread has exited, or the member's own proposals would report "server
+    /// stopped" before the cause is known.
     /// </summary>
     public void FailClients()
     {
@@ -275,7 +280,7 @@ internal sealed class Applier
         }
         if (entry.Data.IsEmpty)
         {
-            // Raft also replaces a rejected configuration change with an empty entry.
+            // An empty entry does not always start a term: Raft also replaces a rejected configuration change with one.
             bool isFirst = entry.Term > _machine.ConsistentTerm;
             _machine.ApplyEmpty(entry.Index, entry.Term);
             if (isFirst)
@@ -345,7 +350,8 @@ internal sealed class Applier
     }
 
     /// <summary>
-    /// Warns about slow publishing and completion. The observer reports the time of the requests themselves.
+    /// Warns if a batch took too long to become visible and to notify its clients. The time spent applying its requests
+    /// is excluded, because the observer reports it.
     /// </summary>
     private void WarnWhenSlow(long started, int count)
     {

@@ -12,8 +12,8 @@ namespace EtcdNet.Server.Consensus.Loop;
 internal sealed class EntryTrimmer(
     RaftEntryLog entries, ConsensusState state, ulong catchUpEntries, ulong slack, long catchUpBytes = long.MaxValue)
 {
-    // The GC runs less often when more objects survive. Under load, keeping this much saves up to a sixth of a put's
-    // cost.
+    // The limit for a single-member cluster. The GC runs less often when more objects survive, so under load, keeping
+    // this much saves up to a sixth of a put's cost.
     private const long AloneBytesMax = 1L << 20;
 
     // With a single client the larger limit saves nothing and costs 5 MiB.

@@ -104,7 +104,8 @@ internal sealed class FollowerCatchUps(
     private void Track(CatchUp catchUp, ProgressStatus progress, ulong commitIndex)
     {
         long now = time.GetTimestamp();
-        // The transport has its own limits for a transfer that stalls, and it always reports the outcome.
+        // A snapshot in flight counts as progress: the transport detects a stalled transfer itself, and it always
+        // reports the outcome.
         if (progress.State == ProgressState.Snapshot || progress.Match > catchUp.Match)
             (catchUp.Match, catchUp.ProgressedAt) = (progress.Match, now);
         if (time.GetElapsedTime(catchUp.ProgressedAt, now) >= settings.CatchUpStallLimit)
@@ -125,8 +126,10 @@ internal sealed class FollowerCatchUps(
     }
 
     /// <summary>
-    /// Under steady writes a follower may never reach the commit index. It keeps up if it gets to what was committed
-    /// less than an election timeout ago (Raft thesis, section 4.2.1), and memory has been enough for it for a while.
+    /// Returns whether a follower keeps up with the leader. Under steady writes it may never reach the commit index, so
+    /// its progress is measured in rounds, each of which ends when it reaches the commit index from the round's start
+    /// (Raft thesis, section 4.2.1). It keeps up if a round took less than an election timeout and it has needed no
+    /// entries from the WAL for two election timeouts.
     /// </summary>
     private bool KeepsUp(CatchUp catchUp, ulong match, ulong commitIndex, long now)
     {
@@ -216,7 +219,7 @@ internal sealed class FollowerCatchUps(
 
         public long ProgressedAt { get; set; } = now;
 
-        /// <summary>When the entries in memory were last not enough for the follower.</summary>
+        /// <summary>When the follower last needed entries that were no longer in memory.</summary>
         public long NeededWalAt { get; set; } = now;
 
         /// <summary>The index that the follower has to reach to complete the current round.</summary>

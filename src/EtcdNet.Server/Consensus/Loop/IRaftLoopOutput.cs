@@ -17,7 +17,9 @@ internal interface IRaftLoopOutput
     /// <summary>Sends a snapshot message to a peer, together with the state that it describes.</summary>
     void SendSnapshot(Message message, Snapshot snapshot);
 
-    /// <summary>Reports the index that a read round must wait for.</summary>
+    /// <summary>
+    /// Reports the index that a read round (the linearizable reads that share one ReadIndex request) must wait for.
+    /// </summary>
     void OnReadConfirmed(ulong round, ulong index);
 
     /// <summary>Reports that the leader or the term has changed.</summary>

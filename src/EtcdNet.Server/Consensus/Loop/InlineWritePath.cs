@@ -139,7 +139,8 @@ internal sealed class InlineWritePath
     }
 
     /// <summary>
-    /// Pauses the inline path if the disk is slow. Wake-ups are then negligible, and other work may need the thread.
+    /// Pauses the inline path if the disk is slow. The thread wake-ups that the path saves are then negligible compared
+    /// with the write, and other work may need the thread.
     /// </summary>
     private void NoteWrite(TimeSpan took)
     {

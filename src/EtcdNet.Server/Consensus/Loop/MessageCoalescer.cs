@@ -28,7 +28,7 @@ internal static class MessageCoalescer
 
     private static bool CanBe(Message message) => message.Type switch
     {
-        // Confirming the newest read also confirms all earlier reads.
+        // A heartbeat confirms leadership for reads, and confirming the newest read also confirms all earlier reads.
         MessageType.Heartbeat => true,
         MessageType.App => message.Entries.Count == 0,
         MessageType.AppResp => !message.Reject,

@@ -92,8 +92,8 @@ public sealed class RaftLoop
     }
 
     /// <summary>
-    /// Queues a message like <see cref="Step"/>, but without waking the loop. The caller must call
-    /// <see cref="RunInlineWhenDue"/> if needed.
+    /// Queues a message like <see cref="Step"/>, but without waking the loop. If <c>wouldWake</c> is true, the caller
+    /// must call <see cref="RunInlineWhenDue"/>.
     /// </summary>
     internal bool StepWithoutWake(Message message, out bool wouldWake) => _inbox.PostWithoutWake(RaftInput.Message(message), Urgency.Now, out wouldWake);
 

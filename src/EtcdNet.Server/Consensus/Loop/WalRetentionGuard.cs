@@ -5,8 +5,8 @@ using Serilog;
 namespace EtcdNet.Server.Consensus.Loop;
 
 /// <summary>
-/// Keeps <see cref="WalHold"/>s from filling the disk. It has segments removed when their holds have moved on, and it
-/// drops holds, oldest first, before free space is so low that writes would be rejected. Thread-safe.
+/// Keeps <see cref="WalHold"/>s from filling the disk. It asks the WAL writer to remove segments that no hold needs any
+/// more, and it drops holds, oldest first, before free space is so low that writes would be rejected. Thread-safe.
 /// </summary>
 internal sealed class WalRetentionGuard : IDisposable
 {

@@ -75,7 +75,9 @@ internal sealed class WalWriter
         _inbox.Post(new LogWork(null, index));
     }
 
-    /// <summary>Queues the removal of segments that were only kept for holds that have moved on or ended.</summary>
+    /// <summary>
+    /// Queues the removal of segments that were kept only for a <c>WalHold</c> that no longer needs them.
+    /// </summary>
     public void ReleaseUnheld() => ReleaseBefore(0);
 
     /// <summary>Runs the writer until <see cref="Stop"/> is called.</summary>

@@ -67,7 +67,7 @@ internal sealed class PeerInbox : IThreadPoolWorkItem
         }
         catch
         {
-            // The next message tries again.
+            // Scheduling failed. Clear the flag so that the next message schedules the Raft loop again.
             Volatile.Write(ref _isTurnPosted, 0);
             throw;
         }

@@ -1,6 +1,9 @@
 namespace EtcdNet.Server.Consensus.Peers;
 
-/// <summary>What a member reports about its ability to apply v2 requests. Peers exchange the numbers.</summary>
+/// <summary>
+/// What a member reports about its ability to apply v2 requests. The numeric values are sent between peers and must not
+/// change.
+/// </summary>
 public enum V2Support
 {
     /// <summary>The member did not respond.</summary>

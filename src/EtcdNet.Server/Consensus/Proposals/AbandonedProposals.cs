@@ -33,7 +33,7 @@ internal sealed class AbandonedProposals
     {
         proposal.SeenAt ??= now;
         if (now - proposal.SeenAt >= timeLimit)
-            // a new leader may truncate the log
+            // Keep the lowest last index seen since the time limit, because a new leader may truncate the log.
             proposal.IndexMax = Math.Min(proposal.IndexMax ?? ulong.MaxValue, lastIndex);
         return proposal.IndexMax <= appliedIndex;
     });

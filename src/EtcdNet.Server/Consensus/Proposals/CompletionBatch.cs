@@ -4,7 +4,8 @@ namespace EtcdNet.Server.Consensus.Proposals;
 internal interface ICompletion
 {
     /// <summary>
-    /// Completes the wait and runs the client's continuation inline. The caller must not hold a lock or own a stage.
+    /// Completes the wait and runs the client's continuation inline. The caller must not hold a lock or be running a
+    /// consensus stage (the Raft loop, the WAL writer or the applier).
     /// </summary>
     void CompleteInline();
 }

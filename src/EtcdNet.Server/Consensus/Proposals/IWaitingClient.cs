@@ -12,8 +12,8 @@ public interface IWaitingClient
     CancellationToken Cancellation { get; }
 
     /// <summary>
-    /// Schedules work on the thread that writes this client's response, so that responses are batched. Slow work is
-    /// executed again concurrently. If null, the thread pool is used.
+    /// Schedules work on the thread that writes this client's response, so that responses are batched. If a work item
+    /// is slow, another thread may execute it concurrently, so it must tolerate that. If null, the thread pool is used.
     /// </summary>
     Action<IThreadPoolWorkItem>? PostCompletion => null;
 

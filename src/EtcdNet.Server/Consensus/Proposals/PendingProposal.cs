@@ -6,8 +6,8 @@ namespace EtcdNet.Server.Consensus.Proposals;
 
 /// <summary>
 /// A proposal whose client is waiting. The thread that removes it from <see cref="PendingProposals"/> must complete it.
-/// Instances are not pooled: a new one is allocated next to its request, and an old object that references gen0 objects
-/// costs the GC more.
+/// Instances are not pooled: a new instance is in gen0 with its request, whereas a pooled one would be in an older
+/// generation, where references to gen0 objects cost the GC more.
 /// </summary>
 internal sealed class PendingProposal : IValueTaskSource<IMessage>
 {

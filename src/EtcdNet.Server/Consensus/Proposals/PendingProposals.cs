@@ -177,7 +177,7 @@ internal sealed class PendingProposals
         }
         catch (Exception failure)
         {
-            // They are no longer registered, so nothing else would end their waits.
+            // These proposals are no longer registered, so fail them here or their clients would wait forever.
             foreach (PendingProposal pending in over)
                 pending.Fail(failure);
             throw;
