@@ -41,7 +41,8 @@ public static class DirectoryLayout
     {
         string root = Path.TrimEndingDirectorySeparator(Path.GetFullPath(dataDirectory));
         string? log = logDirectory is null ? null : Path.GetFullPath(logDirectory);
-        // The new guards come first, so that the directories are never unprotected.
+        // Create the files that keep etcd out before removing those of older releases, so that the directories are
+        // never unprotected.
         EtcdGuard.ProtectMember(disk, Path.Combine(root, "member"));
         if (log is not null && !Paths.IsWithin(log, root))
         {

@@ -38,8 +38,8 @@ internal static class EtcdGuard
     internal static void ProtectWal(IDisk disk, string directory) => Write(disk, Path.Combine(directory, WalFileName));
 
     /// <summary>
-    /// Protects a data directory that has no <c>member</c> directory yet. etcd takes the name for the data of a v2
-    /// proxy, and exits because it is not a directory.
+    /// Protects a data directory that has no <c>member</c> directory yet. It creates a file named <c>proxy</c>. etcd
+    /// expects the data directory of a v2 proxy under that name, and exits when it finds a file.
     /// </summary>
     internal static void Block(IDisk disk, string root)
     {

@@ -250,7 +250,8 @@ public sealed class MemberFiles : IDisposable
         return null;
     }
 
-    // The WAL may be reset to a state that does not match it, but only if no entry known to be committed is lost.
+    // Returns why the WAL must not be reset to a state, or null if it may be. The WAL may be reset to a state that is
+    // not contiguous with it, but only if no entry known to be committed is lost.
     private string? ContradictionOf(StateImage image)
     {
         ulong committed = _checkpoints.Candidates.Where(static own => !own.IsInstall).Select(static own => own.Image.AppliedIndex).Append(Contents.HardState.Commit).Max();
@@ -285,7 +286,7 @@ public sealed class MemberFiles : IDisposable
 
     private Checkpoint? FetchState(StateFetcher fetch)
     {
-        // What earlier attempts left behind would fill the disk.
+        // Remove the stores of earlier fetch attempts, which would otherwise fill the disk.
         _checkpoints.RemoveUnneededStores();
         IncomingStore incoming = BeginInstall();
         Checkpoint? checkpoint = null;

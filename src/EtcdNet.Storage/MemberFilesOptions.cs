@@ -21,8 +21,9 @@ public sealed record MemberFilesOptions
     public string? LogDirectory { get; init; }
 
     /// <summary>
-    /// The identity that replaces an <see cref="IncompleteBootstrap"/> with different IDs. If it is null, the existing
-    /// member is kept.
+    /// The IDs with which a new member would be bootstrapped. If the directory holds an
+    /// <see cref="IncompleteBootstrap"/> with different IDs, it is erased. If this is null, the existing member is
+    /// kept.
     /// </summary>
     public WalMetadata? Founding { get; init; }
 

@@ -121,7 +121,7 @@ public sealed class NewDataDirectory : IDisposable
         }
         catch (IOException)
         {
-            // The next attempt removes it.
+            // The next attempt removes the staged files.
         }
         finally
         {
@@ -132,7 +132,8 @@ public sealed class NewDataDirectory : IDisposable
     private void Prepare()
     {
         EtcdGuard.Block(_disk, _root);
-        // A restored member can have the IDs of the previous one, but must not inherit its import or its tokens.
+        // A restored member can have the IDs of the previous one, but must not inherit its unfinished import from etcd
+        // or its auth tokens.
         DataDirectorySwap.DiscardLegacy(_disk, _root);
         LegacyLayout.RemoveTokens(_disk, _root);
         RemoveLog(_disk);

@@ -82,7 +82,8 @@ internal sealed class WalLocation : IDisposable
                 $"the log of this member is in {_inside}, where it was bootstrapped; {Option} can only be given to a "
                 + $"new member. Start it without {Option}, or let a new member with an empty data directory take its "
                 + "place in the cluster");
-        // A path from another operating system cannot stay the same after a move. The tokens still verify the owner.
+        // A path recorded on another operating system is not fully qualified here and can never match, so it is not
+        // compared. The tokens still verify that the WAL belongs to this member.
         if (!Paths.AreEqual(record.Path, _root) && Path.IsPathFullyQualified(record.Path))
             throw new DataDirectoryException(
                 $"the log of this member is in {record.Path}, where it was bootstrapped, not in {Option} {_root}");

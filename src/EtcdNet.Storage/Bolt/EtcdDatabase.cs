@@ -34,7 +34,8 @@ public static class EtcdDatabase
     {
         if (state.ClusterVersion != DowngradedVersion)
             return SchemaVersion(state.ClusterVersion);
-        // Without the key, etcd 3.6 recognizes the schema by the term and the Raft configuration.
+        // Without the key, etcd 3.6 recognizes schema 3.5 by the stored term and Raft configuration. If either is
+        // missing, record the default version instead.
         bool isRecognizable = state.AppliedTerm > 0 && !state.ConfState.IsEmpty;
         return isRecognizable ? "" : StorageVersion;
     }

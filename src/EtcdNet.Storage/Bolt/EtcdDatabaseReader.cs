@@ -73,7 +73,8 @@ public sealed class EtcdDatabaseReader(BoltDatabase database)
         foreach (BoltPair row in database.Pairs("key"))
         {
             Revision revision = KeyRows.Parse(row.Key.Span, out bool isTombstone);
-            // A put and a tombstone of the same revision have different row keys, so the order check misses this.
+            // A put and a tombstone of the same revision have different row keys, so checking that row keys ascend does
+            // not detect the duplicate.
             if (revision == newest)
                 throw new InvalidDataException($"the database is damaged: revision {revision} occurs twice");
             visit(revision, isTombstone, row.Value.Span);

@@ -13,7 +13,7 @@ internal static class EtcdJson
     private static readonly JsonWriterOptions s_options = new()
     {
         Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping,
-        // The v2 store is nested twice as deep as its longest path.
+        // Each directory level of a v2 key takes two levels of JSON, so long paths would exceed the default limit.
         MaxDepth = int.MaxValue,
     };
 

@@ -22,7 +22,7 @@ public static class EtcdV2Store
     public static byte[] Of(PinnedState state, string clusterVersion)
     {
         V2Store store = V2Store.Load(state.V2?.Store.Memory ?? default);
-        // The membership nodes are written with index 1.
+        // The membership nodes are written with index 1, so the store's index must be at least 1.
         if (store.Index == 0)
             store.ResetIndex(1);
         return EtcdJson.Write(output => store.Save(

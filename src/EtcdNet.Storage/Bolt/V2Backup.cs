@@ -7,8 +7,8 @@ namespace EtcdNet.Storage.Bolt;
 
 /// <summary>
 /// Keeps the v2 store in a saved snapshot, in places that etcd ignores. A store with data goes into an extra bucket.
-/// For an empty store, only the index is kept, in the sequence number of the <c>meta</c> bucket: replaying an archived
-/// log needs the index, and the file still has the same buckets and rows as etcd's.
+/// For an empty store, only its v2 index (the counter of v2 changes) is kept, in the sequence number of the <c>meta</c>
+/// bucket: replaying an archived log needs the index, and the file still has the same buckets and rows as etcd's.
 /// </summary>
 /// <remarks>
 /// The first row of the bucket holds the applied index and term, and the other rows hold the store in chunks. etcd
@@ -20,15 +20,19 @@ public static class V2Backup
     private const string MetaName = "meta";
     private const int ChunkBytes = 1 << 20;
 
-    // The sequence number holds these flags, and the index in the bits above them.
+    // The meta bucket's sequence number holds two flags, and the v2 index in the bits above them. "Known": the snapshot
+    // records the v2 store. "Used": a v2 client has written to the store.
     private const ulong KnownFlag = 1;
     private const ulong UsedFlag = 2;
     private const int FlagBits = 2;
 
-    /// <summary>Returns the image of a known, empty store.</summary>
+    /// <summary>Returns the image of a store that is known to be empty and unused.</summary>
     public static V2Image Empty() => ImageOf(V2Store.Load(default), isUsed: false);
 
-    /// <summary>Returns the image of a store. A store with data always counts as used.</summary>
+    /// <summary>
+    /// Returns the image of a store. "Used" means that a v2 client has written to the store, which is always assumed if
+    /// it has data.
+    /// </summary>
     public static V2Image ImageOf(V2Store store, bool isUsed) => new()
     {
         Store = UnsafeByteOperations.UnsafeWrap(store.Save()),
@@ -41,7 +45,7 @@ public static class V2Backup
     {
         if (state.V2 is not { Unknown: false } image)
             return buckets;
-        // The image's flag ignores empty directories, which a backup must keep.
+        // The image's HasData ignores empty directories. A backup must keep them, so check the store itself too.
         if (image.HasData || V2Store.Load(image.Store.Memory) is not { HasData: false } empty)
             return [.. buckets, new BoltBucket(BucketName, Rows(state, image.Store.Memory))];
         ulong sequence = (empty.Index << FlagBits) | KnownFlag | (image.Used ? UsedFlag : 0);

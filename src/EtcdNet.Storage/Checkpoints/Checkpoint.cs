@@ -36,7 +36,7 @@ public sealed record Checkpoint
     /// <summary>log2 of the store's file size.</summary>
     public required int SegmentBits { get; init; }
 
-    /// <summary>The size of the records that have not been released.</summary>
+    /// <summary>The size of the live records, which are those that compaction has not released.</summary>
     public required long LiveBytes { get; init; }
 
     /// <summary>

@@ -6,7 +6,8 @@ namespace EtcdNet.Storage.Checkpoints;
 
 /// <summary>
 /// Encodes and decodes a checkpoint's manifest file. The layout is little-endian: magic, version, fixed fields, page
-/// checksums, small state, and a CRC-32C of all preceding bytes.
+/// checksums, the serialized <c>SmallState</c> (leases, members, users and so on), and a CRC-32C of all preceding
+/// bytes.
 /// </summary>
 internal static class CheckpointManifest
 {

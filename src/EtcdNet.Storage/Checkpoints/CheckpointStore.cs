@@ -132,7 +132,8 @@ public sealed class CheckpointStore
     }
 
     /// <summary>
-    /// Leaves stores that are abandoned from now on to the next startup: another process may own the directory by then.
+    /// Stops <c>Abandon</c> from deleting files, because another process may own the data directory after this call.
+    /// The next startup removes the stores that are abandoned later.
     /// </summary>
     public void Close()
     {
@@ -165,7 +166,7 @@ public sealed class CheckpointStore
         {
             if (_checkpoints is [var newest, ..] && newest.Generation > checkpoint.Generation)
             {
-                // The log is about to depend on a snapshot, so a snapshot must never be discarded.
+                // The WAL is about to be reset to a leader's snapshot, so its checkpoint must never be discarded.
                 return checkpoint.IsInstall
                     ? throw new InvalidOperationException($"store {checkpoint.Generation} is not the newest")
                     : null;
@@ -192,7 +193,10 @@ public sealed class CheckpointStore
     private bool IsNeeded(ulong generation) =>
         _openGenerations.Contains(generation) || _checkpoints.Exists(known => known.Generation == generation);
 
-    /// <summary>Runs the durable change that makes a checkpoint the newest one, and updates the v2 mark.</summary>
+    /// <summary>
+    /// Runs the durable change that makes a checkpoint the newest one, and reports through <c>markV2Data</c> whether
+    /// that checkpoint holds v2 data.
+    /// </summary>
     private void MakeNewest(Checkpoint checkpoint, Action change)
     {
         bool hasV2Data = checkpoint.HasV2Data();
@@ -255,7 +259,8 @@ public sealed class CheckpointStore
             if (checkpoint is not null && checkpoint.Sequence == sequence)
             {
                 _checkpoints.Add(checkpoint);
-                // Its directory may be lost. A new store must still be newer, or its checkpoints would be discarded.
+                // The directory of this checkpoint's store may be missing. A new store must still get a higher
+                // generation, or its checkpoints would be discarded.
                 _lastGeneration = Math.Max(_lastGeneration, checkpoint.Generation);
                 return;
             }

@@ -13,7 +13,8 @@ public static class DiskExtensions
     private const int DeleteStepBytes = 1 << 20;
     private const int SyncStepBytes = 256 << 10;
 
-    // Bounds the duration of a sync, during which new writes could otherwise outpace it.
+    // Limits the number of writeback steps, and so the duration of SyncInSteps. Otherwise new data could be written
+    // faster than it is synced.
     private const int SyncStepsMax = 1000;
     private static readonly TimeSpan s_pause = TimeSpan.FromMilliseconds(1);
     private static readonly TimeSpan s_idle = TimeSpan.FromMicroseconds(50);

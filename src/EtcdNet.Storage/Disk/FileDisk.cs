@@ -51,7 +51,7 @@ public abstract class FileDisk : IDisk
     /// <inheritdoc/>
     public void DeleteDirectory(string path)
     {
-        // List hides system files, so the caller cannot have deleted them.
+        // Delete system files such as .DS_Store first. List hides them, so the caller cannot have deleted them.
         if (Directory.Exists(path) && List(path).Count == 0)
         {
             foreach (string file in Directory.GetFiles(path))

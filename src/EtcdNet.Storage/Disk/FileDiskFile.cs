@@ -5,8 +5,9 @@ namespace EtcdNet.Storage.Disk;
 /// <summary>The operations on a file of a <see cref="FileDisk"/> that are the same on every system.</summary>
 internal abstract class FileDiskFile(FileDisk disk, string path, SafeFileHandle handle) : IDiskFile
 {
-    // The page cache allocates blocks as large as the write. Virtual machines return the largest free blocks to their
-    // host, so writes of 4 MiB were measured at eight times the CPU time of smaller chunks.
+    // Large writes are split. The page cache allocates memory blocks as large as the write, and a virtual machine
+    // returns its largest free blocks to the host, which makes them expensive to reuse. Writes of 4 MiB were measured
+    // at eight times the CPU time of smaller chunks.
     private const int WriteBytesMax = 512 << 10;
 
     public string Path => path;

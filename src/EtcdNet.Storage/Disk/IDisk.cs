@@ -116,8 +116,8 @@ public interface IDiskFile : IDisposable
 
     /// <summary>
     /// Evicts the file's clean pages from the page cache, starting at or somewhat before an offset, so that reads come
-    /// from the disk. Call it before writing where a sync may have failed. While such a page stays cached, ext4 never
-    /// completes a write to its new block, although later syncs report success.
+    /// from the disk. Call it before writing where a sync may have failed. If the first write to a block has failed,
+    /// ext4 never completes another write to it while its page stays cached, although later syncs report success.
     /// </summary>
     void DropCache(long offset);
 

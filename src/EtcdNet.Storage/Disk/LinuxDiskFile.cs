@@ -25,8 +25,8 @@ internal sealed class LinuxDiskFile(FileDisk disk, string path, SafeFileHandle h
     public override void WriteOut(long offset, long length)
     {
         Disk.ThrowIfFailed();
-        // The next sync does not repeat a disk error that is reported here. Any other error means that the kernel or a
-        // sandbox does not offer this call, and the sync does all the work.
+        // The kernel reports a disk error only once, so the next sync would miss one that is ignored here. Any other
+        // error means that the kernel or a sandbox does not offer this call, and the sync does all the work.
         if (Native.WriteOut(Handle, offset, length, Native.WriteOutAndWait) != 0
             && Marshal.GetLastPInvokeError()
                 is Native.ErrorInputOutput or Native.ErrorNoSpace or Native.ErrorQuotaExceeded)
@@ -35,8 +35,8 @@ internal sealed class LinuxDiskFile(FileDisk disk, string path, SafeFileHandle h
 
     public override void DropCache(long offset)
     {
-        // The kernel caches groups of pages, and keeps a group that starts before the offset.
-        // A length of 0 means the rest of the file.
+        // Round the offset down: the kernel caches pages in groups, and would not evict a group that starts before the
+        // offset. A length of 0 means the rest of the file.
         int error = Native.Advise(Handle, offset & -CacheBlockBytesMax, 0, Native.AdviceNotNeeded);
         // A sandbox may not implement this call. Recovery then has to trust the page cache.
         if (error is not 0 and not Native.ErrorNotImplemented)

@@ -19,7 +19,8 @@ internal sealed class PortableDisk : FileDisk
     private static readonly FileShare s_exclusive =
         OperatingSystem.IsWindows() ? FileShare.Read | FileShare.Delete : FileShare.None;
 
-    // The files that this process has locked, by full path. One disk may delete a file that another one has locked.
+    // The files that this process has locked, by full path. The map is static because one PortableDisk may delete a
+    // file that another instance has locked.
     private static readonly ConcurrentDictionary<string, FileStream> s_locked = new(StringComparer.Ordinal);
 
     /// <inheritdoc/>
@@ -80,7 +81,8 @@ internal sealed class PortableDisk : FileDisk
     public override void Delete(string path) => Apply("unlink", path, () =>
     {
         IgnoreMissing(() => File.Delete(path));
-        // Windows may keep the name until the file is closed, and the lock of a deleted file excludes no process.
+        // Release this process's lock on the file: Windows may keep the name until the file is closed, and a lock on a
+        // deleted file no longer keeps other processes out.
         if (s_locked.TryRemove(Path.GetFullPath(path), out FileStream? locked))
             locked.Dispose();
     });
@@ -138,7 +140,8 @@ internal sealed class PortableDisk : FileDisk
             return null;
         try
         {
-            // On Unix, .NET silently opens a file without the lock if it cannot take one.
+            // On Unix, .NET silently opens a file without the lock if it cannot take one. A second exclusive open
+            // succeeds only in that case.
             using FileStream? second = TryOpenExclusively(full, FileMode.Open, FileAccess.ReadWrite);
             if (second is not null)
             {

@@ -20,7 +20,8 @@ internal static partial class WindowsDirectory
     /// <exception cref="IOException">The directory cannot be opened, or the flush failed.</exception>
     public static void Sync(string path)
     {
-        // Flushing needs one of the two permissions. In C:\, ordinary users have only the second.
+        // Flushing needs the permission to add files or to add subdirectories. In C:\, ordinary users have only the
+        // second.
         using SafeFileHandle directory = TryOpen(path, AddFile, out int error)
             ?? (error == ErrorAccessDenied ? TryOpen(path, AddSubdirectory, out error) : null)
             ?? throw Failure(error);
@@ -30,7 +31,7 @@ internal static partial class WindowsDirectory
         }
         catch (IOException failure) when (FileErrors.CodeOf(failure) is ErrorInvalidFunction or ErrorNotSupported)
         {
-            // The file system decides when names become durable.
+            // This file system cannot flush a directory, so it decides itself when the entries become durable.
         }
     }
 

@@ -57,8 +57,8 @@ public static class EtcdDataDirectoryWriter
 
     private static void WriteSnapshot(IDisk disk, string directory, PinnedState state, WalSnapshotMark mark, ConfState configuration)
     {
-        // etcd 3.5 does not start if the cluster version is newer. Without a version, it negotiates one as a new
-        // cluster does.
+        // Omit a cluster version above 3.5, because etcd 3.5 would not start with it. Without a version, etcd
+        // negotiates one as a new cluster does.
         bool isKnownThere = Version.TryParse(state.ClusterVersion, out Version? version) && new Version(version.Major, version.Minor) <= s_lastOfV2Store;
         var snapshot = new Snapshot
         {

@@ -105,7 +105,8 @@ public sealed class EtcdWalReader
         {
             if (type == EtcdWalRecordType.Snapshot)
             {
-                // A leader's snapshot replaced the log, including any entries after its index.
+                // If the log had no matching entry at the snapshot's index, the snapshot came from the leader and
+                // replaced the log, including any entries after that index.
                 if (ReadMark(data, records) == after && termThere != after.Term)
                     entries.Clear();
                 return;

@@ -75,7 +75,8 @@ internal sealed class EtcdWalRecords(IDisk disk, IReadOnlyList<string> paths)
         {
             if (frame.IsEmpty && _offset < length)
                 EndTorn(isLast, "the file ends inside a length field");
-            // Only preallocated space or complete sectors of a torn write may follow, so this sector must end in zeros.
+            // A zero length marks the end of the records. Only preallocated space or complete sectors of a torn write
+            // may follow, so the rest of this sector must be zeros.
             if (SectorHasMore(window, length))
                 throw Damaged("a record has no length");
             return false;
@@ -120,8 +121,9 @@ internal sealed class EtcdWalRecords(IDisk disk, IReadOnlyList<string> paths)
     }
 
     /// <summary>
-    /// Returns whether a record that extends past the end of the file is a torn write. A corrupted length looks the
-    /// same, and etcd would truncate the WAL there, but it disagrees with the data length inside the record.
+    /// Returns whether a record that extends past the end of the file is a torn write. A corrupted length prefix looks
+    /// the same, and etcd would truncate the WAL there. This method detects that case, because such a prefix disagrees
+    /// with the data length inside the record.
     /// </summary>
     private bool IsInterrupted(WalSegmentWindow window, long length, long bytes)
     {

@@ -99,7 +99,8 @@ public sealed class Checkpointer : IDisposable
         };
         _isInstall = false;
         Checkpoint? stored = _checkpoints.Add(checkpoint);
-        // A snapshot may be stored at any moment, so only this store's own checkpoints say what can be removed.
+        // The checkpoint of a leader's snapshot may be added at any moment, and its addresses refer to another store.
+        // Only this store's own checkpoints determine what can be removed.
         long? needed = _checkpoints.Candidates
             .Where(kept => kept.Generation == _generation).Min(static kept => (long?)kept.BeginAddress);
         if (needed is { } address)

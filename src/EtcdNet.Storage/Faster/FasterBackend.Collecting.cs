@@ -29,8 +29,9 @@ public sealed partial class FasterBackend
 
     /// <summary>
     /// Collects at most one page from the start of the hybrid log: copies live records to the tail and advances the
-    /// begin address. Dead records are dropped, and dead tombstones on their second visit. Files are deleted later,
-    /// when no checkpoint needs them. Writer thread only. Reads may run concurrently.
+    /// begin address. Dead records are dropped, except that a dead tombstone is copied once more and dropped when
+    /// collection reaches the copy. Files are deleted later, when no checkpoint needs them. Writer thread only. Reads
+    /// may run concurrently.
     /// </summary>
     /// <param name="isLive">Called for each scanned record.</param>
     /// <param name="budgetBytes">The maximum number of bytes to scan. At least one record is scanned.</param>
@@ -46,7 +47,7 @@ public sealed partial class FasterBackend
             return default;
         _lastVerdict = null; // a record that was live in the last step may be dead now
         (long next, long moved) = (begin, 0);
-        // A record may be longer than the budget.
+        // A record may be longer than the budget, so double the range until it holds at least one record.
         for (long bytes = Math.Max(WordBytes, budgetBytes & -WordBytes); next == begin; bytes *= 2)
             (next, moved) = CollectChunk(isLive, begin, Math.Min(limit, begin + bytes), limit);
         Store.Log.ShiftBeginAddress(next);
@@ -82,7 +83,8 @@ public sealed partial class FasterBackend
         var spin = default(SpinWait);
         while (_device.WrittenUntil < address)
         {
-            // Entering the epoch lets a page flush that waits for readers begin.
+            // FASTER delays a page flush until readers have left its epoch (its guard for in-memory pages). Repeating
+            // this call enters the epoch, which lets such a flush begin.
             Store.Log.ShiftReadOnlyAddress(address, wait: false);
             _device.ThrowIfFailed();
             spin.SpinOnce();
@@ -146,7 +148,7 @@ public sealed partial class FasterBackend
         if (_lastVerdict is not { } verdict || verdict.Revision != key.Revision)
         {
             _collected.ResetWrittenCount();
-            // A missing part was dead in an earlier step, and a dead record never becomes live again.
+            // If a part is missing, an earlier CollectStep found the record dead. It never becomes live again.
             bool live = TryReadParts(Writer, key.Revision, _collected, out _, out _) && isLive(key.Revision, _collected.WrittenSpan);
             verdict = (key.Revision, live);
             _lastVerdict = verdict;

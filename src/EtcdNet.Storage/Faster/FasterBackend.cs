@@ -121,8 +121,8 @@ public sealed partial class FasterBackend : IBackend, IRecordSource, IDisposable
             reader = NewReader();
         try
         {
-            // Collection drops the parts of a dead record one at a time. Only the caller knows whether it should be
-            // live.
+            // Collection drops the parts of a dead record one at a time, so a missing part need not be corruption. Only
+            // the caller knows whether the record should be live.
             bool found = TryReadParts(reader, revision, destination, out info, out int missing);
             return found || missing == 0 ? found : throw new RecordMissingException(revision);
         }
@@ -188,8 +188,8 @@ public sealed partial class FasterBackend : IBackend, IRecordSource, IDisposable
                 continue;
             }
 
-            // A record with missing parts died during collection. If it should be live, the record count will not
-            // match.
+            // Skip a record with missing parts: collection found it dead and has dropped some of them. If it should be
+            // live, recovery notices that the record count differs from the checkpoint's.
             assembled.ResetWrittenCount();
             if (TryReadParts(reader, key.Revision, assembled, out RecordInfo info, out _))
                 visitor(key.Revision, info, assembled.WrittenSpan);
@@ -211,7 +211,7 @@ public sealed partial class FasterBackend : IBackend, IRecordSource, IDisposable
         _device.Dispose();
     }
 
-    // A page that cannot be read looks empty to FASTER.
+    // A page that cannot be read looks empty to FASTER, so check the device for a read failure after each call.
     private static bool MoveNext(IFasterScanIterator<RevisionKey, SpanByte> iterator)
     {
         bool moved = iterator.GetNext(out _);
@@ -328,7 +328,7 @@ public sealed partial class FasterBackend : IBackend, IRecordSource, IDisposable
                 bool found = reader.Read(new RevisionKey(revision, part));
                 StoreCorruptedException? failure = StoreDevice.TakeReadFailure();
                 Volatile.ReadBarrier();
-                // The failure may concern another record with the same hash.
+                // Ignore a read failure if a valid record was found: it may concern another record with the same hash.
                 if (found && reader.Sink.IsValid)
                     return true;
                 if (failure is not null && begin == Store.Log.BeginAddress)

@@ -13,7 +13,8 @@ internal sealed class HybridLogPages
 {
     private const BindingFlags Hidden = BindingFlags.Instance | BindingFlags.NonPublic;
 
-    // A ring whose length is a power of two. The pages are pinned; 0 for one that is not allocated.
+    // The memory addresses of FASTER's pinned pages, or 0 for a page that is not allocated. The array is a ring whose
+    // length is a power of two.
     private readonly long[] _pointers;
     private readonly int _pageBits;
 
@@ -27,8 +28,9 @@ internal sealed class HybridLogPages
     }
 
     /// <summary>
-    /// Returns the bytes from an address to the end of its page. The caller must be inside FASTER's epoch, and must
-    /// have checked there that the address is at or above the head address.
+    /// Returns the bytes from an address to the end of its page. The caller must be inside FASTER's epoch, which keeps
+    /// pages from being evicted, and must have checked there that the address is at or above the head address (the
+    /// lowest address in memory).
     /// </summary>
     internal unsafe ReadOnlySpan<byte> From(long address)
     {

@@ -33,8 +33,8 @@ internal sealed class IndexPage
     }
 
     /// <summary>
-    /// Returns the newest record below an address whose hash matches under a mask. The result has address 0 if there is
-    /// no match.
+    /// Returns the newest record that lies below an address and whose hash equals the given one in the bits of the
+    /// mask. The result has address 0 if there is no match.
     /// </summary>
     internal RecordPlace Find(ulong hash, ulong mask, long below)
     {
@@ -80,7 +80,8 @@ internal sealed class IndexPage
         }
     }
 
-    // Uses only the bits that linked records share, so that one probe sequence finds them all.
+    // Returns the first slot to probe. It uses only the hash bits that all records of a chain share (see RecordLinks),
+    // so that one probe sequence finds them all.
     private static int HomeOf(ulong hash) => (int)((hash & RecordLinks.MaskMin) * 0x9E3779B97F4A7C15 >> (64 - SlotBits));
 
     [InlineArray(1 << SlotBits)]

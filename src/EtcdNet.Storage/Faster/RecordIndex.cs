@@ -20,8 +20,8 @@ internal sealed class RecordIndex
     internal long BeginAddress { get; set; }
 
     /// <summary>
-    /// Returns the newest record with a hash below an address. That record may already have been collected. The result
-    /// has address 0 if there is no match.
+    /// Returns the newest record that has the given hash and lies below the given address. That record may already have
+    /// been collected. The result has address 0 if there is no match.
     /// </summary>
     internal RecordPlace Find(ulong hash, long below = long.MaxValue)
     {

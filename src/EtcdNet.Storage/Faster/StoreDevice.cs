@@ -288,8 +288,8 @@ internal sealed class StoreDevice : StorageDeviceBase
 
     private string PathOf(int segment) => Path.Combine(_directory, SegmentName(segment));
 
-    // FASTER guesses lengths and reads past the end, and a late reader may access a collected file. Such a reader gets
-    // zeros, finds no record and retries.
+    // A read may cover data that does not exist: FASTER guesses record lengths and reads past the end, and a slow
+    // reader may access a file that collection has deleted. Such a reader gets zeros, finds no record and retries.
     private void ReadVerified(int segment, long offset, Span<byte> target)
     {
         long wrong = TryRead(segment, offset, target);

@@ -54,7 +54,8 @@ internal sealed class StoreFileRecords(StoreDevice device, Checkpoint checkpoint
             return;
         }
 
-        // A record with missing parts died during collection. If it should be live, the record count will not match.
+        // Skip a record with missing parts: collection found it dead and has dropped some of them. If it should be
+        // live, recovery notices that the record count differs from the checkpoint's.
         assembled.ResetWrittenCount();
         if (backend.TryReadAllParts(record.Key.Revision, assembled, out RecordInfo info))
             visitor(record.Key.Revision, info, assembled.WrittenSpan);

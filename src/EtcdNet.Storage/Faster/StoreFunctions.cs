@@ -44,8 +44,8 @@ internal sealed class StoreFunctions : FunctionsBase<RevisionKey, SpanByte, Empt
     private static unsafe ReadOnlySpan<byte> SourceBytes(in SpanByte source) =>
         new(source.ToPointer() + RecordCodec.HeaderBytes, source.Length - RecordCodec.HeaderBytes);
 
-    // Called only when a record that is still in memory is copied. Declining forces an append, which protects readers
-    // of the old copy.
+    // FASTER asks to update a record in place. That happens only when collection copies a record that is still in
+    // memory. Returning false forces an append, which protects readers of the old copy.
     public override bool ConcurrentWriter(
         ref RevisionKey key, ref Empty input, ref SpanByte src, ref SpanByte dst, ref Empty output, ref UpsertInfo upsertInfo) => false;
 }

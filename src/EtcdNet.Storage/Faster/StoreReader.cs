@@ -101,8 +101,9 @@ internal sealed class StoreReader : IDisposable
         return _sink.Found;
     }
 
-    // FASTER enters and leaves the epoch with plain stores, hence the barriers. Both calls may flush pending pages. If
-    // that flush fails, the thread remains inside the epoch.
+    // While a thread is inside FASTER's epoch, no page that it can see is evicted from memory. FASTER enters and leaves
+    // the epoch with non-volatile writes, so memory barriers are needed. Entering and leaving may both flush pending
+    // pages. If that flush fails, the thread remains inside the epoch.
     private void EnterEpoch()
     {
         _isInEpoch = true;

@@ -47,7 +47,10 @@ internal sealed class StoreVerifier
         return [.. _checksums];
     }
 
-    /// <summary>Does the reading of <see cref="Extend"/> in advance, until it is done or asked to stop.</summary>
+    /// <summary>
+    /// Verifies records up to the tail, or until it is asked to stop, so that a later <see cref="Extend"/> has less to
+    /// read.
+    /// </summary>
     /// <exception cref="StoreCorruptedException">A record is damaged or a file ends too early.</exception>
     internal void ReadUntil(long tail, Func<bool> shouldStop)
     {

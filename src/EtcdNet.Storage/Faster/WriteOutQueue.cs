@@ -12,7 +12,8 @@ internal sealed class WriteOutQueue(Action<DiskFailedException> failed) : IDispo
 {
     private const long StepBytes = 256 << 10;
 
-    // Steps grow with the backlog. Otherwise the kernel would still write the remainder all at once.
+    // Each writeback step covers at least 1/16 of a file's queued range. With fixed steps, a large backlog would
+    // remain, and the kernel would still write it all at once.
     private const int StepsMax = 16;
     private static readonly TimeSpan s_pause = TimeSpan.FromMilliseconds(1);
 

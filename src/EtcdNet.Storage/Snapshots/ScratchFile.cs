@@ -11,7 +11,7 @@ internal static class ScratchFile
 {
     private const double FreeSpaceShare = 0.9;
 
-    // bbolt grows its file 16 MiB ahead of the pages that it uses.
+    // How far a file may exceed its declared size. bbolt grows its file 16 MiB ahead of the pages that it uses.
     private const long DatabaseSlackBytes = 64L << 20;
     private const long ArchiveSlackBytes = 1L << 20;
 
@@ -35,7 +35,8 @@ internal static class ScratchFile
     {
         bool isDatabase = SnapshotFormats.Identify(head, subject) == SnapshotFormat.Database;
         double declared = isDatabase ? BoltMeta.DeclaredBytes(head)!.Value : 0;
-        // Compressed data does not shrink much when it is compressed again.
+        // Limit the size of the copy. A nested archive cannot be much larger than the outer one, because compressed
+        // data does not shrink much when it is compressed again.
         double plausible = isDatabase
             ? declared + DatabaseSlackBytes
             : (2.0 * outerBytes) + ArchiveSlackBytes ?? double.MaxValue;

@@ -52,7 +52,8 @@ internal sealed class PartChecksums
             : PastZeros(_registers[^1], (index - _registers.Count + 1) * Step);
     }
 
-    // Caches the factor, because consecutive ranges often have the same length.
+    // Updates a CRC register with a run of zero bytes, by multiplying it by a factor that depends on the length. The
+    // factor is cached, because consecutive ranges often have the same length.
     private uint PastZeros(uint register, long bytes)
     {
         if (_last.Bytes != bytes)

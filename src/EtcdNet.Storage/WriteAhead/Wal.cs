@@ -133,7 +133,8 @@ public sealed partial class Wal : IDisposable
 
     /// <summary>
     /// Removes the segments whose entries are all below an index. Pass the applied index of the older checkpoint plus
-    /// one. Segments that <see cref="Holds"/> retains are removed by a later call, whatever its index.
+    /// one. Segments that <see cref="Holds"/> retains are removed by the first call after the hold has moved on or
+    /// ended, whatever index that call passes.
     /// </summary>
     /// <returns>The number of segments removed or queued for removal (see <see cref="IsReleasing"/>).</returns>
     public int ReleaseBefore(ulong index)

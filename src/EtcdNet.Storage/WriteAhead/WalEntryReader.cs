@@ -45,7 +45,8 @@ public sealed class WalEntryReader
         }
         catch (IOException) when (scan.Entries.Count > 0 || low < FirstIndex)
         {
-            // Either the next read reports the error, or the segment was released during this one.
+            // If some entries were read, return them and let the next read report the error. Otherwise the segment was
+            // removed during this read, which is reported as compaction.
         }
 
         return scan.Entries.Count > 0 || low >= high ? scan.Entries : throw new LogCompactedException();

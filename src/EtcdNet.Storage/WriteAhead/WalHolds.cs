@@ -2,7 +2,7 @@ namespace EtcdNet.Storage.WriteAhead;
 
 /// <summary>
 /// Decides which WAL segments are kept. A segment is removed when no checkpoint needs it and no <see cref="WalHold"/>
-/// covers it. Holds are not persisted. Thread-safe; no member does IO.
+/// covers it. Holds are not persisted. Thread-safe; no method does I/O.
 /// </summary>
 public sealed class WalHolds
 {

@@ -264,7 +264,8 @@ internal sealed class WalReader(IDisk disk, string directory, ulong fromIndex)
             DropOldestEntries();
     }
 
-    // Keeps the newest entry, which may be the checkpoint's, and those before it up to half of the limit.
+    // Shrinks the cache of applied entries to half of AppliedBytesMax. It always keeps the newest entry, which may be
+    // the checkpoint's last entry and is needed to check its term.
     private void DropOldestEntries()
     {
         int first = _entries.Count - 1;

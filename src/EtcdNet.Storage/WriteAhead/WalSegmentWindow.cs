@@ -42,8 +42,8 @@ internal sealed class WalSegmentWindow : IDisposable
         for (long at = offset + PartChecksums.Step; at < garbageEnd; at += PartChecksums.Step)
         {
             ReadOnlySpan<byte> beginning = Load(at, WalFrame.BytesMin);
-            // A frame matters only if it raises the synced offset, and cannot claim an offset past itself. Checking
-            // that first avoids most checksums.
+            // A frame matters only if it raises the synced offset, and a valid frame never records a synced offset past
+            // its own position. Checking both first avoids most checksums.
             if (beginning.IsEmpty || WalFrame.SyncedBefore(beginning) <= Math.Max(offset, synced) || WalFrame.SyncedBefore(beginning) > at)
                 continue;
             if (WalFrame.TryReadSize(beginning, _capacity - at, out int bytes) && WalFrame.IsValid(beginning, bytes, checksums, at - offset, seed))

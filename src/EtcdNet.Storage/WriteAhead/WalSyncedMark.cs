@@ -7,8 +7,8 @@ namespace EtcdNet.Storage.WriteAhead;
 /// <summary>
 /// A small file next to the segments that records how far the WAL has been synced. It lets recovery detect a WAL whose
 /// tail was erased. The mark is written after each WAL sync but is itself synced only at a clean shutdown, so it adds
-/// no blocking I/O and never overstates. It is exact after a kill, and as old as the kernel's last writeback after a
-/// power loss.
+/// no blocking I/O and never claims more than is durable. It is exact after a kill, and as old as the kernel's last
+/// writeback after a power loss.
 /// </summary>
 /// <remarks>
 /// Two one-sector slots alternate, so that a torn write leaves one intact. A slot is little-endian: magic (8 bytes),

@@ -83,7 +83,8 @@ public sealed class WalContents
 
     /// <summary>
     /// The sequence number of the segment that held the entry before <see cref="FirstIndex"/>, if that segment is not
-    /// in the directory. This is normal after a checkpoint, and indicates a lost file if no checkpoint reaches the log.
+    /// in the directory. This is normal after a checkpoint, and indicates a lost file if every checkpoint ends before
+    /// that entry.
     /// </summary>
     public ulong? AbsentSegment { get; init; }
 
