@@ -19,7 +19,10 @@ internal sealed class MemberBackups : IDisposable
     private readonly ILogger _log;
     private bool _hasRun;
 
-    /// <summary>Must be created before the member's threads start, so that no WAL segment is released first.</summary>
+    /// <summary>
+    /// Creates the schedules and archives. Call it before the member's threads start, so that they cannot delete a WAL
+    /// segment that an archive still needs.
+    /// </summary>
     /// <param name="options">The member's settings, including the backup plan.</param>
     /// <param name="storage">The state and the WAL.</param>
     /// <param name="snapshots">The source of the state while the member runs.</param>
@@ -95,7 +98,7 @@ internal sealed class MemberBackups : IDisposable
         }
     }
 
-    // The applier has stopped by then, so any thread may pin the state.
+    // Used only for the backup at shutdown. The applier has stopped by then, so any thread may pin the state.
     private static bool RunInline(Action work)
     {
         work();

@@ -54,7 +54,8 @@ internal sealed class MemberComponents : IDisposable
         Headers = new HeaderSource(core.State);
         var alarm = new NoSpaceAlarm(storage.MemberId, machine.Alarms, core.Proposer, log, stopping);
         WalRetention = new WalRetentionGuard(storage.Log, core.Writer, storage.Space.FindLowWalSpace, time, log);
-        // Segments may have been retained before the restart. Holds that are added by this constructor still apply.
+        // Queue the removal of WAL segments that were retained before the restart but that no checkpoint needs.
+        // Segments stay if a component that this constructor creates, such as a log archive, places a hold on them.
         core.Writer.ReleaseBefore(storage.Checkpointer.LowestNeededIndex);
         var size = new StoreQuota(machine, options.QuotaBytes);
         var memory = new MemoryQuota(() => machine.Store.Footprint, options.MemoryQuotaBytes, log);

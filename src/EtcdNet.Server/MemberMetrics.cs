@@ -127,7 +127,7 @@ public static class MemberMetrics
         metrics.AuthRevision.Set(member.Machine.Auth.View.Revision);
     }
 
-    /// <summary>Records the slices of a compaction. Runs on the applier thread.</summary>
+    /// <summary>Records the duration of a compaction, which runs in short slices. Runs on the applier thread.</summary>
     private sealed class CompactionMetrics(MvccMetrics metrics)
     {
         private TimeSpan _total;
@@ -135,7 +135,7 @@ public static class MemberMetrics
         public void OnSlice(TimeSpan took, bool last)
         {
             _total += took;
-            // One slice prunes the index and releases the records.
+            // etcd times index and database pauses separately. Here one slice does both, so it counts in both metrics.
             metrics.CompactionPause.Observe(took.TotalMilliseconds);
             metrics.IndexCompactionPause.Observe(took.TotalMilliseconds);
             if (!last)

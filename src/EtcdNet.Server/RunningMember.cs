@@ -366,7 +366,7 @@ public sealed class RunningMember : IAsyncDisposable, ICoreOwner
         }
         catch (OperationCanceledException)
         {
-            // Stopped.
+            // The member is shutting down.
         }
         catch (EtcdException) when (_stopping.IsCancellationRequested)
         {

@@ -246,7 +246,8 @@ public sealed partial class LeaseExpirer : ILeaseObserver, IDisposable
     /// <inheritdoc/>
     public void OnCheckpointed(Lease lease)
     {
-        // The next promotion reads the remainder from the lease. The current leader's own clock is more accurate.
+        // Nothing to do. The next leader reads the checkpointed TTL from the lease in Promote, and the current leader
+        // already has a more accurate expiry time.
     }
 
     /// <inheritdoc/>

@@ -45,7 +45,7 @@ internal sealed class LeaderObserver(LockQueue queue, IResponseStream<LeaderResp
                 {
                     if (change.Type != Event.Types.EventType.Put)
                         continue;
-                    // The response may also contain later events.
+                    // Report the revision of this event, because the watch response may also cover later events.
                     response.Header.Revision = change.Kv.ModRevision;
                     return (response.Header, change.Kv);
                 }

@@ -63,7 +63,10 @@ internal sealed class LocalWaiters
     /// <param name="entry">The entry.</param>
     /// <param name="caller">The call's identity.</param>
     /// <param name="holds">The call acquired the lock or the leadership.</param>
-    /// <param name="keeps">Keep the entry even if other calls abandoned it, unless its creator did.</param>
+    /// <param name="keeps">
+    /// True to keep the entry although this call did not acquire it. This overrides other calls that abandoned the
+    /// entry, except the call that created it.
+    /// </param>
     /// <returns>
     /// The entry to delete, if a call abandoned it, no call waits on it or is about to, and no call acquired it. The
     /// caller must then call <see cref="Deleted"/>.

@@ -105,7 +105,8 @@ internal sealed class LockQueue(KvService kv, WatchService watch, LeaseService l
                 return await FindEntryAsync(entry, call).ConfigureAwait(false);
             }
             ByteString[] keys = [answer.Kvs[0].Key, entry.Key];
-            // The watch would miss a deletion of the caller's own key before this read.
+            // The watch below starts after the revision that was just read, so it would miss an earlier deletion of the
+            // caller's own key. Check for that first.
             if (await FindEntryAsync(entry, call).ConfigureAwait(false) is null)
                 return null;
             if (await FirstDeletedAsync(keys, answer.Header.Revision + 1, call).ConfigureAwait(false) == entry.Key)
@@ -163,9 +164,9 @@ internal sealed class LockQueue(KvService kv, WatchService watch, LeaseService l
     }
 
     /// <summary>
-    /// Deletes an entry's key on a best-effort basis; otherwise the key expires with its lease. The deletion uses only
-    /// the identity of the abandoning call: if that call's token has expired, another call with the same lease may have
-    /// acquired the entry in the meantime.
+    /// Deletes an entry's key on a best-effort basis; otherwise the key expires with its lease. The deletion runs with
+    /// the identity of the abandoning call, so it fails if that call's token has expired. This is intended, because
+    /// another call with the same lease may have acquired the entry in the meantime.
     /// </summary>
     private async Task DeleteAsync(AbandonedWaiter given)
     {

@@ -42,8 +42,9 @@ internal sealed class PeerVersions(ulong self, MembershipStore members, Func<IPe
     }
 
     /// <summary>
-    /// Waits until there is a leader and this member is in the member list. Meanwhile it checks the peers' versions,
-    /// which an initial member cannot learn earlier, because an outdated peer may be preventing the election.
+    /// Waits until there is a leader and this member is in the member list. While there is no leader, it checks the
+    /// peers' versions repeatedly, because an outdated peer may be preventing the election. An initial member of a new
+    /// cluster cannot learn those versions any earlier.
     /// </summary>
     /// <exception cref="IncompatibleMemberException">
     /// A peer is too old, and this member is new to the cluster.
@@ -112,8 +113,8 @@ internal sealed class PeerVersions(ulong self, MembershipStore members, Func<IPe
     ];
 
     /// <summary>
-    /// Whether this member has published its URLs. If so, it keeps running and only avoids an outdated peer, because
-    /// the cluster may need it for a quorum.
+    /// Whether this member has published its client URLs. Such a member does not stop when a peer is too old, because
+    /// the cluster may need it for a quorum. It only avoids that peer.
     /// </summary>
     private bool HasJoined => members.Find(self) is { ClientUrls.Count: > 0 };
 

@@ -23,7 +23,10 @@ public sealed class BackupMetrics(IMetricFactory factory)
     private readonly Gauge _gapTime = factory.CreateGauge(
         "etcdnet_backup_log_last_gap_timestamp_seconds", "When the last gap in the archived log was found.", s_labels);
 
-    /// <summary>Reports on a schedule. Series that alerts read are exported as 0 before the first event.</summary>
+    /// <summary>
+    /// Updates the metrics from a backup schedule's events. Series that alerts depend on are exported as 0 before the
+    /// first event.
+    /// </summary>
     internal void Observe(BackupSchedule schedule)
     {
         string target = schedule.Target.Kind;

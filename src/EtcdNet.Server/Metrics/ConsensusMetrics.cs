@@ -69,7 +69,9 @@ public sealed class ConsensusMetrics(IMetricFactory factory)
     public Gauge CatchUps { get; } = factory.CreateGauge("etcdnet_follower_catchups_in_progress",
             "Followers that are receiving a snapshot from this leader or catching up after one.");
 
-    /// <summary>The catch-ups that ended before the follower kept up.</summary>
+    /// <summary>
+    /// The number of times that this leader stopped retaining its WAL before a follower had caught up.
+    /// </summary>
     public Counter CatchUpsAbandoned { get; } = factory.CreateCounter("etcdnet_follower_catchups_abandoned_total",
             "Catch-ups abandoned because the follower stalled, disk space was low or the WAL could not be read.");
 

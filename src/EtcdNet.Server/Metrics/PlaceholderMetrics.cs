@@ -3,8 +3,8 @@ using Prometheus;
 namespace EtcdNet.Server.Metrics;
 
 /// <summary>
-/// Metrics for etcd components that EtcdNet lacks: the v2 store, the gRPC proxy and the phases of a bbolt commit. They
-/// are always zero and exist so that dashboards find the names.
+/// etcd metrics that EtcdNet does not measure: those of the v2 store, the gRPC proxy and the phases of a bbolt commit.
+/// They are always zero and exist so that dashboards find the names.
 /// </summary>
 public static class PlaceholderMetrics
 {

@@ -58,7 +58,8 @@ public sealed class EtcdImporter
         var takeover = new EtcdImporter(StorageSizing.Fit(options, disk), handover, disk, time, log, cancellation);
         // The files stay locked until they are renamed, so an etcd that starts meanwhile blocks on its database.
         using EtcdMemberFiles files = takeover.Make();
-        // Windows cannot rename a directory with open files, and so also rejects the rename if etcd has opened them.
+        // Windows cannot rename a directory with open files, so close them first. This is safe, because the rename also
+        // fails if an etcd process has opened them in the meantime.
         if (OperatingSystem.IsWindows())
             files.Dispose();
         takeover.Finish();

@@ -32,9 +32,10 @@ public static class SnapshotRestore
     /// <exception cref="IOException">The file cannot be read, or the disk fails.</exception>
     public static RestoredMember Run(RestorePlan plan)
     {
-        // The data directory's volume must fit the data anyway, while /tmp is often small or read-only.
+        // Put temporary files on the data directory's volume, which must have space for the data anyway. /tmp is often
+        // small or read-only.
         using SnapshotFile file = SnapshotInput.Open(plan.File, NearestExisting(plan.DataDirectory));
-        // A truncated file has no checksum either, so look for that cause first.
+        // Open the database first, so that a truncated file is reported as truncated and not as missing its checksum.
         _ = file.OpenDatabase();
         if (!plan.SkipHashCheck && file.IsPlainDatabase)
         {
@@ -86,7 +87,7 @@ public static class SnapshotRestore
         long newest = reader.CopyKeys(backend);
         if (plan.ToRevision > 0)
         {
-            // The backup's original name identifies its log files.
+            // The archived log files are found by the name that the backup had before it was compressed.
             string backup = Path.GetExtension(plan.File) is ".gz" or ".zip"
                 ? Path.ChangeExtension(plan.File, null)
                 : plan.File;

@@ -18,7 +18,8 @@ internal static class V2DataCheck
         EtcdMembers members, IReadOnlyList<Entry> entries, ulong committed, DateTimeOffset now)
     {
         members.Replay(entries.Where(entry => entry.Index <= committed));
-        // A cluster may still commit or discard the remaining entries, so neither outcome may hold data.
+        // With several voters, the remaining entries may be either committed or discarded. Check for v2 data both
+        // without and with them.
         if (!members.HasSingleVoter)
             ThrowIfAny(members.V2.UserKeys(now));
         members.Replay(entries.Where(entry => entry.Index > committed));

@@ -44,8 +44,8 @@ public sealed record MemberOptions
     public WalMetadata? Joins { get; init; }
 
     /// <summary>
-    /// Whether the directory holds no member that is known to any peer. An earlier bootstrap with different settings
-    /// may then be replaced.
+    /// Whether the data directory is new, or holds only an incomplete bootstrap that no peer knows about. Such a
+    /// bootstrap may be replaced if its settings differ.
     /// </summary>
     public bool IsFirstStart { get; init; }
 
@@ -217,7 +217,8 @@ public sealed record MemberOptions
     public long CheckpointAfterBytes { get; init; } = 64L << 20;
 
     /// <summary>
-    /// The longest interval between checks for housekeeping work. Work in progress does not wait for it.
+    /// The longest interval between checks for housekeeping work, such as checkpoints and collection. Work that has
+    /// started continues without waiting for this interval.
     /// </summary>
     public TimeSpan HousekeepingInterval { get; init; } = TimeSpan.FromSeconds(1);
 
@@ -227,7 +228,10 @@ public sealed record MemberOptions
     /// <summary>Page, memory and file sizes of the store.</summary>
     public FasterOptions Store { get; init; } = new();
 
-    /// <summary>Applied entries, beyond <see cref="CatchUpEntries"/>, after which the older ones are dropped from memory (<c>--snapshot-count</c>).</summary>
+    /// <summary>
+    /// How many applied entries may accumulate in memory, in addition to <see cref="CatchUpEntries"/>, before the older
+    /// ones are dropped (<c>--snapshot-count</c>).
+    /// </summary>
     public ulong SnapshotCount { get; init; } = 10_000;
 
     /// <summary>
@@ -259,7 +263,8 @@ public sealed record MemberOptions
         RaftLogger = new RaftLogAdapter(log),
         Proposals = Proposals,
         SlowApply = SlowApply,
-        // Half of this may be applied entries that are kept for other followers.
+        // This limit counts all entries in memory, including up to CatchUpBytes of applied entries that are kept for
+        // lagging followers.
         ApplyBacklogBytesMax = 2 * CatchUpBytes,
         CatchUpStallLimit = CatchUpStallLimit,
     };

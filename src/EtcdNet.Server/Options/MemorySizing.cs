@@ -3,14 +3,16 @@ namespace EtcdNet.Server.Options;
 /// <summary>Fits the memory quota and the buffers for log entries to the heap limit of the process.</summary>
 internal static class MemorySizing
 {
-    // The rest of the heap is for the store's buffer, log entries, connections, watchers and responses.
+    // The part of the heap that the default memory quota leaves for the store's buffer, log entries, connections,
+    // watchers and responses: 1/4 of the heap or 48 MiB, whichever is more, but at most half.
     private const long ReserveBytesMin = 48L << 20;
     private const int ReserveShare = 4;
 
-    // Entries that are kept for followers.
+    // Entries that are kept for lagging followers may take 1/16 of the heap.
     private const int CatchUpShare = 16;
 
-    // A restart loads all entries after the last checkpoint, and small entries take several times their size.
+    // The WAL may grow by 1/32 of the heap between checkpoints. A restart loads all entries after the last checkpoint,
+    // and small entries take several times their WAL size in memory.
     private const int ReplayShare = 32;
     private const long ReplayBytesMin = 2L << 20;
 

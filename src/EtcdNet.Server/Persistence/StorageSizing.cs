@@ -26,8 +26,8 @@ internal static class StorageSizing
     private const long FileBytesMax = 64L << 20;
     private const int MemoryBitsMin = 24;
 
-    // With smaller pages, 1 MiB values would leave half the space empty, and collection would endlessly treat it as
-    // dead.
+    // With pages below 4 MiB, 1 MiB values would leave half of each page empty. Collection would count that space as
+    // dead and keep trying to reclaim it.
     private const int PageBitsMin = 22;
 
     /// <summary>Returns the options adjusted to the current volume sizes.</summary>
@@ -39,7 +39,7 @@ internal static class StorageSizing
         return options with
         {
             LogSegmentBytes = (int)Math.Min(options.LogSegmentBytes, logFile),
-            // A checkpoint releases both WAL and store files.
+            // WAL and store files can be deleted only after a checkpoint, so take one for each file's worth of growth.
             CheckpointAfterBytes = Math.Min(options.CheckpointAfterBytes, Math.Min(logFile, storeFile)),
             Store = Fit(options.Store, BitOperations.Log2((ulong)storeFile)),
         };

@@ -65,11 +65,12 @@ public sealed class AuthService
     {
         if (IsCluster37)
         {
-            // As in etcd, a token is optional but must be valid. A read keeps anonymous calls out of the log.
+            // As in etcd, a token is optional but must be valid. Serve this as a linearizable read, so that anonymous
+            // callers cannot add entries to the Raft log.
             await _guard.IdentifyAsync(call).ConfigureAwait(false);
             await _reads.WaitAsync(call.Cancellation).ConfigureAwait(false);
             AuthView auth = _store.View;
-            // A lagging member may have applied a downgrade while it waited.
+            // Check again, because a lagging member may have applied a downgrade during the wait.
             if (IsCluster37)
             {
                 return new AuthStatusResponse
@@ -93,7 +94,8 @@ public sealed class AuthService
     /// </exception>
     public ValueTask<AuthenticateResponse> AuthenticateAsync(AuthenticateRequest request, CallContext call)
     {
-        // Up to 200 logins wait for bcrypt, and a small compressed request can contain a very long password.
+        // Drop the part of the password that bcrypt ignores, to bound memory. Up to 200 logins wait for bcrypt, and a
+        // small compressed request can contain a very long password.
         request.Password = Bcrypt.Shorten(request.Password);
         return LoginRetry.RunAsync(() => LogInAsync(request, call));
     }

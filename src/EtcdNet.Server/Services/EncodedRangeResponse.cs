@@ -49,7 +49,7 @@ internal sealed class EncodedRangeResponse : IEncodedResponse
     /// <inheritdoc/>
     public long Size => _head.Length + _pairBytes + _tail.Length;
 
-    /// <summary>Runs one slice of the first pass. Returns false when the pass is complete.</summary>
+    /// <summary>Measures the next few pairs in the first pass. Returns false when the pass is complete.</summary>
     public bool MeasureNext()
     {
         long bytes = _isKept ? _range.ReadNext(_kept, int.MaxValue, PieceBytes) : _range.MeasureNext(PairsPerMeasure);

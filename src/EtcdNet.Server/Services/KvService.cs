@@ -22,16 +22,17 @@ public sealed class KvService
     // cancellation saves a token and a registration per request.
     private static readonly CancellationToken NotCancelled = CancellationToken.None;
 
-    // Small results are cheaper as messages. Their size is bounded, because no pair exceeds the request limit.
+    // Up to this many pairs are cheaper to return as a protobuf message than to encode while sending. The message size
+    // is bounded, because no pair exceeds the request limit.
     private const int PairsInMessageMax = 32;
 
-    // Larger values are sent from pooled buffers, because a few such allocations trigger a full GC.
+    // Larger values are sent from pooled buffers, because allocating just a few arrays of that size triggers a full GC.
     private const int ValueInMessageMax = 64 << 10;
 
-    // Reading this many keys takes about a millisecond.
+    // Reads of more keys move to the thread pool. Reading this many takes about a millisecond.
     private const int KeysAtOnceMax = 1000;
 
-    // Yield the thread after about half a megabyte.
+    // While measuring a large response, yield the thread after this many MeasureNext calls (about half a megabyte).
     private const int SlicesPerTurn = 16;
 
     private readonly MvccStore _store;
@@ -45,7 +46,7 @@ public sealed class KvService
     private readonly CompactionWaiters _compactions;
     private readonly int _txnOpsMax;
     private readonly TimeProvider _time;
-    // Most stores have no large values and can skip the size lookup.
+    // Set once a read has returned a large value. Until then, single-key reads skip looking up the value's size.
     private volatile bool _hasLargeValues;
 
     internal KvService(
@@ -227,13 +228,14 @@ public sealed class KvService
     }
 
     /// <summary>
-    /// Rejects transactions that cannot be rejected safely after they are proposed. If the response is too large for
-    /// this member, the writes would be applied anyway. If a read names an unavailable revision, members that run etcd
-    /// 3.6 or earlier would still apply the writes.
+    /// Runs the checks that cannot safely reject a transaction once it is proposed. If the response turned out to be
+    /// too large for this member, the writes would be applied anyway. If a read named an unavailable revision, members
+    /// that run etcd 3.6 or earlier would still apply the writes.
     /// </summary>
     private async ValueTask CheckBeforeProposingAsync(TxnRequest request, CallContext call)
     {
-        // Alarms take priority: every member rejects the transaction when it applies it.
+        // An alarm's error takes priority over a revision error, so skip the revision check. Every member rejects the
+        // transaction when it applies it.
         bool isRefused = _alarms.HasCorrupt || (_alarms.HasNoSpace && RequestChecks.HasPut(request));
         bool namesRevision = !isRefused && RequestChecks.HasExplicitRevision(request), isLarge = _txns.NeedsResponseSizeCheck(request, _proposer.RequestBytesMax);
         if (!namesRevision && !isLarge)

@@ -13,7 +13,7 @@ namespace EtcdNet.Server.Services;
 /// </summary>
 public static class LargePutParser
 {
-    // Below this size, two extra arrays cost less than running a second, cold parser.
+    // Below this size, the generated parser's two extra arrays cost less than running this rarely used parser.
     private const int BytesMin = 32 << 10;
 
     // Largest tag of a field number below 16.

@@ -20,7 +20,8 @@ namespace EtcdNet.Server.Services;
 /// </summary>
 public sealed class MaintenanceService
 {
-    // JSON omits a size of zero, which tools treat as missing. etcd's empty database also has a few pages.
+    // The size to report for an empty store. JSON output omits a size of zero, and tools then treat it as missing.
+    // etcd's empty database is not zero bytes either.
     private const long EmptyDatabaseBytes = 4096;
 
     private readonly StateMachine.StateMachine _machine;

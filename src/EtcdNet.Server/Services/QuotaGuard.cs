@@ -22,12 +22,14 @@ internal sealed class QuotaGuard
     // Every byte is written to both the WAL and the store.
     private const int WritesPerByte = 2;
 
-    // Records are released some time after their compaction was acknowledged. Until then, writes may exceed a quota
-    // by 1/16 before they have to wait, and writes in flight or through other members by 1/8 before the alarm.
+    // A compaction frees its records some time after it was acknowledged. Until then, the quotas are relaxed: new
+    // writes wait only when usage is 1/16 above a quota. Writes that are already in flight, or that come through other
+    // members, raise the alarm only when usage is 1/8 above it.
     private const double WaitForCompactionAbove = 1 + (1.0 / 16);
     private const double AlarmDuringCompactionAbove = 1 + (1.0 / 8);
 
-    // Well below the write timeout. A checkpoint on a small volume, where this matters, takes about 0.1 s.
+    // How long a write waits for space. This is well below the request timeout, but long enough for a checkpoint, which
+    // takes about 0.1 s on the small volumes where writes have to wait.
     private static readonly TimeSpan s_waitLimit = TimeSpan.FromSeconds(3);
     private static readonly TimeSpan s_interval = TimeSpan.FromMilliseconds(10);
 
@@ -161,7 +163,8 @@ internal sealed class QuotaGuard
         }
     }
 
-    // Pending writes are counted at their worst case, so a write that fails only because of them waits for them.
+    // A write waits while a compaction or reclamation is about to free space. It also waits if it would fit without the
+    // pending writes, because those are counted at their worst-case size and may turn out to need less.
     private bool ShouldWait(long cost) =>
         MustWaitForCompaction(cost)
         || (IsTight(JustPassed() + cost) && IsReclaimPending())
@@ -186,7 +189,8 @@ internal sealed class QuotaGuard
 
     private string? FindQuotaExcess(long cost, double limitDuringCompaction)
     {
-        // Read before the usage, so that a compaction that finishes in between cannot cause an alarm.
+        // Call IsCompacting before reading the usage, so that a compaction that finishes in between cannot cause an
+        // alarm.
         double limit = IsCompacting() ? limitDuringCompaction : 1;
         return _size.UsedFraction(cost) > limit ? _size.DescribeExcess()
             : Memory.UsedFraction > limit ? Memory.DescribeExcess()
@@ -196,8 +200,8 @@ internal sealed class QuotaGuard
     // Neither the WAL nor the store may ever hit a full disk, so the disk reserve is enforced like the quota.
     private string? FindShortage(long cost) => _space.FindShortage(InFlightBytes(cost))?.ToString();
 
-    // Writes start waiting before the reserve is reached, because an admitted write is checked again when it reaches
-    // the WAL (CheckGrowth).
+    // Writes start waiting a little before free space drops to the reserve. Otherwise an admitted write could still
+    // raise the alarm when CheckGrowth checks it again after it reaches the WAL.
     private bool IsTight(long cost) => _space.IsTight(InFlightBytes(cost));
 
     private long InFlightBytes(long cost) => WritesPerByte * (_pendingBytes() + cost);

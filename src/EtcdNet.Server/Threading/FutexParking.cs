@@ -4,8 +4,9 @@ using System.Runtime.Versioning;
 namespace EtcdNet.Server.Threading;
 
 /// <summary>
-/// Parks with one futex call on each side. A monitor needs four, and wakes the sleeper into a lock that its waker
-/// still holds. Every write waits for three such wake-ups.
+/// Parks a thread with one futex call to sleep and one to wake it. A monitor needs four calls, and the woken thread
+/// then blocks on the lock that the waking thread still holds. This matters because every write waits for three
+/// wake-ups.
 /// </summary>
 [SupportedOSPlatform("linux")]
 internal sealed partial class FutexParking : ThreadParking

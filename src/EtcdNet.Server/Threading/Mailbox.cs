@@ -4,16 +4,15 @@ namespace EtcdNet.Server.Threading;
 
 /// <summary>
 /// A multi-producer, single-consumer queue. The consumer takes all queued items at once, so a batch shares one wake-up,
-/// and posting to an awake consumer costs only a short lock. Items that can wait say so (<see cref="Urgency"/>),
-/// because a wake-up costs more than most work.
+/// and posting to an awake consumer costs only a short lock. Each post has an <see cref="Urgency"/>, so that items that
+/// can wait do not wake the consumer: a wake-up costs more than most work.
 /// </summary>
 /// <remarks>
-/// The mailbox also ensures that only one thread runs the consumer's stage at a time. The consumer owns the stage from
-/// the return of <see cref="Wait"/> until it calls that method again. While it sleeps and no wake-up is pending,
-/// another thread may run the stage inline (<see cref="TryRunInline"/>). Ownership changes under the lock, so each
-/// owner
-/// sees the previous owner's writes. No wake-up is lost: at the end of an inline run, the consumer is woken if items
-/// posted during the run require it, or if it woke up during the run.
+/// The mailbox also ensures that only one thread at a time runs the consumer's stage (the code that processes the
+/// items). The consumer owns the stage from the return of <see cref="Wait"/> until it calls that method again. While it
+/// sleeps and no wake-up is pending, another thread may run the stage inline (<see cref="TryRunInline"/>). Ownership
+/// changes under the lock, so each owner sees the previous owner's writes. No wake-up is lost: at the end of an inline
+/// run, the consumer is woken if items posted during the run require it, or if it woke up during the run.
 /// </remarks>
 public sealed class Mailbox<T>
 {

@@ -13,10 +13,13 @@ internal abstract class ThreadParking
     public static ThreadParking Create() =>
         LinuxCalls.AreEnabled && FutexParking.IsSupported ? new FutexParking() : new MonitorParking();
 
-    /// <summary>From now on, <see cref="Unpark"/> ends the next <see cref="Park"/> or keeps it from sleeping.</summary>
+    /// <summary>
+    /// Announces that the caller is about to sleep. From now on, <see cref="Unpark"/> ends the next <see cref="Park"/>
+    /// or keeps it from sleeping.
+    /// </summary>
     /// <remarks>
-    /// This is a full fence. If the sleeper could read its condition before this write, the write could erase the
-    /// wake-up for a change that the sleeper did not see.
+    /// This is a full memory fence. Otherwise the sleeper's check for work could be reordered before the announcement,
+    /// which could then overwrite the wake-up for work that the check missed.
     /// </remarks>
     public abstract void Prepare();
 

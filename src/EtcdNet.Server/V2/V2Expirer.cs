@@ -40,7 +40,8 @@ internal sealed class V2Expirer(
         }
     }
 
-    // A leader without the data cannot tell, so it proposes every time on behalf of the members that have it.
+    // A leader that may have missed v2 writes cannot tell whether a key is due. It proposes a SYNC at every check, on
+    // behalf of the members that have the complete store.
     private bool IsDue(long now) => !state.IsKnown || (state.Store.NextExpiration is > 0 and var next && next <= now);
 
     private async Task TrySyncAsync(long now, ulong term, CancellationToken cancellation)

@@ -46,7 +46,7 @@ public static class V2Limits
         ? 0
         : JsonBytes(request.Val) + (request.Path.AsSpan().Count('/') * (NodeBytes + (2 * JsonBytes(request.Path))));
 
-    // A request that creates a key ignores the refresh option.
+    // A refresh only changes a TTL and adds no data. A request that creates a key ignores the refresh option.
     private static bool IsRefresh(Request request) =>
         request is { Refresh: true, Method: "PUT" } and not { HasPrevExist: true, PrevExist: false };
 

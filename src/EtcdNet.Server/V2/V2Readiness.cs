@@ -9,8 +9,8 @@ namespace EtcdNet.Server.V2;
 
 /// <summary>
 /// Holds back a cluster's first v2 write until every member can apply it. Older EtcdNet releases would drop the write,
-/// and etcd 3.6 and later would crash. It also gives all members the same index, which may differ if their states come
-/// from such releases.
+/// and etcd 3.6 and later would crash. It also initializes the v2 store with the same store index on all members,
+/// because that index may differ between members whose state comes from such releases.
 /// </summary>
 internal sealed class V2Readiness(
     ulong self, V2State state, MembershipStore members, IProposer proposer, IReadIndexGate reads,
@@ -25,7 +25,7 @@ internal sealed class V2Readiness(
         (false, false) => V2Support.Uninitialized,
     };
 
-    /// <summary>Completes when this member may propose v2 writes, and its store is known.</summary>
+    /// <summary>Completes when this member may propose v2 writes and its v2 store reflects the entire log.</summary>
     /// <exception cref="V2RejectedException">A member is not ready.</exception>
     /// <exception cref="StateMachine.Errors.EtcdException">There is no leader, or the request timed out.</exception>
     public async ValueTask EnsureAsync(CancellationToken cancellation)
@@ -54,7 +54,9 @@ internal sealed class V2Readiness(
             throw Incomplete(self);
     }
 
-    /// <summary>Creates the error for a member whose v2 store is unknown and cannot be initialized.</summary>
+    /// <summary>
+    /// Creates the error for a member that may have missed v2 writes and whose store cannot be initialized.
+    /// </summary>
     public static V2RejectedException Incomplete(ulong id) => Unavailable(
         $"member {id:x} may have missed v2 writes while it ran an EtcdNet release without the v2 API; "
         + "remove it from the cluster and add it again with an empty data directory");

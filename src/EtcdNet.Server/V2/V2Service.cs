@@ -46,7 +46,9 @@ public sealed class V2Service
     };
 
     /// <summary>Starts a watch. The caller must dispose it.</summary>
-    /// <exception cref="V2RejectedException">Too many clients are waiting, or the store is unknown.</exception>
+    /// <exception cref="V2RejectedException">
+    /// Too many clients are waiting, or this member's store may have missed v2 writes.
+    /// </exception>
     public V2Watch Watch(Request request)
     {
         ThrowIfUnknown();

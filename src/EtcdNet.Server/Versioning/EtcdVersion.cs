@@ -30,9 +30,10 @@ public static class EtcdVersion
     public static bool IsAtLeast37(string? clusterVersion) => Minor(clusterVersion) >= s_37;
 
     /// <summary>
-    /// Returns the version that a member reports to clients and peers. A leader raises the cluster version to the
-    /// lowest reported version, so reporting 3.7 only in a 3.7 cluster keeps other clusters open to etcd 3.6. In a 3.7
-    /// cluster it is required: an etcd leader does not start a downgrade while a member reports an older version.
+    /// Returns the version that a member reports to clients and peers: 3.7 in a 3.7 cluster, and 3.6 otherwise. A
+    /// leader raises the cluster version to the lowest reported version, so always reporting 3.7 would lock out etcd
+    /// 3.6. In a 3.7 cluster, a member must report 3.7, because an etcd leader does not start a downgrade while a
+    /// member reports an older version.
     /// </summary>
     public static string ServerIn(string? clusterVersion) => IsAtLeast37(clusterVersion) ? Server37 : Server;
 

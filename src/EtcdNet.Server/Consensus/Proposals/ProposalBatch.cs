@@ -4,13 +4,15 @@ using EtcdNet.StateMachine.Errors;
 namespace EtcdNet.Server.Consensus.Proposals;
 
 /// <summary>
-/// Collects proposals until the requests that arrived with them have been read
-/// (<see cref="IWaitingClient.PostBatch"/>), so that they share one Raft loop iteration, one WAL write and one message
-/// per peer. Thread-safe.
+/// Collects the proposals of requests that arrive together, and submits them once the transport has read all of those
+/// requests (<see cref="IWaitingClient.PostBatch"/>). They then share one Raft loop iteration, one WAL write and one
+/// message per peer. Thread-safe.
 /// </summary>
 /// <param name="loop">Receives batches.</param>
 /// <param name="inlinePath">Receives single proposals; may be null.</param>
-/// <param name="pending">The registered proposals.</param>
+/// <param name="pending">
+/// The proposals that are waiting for a result. Used to fail them if the member has stopped.
+/// </param>
 internal sealed class ProposalBatch(
     RaftLoop loop, InlineWritePath? inlinePath, PendingProposals pending) : IThreadPoolWorkItem
 {
@@ -39,7 +41,8 @@ internal sealed class ProposalBatch(
             _waiting.Add(RaftInput.Proposal(proposal.Id, proposal.Data));
             _last = proposal;
             _bytes += proposal.Data.Length;
-            // Post to each scheduler, because another one may be delayed by slow work.
+            // Connections may use different schedulers (the post callbacks). Schedule the batch once on each, so that
+            // slow work on one scheduler does not delay the proposals from another.
             isFirst = !_asked.Contains(post);
             if (isFirst)
                 _asked.Add(post);

@@ -14,7 +14,8 @@ internal sealed class ProposalQueue(RaftNode node, PendingProposals pending)
     private bool _wasHeld;
 
     /// <summary>
-    /// The ID up to which every submitted request has been passed to the node and none is still queued here.
+    /// The highest request ID that has been passed to the Raft node, limited to just below the lowest ID that is still
+    /// queued here.
     /// </summary>
     public ulong LastProposed
     {
@@ -29,7 +30,9 @@ internal sealed class ProposalQueue(RaftNode node, PendingProposals pending)
         }
     }
 
-    /// <summary>The current term if this member is the leader and may append; otherwise 0.</summary>
+    /// <summary>
+    /// The current term if this member is the leader and is not transferring leadership; otherwise 0.
+    /// </summary>
     private ulong LedTerm => node.Role == RaftRole.Leader && node.LeadTransferee == 0 ? node.Term : 0;
 
     /// <summary>Adds a request that any leader may append.</summary>

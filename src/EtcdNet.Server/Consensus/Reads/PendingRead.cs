@@ -9,7 +9,8 @@ namespace EtcdNet.Server.Consensus.Reads;
 /// </summary>
 internal sealed class PendingRead(IWaitingClient client) : IValueTaskSource, ICompletion
 {
-    // Continuations run inline, so the completing thread must not hold a lock or own a stage.
+    // Continuations run inline, so the completing thread must not hold a lock or be running a consensus stage (the Raft
+    // loop, the WAL writer or the applier).
     private ManualResetValueTaskSourceCore<bool> _core;
     private bool _isCompleted;
 
@@ -23,7 +24,7 @@ internal sealed class PendingRead(IWaitingClient client) : IValueTaskSource, ICo
     /// <inheritdoc/>
     public void CompleteInline()
     {
-        // A round whose completion failed is completed again when the member stops.
+        // This can be called twice: if notifying a round's reads throws, they are all notified again at shutdown.
         if (Interlocked.Exchange(ref _isCompleted, true))
             return;
         if (Error is { } error)

@@ -18,7 +18,7 @@ internal sealed class ReadIndexGate : IReadIndexGate
     private readonly Lock _gate = new();
     private readonly List<ReadRound> _waitingForApply = [];
 
-    // Every round until its reads have been notified, so that none is lost if a thread fails in between.
+    // Holds every round until its reads have been notified, so that no read is left waiting if a thread fails first.
     private readonly List<ReadRound> _open = [];
     private readonly NextRoundWorkItem _startOfNext;
     private ReadRound? _next;
@@ -53,8 +53,9 @@ internal sealed class ReadIndexGate : IReadIndexGate
     /// <inheritdoc/>
     public ValueTask WaitAsync(CancellationToken cancellation)
     {
-        // A sole voter's state is always current. KvService reads it after this check, and a second voter cannot count
-        // toward a quorum before the flag is cleared.
+        // A sole voter's state is always current, so it needs no confirmation. This holds while a voter is being added:
+        // KvService reads the state after this check, and the new voter cannot count toward a quorum before
+        // IsSoleLeader becomes false.
         if (_state.IsSoleLeader)
             return ValueTask.CompletedTask;
         Task done;
@@ -83,7 +84,8 @@ internal sealed class ReadIndexGate : IReadIndexGate
                 return ValueTask.FromException(_closedBy);
             done = NextUnderLock().Join(client, answer, out isFirst);
         }
-        // Post to each scheduler, because another one may be delayed by slow work.
+        // Connections may use different schedulers. Schedule the round's start once on each, so that slow work on one
+        // scheduler does not delay the reads from another.
         if (isFirst)
             batch(_startOfNext);
         return done;
@@ -207,8 +209,10 @@ internal sealed class ReadIndexGate : IReadIndexGate
         return _next;
     }
 
-    /// <summary>Starts the next round if none is running and its batch of reads is complete.</summary>
-    /// <param name="isComplete">True to mark the batch as complete.</param>
+    /// <summary>
+    /// Starts the next round if none is running and the reads that arrived together have all joined it.
+    /// </summary>
+    /// <param name="isComplete">True if the caller knows that those reads have all joined.</param>
     private void StartNextUnderLock(bool isComplete = false)
     {
         if (_next is not { } next)
@@ -222,7 +226,7 @@ internal sealed class ReadIndexGate : IReadIndexGate
         _startRound(next.Number);
     }
 
-    /// <summary>Starts the next round after the current batch of requests has been read.</summary>
+    /// <summary>Starts the next round once the transport has read all requests that arrived together.</summary>
     private sealed class NextRoundWorkItem(ReadIndexGate gate) : IThreadPoolWorkItem
     {
         public void Execute()

@@ -15,7 +15,7 @@ internal sealed class ReadRound(ulong number)
 
     public ulong Number { get; } = number;
 
-    /// <summary>Whether all reads of the current request batch have joined.</summary>
+    /// <summary>Whether the reads that arrived together have all joined, so that the round may start.</summary>
     public bool IsComplete { get; set; }
 
     /// <summary>The index that must be applied before the reads may proceed.</summary>
@@ -31,9 +31,9 @@ internal sealed class ReadRound(ulong number)
     /// <summary>Adds a read that continues on the thread pool.</summary>
     public Task Join() => (_done ??= new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously)).Task;
 
-    /// <summary>Adds a read that is completed in a batch with others.</summary>
+    /// <summary>Adds a read. One work item completes all reads of the round that use the same scheduler.</summary>
     /// <param name="client">The waiting client.</param>
-    /// <param name="post">Schedules the batch's completion.</param>
+    /// <param name="post">The client's scheduler, which runs that work item.</param>
     /// <param name="isFirst">Whether this is the round's first read with that scheduler.</param>
     public ValueTask Join(IWaitingClient client, Action<IThreadPoolWorkItem> post, out bool isFirst)
     {
@@ -63,7 +63,9 @@ internal sealed class ReadRound(ulong number)
 
     /// <summary>Notifies all reads. Call outside of the lock. If it throws, it may be called again.</summary>
     /// <param name="error">Why the reads fail, or null.</param>
-    /// <param name="usesThreadPool">Bypasses the clients' own dispatchers, one of which may have failed before.</param>
+    /// <param name="usesThreadPool">
+    /// True to use the thread pool instead of the clients' schedulers, one of which may have failed before.
+    /// </param>
     public void End(Exception? error = null, bool usesThreadPool = false)
     {
         foreach ((Action<IThreadPoolWorkItem> post, List<PendingRead> reads) in _places)

@@ -14,7 +14,9 @@ public sealed class EtcdSnapshot : IDisposable
     /// <summary>Reads the entire state once to compute the file size, which may take seconds.</summary>
     /// <param name="state">The state, which must stay pinned.</param>
     /// <param name="cancellation">Cancels the read.</param>
-    /// <exception cref="IOException">The state lacks v2 writes that the receiver would lose.</exception>
+    /// <exception cref="IOException">
+    /// This member has missed v2 writes, so a receiver of its snapshot would lose them.
+    /// </exception>
     internal EtcdSnapshot(PinnedState state, CancellationToken cancellation)
     {
         if (state.V2 is { Unknown: true, Used: true })

@@ -18,7 +18,8 @@ internal interface IStateStore
     /// <param name="announced">The snapshot from the Raft message.</param>
     /// <param name="stream">The state, in EtcdNet's or etcd's format.</param>
     /// <exception cref="InvalidDataException">
-    /// The state does not match its image or <paramref name="announced"/>.
+    /// The received records do not match the snapshot's own header, or the state does not match
+    /// <paramref name="announced"/>.
     /// </exception>
     IReceivedState Receive(Snapshot announced, Stream stream);
 }

@@ -36,7 +36,8 @@ internal sealed class OutgoingSnapshots : IDisposable
         if (Interlocked.Exchange(ref _captured, null) is { } captured)
         {
             SnapshotMetadata metadata = captured.Metadata;
-            // The snapshot must be contiguous with the log, and its configuration must include the receiver.
+            // The log must continue where the snapshot ends. The snapshot's configuration must be the current one,
+            // because an older one may not include the receiver.
             if (metadata.Index + 1 >= _firstIndex() && metadata.ConfState.Equals(_state.Configuration))
             {
                 _promised.Add(captured);
