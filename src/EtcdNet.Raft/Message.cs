@@ -19,7 +19,9 @@ public sealed class Message
     /// </summary>
     public ulong Term { get; init; }
 
-    /// <summary>Term of the entry at <see cref="Index"/>, or of the reject hint.</summary>
+    /// <summary>
+    /// The term of the entry at <see cref="Index"/>, or at <c>RejectHint</c> in a rejected AppResp.
+    /// </summary>
     public ulong LogTerm { get; init; }
 
     /// <summary>App: index before the entries. AppResp: matched index. Vote: last index. ReadIndexResp: the read index.</summary>
@@ -40,7 +42,9 @@ public sealed class Message
     /// <summary>True if this response rejects the request.</summary>
     public bool Reject { get; init; }
 
-    /// <summary>The highest index at which the logs could still match.</summary>
+    /// <summary>
+    /// Rejected AppResp: the highest index at which the follower's log could still match the leader's.
+    /// </summary>
     public ulong RejectHint { get; init; }
 
     /// <summary>Heartbeat: identifies the read to confirm. Vote: the reason for the campaign.</summary>

@@ -56,7 +56,8 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// Restores the normal election timeout after one early campaign, or after contact with a leader.
+    /// Restores the normal election timeout if <c>ReportGone</c> has shortened it. The short timeout lasts until
+    /// the first campaign or until contact with a leader.
     /// </summary>
     private void ResetElectionTimeout()
     {
@@ -200,7 +201,8 @@ public sealed partial class RaftNode
 
     private void CountVote(Message message)
     {
-        // If our log has an entry with this term and index, it is the committed entry (log matching, §5.3).
+        // A rejection from a removed member carries the index and term of its last committed entry (see Rejection). If
+        // our log has an entry with that index and term, it is the same entry (§5.3), so commit it.
         if (message.Reject)
             _log.TryCommit(new EntryId(message.LogTerm, message.Index));
         var type = Describe.Type(message.Type);

@@ -59,7 +59,8 @@ public sealed partial class RaftNode
             return;
         }
 
-        // A transfer carries the term, like other peer messages. A read does not, so that a term change cannot drop it.
+        // A forwarded transfer request carries our term, like other peer messages. A forwarded read request carries
+        // none, so that the leader does not drop it as stale after a term change.
         Send(message.Forward(_id, _lead, message.Type == MessageType.ReadIndex ? 0 : _term));
     }
 

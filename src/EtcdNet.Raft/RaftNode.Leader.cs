@@ -166,7 +166,7 @@ public sealed partial class RaftNode
         self.BecomeReplicate();
         self.IsActive = true;
 
-        // The tail may contain a configuration change. Assume that it does instead of scanning it.
+        // The unapplied entries may contain a configuration change. Assume that they do instead of scanning them.
         _pendingConfIndex = _log.LastIndex;
 
         // Committing an entry of the new term also commits all earlier entries (Raft paper §5.4.2, §8).

@@ -101,8 +101,8 @@ public sealed partial class RaftNode
 
     private Message StorageAppend(StorageWork work)
     {
-        // Put the stable-entries notification last, so that the other responses are handled while their entries are
-        // still in memory.
+        // Put StorageAppendResp last. It removes the entries from the unstable log, and the other responses should be
+        // handled while those entries are still in memory.
         var responses = Taken(ref _messagesAfterAppend);
         if (NeedsAppendResponse(work))
             responses.Add(StorageAppended(work));
@@ -115,8 +115,8 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// Releases the messages that wait for the write. In sync mode this is safe, because the caller writes before it
-    /// sends.
+    /// Sync mode: adds the messages that wait for the write to this Ready, which is safe because the caller writes
+    /// before it sends. Messages to this node are handled in <c>Advance</c>.
     /// </summary>
     private void AddMessagesAfterAppend(StorageWork work)
     {
@@ -137,14 +137,16 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// Returns true if the write needs a completion message. Entries in progress count too: a completion from an
-    /// earlier term is ignored, so each write must confirm all entries written so far.
+    /// Returns true if the write needs a StorageAppendResp. It does while any entry is unstable, even one from an
+    /// earlier write: that write's response is ignored if the term has changed, so each response must cover all entries
+    /// written so far.
     /// </summary>
     private bool NeedsAppendResponse(StorageWork work) => _log.Unstable.Count > 0 || work.Snapshot is not null;
 
     /// <summary>
-    /// Creates the completion message for a write. It carries the last entry's ID and the current term to detect stale
-    /// completions, because new leaders could overwrite an entry and then restore it (the ABA problem).
+    /// Creates the StorageAppendResp for a write. It carries the last entry's ID and the current term. The ID is not
+    /// enough to detect a stale response, because later leaders could overwrite the entry and then restore it while
+    /// those writes are still pending (the ABA problem).
     /// </summary>
     private Message StorageAppended(StorageWork work)
     {

@@ -47,7 +47,8 @@ public sealed partial class RaftNode
         if (_options.RetainedLog is not { } retained || !retained.Covers(member.Id, member.Next))
             return SendSnapshot(member);
 
-        // A probe carries no entries: it is repeated with every heartbeat while the member installs its snapshot.
+        // Send no entries while probing: the probe is repeated with every heartbeat while the member installs its
+        // snapshot, and would carry the same entries each time.
         var hasRoom = member.State == ProgressState.Replicate && !member.Inflights.IsFull
             && member.Inflights.Count < _options.MaxInflightRetainedMessages;
         if ((!hasRoom && !sendIfEmpty) || retained.Find(member.Id, member.Next) is not { } found)
@@ -127,7 +128,8 @@ public sealed partial class RaftNode
         Invariant.Holds(message.Index <= _log.LastIndex,
             $"{member.Id:x} acknowledged entry {message.Index} of term {_term}, but its leader's last is {_log.LastIndex}");
 
-        // While probing, a repeated index is still useful: it confirms that the logs match, so replication can resume.
+        // Ignore a response that acknowledges nothing new. While probing, a repeat of the match index is still useful:
+        // it confirms that the logs match, so replication can resume.
         if (!member.TryUpdate(message.Index) && !(member.Match == message.Index && member.State == ProgressState.Probe))
             return;
         ResumeReplication(member, message.Index);
@@ -179,8 +181,8 @@ public sealed partial class RaftNode
     {
         _trace.Write(RaftLogLevel.Debug, $"{_id:x} received MsgAppResp(rejected, hint: (index {message.RejectHint}, term {message.LogTerm})) from {member.Id:x} for index {message.Index}");
 
-        // Skip our entries with a higher term than the member's at the hint; they cannot match (Raft paper, end of
-        // §5.3).
+        // The member's entry at RejectHint has the term LogTerm. Our entries up to that index that have a higher term
+        // cannot match its log, so skip them (Raft paper, end of §5.3).
         var probe = message.LogTerm > 0 ? _log.FindConflictByTerm(message.RejectHint, message.LogTerm).Index : message.RejectHint;
         if (!member.TryDecrease(message.Index, probe))
             return;

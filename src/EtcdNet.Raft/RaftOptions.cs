@@ -56,8 +56,9 @@ public sealed class RaftOptions
     public IRetainedLog? RetainedLog { get; init; }
 
     /// <summary>
-    /// The maximum number of in-flight append messages to a member that is served from <see cref="RetainedLog"/>.
-    /// Unlike other entries, these occupy memory only because they are being sent.
+    /// The maximum number of in-flight append messages to a member that is served from <see cref="RetainedLog"/>. These
+    /// entries are loaded only to be sent, so each message costs extra memory. Other messages share their entries with
+    /// the in-memory log.
     /// </summary>
     public int MaxInflightRetainedMessages { get; init; } = 8;
 

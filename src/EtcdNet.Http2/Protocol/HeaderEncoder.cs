@@ -7,9 +7,9 @@ using Microsoft.Extensions.Primitives;
 namespace EtcdNet.Http2.Protocol;
 
 /// <summary>
-/// Encodes the header blocks of a connection (RFC 7541) in the order in which they are sent. Only the two fields that
-/// nearly every response has enter the client's dynamic table, so nothing is ever evicted. A returned block is valid
-/// until the next one is encoded.
+/// Encodes the header blocks of a connection (RFC 7541) in the order in which they are sent. Only two fields, the
+/// frequent header and the frequent trailer of the server options, are added to the client's dynamic table, so nothing
+/// is ever evicted. A returned block is valid until the next one is encoded.
 /// </summary>
 internal sealed class HeaderEncoder(FrequentField? header, FrequentField? trailer)
 {

@@ -16,7 +16,10 @@ internal sealed class HeaderFields : IHeaderDictionary
     /// <summary>The number of fields up to which <see cref="Append"/> searches for duplicates one by one.</summary>
     private const int SearchedMax = 16;
 
-    /// <summary>Larger cookies stay separate values: a few bytes of HPACK must not cause a large copy.</summary>
+    /// <summary>
+    /// The maximum total size of cookie fields that are joined into one value. Larger cookies stay separate, because a
+    /// few bytes of HPACK can refer to a large cookie many times and must not cause a large copy.
+    /// </summary>
     private const int JoinedCookiesMax = 8 << 10;
 
     private List<KeyValuePair<string, string>>? _deferred;
@@ -51,7 +54,8 @@ internal sealed class HeaderFields : IHeaderDictionary
     }
 
     /// <summary>
-    /// Adds a received field. A repeated name, or one among many, becomes visible only with <see cref="Combine"/>.
+    /// Adds a received field. If its name is already present, or there are already <c>SearchedMax</c> fields, it
+    /// is deferred and becomes visible only after <see cref="Combine"/>.
     /// </summary>
     public void Append(string name, string value)
     {
@@ -75,7 +79,7 @@ internal sealed class HeaderFields : IHeaderDictionary
         Count = 0;
         foreach (IGrouping<string, string> values in byName)
         {
-            // RFC 9113, section 8.2.3.
+            // Cookie fields are joined with "; " (RFC 9113, section 8.2.3).
             string[] all = [.. values];
             bool joins = FieldRules.Is(values.Key, HeaderNames.Cookie)
                 && all.Sum(static value => value.Length) <= JoinedCookiesMax;

@@ -28,7 +28,7 @@ internal sealed class HeaderStringCache
             return;
         ulong print = PrintOf(encoded);
         (int first, int second) = PlacesOf(print);
-        // Two alternating strings must not evict each other indefinitely.
+        // Vary the choice between the two slots, so that two alternating strings do not keep evicting each other.
         bool takesFirst = _slots[first].LastPrint == print || (_slots[second].LastPrint != print && _slots[first].Text is null && ++_added % 3 != 0);
         ref Slot slot = ref _slots[takesFirst ? first : second];
         // Cache a string only on its second use, because many values, such as timeouts, never repeat.

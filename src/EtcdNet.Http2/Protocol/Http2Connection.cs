@@ -172,7 +172,7 @@ internal sealed class Http2Connection : IThreadPoolWorkItem
     public void Fail(Exception error)
     {
         HandlerFailed(error);
-        // The stream that failed may never be removed, so nothing must wait for that.
+        // The stream that failed may never be removed, so do not wait for all streams to end.
         _drained.TrySetResult();
         _connection.Abort(new ConnectionAbortedException("internal error", error));
     }
@@ -210,7 +210,7 @@ internal sealed class Http2Connection : IThreadPoolWorkItem
     private void BeginDraining()
     {
         Resets.Stop();
-        // The maximum stream ID means that streams in flight are still served.
+        // A GOAWAY with the maximum stream ID tells the client that its streams in flight will still be served.
         Output.WriteGoAway(int.MaxValue, Http2Error.None, []);
         Output.Flush();
     }
@@ -275,7 +275,10 @@ internal sealed class Http2Connection : IThreadPoolWorkItem
         await _streams.WhenNotFullAsync().WaitAsync(_connection.ConnectionClosed).ConfigureAwait(false);
     }
 
-    /// <summary>Bytes that are not consumed go into the pipe, and so wake <see cref="ReadAsync"/>.</summary>
+    /// <summary>
+    /// Parses bytes that come directly from the socket, bypassing the input pipe, and returns how many it consumed. The
+    /// remaining bytes go into the pipe, which wakes <see cref="ReadAsync"/>.
+    /// </summary>
     private int ReadBypassed(ReadOnlyMemory<byte> bytes)
     {
         var left = new ReadOnlySequence<byte>(bytes);

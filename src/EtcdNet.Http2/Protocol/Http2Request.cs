@@ -109,12 +109,14 @@ internal sealed class Http2Request(RequestBody body) : IHeaderReceiver, IHttpReq
         _headers.HasChanged = false;
     }
 
-    /// <summary>Completes the headers. This copies repeated fields, so it runs only for admitted requests.</summary>
+    /// <summary>
+    /// Merges repeated header fields. This copies them, so it runs only for requests that were not rejected.
+    /// </summary>
     public void CombineRepeatedFields() => _headers.Combine();
 
     void IHeaderReceiver.OnHeader(string name, string value)
     {
-        // The decoder still reads the rest, because later requests may refer to its table entries.
+        // Ignore further fields. The decoder still reads them, because later requests may refer to their table entries.
         if (IsTooLarge)
             return;
         HeaderBytes += HeaderField.SizeOf(name, value);
@@ -185,7 +187,8 @@ internal sealed class Http2Request(RequestBody body) : IHeaderReceiver, IHttpReq
     }
 
     /// <summary>
-    /// After any change, the headers of the next request are decoded again, even from the same block.
+    /// Sets a property and forgets the last header block, so that the next request does not inherit the change even if
+    /// it has the same block.
     /// </summary>
     private void Change<T>(ref T property, T value) => (property, _block) = (value, default);
 

@@ -182,7 +182,7 @@ internal sealed class Http2Response(Http2Stream stream, FrameWriter output)
 
     public override void Complete(Exception? exception = null)
     {
-        // The response is completed when the request ends.
+        // Nothing to do: the stream completes the response when the request ends.
     }
 
     /// <summary>Returns the number of bytes written since the last call.</summary>

@@ -6,7 +6,9 @@ public sealed class Http2ServerOptions
     /// <summary>The number of streams that a client may have open at a time.</summary>
     public int MaxConcurrentStreams { get; init; } = 100;
 
-    /// <summary>The silence after which the server pings, at least one second. Zero: never.</summary>
+    /// <summary>
+    /// How long a client may be silent before the server pings it, at least one second. Zero disables pings.
+    /// </summary>
     public TimeSpan KeepaliveInterval { get; init; }
 
     /// <summary>The time that a client has to acknowledge the server's ping, at least one second.</summary>

@@ -68,7 +68,7 @@ internal sealed class Http2Stream : IHttpRequestLifetimeFeature, IHttpResetFeatu
         Response.Reset(window);
         Window.Reset();
         (_aborting, _aborted, IsAborted) = (null, null, false);
-        // Two parts must finish: the handler and the last frame.
+        // The request ends after two events: the handler has ended, and the last frame has been written.
         _parts = 2;
     }
 
@@ -115,7 +115,7 @@ internal sealed class Http2Stream : IHttpRequestLifetimeFeature, IHttpResetFeatu
 
     public void Reset(int errorCode)
     {
-        // After a complete response, the client still has to learn that it can stop sending.
+        // Even if the response is complete, a client that is still sending needs RST_STREAM to make it stop.
         bool isClientSending = !IsAborted && !Receiving.IsClosedByClient;
         int id = Id;
         Receiving.IsResetByServer = true;
@@ -134,8 +134,8 @@ internal sealed class Http2Stream : IHttpRequestLifetimeFeature, IHttpResetFeatu
             aborting = _aborting;
         }
         Request.Content.Abort(error);
-        // Cancellation callbacks may be slow and must not delay reading, so they are queued. A handler that was waiting
-        // for the next message runs first and ends by itself.
+        // Cancellation callbacks may be slow and must not delay reading, so they are queued. If the handler was waiting
+        // for request data, the abort above has queued it first, and its read fails before the token is cancelled.
         if (aborting is not null)
             _connection.Requests.Schedule(cut => _connection.Cancel((CancellationTokenSource)cut!), aborting);
         if (!_connection.Output.Close(Response))
@@ -201,7 +201,9 @@ internal sealed class Http2Stream : IHttpRequestLifetimeFeature, IHttpResetFeatu
         Leave(error);
     }
 
-    /// <summary>Returns false if the connection has failed. This runs on the handler's thread.</summary>
+    /// <summary>
+    /// Calls <c>Finish</c> on the handler's thread. If that throws, it closes the connection and returns false.
+    /// </summary>
     private bool TryFinish(Exception? error)
     {
         try
@@ -252,7 +254,7 @@ internal sealed class Http2Stream : IHttpRequestLifetimeFeature, IHttpResetFeatu
         bool isFree = !IsAborted && !Request.Content.IsAwaited;
         Request.Content.Close();
         Response.Send.Body.Release();
-        // A spare stream must not keep the messages of its last request alive.
+        // A stream that is kept for reuse must not keep the messages of its last request alive.
         if (isFree)
         {
             _features.Reset();

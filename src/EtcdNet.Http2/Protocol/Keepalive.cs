@@ -3,8 +3,9 @@ using Microsoft.AspNetCore.Connections;
 namespace EtcdNet.Http2.Protocol;
 
 /// <summary>
-/// Runs once a second for a connection. It pings a silent client, frees the spare streams of an idle one, and sends a
-/// deferred probe acknowledgement that no response has carried.
+/// The periodic checks of a connection, which run once a second. They ping a silent client, free the stream objects
+/// that an idle connection keeps for reuse, and acknowledge a client's bandwidth probe (a PING frame) if no response
+/// has carried the acknowledgement yet.
 /// </summary>
 internal sealed class Keepalive(
     Http2ServerOptions options, ConnectionContext connection, FrameWriter output, StreamTable streams)

@@ -22,7 +22,10 @@ internal sealed class ReceiveState
     /// <summary>Whether the stream was added to <see cref="DeferredResets"/>.</summary>
     public bool MayOweReset { get => _mayOweReset; set => _mayOweReset = value; }
 
-    /// <summary>The send window after the response has ended. It only serves to detect an overflow.</summary>
+    /// <summary>
+    /// The stream's send window after the response has ended. It is kept only to detect a WINDOW_UPDATE frame that
+    /// overflows it.
+    /// </summary>
     public long SendWindow { get; set; }
 
     /// <summary>Starts a request.</summary>

@@ -128,8 +128,8 @@ internal sealed class RequestBody(MemoryPool<byte> memory, PipeScheduler handler
     public override void AdvanceTo(SequencePosition consumed) => AdvanceTo(consumed, consumed);
 
     /// <summary>
-    /// Returns credit for examined bytes as well as consumed ones, because the reader may need a complete message that
-    /// is larger than the window. Credit that was returned is never revoked.
+    /// Advances the reader and returns flow-control credit. Examined bytes count as well as consumed ones, because the
+    /// reader may need a complete message that is larger than the window. Returned credit is never revoked.
     /// </summary>
     public override void AdvanceTo(SequencePosition consumed, SequencePosition examined)
     {
@@ -154,7 +154,7 @@ internal sealed class RequestBody(MemoryPool<byte> memory, PipeScheduler handler
 
     public override void Complete(Exception? exception = null)
     {
-        // The body is closed when the request ends.
+        // Nothing to do: the stream closes the body when the request ends.
     }
 
     private ReadResult ReadWhole()

@@ -7,7 +7,7 @@ namespace EtcdNet.Http2.Protocol;
 /// Runs new requests, and resumes handlers that were waiting for request data. Work that arrived together runs in
 /// sequence on one thread, and its responses are sent together. That thread is usually the <see cref="LoopThread"/>
 /// that read the frames; if it stalls, the loop's watchdog hands the remaining work to another thread. A thread pool
-/// thread has no watchdog, so it schedules a second thread in advance.
+/// thread has no watchdog, so before it runs an item, it schedules another thread for the remaining items.
 /// </summary>
 /// <param name="flush">Sends the responses of a batch.</param>
 /// <param name="failed">Receives exceptions, which must not end the thread that other connections share.</param>
@@ -38,7 +38,8 @@ internal sealed class RequestQueue(Action flush, Action<Exception> failed) : Pip
     public override void Schedule(Action<object?> action, object? state)
     {
         Add(action, state);
-        // Deadlines and shutdown also resume handlers, from other threads.
+        // The reading thread starts the queue in Release. Deadlines and shutdown resume handlers from other threads,
+        // which must start it here.
         if (Environment.CurrentManagedThreadId != Volatile.Read(ref _readingThread))
             Start();
     }
@@ -64,7 +65,8 @@ internal sealed class RequestQueue(Action flush, Action<Exception> failed) : Pip
 
     void IThreadPoolWorkItem.Execute()
     {
-        // A full fence: work added while the flag is still 1 schedules no run, so this run must see it.
+        // Clear the flag with a full fence. Work that was added while the flag was set has scheduled no run of its own,
+        // so this run must see it in the queue.
         Interlocked.Exchange(ref _isScheduled, 0);
         Run();
     }

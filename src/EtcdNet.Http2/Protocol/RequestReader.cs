@@ -9,10 +9,16 @@ namespace EtcdNet.Http2.Protocol;
 internal sealed class RequestReader(
     Http2Connection connection, StreamTable streams, ReceiveWindow window, TimeProvider clock)
 {
-    /// <summary>The number of requests that are opened before the first of them has to run.</summary>
+    /// <summary>
+    /// The maximum number of requests in a batch. A batch is the frames that are read together, before the handlers of
+    /// their requests run.
+    /// </summary>
     private const int BatchMax = 2048;
 
-    /// <summary>The number of stream windows that SETTINGS frames may change between two heartbeats.</summary>
+    /// <summary>
+    /// The maximum number of stream window updates that SETTINGS frames may cause between two calls of
+    /// <c>OnHeartbeat</c>. It bounds the CPU cost, because each new initial window updates every open stream.
+    /// </summary>
     private const int WindowChangesMax = 1_000_000;
 
     private readonly HeaderDecoder _headers = new();
@@ -133,7 +139,7 @@ internal sealed class RequestReader(
             throw new Http2ConnectionException(Http2Error.FlowControl, "the window of an open stream is too large");
     }
 
-    /// <summary>Renews the allowance for window changes. Any thread may call this.</summary>
+    /// <summary>Resets the count for <c>WindowChangesMax</c>. Any thread may call this.</summary>
     public void OnHeartbeat() => Volatile.Write(ref _windowChanges, 0);
 
     private void OnBlock(FrameHeader header, ReadOnlySpan<byte> block)
@@ -193,7 +199,8 @@ internal sealed class RequestReader(
         {
             if (isValid && streams.MayBeForgotten(header.Stream))
                 return;
-            // Only trailers suggest that the stream was once open. Anything else tries to open an old identifier.
+            // Valid trailers suggest that the stream was once open. Any other block is an attempt to open a new stream
+            // with an old identifier, which is a protocol error.
             throw ClosedStream(header, isValid ? Http2Error.StreamClosed : Http2Error.Protocol);
         }
         if (state.IsClosedByClient)
@@ -204,7 +211,10 @@ internal sealed class RequestReader(
             Deliver(stream, default, isLast);
     }
 
-    /// <summary>Advances a stream's state by a part of its body. Returns false if that part must be dropped.</summary>
+    /// <summary>
+    /// Checks a chunk of the request body against the stream's state and content-length, and records it. Returns false
+    /// if the chunk must be dropped. An invalid chunk also resets the stream.
+    /// </summary>
     private bool Accept(ReceiveState state, Http2Stream? stream, int bytes, bool isLast)
     {
         bool wasClosed = state.IsClosedByClient;
@@ -236,12 +246,15 @@ internal sealed class RequestReader(
     {
         if (header.Stream > LastStream || (header.Stream & 1) == 0)
             throw IdleStream(header);
-        // Usually the headers have come just before.
+        // Fast path: the frame usually belongs to the request that was just opened.
         stream = _arrived is [.., var last] && last.Id == header.Stream ? last : null;
         return stream?.Receiving ?? streams.Find(header.Stream, out stream);
     }
 
-    /// <summary>Resets an unknown stream once, unless the frame may have crossed an earlier reset.</summary>
+    /// <summary>
+    /// Resets a closed stream whose state is unknown, and remembers it so that it is reset only once. Does nothing if
+    /// the client may have sent the frame before it learned that the server had ended the stream.
+    /// </summary>
     private void RejectOnClosedStream(int id, Http2Error error)
     {
         if (streams.MayBeForgotten(id))

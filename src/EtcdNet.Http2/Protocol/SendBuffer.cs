@@ -138,7 +138,7 @@ internal sealed class SendBuffer(Lock gate, Func<ReadOnlyMemory<byte>, ValueTask
         lock (gate)
         {
             _sendingCount = 0;
-            // The callback can add more bytes, so a waiter for an empty buffer is completed only after it.
+            // The sent callback can add more bytes, so a wait for an empty buffer is completed later, by TakeGathered.
             if (_awaitedCount > 0 && Count <= _awaitedCount)
                 (waiter, _allSent) = (_allSent, null);
         }

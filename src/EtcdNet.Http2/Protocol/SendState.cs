@@ -25,7 +25,9 @@ internal sealed class SendState
     /// <summary>Whether the handler's flush is waiting for space.</summary>
     public bool IsFlushWaiting { get; set; }
 
-    /// <summary>The node for the queue of responses that wait for the connection; null until first needed.</summary>
+    /// <summary>
+    /// This response's node in the frame writer's queue of responses that wait to be sent; null until first needed.
+    /// </summary>
     public LinkedListNode<Http2Response>? Place { get; set; }
 
     public bool IsQueued => Place?.List is not null;

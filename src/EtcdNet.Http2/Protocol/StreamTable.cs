@@ -12,10 +12,15 @@ internal sealed class StreamTable(int maxStreams)
     /// <summary>The header size that every request may have, as HPACK counts it.</summary>
     public const int HeaderBytesPerRequest = 4 << 10;
 
-    /// <summary>The header size that all requests in the table may have beyond that, in total.</summary>
+    /// <summary>
+    /// The total by which the headers of all requests in the table may exceed <c>HeaderBytesPerRequest</c>.
+    /// </summary>
     public const int SharedHeaderBytes = 4 << 20;
 
-    /// <summary>The number of handlers that may run in addition to those of the most open streams.</summary>
+    /// <summary>
+    /// The number of handlers that may run beyond the limit on open streams. A handler can outlive its stream, for
+    /// example after a reset.
+    /// </summary>
     public const int ExtraHandlers = 64;
 
     /// <summary>The number of streams whose state is kept after the server has ended them.</summary>
@@ -46,7 +51,10 @@ internal sealed class StreamTable(int maxStreams)
         }
     }
 
-    /// <summary>Returns the state of a stream, or null. A remembered stream has a state but no object.</summary>
+    /// <summary>
+    /// Returns the receive state of a stream, or null if it is unknown. For an ended stream whose state was kept by
+    /// <c>Remember</c>, <paramref name="stream"/> is null.
+    /// </summary>
     public ReceiveState? Find(int id, out Http2Stream? stream)
     {
         lock (_gate)
@@ -62,7 +70,10 @@ internal sealed class StreamTable(int maxStreams)
         }
     }
 
-    /// <summary>Whether the server may have ended an unknown stream while the client was still sending.</summary>
+    /// <summary>
+    /// Whether the stream's state may have been evicted while the client was still sending, because only
+    /// <c>RememberedMax</c> states are kept. Late frames on such a stream are not the client's fault.
+    /// </summary>
     public bool MayBeForgotten(int id) => id <= Volatile.Read(ref _lastForgotten);
 
     /// <summary>Adds a stream. Returns false if its headers exceed the connection's budget.</summary>
@@ -114,12 +125,14 @@ internal sealed class StreamTable(int maxStreams)
                 stream.Receiving.SendWindow = stream.Response.Send.Window;
                 Remember(stream.Receiving);
             }
-            // A spare keeps its request headers, which are not charged to any budget.
+            // A stream that is kept for reuse retains its headers outside the budget, so keep it only if they are
+            // small.
             else if (isFree && charge == 0 && _spares.Count < SparesMax)
             {
                 _spares.Push(stream);
             }
-            // A full fence: either the caller sees next that the connection is closing, or the closer sees this.
+            // Publish the count with a full fence. Then either the caller sees that the connection is closing, or the
+            // thread that closes it sees the new count.
             Interlocked.Exchange(ref _count, _streams.Count);
             _notFull?.SetResult();
             _notFull = null;

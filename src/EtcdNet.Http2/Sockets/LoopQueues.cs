@@ -1,6 +1,6 @@
 namespace EtcdNet.Http2.Sockets;
 
-/// <summary>Queues work for the threads of a loop: one object for each loop.</summary>
+/// <summary>The methods that queue work on a socket loop. Each loop has one instance.</summary>
 /// <param name="Post"><see cref="SocketLoop.Post(IThreadPoolWorkItem)"/>.</param>
 /// <param name="PostLast"><see cref="SocketLoop.PostLast"/>.</param>
 public sealed record LoopQueues(Action<IThreadPoolWorkItem> Post, Action<IThreadPoolWorkItem> PostLast)

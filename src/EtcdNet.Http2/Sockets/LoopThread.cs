@@ -8,7 +8,8 @@ internal sealed class LoopThread(LoopQueues queues)
     public const int BufferBytes = 64 << 10;
 
     /// <summary>
-    /// The response bytes that one iteration may send. This takes about a millisecond and fits any single value.
+    /// The response bytes that a thread may send directly while it handles one socket event or work item (an
+    /// iteration). Sending them takes about a millisecond, and any single etcd value fits in the limit.
     /// </summary>
     private const int TurnBytesMax = 2 << 20;
 
@@ -86,7 +87,10 @@ internal sealed class LoopThread(LoopQueues queues)
             RunHere(work);
     }
 
-    /// <summary>Runs work that another thread may join if this one stalls (see <see cref="Relieve"/>).</summary>
+    /// <summary>
+    /// Runs a work item on this thread, unless <c>IsIrreplaceable</c> is set. If this thread stalls, another one
+    /// may execute the same item concurrently (see <see cref="Relieve"/>).
+    /// </summary>
     public void RunHere(IThreadPoolWorkItem work)
     {
         if (IsIrreplaceable)
@@ -110,8 +114,8 @@ internal sealed class LoopThread(LoopQueues queues)
     }
 
     /// <summary>
-    /// Hands the work behind a stalled request to the thread pool. The running work item drains a queue, so two threads
-    /// can safely execute it at once.
+    /// Queues the running and the next work item of this stalled thread to the thread pool. The running item drains a
+    /// queue, so a second thread can safely execute it at the same time and take over the rest of that queue.
     /// </summary>
     public void Relieve()
     {

@@ -30,8 +30,8 @@ internal sealed partial class SocketConnection : ConnectionContext, IConnectionS
     private const int WouldBlock = 11;
 
     /// <summary>
-    /// The time left for responses after a client has half-closed the connection. Kestrel aborts them when it is
-    /// notified of the close, and a half-close cannot be distinguished from a disconnect.
+    /// How long the report of a client's half-close to Kestrel is delayed, so that responses can still be sent. Kestrel
+    /// aborts them when it is notified, and a half-close cannot be distinguished from a disconnect.
     /// </summary>
     private static readonly TimeSpan s_halfCloseDelay = TimeSpan.FromSeconds(1);
 

@@ -22,7 +22,8 @@ internal sealed class SocketLoop : IDisposable
     private static readonly int s_activeThreadsMax = 4 * Environment.ProcessorCount;
 
     /// <summary>
-    /// How often the standby thread checks for stalls. Also the queueing delay after which it joins in.
+    /// How often the standby thread checks for stalls. It also starts to serve the loop when an event or work item has
+    /// waited this long.
     /// </summary>
     private static readonly TimeSpan s_watchdogInterval = TimeSpan.FromMilliseconds(10);
 
@@ -99,9 +100,9 @@ internal sealed class SocketLoop : IDisposable
     public void Remove(SocketConnection connection) => _connections.TryRemove(connection.Number, out _);
 
     /// <summary>
-    /// Queues a short work item to run between two connections, on a thread that is already awake. If the item stalls,
-    /// a second thread executes it concurrently, and the item must let that thread take over the remaining work. Any
-    /// thread.
+    /// Queues a short work item, which a loop thread runs between two socket events without waking the thread pool. If
+    /// the item stalls, a second thread executes it concurrently, and the item must let that thread take over the
+    /// remaining work. Any thread may call this.
     /// </summary>
     public void Post(IThreadPoolWorkItem work) => Post(work, _posted);
 
@@ -282,7 +283,8 @@ internal sealed class SocketLoop : IDisposable
             && Stopwatch.GetElapsedTime(next.At) > s_watchdogInterval;
 
     /// <summary>
-    /// Relieves stalled threads. Returns true if one is stalled and no thread is waiting for sockets.
+    /// Moves the work of stalled threads to the thread pool. Returns true if a thread is stalled and no other thread is
+    /// waiting for socket events.
     /// </summary>
     private bool AreThreadsStalled()
     {

@@ -47,7 +47,8 @@ public sealed class ClusterInfoClient : IDisposable
     private async Task<RunningCluster?> AskOneAsync(string url, Action<string, string> refused, CancellationToken cancellation)
     {
         RunningCluster? members = await AskPartAsync(AskMembersAsync).ConfigureAwait(false);
-        // Keep the member list even without a version, because it may prevent a member from voting twice.
+        // Keep the member list even if the version request fails. The list may show that this member has run before, in
+        // which case starting with an empty log could make it vote twice in a term.
         return members is not null && await AskPartAsync(AskVersionAsync).ConfigureAwait(false) is { } versions
             ? members with { ServerVersion = versions.Server, ClusterVersion = versions.Cluster }
             : members;

@@ -30,7 +30,7 @@ public sealed class StateDownload(
     {
         if (context.Request.Path.Value == PendingRequests.Path)
             return ConfirmationEndpoint.HandleAsync(context, member, _pending);
-        // For all other purposes the member is still down.
+        // Serve only the confirmation callback. To any other request, this member must still appear to be down.
         context.Abort();
         return Task.CompletedTask;
     }).GetAwaiter().GetResult();

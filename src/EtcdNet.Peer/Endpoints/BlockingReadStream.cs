@@ -7,7 +7,9 @@ namespace EtcdNet.Peer.Endpoints;
 /// </summary>
 internal sealed class BlockingReadStream(Stream body, PeerTransportOptions options, CancellationToken aborted) : Stream
 {
-    /// <summary>The same limit as the sender's, longer than any disk sync.</summary>
+    /// <summary>
+    /// How long a read waits for data. It equals the sender's stall timeout and is longer than any disk sync.
+    /// </summary>
     private static readonly TimeSpan StallLimit = TimeSpan.FromSeconds(60);
 
     private readonly IdleWatchdog _watch = new(options, aborted);

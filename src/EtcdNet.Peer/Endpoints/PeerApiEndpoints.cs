@@ -151,7 +151,9 @@ internal sealed class PeerApiEndpoints(IPeerReceiver receiver, PromotionAuthoriz
         _ => StatusCodes.Status400BadRequest,
     };
 
-    /// <summary>Returns the message for an error. etcd words some errors differently between members.</summary>
+    /// <summary>
+    /// Returns the message for an error. For some errors, etcd sends its peers a different message than its clients.
+    /// </summary>
     private static string TextOf(EtcdException error) => error.Message switch
     {
         _ when error.Message == EtcdError.MemberNotFound.Message => "membership: ID not found",

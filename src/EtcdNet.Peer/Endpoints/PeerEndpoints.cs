@@ -31,7 +31,7 @@ public sealed class PeerEndpoints(
         {
             "/members" => IfGet(context, WriteMembers),
             "/version" => IfGet(context, buffer => buffer.WriteRawValue(versionJson())),
-            // the type that Go's server detects
+            // etcd sets no content type here, and Go's HTTP server then detects this one.
             "/raft/probing" => IfGet(context, WriteProbe, "text/plain; charset=utf-8"),
             _ => _routes?.TryHandleAsync(context)
                 ?? PlainText.WriteAsync(context, StatusCodes.Status404NotFound, "404 page not found"),

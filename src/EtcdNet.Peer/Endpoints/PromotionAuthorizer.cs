@@ -9,9 +9,10 @@ using Microsoft.AspNetCore.Http;
 namespace EtcdNet.Peer.Endpoints;
 
 /// <summary>
-/// Runs a promotion that a follower forwarded, as the user that requested it. The user is identified by a token, as in
-/// etcd. An EtcdNet follower also names the user, which counts only if the follower confirms the request. That covers
-/// users with a certificate, and simple tokens that have expired here because they were used only on the follower.
+/// Runs a learner promotion that a follower forwarded, as the user that requested it. The user is identified by a
+/// token, as in etcd. An EtcdNet follower also sends the user's name. If the token is missing or rejected, that name is
+/// trusted, but only after a callback to the follower confirms the request. This supports users that authenticate with
+/// a certificate, and simple tokens that have expired here because they were used only on the follower.
 /// </summary>
 internal sealed class PromotionAuthorizer(PeerTransport transport, SenderVerifier senders)
 {

@@ -255,8 +255,8 @@ internal sealed class RaftEndpoints(PeerTransport transport)
     }
 
     /// <summary>
-    /// Returns the sender's ID, or 0 if the request has none. An unknown sender that supplies its URLs is added as a
-    /// remote.
+    /// Returns the sender's ID, or 0 if the request has none. A sender that is not in the member list but supplies its
+    /// URLs is added as a remote, so that this member can respond to it.
     /// </summary>
     private ulong Sender(HttpContext context)
     {

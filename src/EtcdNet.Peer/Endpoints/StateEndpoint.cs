@@ -44,7 +44,7 @@ internal sealed class StateEndpoint(PeerTransport transport, SenderVerifier send
     {
         if (context.Request.Headers[PeerHeaders.ClusterId] != PeerHeaders.Hex(transport.Options.ClusterId))
             return new(StatusCodes.Status412PreconditionFailed, PeerHeaders.ClusterMismatch);
-        // The state includes password hashes. Only certificates that the listener has accepted get here.
+        // The state includes password hashes, so require a certificate. The listener has already validated it.
         if (transport.Receiver.IsAuthEnabled
             && context.Features.Get<ITlsConnectionFeature>()?.ClientCertificate is null)
         {

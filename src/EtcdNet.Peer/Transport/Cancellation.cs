@@ -12,7 +12,8 @@ internal static class Cancellation
         }
         catch (ObjectDisposedException)
         {
-            // A timer's callback may run while the timer is disposed, and a replaced connection may end while it is closed.
+            // The operation has already finished. This happens when a timer fires while it is being disposed, or when a
+            // replaced connection ends just as it is being closed.
         }
     }
 }

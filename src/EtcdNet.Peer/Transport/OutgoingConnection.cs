@@ -65,7 +65,10 @@ internal sealed class OutgoingConnection : IDisposable
         return true;
     }
 
-    /// <summary>Sends a link heartbeat, unless the queue is full and none is needed.</summary>
+    /// <summary>
+    /// Sends a link heartbeat (a keepalive message). It is skipped if the queue is full, because the stream is then not
+    /// idle.
+    /// </summary>
     public void Beat()
     {
         if (_messages.Writer.TryWrite(LinkHeartbeat.Message))
@@ -114,7 +117,7 @@ internal sealed class OutgoingConnection : IDisposable
                     return;
             }
 
-            // The counter never returns to 0, so no other writer can start.
+            // The connection is closed. Leave _changes above 0, so that no other writer can start.
             _ended.SetResult();
         }
         catch (Exception error)

@@ -72,7 +72,7 @@ public sealed class PeerClient(PeerTransport transport) : IPeerClient
             case HttpStatusCode.NotFound:
                 throw EtcdError.MemberNotFound.ToException();
             case HttpStatusCode.PreconditionFailed:
-                // Both errors have the same status and differ only in their message.
+                // "Learner not ready" and "not a learner" have the same status and differ only in their message.
                 var notReady = body.AsSpan().IndexOf("in sync with leader"u8) >= 0;
                 throw (notReady ? EtcdError.LearnerNotReady : EtcdError.MemberNotLearner).ToException();
             case HttpStatusCode.BadRequest when body.AsSpan().IndexOf("not enough started members"u8) >= 0:

@@ -20,8 +20,8 @@ internal static class PeerHeaders
     public const string RequestDigest = "X-Etcdnet-Request-Digest";
 
     /// <summary>
-    /// The oldest release that this one works with, sent with every request. Older members reject such requests, so
-    /// they never receive data that they do not understand. etcd sends 3.0.0.
+    /// The oldest release that this one works with, sent with every request. A member that runs a release older than
+    /// that rejects the request, so it never receives data that it does not understand. etcd sends 3.0.0.
     /// </summary>
     public const string OldestCluster = EtcdVersion.OldestPeer;
 

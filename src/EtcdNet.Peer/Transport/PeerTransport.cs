@@ -65,7 +65,7 @@ public sealed class PeerTransport : IPeerTransport, IAsyncDisposable
     {
         ArgumentNullException.ThrowIfNull(message);
         ArgumentNullException.ThrowIfNull(state);
-        // As in etcd, a snapshot goes only to a registered URL, never to one that a caller has supplied.
+        // As in etcd, a snapshot goes only to a URL in the member list, never to one from a request header.
         if (FindMember(message.To) is { } peer)
         {
             peer.SendSnapshot(message, state);
@@ -83,7 +83,7 @@ public sealed class PeerTransport : IPeerTransport, IAsyncDisposable
         var wanted = members.Where(m => m.Id != Options.MemberId).ToDictionary(m => m.Id, m => Parse(m.PeerUrls));
         foreach (var (id, _) in wanted.Where(w => w.Value.Count == 0).ToList())
         {
-            // The URL is in the log of every member. Skipping this peer is better than making all of them fail.
+            // The unusable URL is in every member's Raft log, so throwing would stop all members. Skip the peer.
             _log.Error("peer {RemotePeerId:x} has no usable peer URL", id);
             wanted.Remove(id);
         }
@@ -112,7 +112,9 @@ public sealed class PeerTransport : IPeerTransport, IAsyncDisposable
     /// <summary>See <see cref="IPeerClient.ActiveSince"/>.</summary>
     public DateTimeOffset? ActiveSince(ulong member) => _peers.TryGetValue(member, out var peer) ? peer.ActiveSince : null;
 
-    /// <summary>Whether both streams to a member are connected, so that no message needs the pipeline.</summary>
+    /// <summary>
+    /// Whether both streams to a member are connected, so that no message has to be sent as a separate request.
+    /// </summary>
     public bool HasStreamsTo(ulong member) => _peers.TryGetValue(member, out var peer) && peer.HasStreams;
 
     /// <summary>Closes every connection and drops the queued messages.</summary>
@@ -134,12 +136,16 @@ public sealed class PeerTransport : IPeerTransport, IAsyncDisposable
         _streams.Dispose();
     }
 
-    /// <summary>Returns the peer for a cluster member, or null for a remote or an unknown ID.</summary>
+    /// <summary>
+    /// Returns the peer for an ID in the member list, or null for any other ID, including that of a remote (see
+    /// <c>AddRemote</c>).
+    /// </summary>
     internal RemotePeer? FindMember(ulong id) => _peers.TryGetValue(id, out var peer) && !peer.IsRemote ? peer : null;
 
     /// <summary>
-    /// Adds an unknown sender as a remote, with the URLs from its X-PeerURLs header. This member's configuration is
-    /// probably out of date, and it must be able to respond to the sender in order to catch up.
+    /// Adds an unknown sender as a remote: a peer that is not in the member list and is reached at the URLs from its
+    /// X-PeerURLs header. This member's configuration is probably out of date, and it must be able to respond to the
+    /// sender in order to catch up.
     /// </summary>
     internal void AddRemote(ulong id, string? urls)
     {
@@ -158,7 +164,8 @@ public sealed class PeerTransport : IPeerTransport, IAsyncDisposable
     }
 
     /// <summary>
-    /// The maximum number of remotes. Any host can claim to be one, and a real cluster has no more members.
+    /// The maximum number of remotes. Any host can claim to be a member, so a limit is needed, and no real cluster has
+    /// more members than this.
     /// </summary>
     private const int RemotesMax = 16;
 

@@ -97,7 +97,9 @@ public sealed class PeerTransportOptions
     /// </summary>
     public Func<SslClientAuthenticationOptions>? Tls { get; init; }
 
-    /// <summary>Wraps the socket of an incoming message stream in a stream; null for a NetworkStream.</summary>
+    /// <summary>
+    /// Creates the <c>Stream</c> for a socket on which messages are received; null to use a NetworkStream.
+    /// </summary>
     public Func<Socket, Stream>? OpenStream { get; init; }
 
     /// <summary>

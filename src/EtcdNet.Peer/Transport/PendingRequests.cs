@@ -25,7 +25,10 @@ internal sealed class PendingRequests
     public static string Digest(string nonce, string path, string user) => Convert.ToHexStringLower(
         SHA256.HashData(Encoding.UTF8.GetBytes($"{nonce}\n{Uri.EscapeDataString(path)}\n{user}")));
 
-    /// <summary>Adds a nonce and the user to a request, and confirms it until the result is disposed.</summary>
+    /// <summary>
+    /// Adds a nonce and the user to a request. This member confirms the request to its receiver's callback until the
+    /// returned object is disposed.
+    /// </summary>
     /// <param name="request">The request, which has not been sent yet.</param>
     /// <param name="receiver">The ID of the member that the request is sent to.</param>
     /// <param name="user">The user that the request is made for; empty for none.</param>

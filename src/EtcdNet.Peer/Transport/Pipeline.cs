@@ -7,8 +7,9 @@ using EtcdNet.Raft;
 namespace EtcdNet.Peer.Transport;
 
 /// <summary>
-/// Sends each message as a separate request while there is no stream. A message goes to the URLs that the peer had when
-/// it was queued. It may tell the peer about new URLs, on which the peer does not listen until it restarts.
+/// Sends each message as a separate HTTP request while there is no stream. A message goes to the URLs that the peer had
+/// when it was queued, because it may be the message that tells the peer about its new URLs. The peer does not listen
+/// on the new URLs until it restarts.
 /// </summary>
 internal sealed class Pipeline(PeerLink link)
 {

@@ -6,8 +6,8 @@ namespace EtcdNet.Peer.Transport;
 
 /// <summary>
 /// All connections between this member and one peer. Entries have their own stream, so that heartbeats and votes never
-/// wait behind them. A remote, which is known only from its requests, gets messages through the pipeline and has no
-/// streams.
+/// wait behind them. A remote is a peer that is not in the member list and is known only from its requests. It has no
+/// streams, so each message to it is a separate request (see <c>Pipeline</c>).
 /// </summary>
 internal sealed class RemotePeer : IAsyncDisposable
 {
@@ -87,7 +87,7 @@ internal sealed class RemotePeer : IAsyncDisposable
         await _stop.CancelAsync().ConfigureAwait(false);
         _messages.Stop();
         _appends.Stop();
-        // The store is closed after the transport, and a snapshot reads from it.
+        // Wait for a snapshot transfer to end, because it reads from the store, which is closed after the transport.
         Task sending = _snapshots.Sending;
         await sending.WaitAsync(s_snapshotStopTimeout, Link.Options.Time).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (!sending.IsCompleted)

@@ -150,7 +150,7 @@ internal sealed class SnapshotSender(PeerLink link, PeerMetrics metrics)
             {
                 using var paced = new PacedStream(stream, _link.Options, _watch, _link.SentBytes);
                 paced.Write(head.WrittenSpan);
-                // The receiver closes a connection that is silent before the message, and the store may be slow.
+                // Send the message now: the store may be slow, and the receiver times out while waiting for it.
                 paced.Flush();
                 _writeState(paced);
                 paced.Flush();

@@ -115,7 +115,10 @@ internal static class AppendForm
     public const byte Entries = 1;
     public const byte Whole = 2;
 
-    /// <summary>Whether an append continues the previous one in the same term, which the short form requires.</summary>
+    /// <summary>
+    /// Whether an append continues the previous one in the same term. Only then can it be sent in the short form (type
+    /// 1), which has only the entries and the commit index.
+    /// </summary>
     public static bool Follows(Message message, EntryId last) =>
         message.Index == last.Index && message.LogTerm == last.Term && message.Term == last.Term;
 

@@ -95,7 +95,8 @@ internal static class Utf8Sanitizer
     private static ReadOnlySpan<byte> ReadBytes(ref FieldReader reader) => reader.TryReadBytes(out ReadOnlySpan<byte> value) ? value : throw Malformed();
 
     /// <summary>
-    /// Skips an unchanged value and returns the position after it. The caller has already consumed string values.
+    /// Skips a value that needs no repair and returns the position after it. For a string field, the caller has already
+    /// read the value, so nothing is skipped.
     /// </summary>
     private static int SkipValue(ref FieldReader reader, MessageSchema.Field? field, uint tag) =>
         field is { IsText: true } || reader.TrySkip(tag) ? reader.Position : throw Malformed();

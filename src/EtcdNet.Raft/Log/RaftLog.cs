@@ -17,7 +17,8 @@ internal sealed class RaftLog
         (_storage, _maxApplyingBytes, _trace) = (storage, maxApplyingBytes, trace);
         Unstable = new UnstableLog(storage.LastIndex + 1, trace);
 
-        // A snapshot is committed and applied by definition. The hard state and the caller advance these indexes later.
+        // Start at the snapshot's index, which is committed and applied by definition. RaftNode then raises these
+        // indexes to the stored commit index and to RaftOptions.Applied.
         Committed = Applying = Applied = storage.FirstIndex - 1;
     }
 

@@ -13,7 +13,8 @@ internal sealed class UnstableLog(ulong offset, RaftTrace trace)
     private int _start;
 
     /// <summary>
-    /// The end of the slots that this log owns. Later slots may belong to the log that an adopted slice came from.
+    /// The end of the array slots that this log owns. <c>TruncateAndAppend</c> may take over the array of a
+    /// slice without copying it, and the slots after that slice may belong to another log.
     /// </summary>
     private int _end;
 
