@@ -74,7 +74,8 @@ public sealed class EtcdMember : IAsyncDisposable
     }
 
     /// <summary>
-    /// Starts a member from resolved options. If it owns them, it disposes of them when it is disposed.
+    /// Starts a member from resolved options. If <c>ownsPlan</c> is true, disposing the member also disposes the
+    /// options.
     /// </summary>
     internal static async Task<EtcdMember> StartAsync(
         ResolvedMemberOptions plan, bool ownsPlan, CancellationToken cancellation) =>

@@ -14,9 +14,9 @@ using Microsoft.Net.Http.Headers;
 namespace EtcdNet.Grpc;
 
 /// <summary>
-/// The context of one call, for its handler and the observer. It provides what <see cref="ServerCallContext"/> lacks,
-/// such as server shutdown, or offers only by copying all headers. It must not be used after the handler's task has
-/// ended.
+/// The context of one call, for its handler and the <c>IGrpcObserver</c>. It provides what
+/// <see cref="ServerCallContext"/> lacks, such as cancellation at server shutdown, and reads single headers without
+/// copying all of them. It must not be used after the handler's task has ended.
 /// </summary>
 /// <remarks>Grpc.AspNetCore uses it as both the service instance and the request's service provider.</remarks>
 public sealed class GrpcCall : IServiceProvidersFeature, IServiceProvider
@@ -38,7 +38,8 @@ public sealed class GrpcCall : IServiceProvidersFeature, IServiceProvider
     {
         (_host, Method, _http, _timeout) = (host, method, http, timeout);
         _headers = http.Request.Headers;
-        // HttpContext caches its features without a lock, and any thread may ask for the token.
+        // Fetch the feature now: any thread may ask for its token later, and HttpContext's feature cache is not
+        // thread-safe.
         _lifetime = http.Features.GetRequiredFeature<IHttpRequestLifetimeFeature>();
         _queues = host.Options.Transport.CurrentQueues;
         if (IsStream)
@@ -46,9 +47,9 @@ public sealed class GrpcCall : IServiceProvidersFeature, IServiceProvider
     }
 
     /// <summary>
-    /// Queues short work, such as writing the response, on the thread that read this call, which saves a wakeup. If the
-    /// work stalls, a second thread executes it concurrently and must be able to take over the rest. Null if the
-    /// transport has no such queue; use the thread pool then.
+    /// Queues a short work item, such as writing the response, on the thread that read this call, which saves a wakeup.
+    /// If the item stalls, a second thread executes the same item concurrently, and the item must let that thread take
+    /// over the remaining work. Null if the transport has no such queue; use the thread pool then.
     /// </summary>
     public Action<IThreadPoolWorkItem>? Post => _queues.Post;
 
@@ -126,8 +127,8 @@ public sealed class GrpcCall : IServiceProvidersFeature, IServiceProvider
     private bool EndsByItself => Method.IsLongLived || _timeout is not null;
 
     /// <summary>
-    /// The value of a request header with one character for each byte, or null. Of several values it returns the
-    /// first, which is the one that etcd uses.
+    /// Returns the value of a request header, decoded as Latin-1, or null if it is absent. If the header is repeated,
+    /// the first value is returned, because etcd uses that one.
     /// </summary>
     public string? Metadata(string name)
     {
@@ -160,8 +161,9 @@ public sealed class GrpcCall : IServiceProvidersFeature, IServiceProvider
     }
 
     /// <summary>
-    /// Waits until the client has sent all of a single request. Grpc.AspNetCore would decompress and parse the message
-    /// as soon as it arrives and then hold the result, which can be far larger, for as long as the stream stays open.
+    /// Waits until the client has closed the request stream of a call that has a single request message. Otherwise
+    /// Grpc.AspNetCore would decompress and parse the message as soon as it arrives and then hold the result, which can
+    /// be far larger, for as long as the stream stays open.
     /// </summary>
     /// <returns>False if the call was rejected instead.</returns>
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
@@ -219,7 +221,7 @@ public sealed class GrpcCall : IServiceProvidersFeature, IServiceProvider
     /// <summary>Maps an exception from the handler to the status for the client.</summary>
     internal Status Failed(Exception error)
     {
-        // Before the abort, which would make every error look like a cancellation by the client.
+        // Determine the status before the abort below, which would make every error look like a client cancellation.
         Status status = EndedFromOutside(error) ?? _host.StatusOf(Method, error);
         // Reset the stream so that the client does not mistake a partial message for a complete one.
         if (IsTorn)
@@ -237,8 +239,8 @@ public sealed class GrpcCall : IServiceProvidersFeature, IServiceProvider
     }
 
     /// <summary>
-    /// Creates the cancellation source on first use. Most calls have a deadline but finish without ever needing the
-    /// token. Any thread.
+    /// Returns the call's cancellation source. It is created on first use, because most calls have a deadline but
+    /// finish without ever needing the token. Safe to call from any thread.
     /// </summary>
     private CancellationTokenSource Ended()
     {
@@ -266,7 +268,8 @@ public sealed class GrpcCall : IServiceProvidersFeature, IServiceProvider
             return new Status(StatusCode.DeadlineExceeded, GrpcErrorMessages.DeadlineExceeded, error);
         if (_hasLeft || IsAborted)
             return new Status(StatusCode.Cancelled, GrpcErrorMessages.Canceled, error);
-        // Never Canceled: Go clients of etcd retry every call that ends with it, even a write that was applied.
+        // A shutdown must not be reported as Canceled: etcd's Go clients retry every call that ends with that status,
+        // even a write that was applied.
         if (_host.IsStopping && (Method.IsLongLived || error is OperationCanceledException))
             return new Status(StatusCode.Unavailable, _host.Options.ShutdownMessage, error);
         return error is OperationCanceledException

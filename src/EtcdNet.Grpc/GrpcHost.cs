@@ -121,17 +121,19 @@ public sealed class GrpcHost : IAsyncDisposable
 
     private async Task StopOnceAsync(CancellationToken cancellationToken)
     {
-        // Callers hold a lock here.
+        // StopAsync calls this method under a lock. Yield so that the shutdown runs outside it.
         await Task.Yield();
         using var grace = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         grace.CancelAfter(_options.ShutdownGrace);
         // The listeners close first, or clients would reconnect to this host when they receive GOAWAY.
         Task stopped = _server.StopAsync(grace.Token);
-        // In this order, a client that reopens a stream at once already knows that it needs another connection.
+        // Send GOAWAY before cancelling calls, so that a client that reopens a stream at once already knows that it
+        // needs another connection.
         await _transport.SendGoAwayAsync().WaitAsync(grace.Token).ConfigureAwait(
             ConfigureAwaitOptions.SuppressThrowing);
         await _state.StopCallsAsync().ConfigureAwait(false);
-        // A .NET client that reads its last status together with the end of the connection loses the status.
+        // Pause before closing the connections. A .NET client loses a call's final status if it reads the status
+        // together with the end of the connection.
         await Task.WhenAny(stopped, Task.Delay(FinalResponseDelay, CancellationToken.None)).ConfigureAwait(false);
         await _state.CloseAsync().ConfigureAwait(false);
         await stopped.ConfigureAwait(false);
@@ -228,7 +230,10 @@ public sealed class GrpcHost : IAsyncDisposable
         });
     }
 
-    /// <summary>Runs above TLS. It passes HTTP/2 to the transport and HTTP/1.1 to Kestrel.</summary>
+    /// <summary>
+    /// Connection middleware that runs after any TLS handshake. It passes HTTP/2 connections to the transport and
+    /// HTTP/1.1 connections to Kestrel.
+    /// </summary>
     private Task ServeAsync(
         ConnectionContext connection, GrpcEndpoint endpoint, HttpProtocols protocols, ConnectionDelegate kestrel)
     {

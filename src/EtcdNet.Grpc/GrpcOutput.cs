@@ -27,7 +27,10 @@ public sealed class GrpcOutput : IBufferWriter<byte>
         responses.WriteOptions = s_withoutFlush;
     }
 
-    /// <summary>The unwritten bytes of the current message. A call that ends without them resets its stream.</summary>
+    /// <summary>
+    /// The number of bytes of the current message that are not written yet. If the call ends while bytes are missing,
+    /// its stream is reset.
+    /// </summary>
     public long Missing { get; private set; }
 
     /// <summary>The size of the most recent message.</summary>
@@ -93,12 +96,14 @@ public sealed class GrpcOutput : IBufferWriter<byte>
     public ValueTask FlushAsync(CancellationToken cancellation)
     {
         PipeWriter body = _call.Http.Response.BodyWriter;
-        // Kestrel resets the stream when the token of a flush is cancelled, and the client would get no status.
+        // Do not pass the token: Kestrel resets the stream when a flush's token is cancelled, and the client would get
+        // no status.
         ValueTask<FlushResult> flushing = body.FlushAsync(CancellationToken.None);
         if (!flushing.IsCompletedSuccessfully)
             return AwaitAsync(body, flushing, cancellation);
         _ = flushing.Result;
-        // The transports silently discard the bytes for a client that has gone.
+        // A flush succeeds even if the client has disconnected, because the transports silently discard the bytes. Only
+        // the token reveals the disconnect.
         cancellation.ThrowIfCancellationRequested();
         return ValueTask.CompletedTask;
     }
@@ -114,7 +119,7 @@ public sealed class GrpcOutput : IBufferWriter<byte>
             throw new InvalidOperationException(
                 $"a message of {_call.Method.Path} starts while {Missing} bytes of another one are missing");
         }
-        // If the marshaller fails, the message counts as incomplete.
+        // Set Missing to 1 during the write, so that the message counts as incomplete if the marshaller fails.
         (_message.Message, _message.Size, Missing) = (message, size, 1);
         try
         {

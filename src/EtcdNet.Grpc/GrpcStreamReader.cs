@@ -11,7 +11,7 @@ namespace EtcdNet.Grpc;
 public sealed class GrpcStreamReader<T>
     where T : class
 {
-    /// <summary>Bounds what is parsed before the handler has seen any of it.</summary>
+    /// <summary>The maximum number of messages that are parsed ahead before the handler sees any of them.</summary>
     private const int FollowingMax = 256;
 
     private readonly GrpcCall _call;
@@ -41,7 +41,7 @@ public sealed class GrpcStreamReader<T>
         if (cancellation.IsCancellationRequested)
             return Broken(new OperationCanceledException(cancellation));
         Task<bool> reading = _pending ??= _messages.MoveNext(CancellationToken.None);
-        // Most streams end with a reset, so its exception is inspected instead of thrown once more.
+        // Most streams end with a reset, which fails the read. Inspect that exception below instead of rethrowing it.
         await ((Task)reading.WaitAsync(cancellation)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (_isClosed)
             throw new OperationCanceledException("the call has ended");
@@ -56,7 +56,9 @@ public sealed class GrpcStreamReader<T>
         return message;
     }
 
-    /// <summary>Ends a pending read: after the call, the request body may belong to another one.</summary>
+    /// <summary>
+    /// Cancels and awaits a pending read, because the request body may be reused by another call after this one ends.
+    /// </summary>
     internal async ValueTask CloseAsync()
     {
         _isClosed = true;
@@ -79,7 +81,10 @@ public sealed class GrpcStreamReader<T>
         }
     }
 
-    /// <summary>The first read that waits, fails or finds the end stays pending for the next call.</summary>
+    /// <summary>
+    /// Queues the messages that have already arrived. The first read that would wait, fails or reaches the end of the
+    /// stream is kept for the next <c>ReadAsync</c>.
+    /// </summary>
     private void ReadAhead(Queue<T> following)
     {
         for (int count = 0; count < FollowingMax; count++)

@@ -24,14 +24,19 @@ public abstract class GrpcTransport
     /// <summary>Whether the transport works on this system.</summary>
     public virtual bool IsSupported => true;
 
-    /// <summary>The work queues of the calling thread, if that is one on which the transport reads sockets.</summary>
+    /// <summary>
+    /// The work queues of the current thread if it is one of the transport's socket threads; otherwise no queues.
+    /// </summary>
     internal virtual WorkQueues CurrentQueues => default;
 
     /// <summary>Finds a transport by its name, in any letter case.</summary>
     public static GrpcTransport? Find(string name) =>
         All.FirstOrDefault(transport => transport.Name.Equals(name, StringComparison.OrdinalIgnoreCase));
 
-    /// <summary>Creates a reader for outgoing connections. Null: use ordinary network streams.</summary>
+    /// <summary>
+    /// Creates an object that reads outgoing connections on this transport's threads. Returns null if the caller should
+    /// use ordinary network streams.
+    /// </summary>
     /// <param name="threadName">The name of its threads.</param>
     public virtual IOutgoingSockets? CreateOutgoingSockets(string threadName) => null;
 

@@ -31,7 +31,8 @@ public sealed class ListenSocket : IDisposable
         {
             StaleSocketFile.Remove(address);
             var taken = new ListenSocket(address, reusePort, Open(address, reusePort));
-            // The file of a unix socket that refuses connections counts as stale: another process would remove it.
+            // Listen on a unix socket at once. If it refused connections, another process would consider its file stale
+            // and remove it.
             if (address is UnixDomainSocketEndPoint)
                 taken.Listen();
             return taken;

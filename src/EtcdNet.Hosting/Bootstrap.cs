@@ -44,7 +44,8 @@ internal sealed class Bootstrap(EtcdOptions options, ILogger log, Func<SslClient
             || await new PreviousBootstrap(options, log).CanReplaceAsync(() => AskAsync(BootstrapQueryTimeout, NoResponseLogLevel.Debug, cancellation)).ConfigureAwait(false);
         if (isFirstStart)
         {
-            // Bootstrapping needs this address to contact peers. A member with data can wait for it to appear.
+            // Check that the local source address is usable, because bootstrapping needs it to contact peers. A member
+            // with data skips the check, since it can wait for the address to appear.
             if (options.PeerLocalAddress is { } local)
                 BoundDialer.Check(local);
             if (options.DiscoverySrv.Length > 0)
@@ -74,11 +75,17 @@ internal sealed class Bootstrap(EtcdOptions options, ILogger log, Func<SslClient
 
     private TimeSpan ConnectTimeout => _connect.Total(HasTlsPeers);
 
-    /// <summary>A member cannot join without a response, so it waits at least etcd's 10 s.</summary>
+    /// <summary>
+    /// How long a joining member waits for its peers to describe the cluster. It cannot join without a response, so it
+    /// waits at least 10 s, as etcd does.
+    /// </summary>
     private TimeSpan JoinQueryTimeout =>
         new[] { TimeSpan.FromSeconds(10), ConnectTimeout + options.RaftReadTimeout }.Max();
 
-    /// <summary>A slow connection must not hide an existing cluster from an initial member.</summary>
+    /// <summary>
+    /// How long an initial member waits for its peers to report an existing cluster. It exceeds the connect timeout, so
+    /// that a slow connection is not mistaken for the absence of a cluster.
+    /// </summary>
     private TimeSpan BootstrapQueryTimeout => ConnectTimeout + TimeSpan.FromSeconds(1);
 
     private IReadOnlyList<EtcdUrl> OwnUrls => _cluster.Members[options.Name];
@@ -212,8 +219,8 @@ internal sealed class Bootstrap(EtcdOptions options, ILogger log, Func<SslClient
     }
 
     /// <summary>
-    /// Checks the client URLs, which a member publishes at startup. etcd lists the names of initial members even before
-    /// they start.
+    /// Whether a member has ever started, judged by the client URLs that it publishes at startup. Its name is no
+    /// evidence, because etcd lists the names of initial members even before they start.
     /// </summary>
     private static bool HasStarted(Member member) => member.ClientUrls.Count > 0;
 

@@ -91,7 +91,7 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
         LogStart();
         if (options.MemoryMlock)
             MemoryLock.LockAll();
-        // An embedded member does not pass through Program.
+        // Program also calls this, but an embedded member does not run Program.
         HomeDirectory.EnsureKnown();
         // Run all checks before a new member writes any data, so that a failed startup leaves no files.
         MemberTls tls = MemberTls.Load(options, TimeProvider.System, serverLog.Logger);
@@ -132,7 +132,7 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
             }
             if (first == patience)
             {
-                // Otherwise systemd would time out the startup and restart the service indefinitely.
+                // Report readiness early, or systemd would time out the startup and restart the service indefinitely.
                 owner.Notify(SystemdNotifier.Ready);
                 first = await FirstAsync(started, removed, _fatal.Task).ConfigureAwait(false);
             }
@@ -181,7 +181,8 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
     }
 
     /// <summary>
-    /// Closes the member. After a failure, the state that a dead thread owned must not be used or written.
+    /// Closes the member. A failed member is not closed normally, because the state of the thread that died must not be
+    /// used or written. It is abandoned instead if the process keeps running.
     /// </summary>
     private async Task EndAsync(RunningMember member, bool hasFailed, IMemberHost owner)
     {
@@ -238,7 +239,8 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
     }
 
     /// <summary>
-    /// Updates the directory's markers. A failure only logs a warning, because a full disk must not prevent startup.
+    /// Creates the files that stop etcd from opening the data directory, and migrates the layout of older releases. A
+    /// failure only logs a warning, because a full disk must not prevent startup.
     /// </summary>
     private void UpdateDirectoryLayout()
     {
@@ -266,7 +268,8 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
     private static async Task<Task> FirstAsync(params Task[] tasks) => await Task.WhenAny(tasks).ConfigureAwait(false);
 
     /// <summary>
-    /// Waits for the removal, then lingers, because peers may need this member to tell them that it is committed.
+    /// Waits until this member is removed from the cluster, and then for two election timeouts, because peers may need
+    /// this member to tell them that the removal is committed.
     /// </summary>
     private async Task WaitRemovedAsync(RunningMember member)
     {

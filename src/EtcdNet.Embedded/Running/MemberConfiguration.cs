@@ -15,7 +15,8 @@ internal static class MemberConfiguration
     private const string LogIsTheApplications = "the member logs to " + nameof(EtcdMemberOptions.LoggerFactory);
 
     /// <summary>
-    /// The rejected flags with their reasons. Each applies to a whole process or is replaced by an option.
+    /// The flags that an embedded member rejects, each with the reason for the error message. Such a flag either
+    /// affects the whole process or is replaced by a member option.
     /// </summary>
     private static readonly Dictionary<string, string> s_refused = new(StringComparer.Ordinal)
     {

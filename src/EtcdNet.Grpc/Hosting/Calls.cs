@@ -15,7 +15,8 @@ internal sealed class Calls(HostState host, MethodTable methods)
             return Refuse(http, refusal);
         if (!methods.TryFind(path, out GrpcMethod? method, out RequestDelegate? endpoint))
             return Refuse(http, methods.UnimplementedStatus(path));
-        // Other calls that crossed the GOAWAY are served: clients do not retry a write or a login that was rejected.
+        // During shutdown, reject only long-lived calls. Unary calls that the client sent before it saw the GOAWAY are
+        // served, because clients do not retry a write or a login that was rejected.
         if (method.IsLongLived && host.IsStopping)
             return Refuse(http, new Status(StatusCode.Unavailable, host.Options.ShutdownMessage));
         var call = new GrpcCall(host, method, http, timeout);

@@ -62,7 +62,8 @@ internal sealed class GrpcApplication(Calls calls, GrpcLoopback loopback, Reques
                 return Task.CompletedTask;
             }
         }
-        // Only Kestrel adds this header by itself. gRPC responses do not need it.
+        // Set the Date header here, because only the Kestrel transport adds it automatically. The gRPC responses above
+        // do not need it.
         http.Response.Headers.Date = DateTimeOffset.UtcNow.ToString("r", CultureInfo.InvariantCulture);
         return FallBackAsync(context);
     }

@@ -5,7 +5,8 @@ using Grpc.Core;
 namespace EtcdNet.Grpc.Hosting;
 
 /// <summary>
-/// One request, many responses. The headers are sent with the first message, so an early error needs no trailers.
+/// A method with one request and many responses. The response headers are sent with the first message, so the status of
+/// an error before that message goes in the headers, without separate trailers.
 /// </summary>
 internal sealed class ServerStreamingMethod<TRequest, TResponse>(
     string path, MessageParser<TRequest> parser, Func<TRequest, GrpcCall, Task> handler,

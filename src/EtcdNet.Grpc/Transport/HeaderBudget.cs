@@ -9,10 +9,15 @@ namespace EtcdNet.Grpc.Transport;
 /// </summary>
 internal sealed class HeaderBudget
 {
-    /// <summary>The size that the headers of every request may have, as HPACK counts it.</summary>
+    /// <summary>
+    /// The header bytes, as HPACK counts them, that each request may use without drawing on the shared budget.
+    /// </summary>
     public const int BytesPerRequest = 4 << 10;
 
-    /// <summary>What the open requests of a connection may use beyond that, in total.</summary>
+    /// <summary>
+    /// The shared budget: the total header bytes that a connection's open requests may use beyond their per-request
+    /// allowance.
+    /// </summary>
     public const int SharedBytes = 4 << 20;
 
     private const int BytesPerField = 32;
@@ -22,7 +27,10 @@ internal sealed class HeaderBudget
     /// <summary>Whether the open requests use more than they may.</summary>
     public bool IsExceeded => Volatile.Read(ref _used) > SharedBytes;
 
-    /// <summary>Charges a request. If the result is not zero, <see cref="Release"/> must follow.</summary>
+    /// <summary>
+    /// Charges the shared budget for the header bytes that exceed the per-request allowance, and returns that amount.
+    /// If it is not zero, the caller must call <see cref="Release"/> when the request ends.
+    /// </summary>
     public int Charge(IHeaderDictionary headers)
     {
         int size = 0;
@@ -37,7 +45,10 @@ internal sealed class HeaderBudget
         return charged;
     }
 
-    /// <summary>Drops the headers of a request that has ended: Kestrel keeps them until the response is read.</summary>
+    /// <summary>
+    /// Returns an ended request's charge to the budget. It also clears the headers, which Kestrel would keep until the
+    /// response is read.
+    /// </summary>
     public void Release(IHeaderDictionary headers, int charged)
     {
         headers.Clear();

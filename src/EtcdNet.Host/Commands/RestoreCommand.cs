@@ -37,7 +37,8 @@ internal static class RestoreCommand
 
     private static async Task<int> Run(CommandCall call)
     {
-        // The default in the working directory would be ignored by the server, or even lie inside its data directory.
+        // These variables set the server's data directory. Without --data-dir, the snapshot would be restored under the
+        // working directory, where the server would ignore it, or even inside the server's data directory.
         if (call.Flags.Text("data-dir").Length == 0
             && Array.Find(s_dataDirVariables, name => call.Terminal.Environment.GetValueOrDefault(name) is [_, ..])
                 is { } variable)

@@ -65,7 +65,10 @@ internal static class SharedTrustRisks
     private static bool IsSameCa(X509Certificate2 one, X509Certificate2 other) =>
         one.Subject == other.Subject && one.GetPublicKey().SequenceEqual(other.GetPublicKey());
 
-    /// <summary>Ignores dates: a CA that is not valid today is a risk once it is renewed.</summary>
+    /// <summary>
+    /// Whether the issuer signed the certificate. Validity dates are ignored, because a CA that is not valid today
+    /// becomes a risk once it is renewed.
+    /// </summary>
     private static bool IsSignedBy(X509Certificate2 certificate, X509Certificate2 issuer) =>
         certificate.Issuer == issuer.Subject
         && new ParsedCertificate(issuer).Key is { } key

@@ -8,7 +8,8 @@ internal static class V2Risks
 {
     public static IEnumerable<Finding> Find(EtcdOptions options)
     {
-        // Whether authentication is enabled is stored in the cluster, so look for signs that it is or should be.
+        // The configuration does not say whether authentication is enabled, because the cluster stores that. Look for
+        // signs that it is or should be: a root account, client certificates or a non-local listener.
         bool isRemote = options.ListenClientUrls.Concat(options.ListenClientHttpUrls).Any(static url =>
             !url.IsUnix && url.Host != "localhost" && !(url.Address is { } address && IPAddress.IsLoopback(address)));
         if (options.EnableV2 && (options.Root is not null || options.ClientTls.ClientCertAuth || isRemote))

@@ -32,7 +32,10 @@ internal static class ClientTls
         return tls;
     }
 
-    /// <summary>Applies the rules of etcdctl. Throws instead of returning false, so that the user sees why.</summary>
+    /// <summary>
+    /// Verifies the server's certificate chain and host name as etcdctl does. Throws instead of returning false, so
+    /// that the user sees the reason.
+    /// </summary>
     private static bool VerifyServer(string host, X509Certificate? shown, X509Chain? chain, TrustStore? trusted)
     {
         if (shown is not X509Certificate2 certificate)
@@ -46,7 +49,7 @@ internal static class ClientTls
 
     private static SslStreamCertificateContext ReadIdentity(ClientOptions options)
     {
-        // Read separately first, so that an error names the right flag.
+        // Read the certificate alone first, so that an error in it names the cert flag instead of the key flag.
         ReadCertificates(options.FlagPrefix + "cert", options.CertFile);
         string flag = options.FlagPrefix + "key";
         return Read(flag, options.KeyFile, () => Identity.Read(options.CertFile, options.KeyFile).Context);

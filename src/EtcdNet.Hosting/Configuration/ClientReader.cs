@@ -47,7 +47,7 @@ internal sealed class ClientReader(FlagValues values, string prefix)
     private EtcdUrl Endpoint(string text)
     {
         string url = text.TrimEnd('/');
-        // A Unix socket URL may have a single slash after its scheme.
+        // Match "unix:/" instead of "unix://", because a Unix socket URL may have a single slash after its scheme.
         if (WantsTls && url.StartsWith("unix:/", StringComparison.OrdinalIgnoreCase))
             url = $"unixs{url["unix".Length..]}";
         else if (!url.Contains("://", StringComparison.Ordinal) && !url.StartsWith("unix:/", StringComparison.OrdinalIgnoreCase) && !url.StartsWith("unixs:/", StringComparison.OrdinalIgnoreCase))

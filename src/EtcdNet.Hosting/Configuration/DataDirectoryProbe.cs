@@ -12,7 +12,8 @@ namespace EtcdNet.Hosting.Configuration;
 internal static class DataDirectoryProbe
 {
     /// <summary>
-    /// Whether the directory holds a member. An unreadable directory counts, because opening it reports the error.
+    /// Whether the directory holds a member. Also true for an unreadable directory, so that startup opens it and
+    /// reports the real error.
     /// </summary>
     public static bool IsIn(string directory)
     {
@@ -37,7 +38,7 @@ internal static class DataDirectoryProbe
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
-            // Opening the directory reports this.
+            // Startup reports this error later, when it opens the directory.
             return false;
         }
         log.With(("data-dir", directory)).Warning(

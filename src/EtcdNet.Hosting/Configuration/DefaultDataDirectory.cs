@@ -39,7 +39,10 @@ internal static class DefaultDataDirectory
 
     private static string Etcd(string name) => $"{name}.etcd";
 
-    /// <summary>Damaged and unreadable directories count too: opening them reports the problem.</summary>
+    /// <summary>
+    /// Whether the directory may hold a member. Also true for a damaged or unreadable directory, so that startup opens
+    /// it and reports the problem.
+    /// </summary>
     private static bool MayHoldMember(string directory)
     {
         if (!Directory.Exists(directory))

@@ -39,7 +39,10 @@ internal static class ImageDefaults
         }
     }
 
-    /// <summary>Without --data-dir, etcd's image keeps its data in <c>NAME.etcd</c> inside the same volume.</summary>
+    /// <summary>
+    /// Returns the volume's <c>NAME.etcd</c> subdirectory if it holds a member and the volume's root does not;
+    /// otherwise null. etcd's image keeps its data there when it runs without --data-dir.
+    /// </summary>
     private static string? FindEtcdDirectory(string volume, string memberName)
     {
         string directory = Path.Combine(volume, $"{memberName}.etcd");

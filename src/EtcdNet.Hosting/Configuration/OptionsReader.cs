@@ -16,7 +16,10 @@ public static class OptionsReader
     private const long CatchUpEntriesDefault = 5000;
     private static readonly TimeSpan RaftTimeoutMin = TimeSpan.FromSeconds(5);
 
-    /// <summary>Timers support at most 49 days, and other timeouts are added to this one.</summary>
+    /// <summary>
+    /// The upper bound of the peer read and write timeouts. It leaves a margin below the 49 days that timers support,
+    /// because other timeouts are added to these.
+    /// </summary>
     private static readonly TimeSpan RaftTimeoutMax = TimeSpan.FromDays(30);
 
     /// <summary>

@@ -8,7 +8,10 @@ namespace EtcdNet.Hosting.Configuration;
 /// <summary>The versions that the program reports.</summary>
 public static class Versions
 {
-    /// <summary>The etcd release whose behaviour is followed, unless the cluster is at 3.7.</summary>
+    /// <summary>
+    /// The etcd release that EtcdNet follows and reports as its version. A member of a cluster whose version is 3.7
+    /// reports a 3.7 release instead.
+    /// </summary>
     public static string Etcd => EtcdVersion.Server;
 
     /// <summary>The version of EtcdNet itself.</summary>

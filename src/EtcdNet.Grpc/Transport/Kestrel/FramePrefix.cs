@@ -2,7 +2,10 @@ using System.Buffers.Binary;
 
 namespace EtcdNet.Grpc.Transport.Kestrel;
 
-/// <summary>The fields of an HTTP/2 frame header (RFC 9113, section 4.1) that the shims look at.</summary>
+/// <summary>
+/// The fields of an HTTP/2 frame header (RFC 9113, section 4.1) that are needed to inspect the frames that Kestrel
+/// reads and writes.
+/// </summary>
 internal readonly record struct FramePrefix(int Length, byte Type, byte Flags)
 {
     public const int Size = 9;

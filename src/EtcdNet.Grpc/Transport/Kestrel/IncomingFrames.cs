@@ -5,8 +5,9 @@ using System.Runtime.CompilerServices;
 namespace EtcdNet.Grpc.Transport.Kestrel;
 
 /// <summary>
-/// Follows the frames on their way to Kestrel. It counts the client's pings, for which Kestrel has no hook, and holds
-/// back the start of each header block until <see cref="AuthorityRewriter"/> has seen it. Kestrel validates everything.
+/// Inspects the client's HTTP/2 frames before Kestrel reads them. It counts the client's pings, for which Kestrel has
+/// no hook, and holds back the start of each header block until <see cref="AuthorityRewriter"/> has seen it. Validating
+/// the frames is left to Kestrel.
 /// </summary>
 internal sealed class IncomingFrames(PipeReader inner, PingPolicy pings, OutgoingFrames output, TimeProvider time)
     : PipeReader
@@ -14,7 +15,10 @@ internal sealed class IncomingFrames(PipeReader inner, PingPolicy pings, Outgoin
     /// <summary>The <c>:authority</c> field comes first, so only the first frames of a block are held back.</summary>
     private const int HeldFramesMax = 4;
 
-    /// <summary>Kestrel's own timeout for headers does not start before it sees them.</summary>
+    /// <summary>
+    /// How long an incomplete header block may be held back. Kestrel's own header timeout does not start until Kestrel
+    /// sees the block.
+    /// </summary>
     private static readonly TimeSpan s_headersTimeout = TimeSpan.FromSeconds(30);
 
     private ReadOnlySequence<byte> _buffer;
@@ -54,7 +58,8 @@ internal sealed class IncomingFrames(PipeReader inner, PingPolicy pings, Outgoin
         if (!_isReading)
             return;
         _isReading = false;
-        // A reader that has examined all that was released waits for new bytes, not for those that are held back.
+        // If Kestrel has examined all bytes released to it, mark the held-back bytes as examined too, so that the next
+        // read waits for new bytes instead of returning at once.
         bool waits = _buffer.Slice(_buffer.Start, examined).Length == _released;
         _released -= _buffer.Slice(_buffer.Start, consumed).Length;
         SequencePosition end = waits ? _buffer.End : examined;
@@ -81,7 +86,10 @@ internal sealed class IncomingFrames(PipeReader inner, PingPolicy pings, Outgoin
         }
     }
 
-    /// <summary>Releases everything up to an incomplete frame header or header block.</summary>
+    /// <summary>
+    /// Scans newly arrived frames and releases them to Kestrel, up to the first incomplete frame header or header
+    /// block.
+    /// </summary>
     private void Scan()
     {
         var reader = new SequenceReader<byte>(_buffer);

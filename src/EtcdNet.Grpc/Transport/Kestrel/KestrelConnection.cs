@@ -5,7 +5,10 @@ using Microsoft.AspNetCore.Connections.Features;
 
 namespace EtcdNet.Grpc.Transport.Kestrel;
 
-/// <summary>Runs Kestrel's HTTP/2 server on one connection, with the shims that gRPC clients need.</summary>
+/// <summary>
+/// Runs Kestrel's HTTP/2 server on one connection, and adds what gRPC clients need: the ping policy, <c>:authority</c>
+/// rewriting and an ordered shutdown.
+/// </summary>
 internal sealed class KestrelConnection : IDuplexPipe, IConnectionHeartbeatFeature
 {
     private static readonly TimeSpan s_shutdownHeartbeat = TimeSpan.FromMilliseconds(50);
@@ -48,7 +51,8 @@ internal sealed class KestrelConnection : IDuplexPipe, IConnectionHeartbeatFeatu
             _connection.Transport = _transport;
             _ended.SetResult();
         }
-        // A .NET client that reads its last status together with the end of the connection loses the status.
+        // During shutdown, keep the connection open until the host closes it. A .NET client loses a call's final status
+        // if it reads the status together with the end of the connection.
         if (_lifetime is { ConnectionClosedRequested.IsCancellationRequested: true })
         {
             await Task.Delay(Timeout.Infinite, _host.Closing).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -77,8 +81,9 @@ internal sealed class KestrelConnection : IDuplexPipe, IConnectionHeartbeatFeatu
     }
 
     /// <summary>
-    /// Kestrel notices that the last stream has ended when the client sends something or at the next heartbeat, but it
-    /// stops its heartbeat when the shutdown begins. A silent client would delay the shutdown by the grace period.
+    /// Runs Kestrel's heartbeat callbacks until the connection ends. Kestrel notices that the last stream has ended
+    /// only when the client sends something or at the next heartbeat, but it stops its heartbeat when the shutdown
+    /// begins. A silent client would delay the shutdown by the grace period.
     /// </summary>
     private async Task BeatUntilEndAsync()
     {

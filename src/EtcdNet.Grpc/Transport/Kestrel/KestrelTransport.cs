@@ -9,7 +9,9 @@ using Microsoft.Extensions.DependencyInjection;
 
 namespace EtcdNet.Grpc.Transport.Kestrel;
 
-/// <summary>Kestrel's sockets and HTTP/2, with the shims of <see cref="KestrelConnection"/>.</summary>
+/// <summary>
+/// The transport that uses Kestrel's sockets and HTTP/2, adapted to gRPC clients by <see cref="KestrelConnection"/>.
+/// </summary>
 internal sealed class KestrelTransport() : GrpcTransport("kestrel")
 {
     internal override ITransportServer CreateServer(HostState host) => new Server(host);
@@ -17,17 +19,19 @@ internal sealed class KestrelTransport() : GrpcTransport("kestrel")
     private sealed class Server(HostState host) : ITransportServer
     {
         /// <summary>
-        /// Kestrel's default. It keeps trailers, and the headers of requests that it rejects itself, outside of the
-        /// <see cref="HeaderBudget"/>, so this is their only limit.
+        /// The maximum size of a request's headers, which is Kestrel's default. Trailers, and the headers of requests
+        /// that Kestrel rejects itself, are not charged to the <see cref="HeaderBudget"/>, so this is their only limit.
         /// </summary>
         private const int HeaderBytesMax = 32 << 10;
 
-        /// <summary>What a client may send on one stream before its handler reads.</summary>
+        /// <summary>
+        /// The flow-control window of a stream: the bytes that a client may send before the handler reads any.
+        /// </summary>
         private const int StreamWindowBytes = 256 << 10;
 
         /// <summary>
-        /// The same for all streams together. Kestrel returns this credit only for data that was read, so streams that
-        /// are not read stall the connection once they hold half of it.
+        /// The flow-control window of a connection, shared by all its streams. Kestrel replenishes it only for data
+        /// that was read, so unread streams stall the connection once they hold half of the window.
         /// </summary>
         private const int ConnectionWindowBytes = 64 << 20;
 
@@ -42,7 +46,7 @@ internal sealed class KestrelTransport() : GrpcTransport("kestrel")
             services.Configure<SocketTransportOptions>(sockets =>
             {
                 sockets.CreateBoundListenSocket = bind;
-                // As long as the system allows: a client that finds the queue full retries only a second later.
+                // Use the longest backlog that the system allows. A client that finds it full waits a second to retry.
                 sockets.Backlog = int.MaxValue;
             });
             services.AddSingleton<SocketTransportFactory>();

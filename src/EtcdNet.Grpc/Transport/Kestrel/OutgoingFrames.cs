@@ -5,8 +5,9 @@ using System.Text;
 namespace EtcdNet.Grpc.Transport.Kestrel;
 
 /// <summary>
-/// Follows the frames that Kestrel writes, for the ping policy and for the order of a shutdown. It also writes the
-/// GOAWAY frame for a client that pings too often, because Kestrel cannot send one with debug data.
+/// Inspects the frames that Kestrel writes, so that the ping policy knows when headers or data were sent and the
+/// shutdown can wait for the GOAWAY frame. It also writes the GOAWAY frame for a client that pings too often, because
+/// Kestrel cannot send one with debug data.
 /// </summary>
 internal sealed class OutgoingFrames(IDuplexPipe transport, ConnectionState connection) : PipeWriter
 {

@@ -3,8 +3,9 @@ using System.Buffers;
 namespace EtcdNet.Grpc.Transport.Kestrel;
 
 /// <summary>
-/// The codes of HPACK (RFC 7541, appendix B) that have at most 13 bits, which include all characters of URLs. The code
-/// is canonical, so it follows from the characters of each length.
+/// The Huffman codes of HPACK (RFC 7541, appendix B) that have at most 13 bits, which cover all characters of URLs.
+/// HPACK uses a canonical Huffman code, so the codes can be computed from the ordered list of characters for each code
+/// length.
 /// </summary>
 internal static class ShortHuffmanCodes
 {
@@ -20,7 +21,8 @@ internal static class ShortHuffmanCodes
     /// <summary>Decodes up to the padding or the first longer code, and returns the number of characters.</summary>
     public static int Decode(ReadOnlySpan<byte> encoded, Span<byte> text)
     {
-        // The offset is the distance of the bits read so far from the first code of their length.
+        // The offset is the value of the current code's bits so far, minus the first code of that length. When the code
+        // is complete, it is the index into the characters of that length.
         int count = 0, length = 0, offset = 0;
         for (int bit = 0; bit < encoded.Length * 8 && length < LengthMin + s_characters.Length - 1; bit++)
         {

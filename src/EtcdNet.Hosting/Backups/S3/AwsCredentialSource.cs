@@ -12,7 +12,10 @@ namespace EtcdNet.Hosting.Backups.S3;
 /// <param name="time">The clock.</param>
 internal sealed class AwsCredentialSource(Func<AWSCredentials> resolve, TimeProvider time) : AWSCredentials
 {
-    /// <summary>Lookups are throttled when so many hang, because the SDK cannot stop a credential_process.</summary>
+    /// <summary>
+    /// The number of hung credential lookups at which new lookups are throttled. They would otherwise accumulate,
+    /// because the SDK cannot stop a credential_process.
+    /// </summary>
     private const int MaxAbandonedLookups = 3;
 
     private const DynamicallyAccessedMemberTypes Constructors = DynamicallyAccessedMemberTypes.PublicConstructors;

@@ -53,8 +53,9 @@ internal static class AwsEnvironment
         Environment.GetEnvironmentVariable(name)?.Trim() is { Length: > 0 } value ? value : null;
 
     /// <summary>
-    /// The SDK selects both files once. It permanently replaces a file that is missing then, as when a sidecar writes
-    /// it later, with the one in <c>~/.aws</c>.
+    /// Makes the SDK use the credentials file and the config file that the environment names. The SDK selects both
+    /// paths only once. If a file is missing at that time, as when a sidecar writes it later, the SDK would permanently
+    /// use the file in <c>~/.aws</c> instead.
     /// </summary>
     private static AwsProfiles LocateProfiles()
     {
@@ -67,7 +68,8 @@ internal static class AwsEnvironment
             return new AwsProfiles(lateConfigFile: null);
         }
 
-        // The SDK has no setting for the config file. Let it select an empty one instead of ~/.aws/config.
+        // The SDK has no setting for the config file. If the file is missing, make the SDK select /dev/null instead of
+        // ~/.aws/config.
         Environment.SetEnvironmentVariable(ConfigFileVariable, File.Exists(config) ? config : "/dev/null");
         string selected = SharedCredentialsFile.DefaultConfigFilePath;
         Environment.SetEnvironmentVariable(ConfigFileVariable, config);

@@ -45,7 +45,7 @@ internal static partial class AwsErrors
 
     private static string Message(Exception error) => error switch
     {
-        // Their messages quote the response, which may hold credentials.
+        // Do not use the messages of these exceptions: they quote the response, which may hold credentials.
         AmazonUnmarshallingException or XmlException => "the response is not valid for this request",
         AmazonServiceException { StatusCode: not 0 } rejected => Rejection(rejected),
         TimeoutException => "the request timed out",
@@ -57,14 +57,18 @@ internal static partial class AwsErrors
         int status = (int)error.StatusCode;
         string message = error.Message.StartsWith("Error making request", StringComparison.Ordinal)
             ? "the request was rejected"
-            // The SDK appends a response that it cannot parse, and S3 errors can quote the request's headers.
+            // Cut off the response body that the SDK appends when it cannot parse it. S3 errors can quote the request's
+            // headers.
             : error.Message.Split(" Response Body: ")[0];
         return string.IsNullOrEmpty(error.ErrorCode)
             ? $"{message} ({status})"
             : $"{message} ({error.ErrorCode}, {status})";
     }
 
-    /// <summary>Where the SDK and .NET quote a line of a profile, a header value, or malformed JSON.</summary>
+    /// <summary>
+    /// Matches the input that the SDK and .NET quote in error messages, which may hold secrets: a line of a profile, a
+    /// header value, or malformed JSON.
+    /// </summary>
     [GeneratedRegex(
         @"(?<=Line \d+:)<.*>(?= in file)|(?<=format of value )'.*'|'.*'(?= is an invalid JSON literal)",
         RegexOptions.Singleline)]

@@ -6,8 +6,9 @@ using Amazon.Runtime.Credentials;
 namespace EtcdNet.Hosting.Backups.S3;
 
 /// <summary>
-/// Reads profiles with the SDK, and selects keys, then <c>credential_process</c>, where a profile has several kinds of
-/// credentials. The SDK would skip such a profile and continue with the identity of the container or instance.
+/// Reads AWS profiles with the SDK. If a profile has several kinds of credentials, static keys are preferred, then
+/// <c>credential_process</c>. The SDK alone would skip such a profile and continue with the identity of the container
+/// or instance.
 /// </summary>
 /// <param name="lateConfigFile">A config file that the SDK ignores because it was missing at first, if any.</param>
 internal sealed class AwsProfiles(string? lateConfigFile) : ICredentialProfileSource

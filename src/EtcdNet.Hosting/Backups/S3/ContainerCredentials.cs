@@ -13,7 +13,7 @@ internal sealed partial class ContainerCredentials : GenericContainerCredentials
     /// <inheritdoc/>
     protected override async Task<CredentialsRefreshState> GenerateNewCredentialsAsync()
     {
-        // The file is replaced while the container runs.
+        // Read the token file on every refresh, because it is replaced while the container runs.
         string? token = AwsEnvironment.Variable("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE") is { } file
             ? await File.ReadAllTextAsync(file).ConfigureAwait(false)
             : Environment.GetEnvironmentVariable("AWS_CONTAINER_AUTHORIZATION_TOKEN");

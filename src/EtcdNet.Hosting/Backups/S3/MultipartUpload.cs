@@ -9,7 +9,8 @@ namespace EtcdNet.Hosting.Backups.S3;
 /// <summary>Uploads a file while it is being written, with one part in memory.</summary>
 internal sealed class MultipartUpload : IBackupFile
 {
-    // S3 accepts at most 10,000 parts. Each but the last must have at least 5 MiB.
+    // The part count that the part size is chosen for. It leaves a margin below S3's limit of 10,000 parts. S3 also
+    // requires each part but the last to have at least 5 MiB.
     private const long MaxParts = 9_000;
     private const long MinPartBytes = 8 << 20;
 

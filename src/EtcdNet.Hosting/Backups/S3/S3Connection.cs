@@ -18,7 +18,10 @@ internal sealed class S3Connection(S3Options options, AwsCredentialSource creden
     private const string DefaultRegion = "us-east-1";
     private const int DefaultRetries = 2;
 
-    /// <summary>Limits a request with its retries. The SDK's own timeout ends with the response headers.</summary>
+    /// <summary>
+    /// The time limit of a request, including its retries. The SDK's own timeout stops applying once the response
+    /// headers have arrived.
+    /// </summary>
     private static readonly TimeSpan s_requestTimeout = TimeSpan.FromMinutes(6);
 
     private readonly Lock _lock = new();
@@ -55,7 +58,7 @@ internal sealed class S3Connection(S3Options options, AwsCredentialSource creden
         // These settings select among Amazon's endpoints. The SDK rejects them together with a custom one.
         if (!string.IsNullOrEmpty(config.ServiceURL))
             (config.UseFIPSEndpoint, config.UseDualstackEndpoint) = (false, false);
-        // AWS_MAX_ATTEMPTS is zero or negative.
+        // The retry count is negative if AWS_MAX_ATTEMPTS is zero or negative. Use the default then.
         if (config.MaxErrorRetry < 0)
             config.MaxErrorRetry = DefaultRetries;
         return config;

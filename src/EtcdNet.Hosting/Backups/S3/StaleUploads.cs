@@ -16,7 +16,10 @@ namespace EtcdNet.Hosting.Backups.S3;
 /// <param name="log">The log of the process.</param>
 internal sealed class StaleUploads(S3Connection connection, TimeProvider time, ILogger log)
 {
-    /// <summary>Bounds memory while cleanups fail. Further uploads are aborted after the next restart.</summary>
+    /// <summary>
+    /// The maximum number of leftover uploads that are remembered, which bounds memory while cleanups fail. Uploads
+    /// beyond this number are aborted after the next restart.
+    /// </summary>
     private const int MaxLeftovers = 10_000;
 
     private static readonly TimeSpan s_cleanupTimeout = TimeSpan.FromSeconds(30);
@@ -25,13 +28,14 @@ internal sealed class StaleUploads(S3Connection connection, TimeProvider time, I
     private readonly Lock _lock = new();
     private readonly DateTime _startedAt = time.GetUtcNow().UtcDateTime;
 
-    // A backup and a log file can be in flight at the same time.
+    // The keys of the uploads in progress. A backup and a log archive file can be in flight at the same time.
     private readonly HashSet<string> _activeKeys = [];
 
-    // Keys instead of upload IDs, because the response that carries the ID may be lost.
+    // The uploads that this process may have left behind. They are tracked by key instead of upload ID, because the
+    // response that carries the ID may be lost.
     private readonly HashSet<string> _leftoverKeys = [];
 
-    // True at first, because the previous process may have crashed.
+    // Whether stale uploads may exist. Initially true, because the previous process may have crashed.
     private bool _mayExist = true;
     private long? _failedAt;
     private bool _hasWarned;
@@ -152,7 +156,10 @@ internal sealed class StaleUploads(S3Connection connection, TimeProvider time, I
         connection.RunAsync(
             "list uploads", (client, token) => client.ListMultipartUploadsAsync(request, token), cancellation);
 
-    /// <summary>MinIO treats a prefix as a complete key. Without a prefix it returns all uploads on one page.</summary>
+    /// <summary>
+    /// Lists the uploads of the entire bucket. MinIO needs this because it treats a prefix as a complete key. Without a
+    /// prefix it returns all uploads on one page.
+    /// </summary>
     private Task<ListMultipartUploadsResponse> ListWithoutPrefixAsync(CancellationToken cancellation) =>
         connection.RunAsync("list uploads", async (client, token) =>
         {

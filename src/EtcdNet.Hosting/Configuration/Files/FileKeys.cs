@@ -29,7 +29,8 @@ internal sealed class FileKeys
         replaced.Concat(Names.SelectMany(static spellings => spellings.SkipLast(1).Select(key => (Key: key, By: spellings.Last()))))
             .Where(static pair => !pair.Key.IsMerged);
 
-    // A key with a null value does not override other spellings.
+    // The keys, grouped by case-insensitive name, with the winning spelling last in each group. Keys with a null value
+    // are left out, so that they do not override other spellings.
     private IEnumerable<IEnumerable<FileKey>> Names =>
         bySpelling.Values.Where(static key => key.Value is not FileScalar { IsNull: true })
             .GroupBy(static key => key.Name, StringComparer.OrdinalIgnoreCase)

@@ -12,7 +12,7 @@ namespace EtcdNet.Hosting.Configuration.Files;
 /// <param name="log">Receives warnings about likely mistakes.</param>
 internal sealed class FileSettings(string path, FlagValues values, ILogger log)
 {
-    // A smaller number almost certainly lacks its unit.
+    // A duration without a unit means nanoseconds. Below this value the unit was almost certainly forgotten.
     private const int PlausibleNanosecondsMin = 1_000_000;
 
     private static readonly SearchValues<char> Typography = SearchValues.Create("“”„‟‘’‚«»\u00A0\u2007\u200B\u202F");

@@ -37,7 +37,8 @@ public static class EnvironmentReader
             }
             var flag = FlagTable.ByEnvironmentName.GetValueOrDefault(variable);
             if (flag is not null && onCommandLine.Contains(flag.Name)) throw Conflict(variable);
-            // Other tools may now use the variable of a flag that etcd has removed.
+            // Other tools may now use the variable of a flag that etcd has removed, so an invalid value in such a
+            // variable only logs a warning.
             if (flag is null || (flag.Status == FlagStatus.Removed && text.Length > 0 && FlagCheck.Error(flag, text) is not null))
                 log.With(("environment-variable", variable)).Warning("unrecognized environment variable");
             else if (text.Length > 0)

@@ -87,7 +87,7 @@ public sealed record EtcdOptions
     /// <summary>Whether to reject membership changes that could lose the quorum.</summary>
     public required bool StrictReconfigCheck { get; init; }
 
-    /// <summary><c>--max-learners</c>.</summary>
+    /// <summary>The maximum number of learners in the cluster (<c>--max-learners</c>).</summary>
     public required long MaxLearners { get; init; }
 
     /// <summary>
@@ -110,7 +110,7 @@ public sealed record EtcdOptions
     /// <summary>The number of applied entries after which old entries are dropped from memory.</summary>
     public required ulong SnapshotCount { get; init; }
 
-    /// <summary><c>--snapshot-catchup-entries</c>.</summary>
+    /// <summary>The number of log entries kept for slow followers (<c>--snapshot-catchup-entries</c>).</summary>
     public required ulong SnapshotCatchUpEntries { get; init; }
 
     /// <summary>How often to check whether a downgrade has finished; zero disables the check.</summary>
@@ -174,7 +174,9 @@ public sealed record EtcdOptions
     /// <summary>The interval between corruption checks; zero disables them.</summary>
     public required TimeSpan CorruptCheckTime { get; init; }
 
-    /// <summary><c>--compact-hash-check-time</c>.</summary>
+    /// <summary>
+    /// The interval between comparisons of the members' compaction hashes (<c>--compact-hash-check-time</c>).
+    /// </summary>
     public required TimeSpan CompactHashCheckTime { get; init; }
 
     /// <summary>Time between progress notifications of an idle watch.</summary>
