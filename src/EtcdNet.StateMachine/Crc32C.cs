@@ -9,12 +9,12 @@ namespace EtcdNet.StateMachine;
 
 /// <summary>
 /// Computes CRC-32C (Castagnoli) with the CPU's CRC instruction, 8 bytes at a time. The instruction has a latency of
-/// three cycles but can issue every cycle, so three lanes are computed in parallel and then combined by carry-less
-/// multiplication.
+/// three cycles but can issue every cycle, so the CRCs of three consecutive blocks (lanes) are computed in parallel and
+/// then combined by carry-less multiplication.
 /// </summary>
 public static class Crc32C
 {
-    // Three lanes of this size plus two words equal one storage sector.
+    // In 8-byte words. Three lanes of this size plus two words equal one 4 KiB storage sector.
     private const int LaneWordsMax = 170;
 
     // For shorter lanes, the multiplications cost more than they save.
@@ -24,9 +24,9 @@ public static class Crc32C
     private const uint Polynomial = 0x82F63B78;
     private const uint One = 1u << 31; // x^0
 
-    // x^(bits - 33) modulo the polynomial, for each word count up to two lanes. The missing 33 powers are restored when
-    // the product with a register is reduced: the CRC instruction multiplies by x^32, and the reflected bit order adds
-    // one more.
+    // Element n is the factor that advances a CRC register over n zero words, for n up to two lanes: x^(64n - 33)
+    // modulo the polynomial. The missing 33 powers are restored when the product with a register is reduced: the CRC
+    // instruction multiplies by x^32, and the reflected bit order adds one more.
     private static readonly uint[] _pastWords = FactorsOfWords();
 
     private static readonly uint[] _zeros = FactorsOfZeros();
@@ -129,7 +129,7 @@ public static class Crc32C
         return factors;
     }
 
-    // x^(8 * 2^i)
+    // Element i is the factor that advances a CRC register over 2^i zero bytes: x^(8 * 2^i) modulo the polynomial.
     private static uint[] FactorsOfZeros()
     {
         uint[] factors = new uint[63];

@@ -13,7 +13,10 @@ public interface IBackend
     /// Stores a record, which every thread can read once the call returns. <paramref name="keyValue"/> is a serialized
     /// mvccpb.KeyValue; a tombstone has only its key set. Writer thread only.
     /// </summary>
-    /// <returns>The CRC-32C of the record (revision, flags and bytes), to be added to the checkpoint's sum.</returns>
+    /// <returns>
+    /// The CRC-32C of the record (revision, flags and bytes), to be added to the sum of record checksums that a
+    /// checkpoint stores.
+    /// </returns>
     uint Put(Revision revision, bool tombstone, ReadOnlySpan<byte> keyValue);
 
     /// <summary>Appends a record's serialized KeyValue to <paramref name="destination"/>. Thread-safe.</summary>
@@ -36,7 +39,9 @@ public interface IBackend
     /// Marks a record as dead after compaction has removed it from the index. The record may stay readable until its
     /// space is reclaimed, which can happen at any later time. Writer thread only.
     /// </summary>
-    /// <returns>The record's CRC-32C, to be subtracted from the checkpoint's sum.</returns>
+    /// <returns>
+    /// The record's CRC-32C, to be subtracted from the sum of record checksums that a checkpoint stores.
+    /// </returns>
     uint Release(Revision revision);
 
     /// <summary>The bytes used on disk or in memory, including dead records (etcd's "db size").</summary>

@@ -22,8 +22,8 @@ public sealed record StateImage(
     long RecordCount, ulong RecordCrcSum, ReadOnlyMemory<byte> SmallState)
 {
     /// <summary>
-    /// The bytes of counted records that an unfinished compaction has already released. The compaction starts over
-    /// after a restart, so these bytes count as in use again.
+    /// The bytes of records that RecordCount still includes but an unfinished compaction has already released. The
+    /// compaction starts over after a restart, so these bytes count as in use again.
     /// </summary>
     public long ReleasedBytes { get; init; }
 }

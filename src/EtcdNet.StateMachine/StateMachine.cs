@@ -54,7 +54,9 @@ public sealed partial class StateMachine
     /// <summary>Evaluates read-only transactions.</summary>
     public TxnApplier Txns { get; }
 
-    /// <summary>Performs physical compaction. The applier thread must step it between batches.</summary>
+    /// <summary>
+    /// Performs physical compaction. The applier thread must call its Step method between batches of entries.
+    /// </summary>
     public Compactor Compactor { get; }
 
     /// <summary>The leases and their attached keys.</summary>
@@ -90,9 +92,9 @@ public sealed partial class StateMachine
     public ReadOnlyMemory<byte> ConfState => _confState;
 
     /// <summary>
-    /// Starts a batch, which is cheaper than publishing each entry. Entries become visible together at
-    /// <see cref="EndBatch"/> or at an auth change, and their events follow in order. Responses must not be sent before
-    /// the batch ends.
+    /// Starts a batch of entries, which is cheaper than making each entry visible to readers separately. Entries become
+    /// visible together at <see cref="EndBatch"/> or at an auth change, and their events follow in order. Responses
+    /// must not be sent before the batch ends.
     /// </summary>
     public void BeginBatch()
     {
@@ -100,7 +102,7 @@ public sealed partial class StateMachine
         _inBatch = true;
     }
 
-    /// <summary>Publishes the batch.</summary>
+    /// <summary>Ends the batch and makes its entries visible to readers.</summary>
     public void EndBatch()
     {
         _inBatch = false;
@@ -209,7 +211,7 @@ public sealed partial class StateMachine
     private void ApplyMemberChange(ConfChange change)
     {
         Members.Apply(change);
-        // For a removal, etcd deletes the member and records its ID.
+        // A removal counts as two writes to etcd's v2 store: one deletes the member, and one records its ID as removed.
         V2.CountMembershipWrites(change.Type == ConfChangeType.ConfChangeRemoveNode ? 2u : 1u);
     }
 

@@ -53,7 +53,8 @@ public sealed class SwappableBackend : IBackend
         Interlocked.Increment(ref slot.Readers);
         try
         {
-            // Register the reader first and then recheck the slot, as TryReadIn does.
+            // As in TryReadIn, check after registering as a reader that the backend is still the current one, so that
+            // it cannot be closed during the read.
             return ReferenceEquals(slot, Volatile.Read(ref _current)) ? slot.Backend.ReadMany(revisions, taker) : 0;
         }
         finally
@@ -85,8 +86,8 @@ public sealed class SwappableBackend : IBackend
         Interlocked.Increment(ref slot.Readers);
         try
         {
-            // If the slot is still installed, the thread that closes it will see this reader. Otherwise it may be
-            // closed already.
+            // Recheck after registering as a reader. If the field still refers to this slot, the thread that closes its
+            // backend will see the reader count. Otherwise the backend may be closed already.
             entered = ReferenceEquals(slot, Volatile.Read(ref place));
             info = default;
             return entered && slot.Backend.TryRead(revision, destination, out info);

@@ -3,8 +3,8 @@ using EtcdNet.Server.Auth;
 namespace EtcdNet.Server.Watch;
 
 /// <summary>
-/// A group of watchers on one stream that have the same range and catch up from the same revision. Owned by the
-/// stream's writer.
+/// A group of watchers on one stream that have the same range and catch up from the same revision. Only the stream's
+/// WatchSessionWriter uses it.
 /// </summary>
 internal sealed class CatchUpJob : IDisposable
 {
@@ -50,7 +50,10 @@ internal sealed class CatchUpJob : IDisposable
         ReadSize = (int)Math.Clamp(fitting, 1, options.CatchUpEventsMax);
     }
 
-    /// <summary>Releases the job's chunks and its use of the cache. Call it only once.</summary>
+    /// <summary>
+    /// Releases the history chunks of the unsent response and unregisters the job from the shared cache. Call it only
+    /// once.
+    /// </summary>
     public void Dispose()
     {
         Response.Clear();

@@ -3,9 +3,9 @@ using System.Diagnostics.CodeAnalysis;
 namespace EtcdNet.Server.Watch;
 
 /// <summary>
-/// Limits how many streams run a catch-up step concurrently. Without a limit, many streams catching up would occupy the
-/// thread pool and delay all other requests. Waiting here holds no thread. A step that blocks on a slow client releases
-/// its slot and continues.
+/// Limits how many streams run a catch-up step (one history read and the writes of its events) concurrently. Without a
+/// limit, many streams catching up would occupy the thread pool and delay all other requests. Waiting here holds no
+/// thread. A step that blocks on a slow client releases its slot and continues.
 /// </summary>
 [SuppressMessage("Design", "CA1001", Justification = "A SemaphoreSlim whose wait handle is never asked for holds nothing.")]
 internal sealed class CatchUpLimiter(int turns)

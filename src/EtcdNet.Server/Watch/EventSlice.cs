@@ -3,8 +3,8 @@ using EtcdNet.StateMachine.Mvcc;
 namespace EtcdNet.Server.Watch;
 
 /// <summary>
-/// The ordered events that a group of equivalent watchers receives in one response. They are serialized once, and the
-/// bytes are shared. Immutable and thread-safe.
+/// The ordered events that watchers with the same range and filters receive in one response. They are serialized once,
+/// and the bytes are shared. Immutable and thread-safe.
 /// </summary>
 public sealed class EventSlice
 {

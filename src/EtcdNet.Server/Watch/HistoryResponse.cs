@@ -2,8 +2,8 @@ namespace EtcdNet.Server.Watch;
 
 /// <summary>
 /// Collects complete revisions from one or more history reads for the next response to watchers that are catching up.
-/// The response is complete at the revision limit, or earlier if all streams together hold too much memory. Owned by
-/// the stream's writer.
+/// The response is complete when it has ResponseRevisionsMax revisions, or earlier if the unsent responses of all
+/// streams together hold too much memory. Only the stream's WatchSessionWriter uses it.
 /// </summary>
 internal sealed class HistoryResponse(SharedHistoryCache past, WatchOptions options)
 {

@@ -1,8 +1,9 @@
 namespace EtcdNet.Server.Watch;
 
 /// <summary>
-/// Receives the time that streams take to write their responses. A stream reports once per batch of responses, for each
-/// kind that the batch contains, so the cost does not grow with its watchers. Called on any thread.
+/// Receives the time that streams take to write their responses. A batch is the responses that a stream writes and then
+/// flushes together. The stream reports each batch once for each kind of response in it (events, control, progress), so
+/// the cost of reporting does not grow with the number of watchers. Called on any thread.
 /// </summary>
 internal interface IWatchSendObserver
 {

@@ -1,12 +1,14 @@
 namespace EtcdNet.Server.Watch;
 
 /// <summary>
-/// A cache of the latest consecutive revisions, bounded in count and bytes. A watcher whose missing revisions are all
-/// cached becomes synced in one step at any write rate, and reuses their serialized bytes. Guarded by the hub's lock.
+/// A cache of the events of the latest consecutive revisions, bounded in count and bytes. A watcher whose missing
+/// revisions are all cached gets them and becomes synced atomically, so it catches up however fast new writes arrive.
+/// It also reuses the serialized events. Guarded by the hub's lock.
 /// </summary>
 internal sealed class RecentBatches(int revisionsMax, long bytesMax)
 {
-    // While all watchers are synced, only new watchers use the cache, and cached batches survive gen0 collections.
+    // A lower limit for when all watchers are synced. Only new watchers use the cache then, and a large cache costs GC
+    // time because its batches survive gen0 collections.
     private const int RevisionsMaxWhileSynced = 128;
 
     private readonly Queue<EventBatch> _batches = new();

@@ -2,7 +2,7 @@ using System.Buffers;
 
 namespace EtcdNet.Server.Watch;
 
-/// <summary>A queued control response, or queued events for a watcher.</summary>
+/// <summary>A queued control response (create, cancel or progress), or queued events for a watcher.</summary>
 /// <param name="Target">
 /// The control response (<see cref="WatchResponse"/>) or the receiving watcher (<see cref="HubWatcher"/>).
 /// </param>

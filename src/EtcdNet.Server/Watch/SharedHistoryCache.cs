@@ -26,8 +26,8 @@ internal sealed class SharedHistoryCache(IHistory history, WatchOptions options)
     private int _generation;
 
     /// <summary>
-    /// Registers a catch-up job. Chunks are cached while there are several jobs, until the last one calls
-    /// <see cref="Leave"/>.
+    /// Registers a catch-up job. Chunks are added to the cache only while several jobs are registered. The cache is
+    /// emptied when the last job calls <see cref="Leave"/>.
     /// </summary>
     public void Enter()
     {
@@ -112,8 +112,8 @@ internal sealed class SharedHistoryCache(IHistory history, WatchOptions options)
     }
 
     /// <summary>
-    /// Returns true with a cached chunk, true with null if the caller must read it, or false if another caller is
-    /// reading it.
+    /// Looks up a chunk. Returns false if another caller is reading it; <paramref name="reading"/> completes when that
+    /// read ends. Otherwise <paramref name="piece"/> is the cached chunk, or null if this caller must read it.
     /// </summary>
     private bool TryBegin(WatchRange range, long next, out HistoryChunk? piece, out TaskCompletionSource reading)
     {
@@ -157,7 +157,8 @@ internal sealed class SharedHistoryCache(IHistory history, WatchOptions options)
             lock (_gate)
             {
                 keepCursor &= generation == _generation && _users > 0;
-                // With a single job, a cached chunk would never be reused and would only be promoted by the GC.
+                // With a single job, a cached chunk would never be reused, and would only survive into an older GC
+                // generation.
                 if (generation == _generation && _users > 1)
                     KeepUnderLock(piece);
                 if (keepCursor)

@@ -31,9 +31,10 @@ internal sealed class WatchDispatcher(WatchHub hub, IHistory history, WatchOptio
     public CatchUpLimiter Turns { get; } = new(options.ConcurrentCatchUpsMax);
 
     /// <summary>
-    /// Runs one catch-up step. The returned chunk applies to every watcher of the job, starting at the job's previous
-    /// <c>Next</c> revision, and is null if that revision was compacted. If the watchers became synced, the chunk must
-    /// be written before anything in the stream's queue.
+    /// Runs one catch-up step: takes the job's remaining events from memory and marks its watchers as synced if
+    /// possible, and otherwise reads one chunk of history. The returned chunk applies to every watcher of the job,
+    /// starting at the job's previous <c>Next</c> revision, and is null if that revision was compacted. If the watchers
+    /// became synced, the chunk must be written before anything in the stream's queue.
     /// </summary>
     public async ValueTask<(CatchUpOutcome Outcome, HistoryChunk? Piece)> StepAsync(CatchUpJob job, CancellationToken cancellation)
     {

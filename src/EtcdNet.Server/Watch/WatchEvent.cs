@@ -8,7 +8,7 @@ namespace EtcdNet.Server.Watch;
 
 /// <summary>
 /// Wraps a <see cref="StoreEvent"/> for delivery to watchers. It is serialized on first use, separately with and
-/// without the previous pair, and all watchers share the bytes. Thread-safe.
+/// without prev_kv, and all watchers share the bytes. Thread-safe.
 /// </summary>
 public sealed class WatchEvent(StoreEvent source)
 {
@@ -28,7 +28,7 @@ public sealed class WatchEvent(StoreEvent source)
 
     /// <summary>
     /// Serializes the event as a field of a WatchResponse, including tag and length. If <paramref name="previousFrom"/>
-    /// is set, the previous pair is read from it and included if it still exists.
+    /// is set, the key's previous value (prev_kv) is read from it and included unless it was compacted.
     /// </summary>
     public ReadOnlyMemory<byte> Encode(IHistory? previousFrom)
     {
@@ -36,7 +36,8 @@ public sealed class WatchEvent(StoreEvent source)
         byte[]? bytes = Volatile.Read(ref cached);
         if (bytes is not null)
             return bytes;
-        // Two threads may race here, and the first result wins. A lock would be held across a store read.
+        // Two threads may race here, and the first result wins. A lock is avoided because it would be held while
+        // prev_kv is read from the store.
         bytes = Marshal(ToMessage(previousFrom));
         return Interlocked.CompareExchange(ref cached, bytes, null) ?? bytes;
     }

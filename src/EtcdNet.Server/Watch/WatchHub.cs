@@ -7,9 +7,10 @@ using EtcdNet.StateMachine.Mvcc;
 namespace EtcdNet.Server.Watch;
 
 /// <summary>
-/// Delivers the applier's events to watchers. The applier only adds each revision to the inbox. A thread-pool task
-/// matches it and queues it on the streams of synced watchers. A watcher that starts in the past or whose stream is
-/// full is unsynced, and its stream's writer catches it up (<see cref="WatchDispatcher"/>).
+/// Delivers the applier's events to watchers. The applier only adds each revision's events to a queue, the inbox. A
+/// thread-pool task then matches the revision: it finds the synced (up-to-date) watchers whose range and filters select
+/// its events, and queues the events on their streams. A watcher that starts in the past or whose stream is full is
+/// unsynced, and its stream's writer catches it up (<see cref="WatchDispatcher"/>).
 /// </summary>
 /// <remarks>
 /// Events are never skipped or repeated. A watcher becomes synced only under the lock that matching holds, and only
@@ -115,8 +116,9 @@ public sealed class WatchHub : IWatchSink
 
     private void Publish(long revision, EventBatch? batch)
     {
-        // Without watchers, no batch is created. A new watcher increments the count before it drains the inbox, so
-        // either it finds this revision or the check below sees it. It then reads the history.
+        // Without watchers, no batch is created. A concurrent Create increments the watcher count before it drains the
+        // inbox, so either Create finds this revision there or the check below sees the new watcher. If the revision
+        // has no batch, the watcher reads its events from the history.
         _inbox.Add(revision, batch);
         if (WantsEvents && Interlocked.Exchange(ref _scheduled, 1) == 0)
             ThreadPool.UnsafeQueueUserWorkItem(static hub => hub.Deliver(), this, preferLocal: false);
@@ -179,13 +181,15 @@ public sealed class WatchHub : IWatchSink
             ObjectDisposedException.ThrowIf(stream.Closed, stream);
             // Recheck existing watchers first, so that this one is not rechecked against an older auth state.
             RecheckAuthUnderLock();
-            // A change after this check is reported to the hub later, and then finds the watcher.
+            // An auth change after this check is not missed: OnAuthChanged waits for the lock and then rechecks the new
+            // watcher too.
             if (admission is { } by && _auth?.View is { } now && !ReferenceEquals(by.Auth, now) && WatchAuthorization.Refusal(by.Auth, now, by.Caller.Name, requested.Range) is { } refusal)
                 throw refusal;
             stream.User = admission?.Caller.Name;
             Interlocked.Increment(ref _watchers); // before draining the inbox; see Tell
             DeliverUnderLock();
-            // Readers can see a revision before the hub does. A watch from "now" must start after it.
+            // Readers can see a revision before the hub does. A watch without a start revision must start after the
+            // newest revision that readers can see.
             long current = Math.Max(_history.CurrentRevision, _revision);
             long id = requested.Id;
             if (id == 0)
@@ -281,8 +285,8 @@ public sealed class WatchHub : IWatchSink
     }
 
     /// <summary>
-    /// Removes cancelled watchers from a list. Call it between reading the history and sending the events, which may
-    /// have been written after a permission was revoked.
+    /// Removes cancelled watchers from a list. Call it after reading the history and before sending the events.
+    /// Otherwise a watcher that lost its permission could receive changes that were made after the revocation.
     /// </summary>
     internal void DropClosed(List<HubWatcher> watchers)
     {
@@ -392,8 +396,8 @@ public sealed class WatchHub : IWatchSink
     }
 
     /// <summary>
-    /// Matches the revisions in the inbox. Operations that read or change watcher state call this first, so matching
-    /// appears to be synchronous with the applier.
+    /// Drains the inbox and queues its events for the synced watchers that they match. Operations that read or change
+    /// watcher state call this first, so they see the effect of every revision that the applier has reported.
     /// </summary>
     private void DeliverUnderLock()
     {

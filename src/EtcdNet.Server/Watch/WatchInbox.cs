@@ -1,9 +1,9 @@
 namespace EtcdNet.Server.Watch;
 
 /// <summary>
-/// Holds revisions that the applier has reported and the hub has not matched yet. The applier waits only for this lock,
-/// which is held just long enough to copy a reference. If matching falls behind the limits, batches are dropped and
-/// watchers read them from the history.
+/// Holds revisions that the applier has reported and the hub has not matched against its watchers yet. The applier
+/// waits only for this lock, which is held just long enough to copy a reference. If the waiting batches reach the count
+/// or byte limit, they are dropped, and watchers read those revisions from the history.
 /// </summary>
 internal sealed class WatchInbox(long revision, int revisionsMax, long bytesMax)
 {

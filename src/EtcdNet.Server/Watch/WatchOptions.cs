@@ -52,18 +52,25 @@ public sealed class WatchOptions
     /// <summary>Bytes of events kept in memory for watchers that are a little behind. Default 8 MiB.</summary>
     public long RecentBytesMax { get; init; } = 8 * 1024 * 1024;
 
-    /// <summary>Revisions that may wait to be matched before all watchers have to read the history. Default 1024.</summary>
+    /// <summary>
+    /// The number of revisions that can wait in the hub's inbox for delivery. Above this limit, they are dropped and
+    /// all watchers catch up from the history. Default 1024.
+    /// </summary>
     public int InboxRevisionsMax { get; init; } = 1024;
 
-    /// <summary>Bytes of events that may wait to be matched before all watchers have to read the history. Default 16 MiB.</summary>
+    /// <summary>
+    /// The bytes of events that can wait in the hub's inbox for delivery. Above this limit, they are dropped and all
+    /// watchers catch up from the history. Default 16 MiB.
+    /// </summary>
     public long InboxBytesMax { get; init; } = 16 * 1024 * 1024;
 
     /// <summary>The maximum number of historical revisions per response. Default 1000, as in etcd.</summary>
     public int ResponseRevisionsMax { get; init; } = 1000;
 
     /// <summary>
-    /// The total bytes of history that all streams can hold for incomplete responses. Above this limit, they send the
-    /// revisions that they have. Default 32 MiB.
+    /// The total bytes of history that all streams can hold while they collect revisions for catch-up responses. At
+    /// this limit, each stream sends the revisions that it has collected instead of filling its response. Default 32
+    /// MiB.
     /// </summary>
     public long GatheredBytesMax { get; init; } = 32 * 1024 * 1024;
 

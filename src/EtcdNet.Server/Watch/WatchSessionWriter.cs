@@ -12,16 +12,19 @@ namespace EtcdNet.Server.Watch;
 internal sealed class WatchSessionWriter(WatchHub hub, WatchStream stream, IHeaderSource headers, WatchResponseWriter output)
 {
     /// <summary>
-    /// The number of catch-up steps between two checks of the queue, so that neither starves the other.
+    /// The number of catch-up steps between two checks of the response queue, so that catching up and queued responses
+    /// do not starve each other.
     /// </summary>
     private const int StepsPerRound = 8;
 
-    /// <summary>The maximum capacity that the list of unsynced watchers keeps between rounds.</summary>
+    /// <summary>
+    /// The maximum capacity that the list of unsynced watchers keeps between iterations of the write loop.
+    /// </summary>
     private const int KeptCapacityMax = 64;
 
     private readonly Queue<CatchUpJob> _jobs = new();
 
-    // What has been written since the last report.
+    // What has been written since ReportBatch last updated the send metrics.
     private long _events;
     private bool _hasControl;
     private bool _hasProgress;

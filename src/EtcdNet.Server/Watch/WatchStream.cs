@@ -129,7 +129,9 @@ internal sealed class WatchStream(WatchOptions options)
         }
     }
 
-    /// <summary>Wakes writer and reader so that they see that the stream ends.</summary>
+    /// <summary>
+    /// Wakes the response writer and the request reader, so that they notice that the stream is closing.
+    /// </summary>
     public void Wake()
     {
         _work.Set();

@@ -38,7 +38,8 @@ public sealed class WatcherBucket<T>(WatchFilters filters)
     internal WatcherBucket<T> For(WatchFilters wanted) => wanted == filters ? this : (Next ??= new WatcherBucket<T>(wanted)).For(wanted);
 
     /// <summary>
-    /// Clears the matches of an earlier round. Returns true for the bucket's first match in this round.
+    /// Prepares the bucket for a match in a round, which is one call of the group's Match method. On the first call in
+    /// a round, it clears the matches of the earlier round and returns true.
     /// </summary>
     internal bool StartRound(long round)
     {

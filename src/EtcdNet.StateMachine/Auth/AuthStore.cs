@@ -40,7 +40,10 @@ public sealed class AuthStore
     /// </summary>
     public Action? Changed { get; set; }
 
-    /// <summary>Called before an auth change becomes visible, so that earlier entries can be published first.</summary>
+    /// <summary>
+    /// Called before an auth change becomes visible, so that the key changes of earlier entries can be made visible to
+    /// readers first.
+    /// </summary>
     internal Action? Changing { get; set; }
 
     /// <exception cref="EtcdException">RootUserNotExist, RootRoleNotExist.</exception>
@@ -157,8 +160,8 @@ public sealed class AuthStore
 
     /// <summary>
     /// Adds a permission, or updates the type of an existing permission for the same range. As in etcd, only the first
-    /// permission with the same start key is compared. A match with a later one adds a duplicate, and the more
-    /// permissive of the two types applies.
+    /// permission with the same start key is compared. If a later permission has the same range, a duplicate is added,
+    /// and the more permissive of the two types applies.
     /// </summary>
     /// <exception cref="EtcdException">PermissionNotGiven, InvalidAuthMgmt, RoleNotFound.</exception>
     internal void GrantPermission(string name, Permission? granted)
@@ -199,7 +202,7 @@ public sealed class AuthStore
     internal Role RequireRole(string name) => _view.RoleOf(name) ?? throw EtcdError.RoleNotFound.ToException();
 
     /// <summary>
-    /// Signals that the keys are about to be replaced; <see cref="Adopt"/> must follow. Readers are signalled only if
+    /// Signals that the keys are about to be replaced; <see cref="Adopt"/> must follow. IsBeingReplaced is set only if
     /// authentication is enabled in the old or the new state.
     /// </summary>
     internal void BeginAdopting(AuthView view) => Volatile.Write(ref _isBeingReplaced, _view.Enabled || view.Enabled);

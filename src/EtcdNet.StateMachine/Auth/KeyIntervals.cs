@@ -11,7 +11,8 @@ internal sealed class KeyIntervals
     private PermissionTree? _tree;
 
     /// <summary>
-    /// Builds the union of the permissions' ranges. Pass them in role order, then in each role's own order.
+    /// Builds the union of the permissions' ranges. Pass them role by role, keeping each role's order, because the
+    /// result for an empty range depends on the order of insertion.
     /// </summary>
     public KeyIntervals(IEnumerable<Permission> permissions)
     {

@@ -2,7 +2,8 @@ namespace EtcdNet.StateMachine.Mvcc;
 
 /// <summary>
 /// Keeps the hashes of the last ten compactions, as etcd does since 3.5.5, so that members can be compared at compacted
-/// revisions. Each hash covers the state at the compact revision, with the previous compaction applied. Thread-safe.
+/// revisions. Each hash is the HashKV value at the compaction's revision just before it took effect, so it covers the
+/// history that the previous compaction left. Thread-safe.
 /// </summary>
 public sealed class CompactionHashes
 {

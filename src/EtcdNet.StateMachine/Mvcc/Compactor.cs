@@ -2,10 +2,12 @@ namespace EtcdNet.StateMachine.Mvcc;
 
 /// <summary>
 /// Performs physical compaction: it prunes key histories and releases their records in small steps, on the applier
-/// thread between batches. What readers see already changed when the compaction was applied.
+/// thread between batches of entries. This does not affect readers, for whom the compaction took effect when its entry
+/// was applied.
 /// <para>
-/// Each pass has one target revision. The next pass handles all compactions that were applied in the meantime. An
-/// unfinished pass starts over after a restart.
+/// A pass visits each key in the prune queue once and prunes it up to a target: the compact revision at the start of
+/// the pass. The next pass handles all compactions that were applied in the meantime. An unfinished pass starts over
+/// after a restart.
 /// </para>
 /// </summary>
 public sealed class Compactor
@@ -55,7 +57,8 @@ public sealed class Compactor
     /// </summary>
     public bool HasWork => IsRunning || CanStart;
 
-    // Wait for pinned reads below the target. Reads that are pinned from now on already see the compaction.
+    // A pass waits until no read is pinned below the compact revision. Reads that start later already see the
+    // compaction, so they cannot need the records that it removes.
     private bool CanStart => IsPending && _store.Pins.Oldest >= _store.CompactRevision;
 
     /// <summary>The number of records released since startup.</summary>
@@ -101,7 +104,8 @@ public sealed class Compactor
         _store.IsPruning = true;
         _target = _store.CompactRevision;
         _store.PrunedTo = _target;
-        // Keys that are queued later have changed only after the target revision.
+        // The pass visits only the keys that are queued now. Keys that are queued later have changed only after the
+        // target revision, so the pass has nothing to prune in them.
         _keysLeft = _store.PruneQueue.Count;
         _passCount = 0;
         _passCrcSum = 0;

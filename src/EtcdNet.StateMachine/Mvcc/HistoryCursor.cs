@@ -12,7 +12,8 @@ internal sealed class HistoryCursor(
     : IHistoryCursor
 {
     /// <summary>
-    /// The default window size. A window takes about 5 MiB, and twice that while it is being collected.
+    /// The default size of the window, which holds the changes from one index scan. It takes about 5 MiB, and twice
+    /// that while it is being collected.
     /// </summary>
     public const int DefaultWindowSize = 65_536;
 
@@ -56,7 +57,8 @@ internal sealed class HistoryCursor(
         catch (RecordMissingException missing)
         {
             events.RemoveRange(before, events.Count - before);
-            // At the compact revision itself, only the newest change of each key is retained.
+            // At the compact revision itself, only the newest change of each key is retained. Pass main - 1, so that a
+            // record that is missing there counts as compacted rather than corrupted.
             throw store.Explain(missing, main - 1);
         }
         _next += events.Count - before;

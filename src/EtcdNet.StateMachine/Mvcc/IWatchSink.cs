@@ -15,15 +15,15 @@ public interface IWatchSink
     void OnEvents(long revision, IReadOnlyList<StoreEvent> events);
 
     /// <summary>
-    /// Read at the start of each transaction. If it is false, no events are created and <see cref="OnSkipped"/> is
-    /// called instead.
+    /// Whether the sink needs events. The store reads it at the start of each transaction. If it is false, no events
+    /// are created and <see cref="OnSkipped"/> is called instead.
     /// </summary>
     bool WantsEvents => true;
 
     /// <summary>
     /// Reports that no events were created for the revisions after the last reported one, up to this one; they are
-    /// available only from the history. Skipped revisions that precede a revision with events may appear as a gap
-    /// instead.
+    /// available only from the history. If a revision with events follows skipped ones, this call may be omitted, and
+    /// the sink sees only a gap in the revisions passed to OnEvents.
     /// </summary>
     void OnSkipped(long revision) => throw new NotSupportedException("a sink that skips events must implement this");
 }

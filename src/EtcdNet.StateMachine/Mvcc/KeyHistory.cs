@@ -28,8 +28,9 @@ internal sealed class KeyHistory
     private readonly VersionTable _table;
     private readonly uint _firstSub;
 
-    // Initially the revision and size of the only version. Later the NoVersion bits plus the array's index in the
-    // version table, and finally Removed.
+    // Holds one of three things. While the only version is stored inline: its packed revision and size. Once the
+    // versions are in an array: the NoVersion marker bits plus the array's index in the version table. After compaction
+    // has removed the key: Removed.
     private long _firstOrNumber;
 
     // Packs the number of used slots, the number of leading slots that were dropped, and the queued flag.
@@ -201,7 +202,8 @@ internal sealed class KeyHistory
     private PackedVersion[] Grow(in KeyVersion next)
     {
         int count = Count;
-        // Users delete keys to recover from low memory, so a tombstone adds no spare slot to a short history.
+        // Users delete keys to recover from low memory, so a delete must allocate little: a short history grows by only
+        // the slot that the tombstone needs.
         return Resize(count < 4 ? count + (next.IsTombstone ? 1 : 2) : count + (count >> 1));
     }
 

@@ -23,11 +23,12 @@ internal ref struct RecordFields
 /// </summary>
 internal static class KeyValueCodec
 {
-    // Six tags, each followed by a length or a number.
+    // The maximum size of a record without its key and value bytes: six tags, each followed by a varint.
     private const int NumbersBytesMax = 6 * (1 + FieldReader.VarintBytesMax);
 
     /// <summary>
-    /// Encodes a record. The bytes must match those of generated code, because members compare hashes of their stores.
+    /// Encodes a record. The bytes must equal those that the generated protobuf serializer writes, because members
+    /// compare hashes of their stores.
     /// </summary>
     public static void Encode(in RecordFields fields, ArrayBufferWriter<byte> record)
     {

@@ -60,7 +60,8 @@ internal struct PackedVersion
 
     /// <summary>
     /// Marks the version as removed while keeping its slot. It then reads as a tombstone with a create revision, which
-    /// no real tombstone has. Any valid read that can still reach this slot found a tombstone before.
+    /// no real tombstone has. Concurrent readers are not affected: a read at or after the compact revision selects this
+    /// slot only if it was already a tombstone.
     /// </summary>
     public void Drop()
     {

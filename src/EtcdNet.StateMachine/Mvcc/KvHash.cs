@@ -12,10 +12,10 @@ namespace EtcdNet.StateMachine.Mvcc;
 public readonly record struct KvHashResult(uint Hash, long Revision, long CompactRevision, long CurrentRevision);
 
 /// <summary>
-/// Computes the same HashKV value as etcd 3.6: a CRC-32C over the word "key", followed by each row's 17-byte revision
-/// key (18 with the tombstone mark) and stored bytes, in revision order. A row at or below the compact revision is
-/// included only if it is the newest row of a key that exists at the hashed revision. The hash is therefore independent
-/// of the progress of physical compaction.
+/// Computes the same HashKV value as etcd 3.6: a CRC-32C over the bucket name "key", followed by each record's 17-byte
+/// revision key (18 with the tombstone mark) and stored bytes, in revision order. A record at or below the compact
+/// revision is included only if it is the newest record of a key that exists at the hashed revision. The hash is
+/// therefore independent of the progress of physical compaction.
 /// </summary>
 internal sealed class KvHash(MvccStore store, RecordReader records)
 {
@@ -93,7 +93,8 @@ internal sealed class KvHash(MvccStore store, RecordReader records)
         var collector = new Collector(revision, view.CompactRevision);
         IndexReader.Visit(view.Root, KeyRange.All, ref collector);
         List<Row> rows = collector.Rows;
-        // etcd skips old rows that are not in its keep set, but skips nothing if that set is empty.
+        // At or below the compact revision, etcd hashes only the newest record of each key that exists at the hashed
+        // revision. If no key exists at that revision, it skips nothing.
         if (collector.AnyKept)
             rows.RemoveAll(row => row.OnlyIfNothingKept);
         rows.Sort(static (left, right) => left.Revision.CompareTo(right.Revision));

@@ -44,7 +44,7 @@ public sealed partial class MvccStore
         }
         catch (BackendCorruptedException) when (Adoptions != adoptions)
         {
-            // The record is missing because it was compacted in the snapshot's state.
+            // Not corruption: a snapshot has replaced the state, and the record was already compacted in that snapshot.
             return null;
         }
     }

@@ -3,10 +3,14 @@ using EtcdNet.StateMachine.Mvcc.Index;
 
 namespace EtcdNet.StateMachine.Mvcc;
 
-/// <summary>Implements write transactions, batching and publishing. Applier thread only.</summary>
+/// <summary>
+/// Implements write transactions and publishing, which makes their changes visible to readers. The transactions between
+/// BeginBatch and EndBatch form a batch and are published together. Applier thread only.
+/// </summary>
 public sealed partial class MvccStore
 {
-    // A consumer normally drains the queue between batches. This limit bounds it when there is no consumer.
+    // The maximum number of compactions that wait to be hashed. The server's CompactionHasher normally drains the queue
+    // with TakeScheduled. If nothing does, the oldest compactions are dropped from the queue.
     private const int ScheduledMax = 10;
 
     private readonly List<List<StoreEvent>> _pendingEvents = [];
@@ -104,8 +108,9 @@ public sealed partial class MvccStore
     }
 
     /// <summary>
-    /// Dequeues the next applied compaction whose pass has not started, or returns null. The compactor waits until the
-    /// result is disposed. Call it on the applier thread, outside a batch and before the compactor's next step.
+    /// Dequeues the next applied compaction that can still be hashed because the compactor has not started to prune for
+    /// it, or returns null. The compactor waits until the result is disposed. Call it on the applier thread, outside a
+    /// batch and before the compactor's next step.
     /// </summary>
     public ScheduledCompaction? TakeScheduled()
     {

@@ -106,13 +106,16 @@ public sealed partial class MvccStore : IHistory
             }
             catch (EtcdException) when (IsOvertaken(view))
             {
-                // A compaction passed the view. Retry, because a newer view may still satisfy the request.
+                // The view's revision was compacted during the read. Retry, because a newer view may still satisfy the
+                // request.
             }
         }
     }
 
     /// <summary>Reads a range from the given view. Thread-safe.</summary>
-    /// <exception cref="EtcdException">FutureRev, Compacted (also when a compaction passed the view).</exception>
+    /// <exception cref="EtcdException">
+    /// FutureRev, Compacted (also if the view's own revision has been compacted).
+    /// </exception>
     public RangeResponse Range(RangeRequest request, ReadView view) => Range(request, view, budget: null);
 
     internal RangeResponse Range(RangeRequest request, ReadView view, ResponseBudget? budget)
@@ -160,7 +163,8 @@ public sealed partial class MvccStore : IHistory
     }
 
     /// <summary>
-    /// Returns true if a compaction has passed the view's current revision, which makes reads on it unreliable.
+    /// Returns true if the store's compact revision is now above the view's current revision, so that data which the
+    /// view needs may have been removed.
     /// </summary>
     public bool IsOvertaken(ReadView view) => view.CurrentRevision < View.CompactRevision;
 

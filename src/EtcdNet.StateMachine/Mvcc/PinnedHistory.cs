@@ -4,13 +4,14 @@ using EtcdNet.StateMachine.Mvcc.Index;
 namespace EtcdNet.StateMachine.Mvcc;
 
 /// <summary>
-/// Reads all records of a view in revision order, repeatably: the records up to <see cref="Revision"/> that survive
-/// compaction at <see cref="CompactRevision"/>. The history stays pinned until <see cref="Dispose"/> or
-/// <see cref="Unpin"/>. Only those two methods are thread-safe.
+/// Reads all records of a view in revision order, and can be rewound to read them again. These are the records up to
+/// <see cref="Revision"/> that survive compaction at <see cref="CompactRevision"/>. The history stays pinned until
+/// <see cref="Dispose"/> or <see cref="Unpin"/>. Only those two methods are thread-safe.
 /// </summary>
 /// <remarks>
-/// The index is in key order, so revisions are collected from it one window at a time. Each takes 16 bytes, and
-/// collecting needs twice the window size. The window grows with the store to limit the number of index scans.
+/// The index is in key order, so each scan of it collects and sorts a limited number of the oldest unread revisions (a
+/// window). Each revision takes 16 bytes, and a scan holds up to twice the window size. The window grows with the store
+/// to limit the number of index scans.
 /// </remarks>
 public sealed class PinnedHistory : IDisposable
 {
@@ -24,7 +25,7 @@ public sealed class PinnedHistory : IDisposable
     private readonly int _windowRows;
     private readonly List<Row> _window;
 
-    // Never returned to its pool, because Dispose may run on a different thread than the reader.
+    // The buffer's array is never returned to the pool, because Dispose may run on a different thread than the reader.
     private readonly RecordBuffer _record = new();
     private int _next;
     private Row _last;
@@ -88,7 +89,7 @@ public sealed class PinnedHistory : IDisposable
         {
             throw _store.Explain(missing, _view.CompactRevision);
         }
-        // Check after the read, because the check validates only data that was read before it.
+        // Without the pin, a compaction can run during the read, so check for one afterwards.
         ThrowIfGone();
         return true;
     }
@@ -162,7 +163,10 @@ public sealed class PinnedHistory : IDisposable
             return true;
         }
 
-        /// <summary>Sorts the collected rows and returns the position up to which they are complete.</summary>
+        /// <summary>
+        /// Sorts the collected rows and trims them to the window size. Returns the end of the window: no unread row up
+        /// to that position is missing.
+        /// </summary>
         public Row Finish()
         {
             Cut();

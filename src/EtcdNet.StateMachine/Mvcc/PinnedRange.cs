@@ -8,9 +8,10 @@ using Google.Protobuf;
 namespace EtcdNet.StateMachine.Mvcc;
 
 /// <summary>
-/// Reads a range in chunks, repeatably. The state stays pinned until <see cref="Dispose"/> or <see cref="Unpin"/>. The
-/// output is the encoded <c>kvs</c> fields of a RangeResponse, usually copied directly from the stored records, so the
-/// complete response is never in memory. Only <see cref="Unpin"/> is thread-safe.
+/// Reads a range in chunks, and can be rewound to read the same data again. The state stays pinned until
+/// <see cref="Dispose"/> or <see cref="Unpin"/>. The output is the encoded <c>kvs</c> fields of a RangeResponse,
+/// usually copied directly from the stored records, so the complete response is never in memory. Only
+/// <see cref="Unpin"/> is thread-safe.
 /// </summary>
 public sealed class PinnedRange : IDisposable
 {
@@ -122,7 +123,7 @@ public sealed class PinnedRange : IDisposable
             pairs += read;
             _read += read;
         }
-        // Check after the read, because the check validates only data that was read before it.
+        // Without the pin, a compaction can run during the read, so check for one afterwards.
         if (_pin.IsReleased)
             _store.ThrowIfCompacted(_revision);
         return bytes;

@@ -18,7 +18,9 @@ internal sealed class RangeReader(RecordReader records)
     /// <summary>A key that exists at the read revision.</summary>
     internal record struct Found(KeyHistory Item, KeyVersion Version);
 
-    /// <summary>Evaluates a request. The caller must check afterwards that no compaction has passed the view.</summary>
+    /// <summary>
+    /// Evaluates a request. The caller must check afterwards that the revision was not compacted during the read.
+    /// </summary>
     /// <param name="request">The range request.</param>
     /// <param name="view">The view to read from.</param>
     /// <param name="budget">

@@ -1,9 +1,10 @@
 namespace EtcdNet.StateMachine.Mvcc;
 
 /// <summary>
-/// Tracks long-running reads. The compactor does not start a pass while any read is pinned below its target. A running
-/// pass is not affected, because new pins already see its compaction. Pinned reads therefore stay consistent, and later
-/// reads do not delay the pass. Thread-safe.
+/// Tracks long-running reads. The compactor does not start to remove records while any read is pinned below the compact
+/// revision. Once it has started, it ignores new pins: those reads already see the compaction, so they do not need the
+/// records that it removes. Pinned reads therefore stay consistent, and later reads do not delay the compactor.
+/// Thread-safe.
 /// </summary>
 public sealed class ReadPins
 {

@@ -3,8 +3,8 @@ using EtcdNet.StateMachine.Mvcc.Index;
 namespace EtcdNet.StateMachine.Mvcc;
 
 /// <summary>
-/// An immutable snapshot of the store, obtained with one volatile read. It stays readable until a compaction passes
-/// <see cref="CurrentRevision"/>.
+/// An immutable snapshot of the store, obtained with one volatile read. It stays readable until the store is compacted
+/// at a revision above <see cref="CurrentRevision"/>.
 /// </summary>
 public sealed class ReadView
 {

@@ -92,7 +92,8 @@ internal sealed class WriteTxn(MvccStore store, IBackend backend)
     /// <returns>The number of keys deleted.</returns>
     public long DeleteRange(in KeyRange range, ICollection<KeyValue>? previous = null, ResponseBudget? budget = null)
     {
-        // Users delete keys to recover from low memory, so work in batches unless the response needs all pairs.
+        // Users delete keys to recover from low memory, so a delete must allocate little. Collect a limited number of
+        // keys at a time, unless the response needs all deleted pairs.
         bool readsPrevious = previous is not null && budget is not null;
         long batchSize = readsPrevious ? long.MaxValue : DeleteBatchKeys;
         var found = new List<Found>();

@@ -43,14 +43,15 @@ public sealed class TxnApplier
             }
             catch (EtcdException) when (_store.IsOvertaken(view))
             {
-                // A compaction passed the view. Retry, because a newer view may still satisfy the request.
+                // The view's revision was compacted during the read. Retry, because a newer view may still satisfy the
+                // request.
             }
         }
     }
 
     /// <summary>Executes a read-only transaction on the given view. Thread-safe.</summary>
     /// <exception cref="EtcdException">
-    /// As <see cref="Read(TxnRequest)"/>; Compacted also when a compaction passed the view.
+    /// As <see cref="Read(TxnRequest)"/>; Compacted also if the view's own revision has been compacted.
     /// </exception>
     public TxnResponse Read(TxnRequest request, ReadView view)
     {

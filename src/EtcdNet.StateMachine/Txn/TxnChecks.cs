@@ -87,7 +87,8 @@ internal sealed class TxnChecks(MvccStore store)
         if (request.IgnoreValue || request.IgnoreLease)
         {
             RequireKey(request, view);
-            // As in etcd, the duplicate-key check misses open-ended deletes. etcd panics in this case.
+            // An earlier operation of the transaction may delete the key, because the duplicate-key check misses
+            // open-ended deletes, as in etcd. etcd then panics; here the transaction is rejected.
             if (deleted is not null && deleted.Contains(request.Key.Memory))
                 throw EtcdError.KeyNotFound.ToException();
         }

@@ -3,7 +3,10 @@ using EtcdNet.Protocol.Etcdnetpb;
 namespace EtcdNet.StateMachine.V2;
 
 /// <summary>The most recent events, one for each index up to the index of the store.</summary>
-/// <remarks>A null entry is a membership write. It matches no watch, but takes up a slot as it does in etcd.</remarks>
+/// <remarks>
+/// A null entry stands for a write to the membership data under /0, which this store does not hold. It matches no
+/// watch, but takes up a slot as it does in etcd.
+/// </remarks>
 internal sealed class EventHistory(ulong index)
 {
     public const int Capacity = 1000;

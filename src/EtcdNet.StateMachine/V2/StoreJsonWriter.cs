@@ -85,7 +85,7 @@ internal static class StoreJsonWriter
         json.WriteNumber("ModifiedIndex"u8, node.ModifiedIndex);
         json.WriteString("ExpireTime"u8, StoreTime.Format(node.Expiration));
         json.WriteString("Value"u8, node.Value);
-        // This extension preserves the order of nodes with equal expiration times. etcd ignores it.
+        // This EtcdNet-specific field preserves the order of nodes with equal expiration times. etcd ignores it.
         if (node.Expiration != 0)
             json.WriteNumber("ExpiryPosition"u8, node.HeapPosition);
         if (node.IsDirectory)

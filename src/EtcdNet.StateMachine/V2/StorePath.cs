@@ -48,6 +48,6 @@ internal static class StorePath
             : Rank(left[common]) - Rank(right[common]);
     }
 
-    // Surrogates encode code points above every other UTF-16 code unit.
+    // Rank surrogates last: they encode code points above U+FFFF, which sort after all others in UTF-8.
     private static int Rank(char unit) => char.IsSurrogate(unit) ? unit + 0x10000 : unit;
 }

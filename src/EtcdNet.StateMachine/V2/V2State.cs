@@ -90,10 +90,11 @@ public sealed class V2State
     private void Replace(V2Store store, bool isKnown, bool isUsed)
     {
         _image = null;
-        // Readers must never take the empty store of an unknown state for a known one.
+        // If the new state is unknown, clear the flag before replacing the store, so that readers never trust its empty
+        // contents.
         _isKnown &= isKnown;
         Store.Adopt(store);
-        // An unknown state says nothing about the writes that this member has already seen.
+        // If the new state is unknown, keep IsUsed set if this member has already seen a v2 write.
         SetUsed(isUsed || Store.HasData || (!isKnown && _isUsed));
         _isKnown = isKnown;
     }

@@ -180,7 +180,7 @@ public sealed partial class V2Store
         }
         _tree.SetExpiration(node, r.Expiration);
         change.Node = node.Describe();
-        // A directory keeps its index, but the event has the new one.
+        // A directory keeps its ModifiedIndex, but the event reports the index of this write.
         change.Node.ModifiedIndex = NextIndex;
         return Publish(change);
     }
@@ -199,7 +199,8 @@ public sealed partial class V2Store
             },
             PrevNode = node.Describe(),
         };
-        // As in etcd, a stream on the removed path itself receives the event from both notifications.
+        // As in etcd, a streaming watch on the removed path itself receives the event twice: from NotifyRemoved and
+        // from Notify.
         _watches.NotifyRemoved(change, _tree.Remove(node, hasExpired: action == "expire"));
         _history.Add(change);
         _watches.Notify(change);

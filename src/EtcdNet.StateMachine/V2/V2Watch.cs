@@ -6,7 +6,9 @@ namespace EtcdNet.StateMachine.V2;
 /// <summary>A client's wait for changes to a path. Dispose it to unregister it.</summary>
 public sealed class V2Watch : IDisposable
 {
-    /// <summary>The number of unread events that a stream can hold. One more event closes the stream.</summary>
+    /// <summary>
+    /// The number of unread events that a streaming watch (stream=true) can hold. One more event closes the watch.
+    /// </summary>
     internal const int BacklogMax = 100;
 
     /// <summary>The memory that the unread events of a stream can hold. A single event may be larger.</summary>
@@ -22,7 +24,8 @@ public sealed class V2Watch : IDisposable
     internal V2Watch(V2Store store, string path, bool stream, ulong startIndex)
     {
         _store = store;
-        // By default a channel runs the continuations of its readers on the thread pool.
+        // By default a channel runs the continuations of its readers on the thread pool, so they never run under the
+        // store's lock.
         _events = Channel.CreateBounded<V2Event>(stream ? BacklogMax : 1);
         Path = path;
         IsStream = stream;
@@ -36,8 +39,8 @@ public sealed class V2Watch : IDisposable
     public ulong StartIndex { get; }
 
     /// <summary>
-    /// The events. The channel completes after the first event unless the watch is a stream, when the reader falls too
-    /// far behind, and when the store is replaced.
+    /// The events. The channel completes when the reader falls too far behind or the store is replaced. Unless the
+    /// watch is a stream, it also completes after the first event.
     /// </summary>
     public ChannelReader<V2Event> Events => _events.Reader;
 

@@ -103,7 +103,8 @@ public sealed class BoltDatabase
             if (!page.IsLeaf)
             {
                 Read(page.Child(index), Level(++depth));
-                // Otherwise a small file could refer to one empty leaf so often that enumeration would never finish.
+                // Reject empty leaves below a branch. Otherwise a small file could refer to one empty leaf so often
+                // that enumeration would never finish.
                 if (levels[depth] is { IsLeaf: true, Count: 0 } empty)
                     throw empty.Damaged("it is empty");
                 continue;

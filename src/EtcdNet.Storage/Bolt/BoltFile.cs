@@ -10,7 +10,8 @@ namespace EtcdNet.Storage.Bolt;
 /// </summary>
 public sealed class BoltFile : IDisposable
 {
-    // bbolt uses the meta page with the higher transaction ID, and page 0 holds the even IDs.
+    // The transaction ID of meta page 0; page 1 gets the next ID. It is even because bbolt keeps even IDs in page 0.
+    // bbolt uses the meta page with the higher ID.
     private const ulong Transaction = 2;
 
     private readonly BoltBucket[] _buckets;

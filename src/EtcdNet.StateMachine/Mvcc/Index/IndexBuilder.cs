@@ -22,9 +22,9 @@ internal sealed class IndexBuilder(long currentRevision, long finishedCompactRev
     public ulong RecordCrcSum { get; private set; }
 
     /// <summary>
-    /// Collects the records that a finished compaction should have removed. Setting it also allows keys whose lease no
-    /// longer exists; etcd databases can contain both. Leave it null if such records indicate corruption or the backend
-    /// already knows them.
+    /// If set, receives the revisions of records that a finished compaction should have removed, and keys whose lease
+    /// no longer exists are accepted. etcd databases can contain both. If null, such records are only skipped, which
+    /// suits a backend that already knows that they are dead, and a missing lease counts as corruption.
     /// </summary>
     public ICollection<Revision>? Dead { get; init; }
 
@@ -67,7 +67,7 @@ internal sealed class IndexBuilder(long currentRevision, long finishedCompactRev
     {
         var histories = new List<KeyHistory>(_keys.Count);
         long keyBytes = 0;
-        // Each table is freed as soon as it is unused: this is the peak of a member's memory use.
+        // Free each temporary table as soon as it is unused, because a member's memory use peaks during this method.
         _keyNumbers.Clear();
         _keyNumbers.TrimExcess();
         for (int number = 0; number < _keys.Count; number++)
@@ -130,7 +130,9 @@ internal sealed class IndexBuilder(long currentRevision, long finishedCompactRev
         return history;
     }
 
-    /// <summary>Collects the rows of a key, oldest first and without duplicates.</summary>
+    /// <summary>
+    /// Fills _chain with the indexes of a key's records in _rows, oldest first and without duplicates.
+    /// </summary>
     private void CollectChain(int newest)
     {
         _chain.Clear();
@@ -156,8 +158,8 @@ internal sealed class IndexBuilder(long currentRevision, long finishedCompactRev
     }
 
     /// <summary>
-    /// Returns how many rows of the chain the finished compaction removed, using the same rule as
-    /// <see cref="KeyHistory.PrunableAt(int)"/>.
+    /// Returns how many of the oldest records in _chain the last finished compaction removed, using the same rule as
+    /// <see cref="KeyHistory.PrunableAt(long)"/>.
     /// </summary>
     private int DeadInChain()
     {

@@ -3,8 +3,8 @@ using System.Runtime.CompilerServices;
 namespace EtcdNet.StateMachine.Mvcc.Index;
 
 /// <summary>
-/// A node of the copy-on-write tree. Nodes created in the current batch are modified in place; published nodes are
-/// immutable.
+/// A node of the copy-on-write tree. A batch is all changes between two calls of KeyIndex.Seal. Nodes created in the
+/// current batch are modified in place. Older nodes are shared with readers and are immutable.
 /// </summary>
 internal abstract class IndexNode
 {
@@ -49,7 +49,8 @@ internal abstract class IndexNode
     }
 
     /// <summary>
-    /// An array stored inline in the node. In a large tree, each separate object would cost a search a cache miss.
+    /// An array stored inline in the node. In a large tree, a separately allocated array would add a cache miss for
+    /// each node that a search visits.
     /// </summary>
     [InlineArray(Capacity)]
     internal struct Slots<T>

@@ -10,13 +10,14 @@ internal sealed class InnerNode : IndexNode
 {
     public Slots<IndexNode> Children;
 
-    // The common prefix of all lower bounds, and the next four bytes of each bound as an integer. Most searches need
-    // nothing else. A prefix that is too long for the node is read from one of the bounds.
+    // The common prefix of all lower bounds, and the next four bytes of each bound as an integer (its "head"). Most
+    // searches need nothing else. A prefix that is too long for the node is read from one of the bounds.
     private int _prefixLength;
     private Slots<byte> _shortPrefix;
     private Slots<uint> _heads;
 
-    // Shared with copies of this node, which usually change only a child. Replace the array; never modify it.
+    // The lower bounds. Shared with copies of this node, which usually change only a child. Replace the array; never
+    // modify it.
     private byte[][] _lower = [];
 
     public ReadOnlySpan<byte[]> Lower => _lower;

@@ -3,10 +3,10 @@ using System.Buffers.Binary;
 namespace EtcdNet.StateMachine.Mvcc.Index;
 
 /// <summary>
-/// Sorts key histories by key, several times faster than a comparison sort. It skips the common prefix of a run, sorts
-/// by the next eight bytes as an integer, and recurses into runs that are still equal. If a run does not shrink, as
-/// when keys are prefixes of each other, it falls back to a comparison sort. Each key is therefore examined only a few
-/// times per halving.
+/// Sorts key histories by key, several times faster than a comparison sort. Each pass skips the keys' common prefix,
+/// sorts by the next eight bytes as an integer, and recurses into each run of keys in which those bytes are equal. If
+/// several passes fail to halve a run, as when keys are prefixes of each other, it falls back to a comparison sort.
+/// Each key is therefore examined O(log n) times by these passes.
 /// </summary>
 internal static class KeySort
 {
