@@ -91,7 +91,7 @@ public sealed class V2State
     {
         _image = null;
         bool hasMissedWrites = !isKnown && !_isKnown && _isUsed;
-        // Readers must never take the empty store of an unknown state for a known one.
+        // Clear the flag before replacing the store, so that readers never trust the empty store of an unknown state.
         _isKnown &= isKnown;
         Store.Adopt(store);
         SetUsed(isUsed || Store.HasData || hasMissedWrites);

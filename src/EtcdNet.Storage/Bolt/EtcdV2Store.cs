@@ -29,7 +29,7 @@ public static class EtcdV2Store
             store = new V2Store();
             store.ResetIndex(index);
         }
-        // The membership nodes are written with index 1.
+        // The membership nodes are written with index 1, so the store's index must be at least that.
         if (store.Index == 0)
             store.ResetIndex(1);
         return EtcdJson.Write(output => store.Save(
