@@ -14,10 +14,11 @@ namespace EtcdNet.StateMachine;
 /// </summary>
 public static class Crc32C
 {
-    // In 8-byte words. Three lanes of this size plus two words equal one 4 KiB storage sector.
+    // The maximum length of a lane (one of three blocks checksummed in parallel), in 8-byte words. Three lanes of this
+    // size plus two words equal one 4 KiB storage sector.
     private const int LaneWordsMax = 170;
 
-    // For shorter lanes, the multiplications cost more than they save.
+    // For shorter lanes, the multiplications that combine their CRCs cost more than the parallelism saves.
     private const int LaneWordsMin = 4;
 
     // Reflected bit order: the lowest bit is the highest power.

@@ -29,8 +29,8 @@ public interface IBackend
 
     /// <summary>
     /// Reads several records in order, with less overhead per record than <see cref="TryRead"/>. It may stop early for
-    /// any reason. Read the next record with <see cref="TryRead"/>, which reports missing and corrupted records.
-    /// Thread-safe.
+    /// any reason. If it does, read the first unread record with <see cref="TryRead"/>, which reports missing and
+    /// corrupted records. Thread-safe.
     /// </summary>
     /// <returns>The number of records that the visitor accepted.</returns>
     int ReadMany(ReadOnlySpan<Revision> revisions, IRecordVisitor taker);
@@ -51,7 +51,7 @@ public interface IBackend
     long SizeInUseInBytes { get; }
 }
 
-/// <summary>Receives the records of a batched read.</summary>
+/// <summary>Receives the records that IBackend.ReadMany reads, one at a time.</summary>
 public interface IRecordVisitor
 {
     /// <summary>

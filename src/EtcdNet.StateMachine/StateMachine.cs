@@ -156,9 +156,9 @@ public sealed partial class StateMachine
     }
 
     /// <summary>
-    /// Applies a configuration change. The caller first validates it with <see cref="MembershipStore.Validate"/> and
-    /// passes a
-    /// rejected change to Raft with node ID 0. In both cases, <c>confState</c> is the configuration that Raft returned.
+    /// Applies a configuration change, or rejects it if it is invalid. The caller must already have checked it with
+    /// <see cref="MembershipStore.Validate"/> and passed it to Raft, with node ID 0 if it is invalid so that Raft
+    /// ignores it. Either way, <c>confState</c> is the configuration that Raft returned.
     /// </summary>
     public ApplyResult ApplyConfChange(ulong index, ulong term, ConfChange change, ReadOnlyMemory<byte> confState)
     {
@@ -174,7 +174,8 @@ public sealed partial class StateMachine
 
     /// <summary>
     /// Applies a multi-member change (raftpb.ConfChangeV2) atomically if it passes
-    /// <see cref="MembershipStore.Validate(IReadOnlyList{ConfChange})"/>. An empty list leaves the joint configuration.
+    /// <see cref="MembershipStore.Validate(IReadOnlyList{ConfChange})"/>. An empty list is the entry that ends Raft's
+    /// joint consensus.
     /// </summary>
     public ApplyResult ApplyConfChange(ulong index, ulong term, IReadOnlyList<ConfChange> changes, ReadOnlyMemory<byte> confState)
     {

@@ -41,7 +41,10 @@ internal sealed class CatchUpJob : IDisposable
     /// </summary>
     public int ReadSize { get; private set; } = FirstRead;
 
-    /// <summary>Adjusts the read size to the average event size in a chunk.</summary>
+    /// <summary>
+    /// Sets ReadSize to the number of events that fit in CatchUpBytesMax, judging by the average event size in the
+    /// chunk that was just read.
+    /// </summary>
     public void Adapt(HistoryChunk piece, WatchOptions options)
     {
         if (piece.Count == 0)

@@ -10,12 +10,17 @@ namespace EtcdNet.Server.Watch;
 [SuppressMessage("Design", "CA1001", Justification = "A SemaphoreSlim whose wait handle is never asked for holds nothing.")]
 internal sealed class CatchUpLimiter(int turns)
 {
-    /// <summary>A step that takes longer is assumed to be waiting for its client, and releases its slot.</summary>
+    /// <summary>
+    /// A catch-up step that takes longer than this is assumed to be blocked on a slow client. It keeps running, but no
+    /// longer counts toward the concurrency limit.
+    /// </summary>
     private static readonly TimeSpan _longest = TimeSpan.FromMilliseconds(10);
 
     private readonly SemaphoreSlim _free = new(turns);
 
-    /// <summary>Waits for a free slot, then runs a step to completion.</summary>
+    /// <summary>
+    /// Waits until the concurrency limit allows another catch-up step, then runs the step to completion.
+    /// </summary>
     public async ValueTask TakeAsync(Func<ValueTask> step, CancellationToken cancellation)
     {
         await _free.WaitAsync(cancellation);

@@ -50,10 +50,10 @@ internal sealed class HistoryChunk
     /// <summary>The memory that releasing this chunk frees; 0 if its events are shared.</summary>
     public long OwnBytes => _isOwner ? Bytes : 0;
 
-    /// <summary>Adds a reference for a pending response. Returns true for the first reference.</summary>
+    /// <summary>Counts one more unsent response that holds this chunk. Returns true if it is the only one.</summary>
     public bool Hold() => Interlocked.Increment(ref _holders) == 1;
 
-    /// <summary>Removes a reference. Returns true for the last reference.</summary>
+    /// <summary>Counts one fewer unsent response that holds this chunk. Returns true if none remains.</summary>
     public bool Release() => Interlocked.Decrement(ref _holders) == 0;
 
     /// <summary>

@@ -10,7 +10,10 @@ internal sealed class HistoryResponse(SharedHistoryCache past, WatchOptions opti
     private readonly List<(HistoryChunk Piece, long From, long To)> _parts = [];
     private int _revisions;
 
-    /// <summary>Whether the response must be written before more is read.</summary>
+    /// <summary>
+    /// Whether the response must be sent before more history is read, because it has reached its revision limit or all
+    /// unsent responses together have reached their memory limit.
+    /// </summary>
     public bool IsComplete => _revisions >= options.ResponseRevisionsMax || (_revisions > 0 && past.IsAtMemoryLimit);
 
     /// <summary>Adds as many revisions of a chunk as fit, starting at <c>from</c>.</summary>

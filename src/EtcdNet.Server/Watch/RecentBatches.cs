@@ -7,8 +7,8 @@ namespace EtcdNet.Server.Watch;
 /// </summary>
 internal sealed class RecentBatches(int revisionsMax, long bytesMax)
 {
-    // A lower limit for when all watchers are synced. Only new watchers use the cache then, and a large cache costs GC
-    // time because its batches survive gen0 collections.
+    // A smaller limit on cached revisions, used while no watcher is behind. Only new watchers use the cache then, and a
+    // large cache costs GC time because the cached events survive gen0 collections.
     private const int RevisionsMaxWhileSynced = 128;
 
     private readonly Queue<EventBatch> _batches = new();

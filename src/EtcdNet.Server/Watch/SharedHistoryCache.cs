@@ -46,7 +46,8 @@ internal sealed class SharedHistoryCache(IHistory history, WatchOptions options)
     }
 
     /// <summary>
-    /// Whether pending responses have reached the memory limit, so that streams should write what they have.
+    /// Whether the history held by unsent responses has reached the memory limit. Streams should then send the events
+    /// that they have collected instead of reading more.
     /// </summary>
     public bool IsAtMemoryLimit => Volatile.Read(ref _heldBytes) >= options.GatheredBytesMax;
 

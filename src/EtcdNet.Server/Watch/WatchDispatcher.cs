@@ -5,13 +5,13 @@ using EtcdNet.StateMachine.Mvcc;
 
 namespace EtcdNet.Server.Watch;
 
-/// <summary>The outcome of one catch-up step.</summary>
+/// <summary>The outcome of one catch-up step, which fetches the next events for watchers that are behind.</summary>
 internal enum CatchUpOutcome
 {
-    /// <summary>There is more to read.</summary>
+    /// <summary>The watchers are still behind and need another read of the history.</summary>
     Behind,
 
-    /// <summary>The watchers are synced once the events of this step are written.</summary>
+    /// <summary>The watchers have caught up. They receive live events after the returned events are written.</summary>
     Joined,
 
     /// <summary>The required revisions were compacted.</summary>
@@ -27,7 +27,7 @@ internal sealed class WatchDispatcher(WatchHub hub, IHistory history, WatchOptio
     /// <summary>The history cache that all streams share.</summary>
     public SharedHistoryCache Past { get; } = new(history, options);
 
-    /// <summary>Limits the number of concurrent steps.</summary>
+    /// <summary>Limits how many streams read and send historical events at the same time.</summary>
     public CatchUpLimiter Turns { get; } = new(options.ConcurrentCatchUpsMax);
 
     /// <summary>

@@ -36,7 +36,8 @@ public sealed class WatchHub : IWatchSink
     private AuthView _lastCheckedAuth = AuthView.Initial;
 
     /// <summary>
-    /// Starts at the history's current revision. Every later revision must be reported, with events or as skipped.
+    /// Creates a hub at the history's current revision. The applier must report every later revision through OnEvents
+    /// or OnSkipped.
     /// </summary>
     public WatchHub(IHistory history, WatchOptions options)
     {
@@ -290,7 +291,8 @@ public sealed class WatchHub : IWatchSink
     /// </summary>
     internal void DropClosed(List<HubWatcher> watchers)
     {
-        // During a snapshot install, the new keys are visible slightly before the new auth state.
+        // Wait out a snapshot install: its keys become visible slightly before its auth state, which may cancel
+        // watchers.
         if (_auth is { IsBeingReplaced: true })
             SpinWait.SpinUntil(() => !_auth.IsBeingReplaced);
         lock (_gate)

@@ -12,7 +12,10 @@ internal sealed class WatchInbox(long revision, int revisionsMax, long bytesMax)
     private long _reported = revision;
     private long _bytes;
 
-    /// <summary>Adds a revision. The batch is null if there were no watchers.</summary>
+    /// <summary>
+    /// Queues the events of a revision. The batch is null if there were no watchers; only the revision number is
+    /// recorded then.
+    /// </summary>
     /// <exception cref="InvalidOperationException">The revision was already reported.</exception>
     public void Add(long revision, EventBatch? batch)
     {
@@ -34,7 +37,8 @@ internal sealed class WatchInbox(long revision, int revisionsMax, long bytesMax)
     }
 
     /// <summary>
-    /// Takes all batches in order, possibly with gaps, by swapping lists. <paramref name="batches"/> must be empty.
+    /// Takes the queued events of all revisions, oldest first, by swapping lists. Revisions that were dropped or had no
+    /// watchers are missing. <paramref name="batches"/> must be empty.
     /// </summary>
     /// <returns>The latest reported revision.</returns>
     public long TakeAll(ref List<EventBatch> batches)
@@ -47,7 +51,7 @@ internal sealed class WatchInbox(long revision, int revisionsMax, long bytesMax)
         }
     }
 
-    /// <summary>Discards all batches and continues from the given revision.</summary>
+    /// <summary>Discards all queued events and treats the given revision as the latest one reported.</summary>
     public void Restart(long revision)
     {
         lock (_gate)

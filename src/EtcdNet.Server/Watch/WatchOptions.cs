@@ -46,7 +46,9 @@ public sealed class WatchOptions
     /// </summary>
     public int QueuedControlMax { get; init; } = 4096;
 
-    /// <summary>Revisions kept in memory while watchers are behind. Default 1024.</summary>
+    /// <summary>
+    /// The maximum number of recent revisions whose events are cached while watchers are behind. Default 1024.
+    /// </summary>
     public int RecentRevisionsMax { get; init; } = 1024;
 
     /// <summary>Bytes of events kept in memory for watchers that are a little behind. Default 8 MiB.</summary>
@@ -84,7 +86,8 @@ public sealed class WatchOptions
     public int CatchUpBytesMax { get; init; } = 64 * 1024;
 
     /// <summary>
-    /// The bytes of history that are cached while several jobs catch up, excluding the serialized form. Default 8 MiB.
+    /// The maximum bytes of history that are cached while several groups of watchers catch up. The serialized copies of
+    /// the events are not counted. Default 8 MiB.
     /// </summary>
     public long HistoryCacheBytesMax { get; init; } = 8 * 1024 * 1024;
 
@@ -94,7 +97,8 @@ public sealed class WatchOptions
     public int HistoryChunksMax { get; init; } = 64;
 
     /// <summary>
-    /// The maximum number of streams that run a catch-up step concurrently. Default: the CPU count, at least 2.
+    /// The maximum number of streams that read and send historical events concurrently. Default: the CPU count, at
+    /// least 2.
     /// </summary>
     public int ConcurrentCatchUpsMax { get; init; } = Math.Max(2, Environment.ProcessorCount);
 

@@ -87,7 +87,8 @@ internal sealed class WatchResponseWriter(
     }
 
     /// <summary>
-    /// Counts the events from <paramref name="first"/> on that together stay below the limit. Returns at least 1.
+    /// Returns how many events, starting at <paramref name="first"/>, fit in one fragment of less than
+    /// <paramref name="limit"/> bytes. Returns at least 1.
     /// </summary>
     private static int CountFitting(EventSlice slice, int first, int limit, IHistory? previousFrom)
     {

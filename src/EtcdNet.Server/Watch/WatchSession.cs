@@ -106,7 +106,8 @@ internal sealed class WatchSession(
     }
 
     /// <summary>
-    /// Creates a watcher and returns null, or returns the cancel reason. The checks are in etcd's order.
+    /// Creates a watcher and returns null. If the request is rejected, returns the cancel_reason for the response
+    /// instead. The request is validated in the same order as in etcd.
     /// </summary>
     private async ValueTask<string?> TryCreateAsync(WatcherParameters wanted)
     {

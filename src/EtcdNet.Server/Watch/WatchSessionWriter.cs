@@ -151,7 +151,7 @@ internal sealed class WatchSessionWriter(WatchHub hub, WatchStream stream, IHead
         {
             if (!hub.Retire(watcher))
                 continue;
-            // etcd leaves the header's revision and the reason empty here.
+            // When a compaction cancels a watcher, etcd leaves the header's revision and cancel_reason empty.
             var answer = new WatchResponse
             {
                 Header = headers.Header(0),

@@ -29,7 +29,9 @@ internal sealed class WatchStream(WatchOptions options)
     /// </summary>
     public HashSet<long> Ended { get; } = [];
 
-    /// <summary>Next id to try when the server chooses. Guarded by the hub's lock.</summary>
+    /// <summary>
+    /// The next watch ID to try when a client lets the server choose the ID. Guarded by the hub's lock.
+    /// </summary>
     public long NextId { get; set; }
 
     /// <summary>
@@ -93,9 +95,9 @@ internal sealed class WatchStream(WatchOptions options)
     }
 
     /// <summary>
-    /// Swaps all pending work with the writer's collections, which must be empty. For each watcher in
-    /// <paramref name="behind"/>, the events from before it fell behind are in <paramref name="queue"/> or were taken
-    /// earlier.
+    /// Takes the queued responses and the watchers that have fallen behind, by swapping them with the caller's
+    /// collections, which must be empty. For each watcher in <paramref name="behind"/>, the events from before it fell
+    /// behind are in <paramref name="queue"/> or were taken earlier.
     /// </summary>
     public void TakeAll(ref ResponseQueue queue, ref List<HubWatcher> behind)
     {

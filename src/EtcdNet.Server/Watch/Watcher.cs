@@ -13,6 +13,9 @@ public abstract class Watcher(WatchRange range, WatchFilters filters)
     /// <summary>The excluded event types.</summary>
     public WatchFilters Filters { get; } = filters;
 
-    /// <summary>The watcher's index in its bucket, or -1 if it is not in a group. Only the group changes it.</summary>
+    /// <summary>
+    /// The watcher's index in its WatcherBucket (the watchers with the same range and filters), or -1 if it is not in a
+    /// WatcherGroup. Only the group changes it.
+    /// </summary>
     internal int Slot { get; set; } = -1;
 }

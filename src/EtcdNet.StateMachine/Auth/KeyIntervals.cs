@@ -11,8 +11,8 @@ internal sealed class KeyIntervals
     private PermissionTree? _tree;
 
     /// <summary>
-    /// Builds the union of the permissions' ranges. Pass them role by role, keeping each role's order, because the
-    /// result for an empty range depends on the order of insertion.
+    /// Builds the union of the permissions' ranges. Pass them role by role, keeping each role's order: as in etcd,
+    /// whether a request for an empty range is allowed depends on the order of insertion.
     /// </summary>
     public KeyIntervals(IEnumerable<Permission> permissions)
     {

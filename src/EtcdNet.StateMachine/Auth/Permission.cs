@@ -21,7 +21,10 @@ public enum PermissionType
 /// </param>
 public sealed record Permission(PermissionType Type, ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> RangeEnd)
 {
-    /// <summary>Returns true if the range can contain a key. Only such ranges can be granted.</summary>
+    /// <summary>
+    /// Returns true if the start key is not empty and the range can contain at least one key. Permissions can be
+    /// granted only for such ranges.
+    /// </summary>
     public static bool IsRange(ReadOnlySpan<byte> key, ReadOnlySpan<byte> rangeEnd) =>
         !key.IsEmpty && (rangeEnd.IsEmpty || KeyIntervals.IsOpenEnd(rangeEnd) || key.SequenceCompareTo(rangeEnd) < 0);
 

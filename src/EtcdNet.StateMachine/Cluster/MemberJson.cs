@@ -16,7 +16,9 @@ public static class MemberJson
 
     private static readonly JsonWriterOptions s_options = new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping };
 
-    /// <summary>Parses the context of a configuration change.</summary>
+    /// <summary>
+    /// Parses the context field of a Raft configuration change: the member, and whether it is a learner being promoted.
+    /// </summary>
     /// <exception cref="JsonException">The context is not valid JSON.</exception>
     public static (Member Member, bool IsPromote) ReadContext(ReadOnlyMemory<byte> json)
     {
@@ -43,7 +45,9 @@ public static class MemberJson
         ClientUrls = Strings(json, "clientURLs"),
     };
 
-    /// <summary>Serializes the context of a configuration change.</summary>
+    /// <summary>
+    /// Serializes a member and the promotion flag for the context field of a Raft configuration change.
+    /// </summary>
     public static byte[] WriteContext(Member member, bool isPromote = false)
     {
         var bytes = new ArrayBufferWriter<byte>();

@@ -45,7 +45,8 @@ public sealed class Compactor
     public bool IsRunning => _store.IsPruning;
 
     /// <summary>
-    /// The bytes released by the current pass. They are released again after a restart. Applier thread only.
+    /// The bytes of records that the compaction pass in progress has released so far. If the member restarts before the
+    /// pass ends, the pass starts over and releases them again. Applier thread only.
     /// </summary>
     internal long PassBytes => IsRunning ? _passBytes : 0;
 
@@ -71,7 +72,9 @@ public sealed class Compactor
         FinishedRevision = finishedRevision;
     }
 
-    /// <summary>Performs one step of compaction. Call it on the applier thread, outside a batch.</summary>
+    /// <summary>
+    /// Removes a limited amount of compacted history. Call it on the applier thread, between batches of entries.
+    /// </summary>
     /// <param name="budget">
     /// The combined limit on keys visited and records released. A long history takes several steps.
     /// </param>

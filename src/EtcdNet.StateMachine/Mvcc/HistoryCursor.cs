@@ -77,7 +77,9 @@ internal sealed class HistoryCursor(
         return new StoreEvent(version.Revision, Event.Types.EventType.Put, records.Read(change.Item, version), change.Previous);
     }
 
-    /// <summary>Fills the window with the oldest unread changes, without splitting a main revision.</summary>
+    /// <summary>
+    /// Scans the index for the oldest unread changes and buffers them, without splitting a main revision.
+    /// </summary>
     private void FillWindow()
     {
         long first = _windowEnd + 1;

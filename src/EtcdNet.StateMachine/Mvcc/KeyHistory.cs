@@ -19,8 +19,8 @@ internal sealed class KeyHistory
     private const int DroppedShift = 29;
     private const uint DroppedMask = 3u << DroppedShift;
 
-    // Up to this many versions are dropped in place. A compaction may prune most keys, and allocating a new array for
-    // each would cause long GC pauses.
+    // Up to this many compacted versions are only marked as dropped and keep their array slots. A compaction may prune
+    // most keys, and allocating a new array for each would cause long GC pauses.
     private const int DroppedMax = 2;
 
     private const long Removed = -1;
@@ -56,7 +56,7 @@ internal sealed class KeyHistory
     /// <summary>The key. The array must not be modified.</summary>
     public byte[] Key { get; }
 
-    /// <summary>The number of versions that have not been dropped. Writer thread only.</summary>
+    /// <summary>The number of versions that compaction has not removed. Writer thread only.</summary>
     public int Count => Places - Dropped;
 
     /// <summary>True while the key is in the compactor's queue. Writer thread only.</summary>
@@ -191,7 +191,7 @@ internal sealed class KeyHistory
         if (!IsNumber(word))
             return null;
         PackedVersion[]? items = word == Removed ? null : _table[(int)word];
-        // The table index may have been reassigned to another key in the meantime.
+        // Recheck for removal: if compaction has just removed this key, its table slot may hold another key's array.
         return Volatile.Read(ref _firstOrNumber) == Removed ? [] : items;
     }
 

@@ -27,7 +27,9 @@ internal struct PackedVersion
 {
     public const long MaxRevision = (1L << 50) - 1;
 
-    /// <summary>A marker with all size bits set, which no real version has.</summary>
+    /// <summary>
+    /// Marks a 64-bit value as not being a packed revision and size. It sets all size bits, which no real version does.
+    /// </summary>
     public const long NoVersion = ~MaxRevision;
 
     public const int MaxSub = (1 << 30) - 1;

@@ -94,7 +94,7 @@ internal sealed class KvHash(MvccStore store, RecordReader records)
         IndexReader.Visit(view.Root, KeyRange.All, ref collector);
         List<Row> rows = collector.Rows;
         // At or below the compact revision, etcd hashes only the newest record of each key that exists at the hashed
-        // revision. If no key exists at that revision, it skips nothing.
+        // revision. If no key exists at that revision, etcd skips this filter and hashes the other records too.
         if (collector.AnyKept)
             rows.RemoveAll(row => row.OnlyIfNothingKept);
         rows.Sort(static (left, right) => left.Revision.CompareTo(right.Revision));

@@ -15,7 +15,10 @@ public sealed partial class MvccStore
             ? kept with { CurrentRevision = CurrentRevision }
             : new KvHash(this, _records).Hash(revision, cancellation);
 
-    /// <summary>The hashes of recent compactions, which can no longer be recomputed.</summary>
+    /// <summary>
+    /// The HashKV values at recent compact revisions. They are stored because compaction removes the records that they
+    /// were computed from.
+    /// </summary>
     public CompactionHashes Hashes { get; } = new();
 
     /// <summary>The number of times that a snapshot has replaced this store's state.</summary>

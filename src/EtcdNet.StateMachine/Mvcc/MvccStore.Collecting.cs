@@ -9,8 +9,8 @@ public sealed partial class MvccStore
 {
     /// <summary>
     /// Returns true if the index refers to a record, so that the backend must keep it. Call it on the applier thread,
-    /// outside a batch and outside a compactor pass. During a pass, the index has dropped records that a checkpoint
-    /// still counts.
+    /// between batches of entries and while the compactor is not running. A running compactor has removed records from
+    /// the index that a checkpoint still counts as live.
     /// </summary>
     public bool IsReferenced(Revision revision, ReadOnlySpan<byte> keyValue)
     {

@@ -108,9 +108,9 @@ public sealed partial class MvccStore
     }
 
     /// <summary>
-    /// Dequeues the next applied compaction that can still be hashed because the compactor has not started to prune for
-    /// it, or returns null. The compactor waits until the result is disposed. Call it on the applier thread, outside a
-    /// batch and before the compactor's next step.
+    /// Dequeues the next applied compaction whose hash can still be computed, or returns null. Compactions whose
+    /// records the compactor has started to remove are skipped. The compactor waits until the result is disposed. Call
+    /// it on the applier thread, between batches of entries and before the next Compactor.Step call.
     /// </summary>
     public ScheduledCompaction? TakeScheduled()
     {
@@ -125,7 +125,8 @@ public sealed partial class MvccStore
     }
 
     /// <summary>
-    /// Publishes an index change that was made outside a transaction, or defers it to the end of the batch.
+    /// Makes an index change from outside a transaction visible to readers: immediately, or at EndBatch if a batch of
+    /// entries is being applied.
     /// </summary>
     internal void Changed()
     {

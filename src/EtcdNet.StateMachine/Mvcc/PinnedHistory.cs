@@ -100,7 +100,7 @@ public sealed class PinnedHistory : IDisposable
             _store.ThrowIfCompacted(_view.CompactRevision);
     }
 
-    /// <summary>Fills the window with the oldest unread records.</summary>
+    /// <summary>Scans the index and buffers the revisions of the oldest unread records.</summary>
     private bool FillWindow()
     {
         var end = new Row(_view.CurrentRevision, uint.MaxValue);
@@ -164,8 +164,8 @@ public sealed class PinnedHistory : IDisposable
         }
 
         /// <summary>
-        /// Sorts the collected rows and trims them to the window size. Returns the end of the window: no unread row up
-        /// to that position is missing.
+        /// Sorts the collected revisions and keeps the oldest ones that fit in the window. Returns the position up to
+        /// which the window contains every unread revision.
         /// </summary>
         public Row Finish()
         {

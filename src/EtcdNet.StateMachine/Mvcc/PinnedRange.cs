@@ -169,7 +169,10 @@ public sealed class PinnedRange : IDisposable
         }
     }
 
-    /// <summary>Reads a batch of small records. Returns 0 if the next pair must be read individually.</summary>
+    /// <summary>
+    /// Copies several consecutive small records to the response with one backend call and returns their number. Returns
+    /// 0 if the next pair must be read individually.
+    /// </summary>
     private int ReadMany(IBufferWriter<byte> destination, int pairsMax, long bytesEnough, ref long bytes)
     {
         if (_request.KeysOnly)
@@ -179,7 +182,7 @@ public sealed class PinnedRange : IDisposable
         ReadOnlySpan<RangeReader.Found> next = CollectionsMarshal.AsSpan(_ordered ?? _scanned)[_place..];
         Span<Revision> revisions = stackalloc Revision[PairsPerRead];
         int count = 0;
-        // The index stores sizes only for small records.
+        // Stop at the first large record. Its Size is 0, because the index stores sizes only for small records.
         for (long size = 0; count < Math.Min(pairsMax, Math.Min(PairsPerRead, next.Length)) && size < bytesEnough && next[count].Version.Size > 0; count++)
         {
             revisions[count] = next[count].Version.Revision;

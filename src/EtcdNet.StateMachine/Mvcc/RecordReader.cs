@@ -6,7 +6,7 @@ namespace EtcdNet.StateMachine.Mvcc;
 /// <summary>Reads records and verifies that they match the index. Thread-safe.</summary>
 internal sealed class RecordReader(IBackend backend)
 {
-    // Larger buffers are returned to the pool immediately.
+    // The largest read buffer that is kept for reuse, in bytes. Larger ones return to the pool immediately.
     private const int LargestKeptBuffer = 64 << 10;
 
     [ThreadStatic]
@@ -83,8 +83,9 @@ internal sealed class RecordReader(IBackend backend)
     public void Verify(KeyHistory item, in KeyVersion version, RecordBuffer buffer) => ReadFields(item, version, buffer);
 
     /// <summary>
-    /// Passes several put records to a visitor, which checks each with <see cref="MatchesIndex"/>. Use
-    /// <see cref="Verify"/> for a definitive check of a record that the visitor rejects.
+    /// Passes several put records to a visitor, which checks each with <see cref="MatchesIndex"/>. That fast check also
+    /// rejects valid records whose protobuf fields are in an unusual order, so reread a rejected record with
+    /// <see cref="Verify"/>, which decodes it fully.
     /// </summary>
     /// <returns>The number of records that the visitor accepted.</returns>
     public int ReadMany(ReadOnlySpan<Revision> revisions, IRecordVisitor taker) => backend.ReadMany(revisions, taker);
@@ -99,7 +100,7 @@ internal sealed class RecordReader(IBackend backend)
         ReadBytes(version.Revision, tombstone: false, buffer);
         if (!KeyValueCodec.TryDecode(buffer.WrittenSpan, out RecordFields fields))
             throw new BackendCorruptedException(version.Revision, "it is not a valid KeyValue");
-        // Also accept the empty record that bumps the revision after a restore; see IndexBuilder.
+        // Also accept the empty record that etcd's "snapshot restore --bump-revision" writes; see IndexBuilder.
         bool matches = Matches(item, version, fields) || (item.Key.Length == 0 && buffer.WrittenSpan.IsEmpty);
         return matches ? fields : throw new BackendCorruptedException(version.Revision, "it does not match the index");
     }

@@ -41,7 +41,9 @@ internal sealed class CompareEvaluator(RangeReader ranges)
         _ => 0,
     };
 
-    /// <summary>Returns the comparison's operand, or 0 if the oneof field does not match the target.</summary>
+    /// <summary>
+    /// Returns the number to compare with, or 0 if the request sets a different field than its target names.
+    /// </summary>
     private static long Wanted(Compare compare) => compare.Target switch
     {
         Target.Version => compare.Version,

@@ -96,7 +96,8 @@ public sealed class TxnApplier
         }
         catch (RecordMissingException missing) when (_store.Explain(missing, view.CurrentRevision) is EtcdException)
         {
-            // A concurrent compaction removed a record. The budget is enforced again at apply time.
+            // A concurrent compaction removed a record, so the estimate is incomplete. That is acceptable, because the
+            // size limit is enforced again at apply time.
         }
         if (budget.IsExceeded)
             throw budget.Rejection(Advice);
@@ -123,7 +124,7 @@ public sealed class TxnApplier
         if (request.IgnoreValue || request.IgnoreLease)
             TxnChecks.RequireKey(request, _store.WorkingView());
         WriteTxn txn = _store.BeginTxn();
-        // No limit is needed, because a single pair is no larger than a request.
+        // The response needs no size limit: it holds at most one previous pair, which once fit in a request.
         PutResponse response =
             Put(txn, request, isAwaited && request.PrevKv ? new ResponseBudget(long.MaxValue) : null);
         txn.End();

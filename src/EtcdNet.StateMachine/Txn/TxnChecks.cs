@@ -13,7 +13,10 @@ internal sealed class TxnChecks(MvccStore store)
 {
     private readonly CompareEvaluator _compares = new(store.Ranges);
 
-    /// <summary>Evaluates the comparisons and returns the branch that each transaction takes, in pre-order.</summary>
+    /// <summary>
+    /// Evaluates the comparisons and returns the branch taken (true for success) by the transaction and then by each
+    /// nested transaction that runs, in pre-order.
+    /// </summary>
     public Queue<bool> ChooseBranches(TxnRequest request, ReadView view)
     {
         var path = new Queue<bool>();

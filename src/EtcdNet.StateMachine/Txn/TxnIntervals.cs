@@ -65,7 +65,7 @@ internal sealed class TxnIntervals
     /// </summary>
     private void AddNested(TxnIntervals success, TxnIntervals failure)
     {
-        // Only one of the two branches runs.
+        // Only one of the two branches runs, so both may write the same key.
         success.Join(failure, mayRepeat: true);
         if (success.PutsInto(_deletes))
             throw EtcdError.DuplicateKey.ToException();

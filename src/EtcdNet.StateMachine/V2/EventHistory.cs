@@ -28,7 +28,9 @@ internal sealed class EventHistory(ulong index)
 
     public IEnumerable<V2Event?> Events => _entries.Select(static entry => entry.Change);
 
-    /// <summary>Records the event of the next index.</summary>
+    /// <summary>
+    /// Advances the store's index by one and records the event of that write (null for a membership write).
+    /// </summary>
     public void Add(V2Event? change)
     {
         long size = JsonSize.Of(change);
@@ -64,8 +66,8 @@ internal sealed class EventHistory(ulong index)
         return null;
     }
 
-    // These are etcd's rules, which differ from those for live events: hidden keys match, and a removed directory
-    // matches every path that starts with the same characters.
+    // etcd matches past events to a watch differently from live ones: hidden keys (names starting with "_") match, and
+    // a removed directory matches every watched path that starts with the same characters.
     private static bool Concerns(V2Event change, string path, bool recursive) =>
         change.Node.Key == path
         || (recursive && StorePath.IsBelow(change.Node.Key, path))

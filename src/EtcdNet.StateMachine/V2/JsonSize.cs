@@ -6,7 +6,7 @@ namespace EtcdNet.StateMachine.V2;
 /// <summary>Upper bounds of the size of nodes and events in snapshot JSON, whether EtcdNet or etcd writes it.</summary>
 internal static class JsonSize
 {
-    // The property names, punctuation, numbers and timestamp of a node at their longest.
+    // The maximum bytes that a node's property names, punctuation, numbers and timestamp take in JSON.
     private const int NodeOverhead = 200;
     private const int EventOverhead = 80;
     private const int EscapeLength = 6;
@@ -16,7 +16,9 @@ internal static class JsonSize
 
     public static long Of(StoreNode node) => NodeOverhead + Of(node.Name) + Of(node.Path) + Of(node.Value);
 
-    /// <summary>Returns the bound of a history entry. Null stands for a membership write.</summary>
+    /// <summary>
+    /// Returns an upper bound on an event's size in JSON. Null stands for a write to the membership data.
+    /// </summary>
     public static long Of(V2Event? change) =>
         EventOverhead + (change is null ? NodeOverhead : Of(change.Node) + Of(change.PrevNode));
 

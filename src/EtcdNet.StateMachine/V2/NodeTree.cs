@@ -5,13 +5,16 @@ internal sealed class NodeTree
 {
     private readonly ExpiryHeap _expiring = new();
 
-    /// <summary>Creates a tree that has only the directory for keys.</summary>
+    /// <summary>Creates a tree that has only the root and <c>/1</c>, the directory that holds clients' keys.</summary>
     public NodeTree()
         : this(new StoreNode(null, "") { Children = [] })
     {
     }
 
-    /// <summary>Takes over loaded nodes. Their saved heap positions restore the order of expiry.</summary>
+    /// <summary>
+    /// Creates a tree from nodes that were loaded from a snapshot. It rebuilds the expiry heap from their saved
+    /// positions, so that they expire in the original order.
+    /// </summary>
     public NodeTree(StoreNode root)
     {
         Root = root;

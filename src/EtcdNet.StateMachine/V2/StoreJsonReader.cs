@@ -173,8 +173,8 @@ internal static class StoreJsonReader
     }
 
     /// <summary>
-    /// Keeps the events that lead up to the index without a gap. etcd's history can have gaps after it has installed a
-    /// snapshot without a history.
+    /// Builds the event history from the newest events whose indexes are consecutive and end at the store's index.
+    /// etcd's history can have gaps after it has installed a snapshot without a history.
     /// </summary>
     private static EventHistory ToHistory(List<V2Event> events, ulong index)
     {

@@ -49,7 +49,8 @@ internal static class StoreJsonWriter
             WriteSubtree(json, top);
             return;
         }
-        // A raw value is not subject to the depth limit of the caller's writer.
+        // Serialize the subtree separately and insert it as raw JSON, so that the nesting limit of the caller's writer
+        // does not apply to it.
         var buffer = new ArrayBufferWriter<byte>();
         using (var unlimited = new Utf8JsonWriter(buffer, Options))
             WriteSubtree(unlimited, top);

@@ -21,7 +21,10 @@ public sealed class V2State
     /// <summary>The keys, users and roles of the v2 API.</summary>
     public V2Store Store { get; } = new();
 
-    /// <summary>Whether <see cref="Store"/> reflects the entire log.</summary>
+    /// <summary>
+    /// Whether <see cref="Store"/> reflects the entire log. It does not after loading a state that was saved by a
+    /// release without the v2 API.
+    /// </summary>
     public bool IsKnown => _isKnown;
 
     /// <summary>Whether the log is known to contain a write by a v2 client.</summary>
@@ -37,7 +40,10 @@ public sealed class V2State
     public static Request Initialization(ulong index) =>
         new() { Method = "SYNC", Path = InitializationPath, Since = index };
 
-    /// <summary>Applies a request outside <c>/0</c>. Returns null if the store is unknown.</summary>
+    /// <summary>
+    /// Applies a v2 request for a path outside <c>/0</c>, the membership data. Returns null if the request is ignored:
+    /// IsKnown is false, or it would initialize a store that is already in use.
+    /// </summary>
     internal V2Result? Apply(Request request)
     {
         _image = null;
@@ -91,7 +97,7 @@ public sealed class V2State
     {
         _image = null;
         bool hasMissedWrites = !isKnown && !_isKnown && _isUsed;
-        // Clear the flag before replacing the store, so that readers never trust the empty store of an unknown state.
+        // If the new store is an empty placeholder, clear IsKnown first, so that readers never take it for real data.
         _isKnown &= isKnown;
         Store.Adopt(store);
         SetUsed(isUsed || Store.HasData || hasMissedWrites);

@@ -3,7 +3,8 @@ using EtcdNet.Protocol.Etcdserverpb;
 
 namespace EtcdNet.StateMachine.V2;
 
-// The replicated requests. The order of the checks determines which error a client sees, so it follows etcd.
+// Applies the v2 requests that go through the Raft log. The order of the checks determines which error a client sees,
+// so it follows etcd.
 public sealed partial class V2Store
 {
     // 2000-01-01. A new node with an earlier expiration time never expires.
@@ -64,7 +65,7 @@ public sealed partial class V2Store
             return Failure(V2ErrorCodes.NodeExist, path);
         if (closest.IsDirectory)
             return Publish(new V2Event { Action = "create", Node = Insert(closest, path, r, r.Val) });
-        // etcd counts this failure both as a create and as a set.
+        // An ancestor of the path is not a directory. etcd's statistics count this as a failed create and a failed set.
         _statistics.Count(StoreOperation.Set, failed: true);
         return missing;
     }
@@ -144,7 +145,9 @@ public sealed partial class V2Store
             : Failure(V2ErrorCodes.NotDir, closest.Path);
     }
 
-    /// <summary>Returns the error if a node does not meet the conditions of a request.</summary>
+    /// <summary>
+    /// Checks a request's prevValue and prevIndex against a node. Returns the error, or null if they match.
+    /// </summary>
     private V2Result? Compare(StoreNode node, Request r)
     {
         if (node.IsDirectory)

@@ -79,7 +79,7 @@ public sealed partial class V2Store
         }
     }
 
-    /// <summary>Whether a key or directory that a request created exists.</summary>
+    /// <summary>Whether the store contains any key or directory that was created by a request.</summary>
     public bool HasData
     {
         get
@@ -164,7 +164,10 @@ public sealed partial class V2Store
         }
     }
 
-    /// <summary>Advances the index and the event history by a number of writes to the membership data.</summary>
+    /// <summary>
+    /// Accounts for writes to the membership data, which etcd keeps in its v2 store and this store does not. Each write
+    /// advances the index and takes a slot in the event history.
+    /// </summary>
     public void CountMembershipWrites(uint count)
     {
         lock (_lock)

@@ -11,13 +11,16 @@ public sealed class V2Watch : IDisposable
     /// </summary>
     internal const int BacklogMax = 100;
 
-    /// <summary>The memory that the unread events of a stream can hold. A single event may be larger.</summary>
+    /// <summary>
+    /// The maximum bytes of unread events that a streaming watch can hold. A single event may exceed it.
+    /// </summary>
     internal const long BacklogBytesMax = 16 << 20;
 
     private readonly V2Store _store;
     private readonly Channel<V2Event> _events;
 
-    // The sizes of the events that were unread at the last delivery. The store's lock protects both fields.
+    // The size of each event that was still unread when the latest event was queued, and the sum of these sizes. The
+    // store's lock protects both fields.
     private readonly Queue<long> _sizes = new();
     private long _backlogBytes;
 

@@ -24,7 +24,10 @@ internal sealed class WatchRegistry
         Count++;
     }
 
-    /// <summary>Serves a new watch with an event from the history.</summary>
+    /// <summary>
+    /// Delivers a past event to a new watch. A streaming watch then stays open but, as in etcd, receives nothing else.
+    /// Any other watch is completed.
+    /// </summary>
     public void Replay(V2Watch watch, V2Event change)
     {
         if (watch.Deliver(change))

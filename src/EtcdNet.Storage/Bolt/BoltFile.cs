@@ -29,11 +29,12 @@ public sealed class BoltFile : IDisposable
         _pass = Pass(_measured).GetEnumerator();
     }
 
-    /// <summary>The file size in bytes. Available after the first pass.</summary>
+    /// <summary>The file size in bytes. Available once MeasureNext has returned false.</summary>
     public long Size { get; private set; }
 
     /// <summary>
-    /// Advances the first pass by about the given number of bytes. Returns false when the pass is complete.
+    /// Counts the pages for about the given number of further bytes, without writing them. Returns false when the
+    /// entire file has been measured.
     /// </summary>
     /// <exception cref="InvalidOperationException">A bucket is not sorted, or a key cannot be stored.</exception>
     public bool MeasureNext(int bytesEnough)

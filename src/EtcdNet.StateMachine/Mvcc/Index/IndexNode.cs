@@ -11,7 +11,10 @@ internal abstract class IndexNode
     /// <summary>The maximum number of slots in a node.</summary>
     public const int Capacity = 64;
 
-    /// <summary>The batch that created this node.</summary>
+    /// <summary>
+    /// The number of the batch (the changes between two KeyIndex.Seal calls) that created this node. The node may be
+    /// modified only during that batch.
+    /// </summary>
     public long Batch;
 
     /// <summary>
@@ -26,7 +29,7 @@ internal abstract class IndexNode
     /// <summary>The number of live keys in this subtree.</summary>
     public int Live;
 
-    /// <summary>Returns a mutable copy that belongs to the given batch.</summary>
+    /// <summary>Returns a copy that may be modified in place until KeyIndex.Seal ends the given batch.</summary>
     public IndexNode Copy(long batch)
     {
         var copy = (IndexNode)MemberwiseClone();

@@ -77,7 +77,7 @@ internal sealed class InnerNode : IndexNode
         _prefixLength = Count < 2 ? 0 : lower[1].AsSpan().CommonPrefixLength(lower[^1]);
         if (_prefixLength is > 0 and <= Capacity)
             lower[1].AsSpan(0, _prefixLength).CopyTo(_shortPrefix);
-        // The first slot and unused slots get the maximum value, so they never compare below a key.
+        // The first slot and unused slots get the maximum value, so that CountHeadsBelow never counts them.
         for (int slot = 0; slot < Capacity; slot++)
             _heads[slot] = slot > 0 && slot < Count ? HeadOf(lower[slot]) : uint.MaxValue;
     }
@@ -92,7 +92,8 @@ internal sealed class InnerNode : IndexNode
         return head;
     }
 
-    // Compare all heads with SIMD. A binary search would incur its cache misses one after another.
+    // Compare the heads (four bytes of each lower bound) all at once with SIMD. A binary search would incur its cache
+    // misses one after another.
     private int CountHeadsBelow(uint head)
     {
         Vector128<uint> counts = Vector128<uint>.Zero;

@@ -12,7 +12,9 @@ internal static class KeySort
 {
     private const int CompareBelow = 16;
 
-    /// <summary>The maximum number of passes over a run that has not shrunk by half.</summary>
+    /// <summary>
+    /// How many eight-byte sorting passes may fail to halve a group of keys before a comparison sort takes over.
+    /// </summary>
     private const int PassesMax = 8;
 
     /// <summary>Sorts the histories in the byte order of their keys.</summary>
