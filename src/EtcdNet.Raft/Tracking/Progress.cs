@@ -43,7 +43,9 @@ internal sealed class Progress(ulong id, ulong next, bool isLearner, Inflights i
 
     public bool IsPaused => State == ProgressState.Snapshot || IsFlowPaused;
 
-    /// <summary>Returns a copy as a learner or voter. The copy shares the in-flight window.</summary>
+    /// <summary>
+    /// Returns a copy of this progress with the given learner status. The copy shares the window of in-flight messages.
+    /// </summary>
     public Progress As(bool learner) => new(Id, Next, learner, Inflights)
     {
         Match = Match, State = State, PendingSnapshot = PendingSnapshot, IsActive = IsActive, IsFlowPaused = IsFlowPaused,
@@ -108,7 +110,10 @@ internal sealed class Progress(ulong id, ulong next, bool isLearner, Inflights i
         IsFlowPaused = Inflights.IsFull;
     }
 
-    /// <summary>Returns true if sending this commit index could advance the member's commit index.</summary>
+    /// <summary>
+    /// Returns true if sending this commit index could advance the member's commit index: it is higher than the last
+    /// one sent, and the member has been sent entries beyond that one.
+    /// </summary>
     public bool CanRaiseCommit(ulong commit) => commit > _sentCommit && _sentCommit < Next - 1;
 
     public void SentCommit(ulong commit) => _sentCommit = commit;

@@ -155,7 +155,8 @@ public sealed class AuthGuard(AuthStore store, LeaseStore leases, ITokenProvider
         (AuthView auth, Caller caller) = await AdmitAsync(call).ConfigureAwait(false);
         if (caller.IsAnonymous && auth.Enabled)
         {
-            // etcd checks the size when it proposes and the user when it applies, so the size error takes priority.
+            // Report RequestTooLarge in preference to UserEmpty, as etcd does: it checks the size when it proposes, but
+            // the user only when it applies.
             request.Header = new RequestHeader { ID = ulong.MaxValue };
             throw (request.CalculateSize() > proposer.RequestBytesMax ? EtcdError.RequestTooLarge : EtcdError.UserEmpty).ToException();
         }
@@ -212,7 +213,8 @@ public sealed class AuthGuard(AuthStore store, LeaseStore leases, ITokenProvider
         return attempt < AttemptsMax ? false : throw EtcdError.AuthOldRevision.ToException();
     }
 
-    // The order of the two reads matters: see IsBeingReplaced.
+    // Whether the auth state differs from the given one or is being replaced by a snapshot. Read IsBeingReplaced before
+    // View: in the opposite order, a replacement that finishes between the two reads would be missed.
     private bool IsReplaced(AuthView auth)
     {
         if (store.IsBeingReplaced)

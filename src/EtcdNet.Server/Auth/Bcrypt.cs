@@ -46,7 +46,7 @@ internal static class Bcrypt
     /// </summary>
     public static bool Verify(string password, ReadOnlySpan<byte> hash)
     {
-        // The library throws several kinds of exception for malformed hashes.
+        // Reject malformed hashes here, because the bcrypt library throws several kinds of exception for them.
         if (CostOf(hash) is not (>= CostMin and <= CostMax) || hash[SaltStart..].ContainsAnyExcept(s_alphabet) || password.Contains('\0'))
             return false;
         // etcd treats all bcrypt variants ($2a$, $2b$ and so on) alike.

@@ -83,7 +83,7 @@ internal sealed partial class Ed25519Key : SecurityKey, ICryptoProvider
     /// <inheritdoc/>
     public void Release(object cryptoInstance)
     {
-        // Providers own no resources.
+        // There is nothing to release, because signature providers own no resources.
     }
 
     private byte[] Sign(byte[] message)

@@ -21,7 +21,8 @@ public sealed class JwtKeys
             ValidAlgorithms = [method],
             ValidateIssuer = false,
             ValidateAudience = false,
-            // The library accepts strings as numbers and times, so JwtTokens.Read checks the claims instead.
+            // JwtTokens.Read checks the time claims instead, because the JWT library would also accept a string where a
+            // number is required.
             ValidateLifetime = false,
         };
     }

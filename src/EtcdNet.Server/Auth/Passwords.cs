@@ -11,13 +11,15 @@ namespace EtcdNet.Server.Auth;
 /// <param name="threads">Starts the worker threads; null for the default scheduler.</param>
 public sealed class Passwords(int cost, TaskScheduler? threads = null) : IDisposable
 {
-    // A few seconds of work at the default cost. Further requests are rejected and can be retried.
+    // The most requests that may wait for a hashing slot, which is a few seconds of work at the default cost. Further
+    // requests are rejected and can be retried.
     private const int WaitingMax = 200;
 
-    // A hash of this cost takes several seconds, which is already too long for a login.
+    // The highest bcrypt cost that is accepted, unless this member is configured with a higher one. A hash of this cost
+    // takes several seconds, which is already too long for a login.
     private const int CostLimitDefault = 16;
 
-    // Password guessing must not starve authenticated clients of CPU.
+    // Hashing uses at most half of the CPUs, so that password guessing cannot starve authenticated clients.
     private readonly SemaphoreSlim _slots = new(Math.Max(1, Environment.ProcessorCount / 2));
     private int _waiting;
 

@@ -94,7 +94,10 @@ internal sealed class RootUserBootstrap(
     /// </summary>
     private bool IsOpen(AuthView auth) => !auth.Enabled && HasOnlySteps(auth) && (auth.Revision > 2 || machine.Store.CurrentRevision <= 1);
 
-    /// <summary>Returns whether the users and roles are exactly what the steps so far would have created.</summary>
+    /// <summary>
+    /// Returns whether the users and roles are exactly what this bootstrap would have created by the current auth
+    /// revision.
+    /// </summary>
     private bool HasOnlySteps(AuthView auth)
     {
         ulong revision = auth.Revision;
@@ -105,7 +108,9 @@ internal sealed class RootUserBootstrap(
             && made.Select((user, place) => auth.UserOf(user)!.IsRoot == revision >= 4 + (2 * (ulong)place)).All(static fits => fits);
     }
 
-    /// <summary>Returns false if the account exists with a different password.</summary>
+    /// <summary>
+    /// Returns false if the configured user already exists, but with a password other than the configured one.
+    /// </summary>
     private async ValueTask<bool> HasPasswordAsync(AuthView auth, CancellationToken cancellation)
     {
         try

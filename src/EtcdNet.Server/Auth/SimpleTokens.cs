@@ -46,7 +46,8 @@ public sealed class SimpleTokens(
         _memory = memory;
         foreach ((string text, PersistedToken token) in memory.AtCheckpoint())
             Revive(text, token.User, token.LastUse);
-        // Without a file, tokens already in the WAL are lost. Create the file so that later tokens survive.
+        // Without a token file, the tokens of logins that are replayed from the WAL are not restored. Create the file
+        // now, so that later tokens survive a restart.
         if (memory.IsNew)
             _ = Task.Run(SaveFirst);
     }
@@ -175,8 +176,8 @@ public sealed class SimpleTokens(
     }
 
     /// <summary>
-    /// Saves the tokens unless the WAL is still being replayed. Until then, only the existing file records which
-    /// replayed tokens had expired.
+    /// Saves the tokens unless the WAL is still being replayed. During the replay the existing file must not be
+    /// overwritten, because only it records which of the replayed tokens had expired.
     /// </summary>
     private void SaveUnderLock()
     {

@@ -23,7 +23,10 @@ internal sealed class TokenFile(string path, string member, DateTimeOffset lastW
     /// <summary>The directories that must not be writable by other users.</summary>
     private string[] Parents { get; init; } = [Path.GetDirectoryName(path)!];
 
-    /// <summary>Opens the token file of a locked data directory, and adopts the file of an older release.</summary>
+    /// <summary>
+    /// Opens the token file of a data directory that this process has locked. A token file at the location that older
+    /// releases used is moved to the current location.
+    /// </summary>
     /// <param name="dataDirectory">The value of --data-dir.</param>
     /// <param name="member">Identifies the member and its cluster.</param>
     /// <param name="isNew">The member was just bootstrapped.</param>

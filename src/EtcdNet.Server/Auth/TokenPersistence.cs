@@ -37,7 +37,8 @@ internal sealed class TokenPersistence(TokenFile file, ulong checkpoint, Func<ul
             return null;
         if (_kept.Tokens.TryGetValue(token, out PersistedToken? known))
             return known.LastUse;
-        // Logins are saved within moments, so an unsaved login happened just before the process exited.
+        // The token is not in the file. If its login is newer than the file, it happened just before the process
+        // exited, because logins are saved within moments. Otherwise the token had expired.
         return index > _kept.Index ? file.LastWalWrite : null;
     }
 

@@ -22,18 +22,20 @@ internal sealed record ArchiveChain(BackupName Backup, ulong Next, ulong HeldFro
     /// <summary>The approximate maximum size of a log file.</summary>
     public const int FileBytesMax = 8 << 20;
 
-    /// <summary>A chain without files.</summary>
+    /// <summary>Starts a chain that has no log files yet, directly after the last entry of a backup.</summary>
     public static ArchiveChain StartAt(BackupName backup, EntryId last) =>
         new(backup, last.Index + 1, HeldFrom: 0, last);
 
-    /// <summary>The position after an archived file, or null if the WAL does not continue that file.</summary>
+    /// <summary>
+    /// Returns the archive position after an archived log file, or null if the local WAL does not continue that file.
+    /// </summary>
     /// <exception cref="IOException">The WAL cannot be read.</exception>
     public static ArchiveChain? Resume(BackupName backup, IReadOnlyList<Entry> file, Wal wal)
     {
         ulong first = wal.Reader.FirstIndex;
         ArchiveChain position = After(backup, file);
-        // Only the first file after a leader's snapshot has no request to compare. The WAL continues such a file if it
-        // begins with the entry that follows the file.
+        // A file is normally matched to the WAL by comparing its last request. Only the first file after a snapshot
+        // from the leader has no request. Such a file matches if the WAL begins with the entry that follows the file.
         if (!file.Any(IsRequest) && file[0].Index != first)
             return position.Next == first ? position : null;
         try
@@ -50,7 +52,7 @@ internal sealed record ArchiveChain(BackupName Backup, ulong Next, ulong HeldFro
         }
     }
 
-    /// <summary>The position after a file with these entries.</summary>
+    /// <summary>Returns the archive position after a log file with these entries.</summary>
     public static ArchiveChain After(BackupName backup, IReadOnlyList<Entry> file) =>
         new(backup, file[^1].Index + 1, file.LastOrDefault(IsRequest, file[0]).Index);
 

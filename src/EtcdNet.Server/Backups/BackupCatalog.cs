@@ -21,7 +21,8 @@ internal sealed class BackupCatalog(BackupOwner owner, IBackupTarget target, Tim
     // reappear.
     private readonly HashSet<BackupName> _rejected = [];
 
-    // Backups that were missing from the first listing although they are newer than the ones in it.
+    // Backups that appeared only in a later listing of the destination, with a higher sequence number than any in this
+    // process's first listing.
     private readonly HashSet<BackupName> _listedLate = [];
     private long _highestListedFirst;
     private long _highestSequence;
@@ -35,7 +36,9 @@ internal sealed class BackupCatalog(BackupOwner owner, IBackupTarget target, Tim
 
         Verified,
 
-        /// <summary>Failed verification. The fault may be temporary, so only the retention removes the file.</summary>
+        /// <summary>
+        /// Failed verification. The fault may be temporary, so the file is deleted only when it is past its retention.
+        /// </summary>
         Suspect,
 
         /// <summary>Failed its first verification or is past its retention, and is to be deleted.</summary>
@@ -133,7 +136,9 @@ internal sealed class BackupCatalog(BackupOwner owner, IBackupTarget target, Tim
         return counted;
     }
 
-    /// <summary>Allocates the number of the next backup.</summary>
+    /// <summary>
+    /// Allocates the sequence number of the next backup. It skips a number unless the previous backup is verified.
+    /// </summary>
     public long NextSequence() => _highestSequence += _highestSequence == (Newest?.Sequence ?? 0) ? 1 : 2;
 
     /// <summary>Records a backup that was just saved and verified.</summary>
@@ -168,7 +173,8 @@ internal sealed class BackupCatalog(BackupOwner owner, IBackupTarget target, Tim
                 throw new IOException($"the archived log cannot continue {backup}, which an earlier listing lacked");
             long bytes = await BackupVerifier.VerifyAsync(target, backup.ToString(), default, cancellation)
                 .ConfigureAwait(false);
-            // A database consists of whole sectors. This rejects other files that end in a valid checksum.
+            // A backup is a database, whose size is a multiple of 512 bytes, followed by a SHA-256. The size check
+            // rejects other files that end in a valid checksum.
             if (bytes % 512 != SHA256.HashSizeInBytes)
                 throw new IOException($"{backup} was read back with {bytes} bytes, which is not the size of a backup");
             _backups[backup] = State.Verified;

@@ -10,7 +10,7 @@ public sealed record BackupPlan(
     string Member, TimeSpan Interval, BackupRetention Retention, IReadOnlyList<IBackupTarget> Targets,
     bool WithLog = false)
 {
-    /// <summary>How often the log is archived. This much can be lost if only the backups survive.</summary>
+    /// <summary>How often the log is archived. Writes of this period can be lost if only the backups survive.</summary>
     internal TimeSpan LogInterval { get; init; } = TimeSpan.FromSeconds(10);
 
     /// <summary>How long a shutdown waits for the rest of the log to be archived.</summary>

@@ -51,7 +51,10 @@ internal sealed class BackupSchedule
         set => _catalog.Found = value;
     }
 
-    /// <summary>Whether a backup should be saved before its time, to end a log gap or replace a lost one.</summary>
+    /// <summary>
+    /// Whether a backup is needed ahead of schedule, because the archived log has no verified backup to start from or
+    /// the last saved backup was lost.
+    /// </summary>
     private bool IsWantedEarly =>
         Archive is { NeedsBackup: true } || (_catalog.LastSaved is { } saved && !_catalog.IsVerified(saved));
 
@@ -139,7 +142,10 @@ internal sealed class BackupSchedule
         return _retry.Next(Backoff.Min(_interval, leavesFiles ? TimeSpan.FromDays(1) : Backoff.Limit));
     }
 
-    /// <summary>Prunes after every failure, because not every destination reports that it is full.</summary>
+    /// <summary>
+    /// Saves a backup. After any I/O failure it prunes old backups, because not every destination reports that it is
+    /// full. If the destination was full and pruning deleted a file, it retries once.
+    /// </summary>
     private async Task<BackupName> SaveOrPruneAsync(DatabaseSnapshots snapshots, CancellationToken cancellation)
     {
         for (bool isFirstAttempt = true; ; isFirstAttempt = false)
@@ -163,7 +169,8 @@ internal sealed class BackupSchedule
         long sequence = _catalog.NextSequence();
         Archive?.Announce(sequence);
         long started = _time.GetTimestamp();
-        // Read before the state is pinned, so that no log file with later entries has an earlier time.
+        // Take the backup's time before its state is pinned, so that no log file with later entries has an earlier
+        // time.
         DateTimeOffset began = _time.GetUtcNow();
         BackupName? name = null;
         BackupWriter? writer = null;

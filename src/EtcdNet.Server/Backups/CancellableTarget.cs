@@ -81,7 +81,10 @@ internal sealed class CancellableTarget(IBackupTarget target, TimeProvider time)
         return true;
     }
 
-    /// <summary>Starts no call while an earlier one is overdue, because each would block another thread.</summary>
+    /// <summary>
+    /// Starts a call on the thread pool. Fails at once while an earlier call that timed out is still running, because
+    /// each further call would block another thread.
+    /// </summary>
     private Task<T> Start<T>(Func<Task<T>> call, CancellationToken cancellation) =>
         Volatile.Read(ref _overdue).IsCompleted ? Task.Run(call, cancellation) : Task.FromException<T>(NotResponding());
 

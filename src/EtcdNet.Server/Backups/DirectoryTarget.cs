@@ -76,7 +76,7 @@ public sealed class DirectoryTarget(string directory, Func<IDisk> newDisk) : IBa
     /// <inheritdoc/>
     public void Dispose()
     {
-        // No handles stay open between calls.
+        // There is nothing to dispose: no file handles stay open between calls.
     }
 
     /// <summary>
@@ -162,12 +162,12 @@ public sealed class DirectoryTarget(string directory, Func<IDisk> newDisk) : IBa
                 return ValueTask.CompletedTask;
             try
             {
-                // A disk that has failed rejects every further change, including this one.
+                // Delete through a new disk object, because one that has failed rejects every further change.
                 newDisk().Delete(path + UnfinishedSuffix);
             }
             catch (IOException)
             {
-                // The next attempt removes it.
+                // The next backup attempt removes the partial file.
             }
             return ValueTask.CompletedTask;
         }

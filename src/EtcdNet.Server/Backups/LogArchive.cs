@@ -12,7 +12,8 @@ namespace EtcdNet.Server.Backups;
 /// </summary>
 internal sealed class LogArchive : IDisposable
 {
-    // Once this many backups have succeeded, a log file that still cannot be read is considered lost.
+    // After a restart, archiving resumes from the last archived log file. If that file still cannot be read after this
+    // many successful backups, it is considered lost.
     private const int BackupsBeforeAbandoningResume = 2;
     private const string EntriesGone =
         "the WAL no longer has entries that were not archived (replaced by a leader's snapshot, or removed to free "
@@ -41,7 +42,9 @@ internal sealed class LogArchive : IDisposable
     private long _announced;
     private long _confirmed;
 
-    /// <summary>Holds the complete WAL until it is known where the archive ends.</summary>
+    /// <summary>
+    /// Creates the archive. It keeps all WAL segments from being deleted until it has found the last archived entry.
+    /// </summary>
     public LogArchive(
         BackupOwner owner, IBackupTarget target, Wal wal, IConsensusStatus status, TimeProvider time, ILogger log)
     {
@@ -50,7 +53,7 @@ internal sealed class LogArchive : IDisposable
         _hold = NewHold(0);
     }
 
-    /// <summary>Whether it is known where the archive ends.</summary>
+    /// <summary>Whether the archive has determined, since startup, where the log at the destination ends.</summary>
     public bool IsResumed => Volatile.Read(ref _isResumed);
 
     /// <summary>Whether new revisions cannot be restored until another backup is verified.</summary>
@@ -66,13 +69,17 @@ internal sealed class LogArchive : IDisposable
     /// <summary>Completes when the next gap is found.</summary>
     public Task NextGap => Volatile.Read(ref _nextGap).Task;
 
-    /// <summary>Called when everything that was applied at the given time can be restored.</summary>
+    /// <summary>
+    /// Called after a copy with the time at which it began. Everything that was applied by then can be restored.
+    /// </summary>
     public Action<DateTimeOffset> Copied { get; set; } = static _ => { };
 
     /// <summary>Called with the current time when a gap is found.</summary>
     public Action<DateTimeOffset> GapFound { get; set; } = static _ => { };
 
-    /// <summary>Copies at every interval, and sooner under heavy writes, until it is cancelled.</summary>
+    /// <summary>
+    /// Archives newly applied entries at every interval, and sooner under heavy writes, until it is cancelled.
+    /// </summary>
     public async Task RunAsync(TimeSpan interval, CancellationToken cancellation)
     {
         (long copiedAt, long copiedBytes, bool hasFailed) = (_time.GetTimestamp(), _wal.WrittenBytes, false);
@@ -87,7 +94,7 @@ internal sealed class LogArchive : IDisposable
         }
     }
 
-    /// <summary>Archives all applied entries, resuming first if necessary.</summary>
+    /// <summary>Archives all applied entries. After a restart it first finds where the archived log ends.</summary>
     /// <exception cref="IOException">The destination failed.</exception>
     public Task CopyAsync(CancellationToken cancellation) => ExclusivelyAsync(async () =>
     {
@@ -126,7 +133,9 @@ internal sealed class LogArchive : IDisposable
         }
     }
 
-    /// <summary>Call when a backup has pinned its state. Starts a chain unless one exists.</summary>
+    /// <summary>
+    /// Starts a chain of log files after a backup, unless a chain exists. Call when the backup has pinned its state.
+    /// </summary>
     /// <param name="backup">The backup.</param>
     /// <param name="last">The last entry in it.</param>
     public void Begin(BackupName backup, EntryId last)
@@ -140,7 +149,10 @@ internal sealed class LogArchive : IDisposable
         }
     }
 
-    /// <summary>Call before a backup is committed, so that its chain can be resumed after a crash.</summary>
+    /// <summary>
+    /// Writes the first log file of a new chain, if it has none yet. Call before a backup is committed, so that the
+    /// chain can be resumed after a crash.
+    /// </summary>
     public Task TryWriteFirstFileAsync(CancellationToken cancellation) =>
         Volatile.Read(ref _chain)?.Base is null
             ? Task.CompletedTask
@@ -157,7 +169,10 @@ internal sealed class LogArchive : IDisposable
         }
     }
 
-    /// <summary>Records that a backup failed. A chain that it started is useless and is abandoned.</summary>
+    /// <summary>
+    /// Records that a backup failed. If it started a chain of log files, that chain cannot be restored and is
+    /// abandoned.
+    /// </summary>
     public void Abort(long sequence)
     {
         lock (_gate)
@@ -176,14 +191,18 @@ internal sealed class LogArchive : IDisposable
             return _abandoned.Contains(chain);
     }
 
-    /// <summary>Whether a restart would need the file to find its position, even if no backup needs it.</summary>
+    /// <summary>
+    /// Whether this log file is needed after a restart to find where archiving resumes, even if no backup needs it.
+    /// </summary>
     public bool IsNeededToResume(ArchiveFileName file)
     {
         lock (_gate)
             return !_isResumed || (_chain is { } chain && file.Chain == chain.Backup && file.Last >= chain.HeldFrom);
     }
 
-    /// <summary>Leaves the hold in place: the WAL must keep unarchived entries until it is closed.</summary>
+    /// <summary>
+    /// Disposes the archive but keeps its <c>WalHold</c>: the WAL must keep unarchived entries until the WAL is closed.
+    /// </summary>
     public void Dispose() => _copying.Dispose();
 
     private async Task ResumeAsync(IReadOnlyList<string> files, CancellationToken cancellation)

@@ -22,8 +22,9 @@ internal sealed class MemoryQuota(Func<StoreFootprint> footprint, long bytes, IL
 
     private const int BytesPerKey = 110;
 
-    // Deleting a key adds a tombstone and a list of versions. Charging for that in advance also ensures that deleting
-    // and compacting lowers the usage, although a compaction keeps the tombstones of its own revision.
+    // The memory that deleting a key will add: a tombstone and a list of versions. It is counted while the key is live,
+    // which also ensures that deleting and compacting lowers the usage, although a compaction keeps the tombstones of
+    // its own revision.
     private const int BytesPerLiveKey = 150;
     private const int BytesPerLease = 600;
     private const int BytesPerLeasedKey = 300;

@@ -11,8 +11,8 @@ internal sealed class StoreQuota(StateMachine.StateMachine machine, long configu
     /// <summary>The quota when none is configured.</summary>
     public const long DefaultBytes = 2L << 30;
 
-    // Records are padded to a multiple of 8 bytes. This much per record is not counted, or very small key-value pairs
-    // would use more of the quota than in etcd.
+    // Records are padded to a multiple of 8 bytes. These 8 bytes per record do not count toward the quota, because very
+    // small key-value pairs would otherwise use more of it than in etcd.
     private const int AlignmentBytes = 8;
 
     /// <summary>The limit in bytes; negative for no limit.</summary>

@@ -11,7 +11,8 @@ namespace EtcdNet.Server.Compaction;
 /// </summary>
 internal sealed class CheckpointScheduler
 {
-    // An upper bound on the manifest size of a store that fits on a small disk, without the v2 store.
+    // The disk space to allow for a checkpoint's manifest file, excluding the v2 store. It is an upper bound for any
+    // store that fits on a small disk.
     private const long BaseManifestBytes = 1 << 20;
 
     private readonly MemberStorage _storage;
@@ -45,9 +46,11 @@ internal sealed class CheckpointScheduler
         (_checkpointed, _log) = (checkpointed, log);
         _index = storage.Machine.ConsistentIndex;
         _recoveredIndex = storage.Log.LastIndex;
-        // The replayed log counts too, or a member that is killed repeatedly would never write a checkpoint.
+        // The WAL that is replayed at startup counts toward the next checkpoint. Otherwise a member that is killed
+        // repeatedly would never write one.
         _writtenAtNewest = _appliedAtNewest = -storage.UnappliedBytes;
-        // The size of the log between the recovered checkpoints is unknown, so it is assumed to be large.
+        // If an older checkpoint still needs part of the WAL, the size of that part is unknown after a restart. Assume
+        // that it is large, so that low disk space triggers a checkpoint.
         _keepsLongLog = storage.Checkpointer.LowestNeededIndex <= _index;
     }
 
@@ -62,10 +65,12 @@ internal sealed class CheckpointScheduler
             || ((_keepsLongLog || HasGrownSince(_appliedAtNewest)) && !_collector.HasEnoughFreeSpace))
         && CanBegin;
 
-    /// <summary>Collected space should be released now, without waiting for the log to grow. Any thread.</summary>
+    /// <summary>
+    /// Whether a checkpoint is due in order to release collected space, even if the WAL has not grown. Any thread.
+    /// </summary>
     public bool IsDueForStore => _collector.IsReleaseDue(_intervalBytes) && CanBegin;
 
-    // A checkpoint that finds the disk full would stop the member.
+    // Requires an applied entry and enough free space, because a checkpoint that fills the disk would stop the member.
     private bool CanBegin =>
         _storage.Machine.ConsistentIndex > 0
         && _storage.Space.HasBytes(_storage.Backend.UnwrittenBytes + ManifestBytesMax(_storage.Machine));

@@ -23,18 +23,20 @@ internal sealed class CollectionPolicy(long deadBytesMin, long quotaBytes, long 
     private const int RelaxedShare = 4;
     private const int StrictShare = 16;
 
-    // Dead records stay in the hash index, and a recovery reads them. They may take 1/8 of the memory quota.
+    // Dead records use memory: they stay in FASTER's hash index, and a recovery reads them. They may take up to 1/8 of
+    // the memory quota.
     private const int DeadMemoryShare = 8;
 
     // Scanning 8 bytes for each written byte keeps the store below 8/7 of the bytes in use, whatever the write rate.
     private const int ScanRatioMax = 8;
 
-    // Collection pauses for writes until its backlog of bytes to scan exceeds both this size and a quarter of the bytes
-    // in use.
+    // Collection yields to writes only while its backlog of bytes to scan is small: at most this size or a quarter of
+    // the bytes in use, whichever is larger.
     private const long BacklogBytesMin = 16L << 20;
     private const int BacklogShare = 4;
 
-    // Limits how long one slice can delay the writes behind it.
+    // The most bytes that one slice (an uninterrupted run of collection) is required to scan. This limits how long the
+    // slice delays queued writes.
     private const long SliceBytesMax = 16L << 20;
 
     private long _backlog;
@@ -42,7 +44,10 @@ internal sealed class CollectionPolicy(long deadBytesMin, long quotaBytes, long 
     /// <summary>Writes are outpacing collection, so it must not pause for them.</summary>
     public bool IsBehind { get; private set; }
 
-    /// <summary>The number of bytes that the next slice has to scan, however long that takes.</summary>
+    /// <summary>
+    /// The number of bytes that the next slice of collection must scan, even if that exceeds its time limit. It is 0
+    /// unless writes are outpacing collection.
+    /// </summary>
     public long RequiredBytes { get; private set; }
 
     /// <summary>Whether there is enough dead space to collect.</summary>

@@ -21,7 +21,7 @@ internal sealed class CompactionHasher(MvccStore store, Action wake, ILogger log
     /// </summary>
     private const long KeysMax = 1_000_000;
 
-    // Only the hashes of the last ten compactions are kept anyway.
+    // The most compactions that may wait to be hashed. More would be useless: only the last ten hashes are kept.
     private const int PendingMax = 10;
 
     private readonly ILogger _log = log.ForContext<CompactionHasher>();
@@ -99,7 +99,7 @@ internal sealed class CompactionHasher(MvccStore store, Action wake, ILogger log
         }
         catch (OperationCanceledException)
         {
-            // The corruption check compares only the hashes that a member has.
+            // Skipping a hash is safe, because the corruption check compares only the hashes that a member has.
         }
         catch (BackendCorruptedException damage)
         {

@@ -59,7 +59,7 @@ internal sealed class Defragmentation(StoreCollector collector, MaintenanceThrot
             collector.ReleaseAll();
         if (collector.DeadBytes < Math.Max(DeadBytesMin, collector.SizeBytes / DeadShareMin))
             return true;
-        // Moving records may need disk space that the WAL currently occupies.
+        // Request checkpoints that release the WAL, because moving records may need the disk space that it occupies.
         collector.ReleaseAll();
         collector.EndPage();
         _bytesLeft = collector.SizeBytes;

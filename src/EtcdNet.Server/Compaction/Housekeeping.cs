@@ -21,7 +21,8 @@ internal sealed class Housekeeping : IHousekeeping
     // Caps the minimum dead space for a collection at 1/16 of the quota, which matters if the quota is small.
     private const int QuotaShare = 16;
 
-    // The compactor's budget between two checks of the clock. It is small, because each record may need a disk read.
+    // The units of work (keys visited and records released) that the compactor does between two checks of the clock.
+    // The number is small, because each record may need a disk read.
     private const int RecordsPerStep = 20;
 
     private const double NearQuotaFraction = 0.75;
@@ -170,7 +171,8 @@ internal sealed class Housekeeping : IHousekeeping
         if (!worked)
             return false;
         ulong applied = _storage.Machine.ConsistentIndex;
-        // Do not yield when space is low, because writes would soon have to wait for space instead.
+        // Pause between slices only under write load. Do not pause if maintenance is behind, or if disk space is low,
+        // because writes would soon have to wait for space instead.
         _pace.End(yields: applied != _appliedAtSlice && _collector.HasEnoughFreeSpace && !IsBehind);
         _appliedAtSlice = applied;
         return true;
@@ -183,7 +185,8 @@ internal sealed class Housekeeping : IHousekeeping
     private bool MayDefragment =>
         _defragmentation is not null && !_checkpoints.IsRunning && !_hasher.IsBusy && !AwaitsRelease;
 
-    // The WAL segments released by the last checkpoint may free the space that is needed.
+    // Whether a defragmentation lacks disk space and should wait for the WAL segments that are being deleted, which may
+    // free enough.
     private bool AwaitsRelease => _defragmentation is not null && _core.Writer.IsReleasing && !_collector.MayMove;
 
     private bool Defragment(Defragmentation pass)
@@ -237,6 +240,7 @@ internal sealed class Housekeeping : IHousekeeping
         return true;
     }
 
-    // During a compaction pass the index omits records that a checkpoint still counts, so collect only between passes.
+    // Collect only between compaction passes: during a pass, the key index omits records that a checkpoint still
+    // counts.
     private bool Collect() => !_storage.Machine.Compactor.IsRunning && _collector.CollectIfWorthwhile(_pace);
 }

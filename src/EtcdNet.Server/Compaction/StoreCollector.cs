@@ -29,7 +29,8 @@ internal sealed class StoreCollector
     private FasterBackend _backend;
     private long _appendedBytes;
 
-    // The total of collected bytes: now, and when the running and the two kept checkpoints began.
+    // The cumulative number of bytes collected, followed by its value when each of three checkpoints began: the running
+    // one and the two that are kept.
     private long _collected;
     private long _collectedAtRunning;
     private long _collectedAtNewest;
@@ -84,7 +85,9 @@ internal sealed class StoreCollector
         ? _collected - _collectedAtNewest >= intervalBytes
         : _collected - _collectedAtOlder >= intervalBytes || (CheckpointsDue > 0 && !HasEnoughFreeSpace);
 
-    /// <summary>Records the start of a checkpoint, which no longer needs the space collected so far.</summary>
+    /// <summary>
+    /// Records the start of a checkpoint. That checkpoint does not depend on any space that was collected before it.
+    /// </summary>
     public void CheckpointBegins()
     {
         CheckpointsDue = Math.Max(0, CheckpointsDue - 1);
@@ -92,7 +95,8 @@ internal sealed class StoreCollector
     }
 
     /// <summary>
-    /// Records the end of a checkpoint. Storing it released the files that only the evicted checkpoint needed.
+    /// Records the end of a checkpoint. A stored checkpoint replaces the older of the two kept ones, which releases the
+    /// files that only that one needed.
     /// </summary>
     /// <param name="isStored">
     /// False if the checkpoint was discarded because a snapshot from the leader replaces the store.
@@ -111,7 +115,8 @@ internal sealed class StoreCollector
     {
         if (_backend != _storage.Backend)
         {
-            // The whole old store is released by the next checkpoints.
+            // A snapshot has replaced the store. Count the entire old store as collected: the next checkpoints release
+            // it.
             _collected += _backend.SizeInBytes;
             _backend = _storage.Backend;
             _appendedBytes = _backend.AppendedBytes;
@@ -140,7 +145,8 @@ internal sealed class StoreCollector
     public void ReleaseAll() => CheckpointsDue = CheckpointsToRelease;
 
     /// <summary>
-    /// Ends the current page, so that everything written so far can be collected after the next checkpoint.
+    /// Ends the current page of FASTER's log, so that everything written so far can be collected after the next
+    /// checkpoint.
     /// </summary>
     public void EndPage() => _storage.Backend.EndPage();
 

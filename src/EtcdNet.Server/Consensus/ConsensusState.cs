@@ -38,7 +38,10 @@ internal sealed class ConsensusState(ulong memberId, ulong clusterId) : IConsens
     /// <summary>The Raft loop's configuration, which Raft uses for its decisions.</summary>
     public ConfState Configuration => _configuration;
 
-    /// <summary>The applier's configuration, which is never older than the member list.</summary>
+    /// <summary>
+    /// The Raft configuration that the applier applied last. It is published before the member list changes, so it is
+    /// never older than that list.
+    /// </summary>
     public ConfState AppliedConfiguration => _appliedConfiguration;
 
     /// <summary>Whether this member is the only voter.</summary>

@@ -206,7 +206,10 @@ internal sealed class MemberCore : IDisposable
         Loop.TransferLeader(successor);
     }
 
-    /// <summary>Chooses among etcd's three timeout errors (see docs/internals/etcd-semantics.md).</summary>
+    /// <summary>
+    /// Chooses among etcd's three errors for a timed-out proposal: due to a leader failure, due to a lost connection,
+    /// or a plain timeout (see docs/internals/etcd-semantics.md).
+    /// </summary>
     private EtcdException TimeoutError(long deadline)
     {
         long started = deadline - (long)(_requestTimeout.TotalSeconds * _time.TimestampFrequency);

@@ -79,7 +79,7 @@ internal sealed class Applier
     public TimeSpan SlowApply { get; init; } = TimeSpan.FromMilliseconds(100);
 
     /// <summary>
-    /// The number of batches whose overhead was slow: the time spent other than in applying their requests.
+    /// The number of batches of entries that were slow, not counting the time spent applying their requests.
     /// </summary>
     public long SlowApplies { get; private set; }
 
@@ -329,7 +329,7 @@ internal sealed class Applier
 
     private void Settle()
     {
-        // If this throws, the list stays for FailClients.
+        // Clear the list only afterwards: if notifying the clients throws, FailClients completes the proposals in it.
         _answers.Tell(_settled);
         _settled.Clear();
     }

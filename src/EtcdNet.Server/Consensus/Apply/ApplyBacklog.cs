@@ -8,12 +8,12 @@ namespace EtcdNet.Server.Consensus.Apply;
 /// </summary>
 internal sealed class ApplyBacklog(RaftEntryLog entries, ConsensusState state, long bytesMax)
 {
-    // The memory of an entry in addition to its data.
+    // The memory overhead of one entry, in bytes, in addition to its data.
     private const long EntryBytes = 64;
 
     /// <summary>
-    /// Whether the limit is exceeded. The backlog is never full while nothing can be applied, because the entries that
-    /// commit the stored ones might never be accepted otherwise.
+    /// Whether the entries in memory exceed the limit. Always false while no committed entry is waiting to be applied.
+    /// Otherwise the follower might never accept the further entries that are needed to commit the stored ones.
     /// </summary>
     public bool IsFull()
     {

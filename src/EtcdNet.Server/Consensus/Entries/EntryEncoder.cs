@@ -49,7 +49,8 @@ internal static class EntryEncoder
         byte[] putRest = new PutRequest { Lease = put.Lease, PrevKv = put.PrevKv, IgnoreValue = put.IgnoreValue, IgnoreLease = put.IgnoreLease }.ToByteArray();
         byte[] requestRest = new InternalRaftRequest { Header = request.Header }.ToByteArray();
         byte[] before = Before(put, putRest.Length);
-        // A request with any other field, such as one from a later version, is serialized normally.
+        // The sizes differ if the request has a field that is not copied above, such as one from a later version. Such
+        // a request is serialized normally.
         return before.Length + put.Value.Length + putRest.Length + requestRest.Length == size
             && value.TryEnclose(before, [.. putRest, .. requestRest], out entry);
     }

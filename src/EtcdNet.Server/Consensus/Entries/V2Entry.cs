@@ -13,8 +13,9 @@ internal static class V2Entry
     private const byte MethodTag = (Request.MethodFieldNumber << 3) | 2;
 
     /// <summary>
-    /// Returns whether an entry is a bare v2 request. Field 2 is a method name in a v2 request and a message in an
-    /// InternalRaftRequest. Parsing cannot distinguish them, because some names are valid messages with unknown fields.
+    /// Returns whether an entry is a v2 request that is not wrapped in an InternalRaftRequest. It checks for a method
+    /// name, such as PUT, in field 2, where an InternalRaftRequest has a message. Trying to parse the entry would not
+    /// distinguish the two, because some method names are also valid messages with unknown fields.
     /// </summary>
     public static bool IsV2(ReadOnlySpan<byte> entry)
     {

@@ -12,14 +12,15 @@ namespace EtcdNet.Server.Consensus.Loop;
 internal sealed class EntryTrimmer(
     RaftEntryLog entries, ConsensusState state, ulong catchUpEntries, ulong slack, long catchUpBytes = long.MaxValue)
 {
-    // The limit for a single-member cluster. The GC runs less often when more objects survive, so under load, keeping
-    // this much saves up to a sixth of a put's cost.
+    // The byte limit for a single-member cluster. No follower needs these entries, but the GC runs less often when more
+    // objects survive, so under load, keeping this much saves up to a sixth of a put's cost.
     private const long AloneBytesMax = 1L << 20;
 
-    // With a single client the larger limit saves nothing and costs 5 MiB.
+    // The byte limit for a single-member cluster whose entries arrive one at a time. With a single client, the larger
+    // limit saves no time and costs 5 MiB of memory.
     private const long AloneBytesMaxWhenCalm = 64 << 10;
 
-    /// <summary>Returns the limit in bytes for the given configuration.</summary>
+    /// <summary>Returns the most bytes of entries to keep in memory under the given Raft configuration.</summary>
     public static long BytesMax(ConfState configuration, long catchUpBytes, bool isCalm = false) =>
         configuration is { Voters.Count: 1, VotersOutgoing.Count: 0, Learners.Count: 0 }
             ? Math.Min(isCalm ? AloneBytesMaxWhenCalm : AloneBytesMax, catchUpBytes)

@@ -114,7 +114,8 @@ internal sealed class FollowerCatchUps(
             return;
         }
 
-        // The matching entry is kept too, because the next append message needs its term.
+        // Keep the WAL from the follower's match index on, including that entry: the next append message needs its
+        // term.
         if (progress.Match > catchUp.Snapshot.Index)
             catchUp.Hold.Move(progress.Match);
         if (progress.Match < commitIndex && !KeepsUp(catchUp, progress.Match, commitIndex, now))
@@ -174,7 +175,8 @@ internal sealed class FollowerCatchUps(
             node.ReportRetainedEntries(catchUp.Follower);
     }
 
-    // Raft asks again after the follower's next heartbeat response at the latest.
+    // A failed WAL read is not retried here. Raft requests the entries again, at the latest after the follower's next
+    // heartbeat response.
     private void OnReadFailed(CatchUp catchUp, Exception error)
     {
         catchUp.IsReading = false;

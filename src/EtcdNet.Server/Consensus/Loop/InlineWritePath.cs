@@ -34,12 +34,14 @@ internal sealed class InlineWritePath
 
     private const int EntryBytesMax = 16 << 10;
     private const int OperationsMax = 16;
-    // Pauses in milliseconds. Contention tends to persist briefly, and a slow disk for longer.
+    // How long the inline path stays disabled, in milliseconds, after it meets other work or a slow disk. Contention
+    // tends to persist briefly, and a slow disk for longer.
     private const long PauseOnContention = 100;
     private const long PauseOnSlowDisk = 1000;
     // Only this many consecutive slow writes indicate a slow disk. Any disk has occasional ones, especially if shared.
     private const int SlowWritesMax = 10;
-    // Milliseconds allowed for a client continuation. It usually just sends a response, which is much faster.
+    // A client continuation that runs for more than this many milliseconds counts as slow. It usually just sends a
+    // response, which is much faster.
     private const long CallbackMillisecondsMax = 5;
     private static readonly TimeSpan s_slowWrite = TimeSpan.FromMilliseconds(5);
 
@@ -122,7 +124,7 @@ internal sealed class InlineWritePath
     {
         if (!HasDone(_loop.TryRunInline()))
             return null;
-        // Other clients' committed writes must not wait for this disk write.
+        // Wake the applier if it has work, so that other clients' committed writes do not wait for this disk write.
         if (_applier.WakeWhenDue())
             Pause();
         long begun = Stopwatch.GetTimestamp();
@@ -131,7 +133,8 @@ internal sealed class InlineWritePath
             NoteWrite(Stopwatch.GetElapsedTime(begun));
             HasDone(_loop.TryRunInline());
         }
-        // Proposals that arrived in the meantime must not wait for this client.
+        // Wake the WAL writer if more proposals have arrived, so that they do not wait while this one is applied and
+        // its client is notified.
         if (_writer.WakeWhenDue())
             Pause();
         HasDone(_applier.TryRunInline(_entry, out AppliedProposal? settled));
@@ -158,7 +161,7 @@ internal sealed class InlineWritePath
 
     private void WakeOthers()
     {
-        // The non-short-circuiting operator ensures that all three are called.
+        // Use | instead of ||, so that every stage with remaining work is woken.
         if (_loop.WakeWhenDue() | _writer.WakeWhenDue() | _applier.WakeWhenDue())
             Pause();
     }
@@ -177,7 +180,7 @@ internal sealed class InlineWritePath
             && txn.Compare.Count + txn.Success.Count + txn.Failure.Count <= OperationsMax
             && AreSingleKey(txn)));
 
-    // Uses indexes, because allocating enumerators would cost more than the check.
+    // Loops by index instead of with foreach, because allocating enumerators would cost more than the check.
     private static bool AreSingleKey(TxnRequest txn)
     {
         for (int i = 0; i < txn.Compare.Count; i++)

@@ -8,7 +8,7 @@ namespace EtcdNet.Server.Consensus.Loop;
 /// </summary>
 internal static class MessageCoalescer
 {
-    // Related messages are close together, so the search is limited.
+    // How many later messages are searched. A message and the one that makes it redundant are close together.
     private const int DistanceMax = 8;
 
     /// <summary>Returns whether a later message in the list makes the one at the index redundant.</summary>

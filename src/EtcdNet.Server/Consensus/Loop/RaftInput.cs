@@ -27,10 +27,12 @@ internal readonly struct RaftInput
     /// <summary>A request to append only if this member leads in the given term.</summary>
     public static RaftInput LeaderProposal(ulong id, ReadOnlyMemory<byte> data, ulong term) => new(RaftInputKind.LeaderProposal, term, id, data);
 
-    /// <summary>A message from a peer, or a response from a local storage stage.</summary>
+    /// <summary>A Raft message from a peer, or a response from the WAL writer or the applier.</summary>
     public static RaftInput Message(Message message) => new(RaftInputKind.Message, message, 0, default);
 
-    /// <summary>A request to confirm leadership for a read round.</summary>
+    /// <summary>
+    /// A request to confirm leadership for a read round (the linearizable reads that share one ReadIndex request).
+    /// </summary>
     public static RaftInput ReadIndex(ulong round) => new(RaftInputKind.ReadIndex, null, round, default);
 
     /// <summary>The applier has applied a configuration change.</summary>

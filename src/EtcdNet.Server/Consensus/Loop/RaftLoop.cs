@@ -22,7 +22,8 @@ public sealed class RaftLoop
     private readonly TimeProvider _time;
     private readonly ILogger _log;
     private readonly TimeSpan _tickInterval;
-    // More items than this indicate several clients, which justifies waking the loop's thread.
+    // The most queued inputs for an inline run. More indicate several clients, which justifies waking the loop's
+    // thread.
     private const int InlineItemsMax = 8;
     private const int ReadContextBytes = 3 * sizeof(ulong);
 
@@ -70,7 +71,9 @@ public sealed class RaftLoop
     /// <summary>Signals that the member has stopped, so that queued work may never run.</summary>
     internal CancellationToken Stopped { get; init; }
 
-    /// <summary>The ID up to which all requests have been passed to the node. Read only on the loop's thread.</summary>
+    /// <summary>
+    /// The request ID up to which all proposals have been passed to the Raft node. Access it only on the loop's thread.
+    /// </summary>
     internal ulong LastProposed => _proposals.LastProposed;
 
     /// <summary>The Raft node. Access it only between calls of <see cref="RunOnce"/>.</summary>
@@ -103,8 +106,8 @@ public sealed class RaftLoop
     internal void RunInlineWhenDue() => _inbox.TryRunInline(ref _batch, _isRoutine, _turn);
 
     /// <summary>
-    /// Queues a proposal like <see cref="Propose(ulong, ReadOnlyMemory{byte})"/>, but only reports whether the loop
-    /// needs waking.
+    /// Queues a proposal like <see cref="Propose(ulong, ReadOnlyMemory{byte})"/>, but does not wake the loop. Instead,
+    /// <c>wouldWake</c> reports whether the loop needs waking.
     /// </summary>
     internal bool ProposeWithoutWake(ulong id, ReadOnlyMemory<byte> data, out bool wouldWake) =>
         _inbox.PostWithoutWake(RaftInput.Proposal(id, data), Urgency.Soon, out wouldWake);
@@ -139,16 +142,18 @@ public sealed class RaftLoop
     /// <summary>Reports the outcome of sending a snapshot.</summary>
     internal bool ReportSnapshot(ulong peer, bool ok) => _inbox.Post(RaftInput.SnapshotSent(peer, ok));
 
-    /// <summary>Queues a message from a peer or a local storage stage.</summary>
+    /// <summary>Queues a Raft message from a peer, the WAL writer or the applier.</summary>
     public bool Step(Message message) => _inbox.Post(RaftInput.Message(message));
 
     /// <summary>Queues a message without waking the loop. It is processed at the next tick at the latest.</summary>
     internal bool StepLazily(Message message) => _inbox.Post(RaftInput.Message(message), Urgency.Lazy);
 
-    /// <summary>Wakes the loop to process lazily queued messages.</summary>
+    /// <summary>Wakes the loop to process the messages that <c>StepLazily</c> queued.</summary>
     internal void Wake() => _inbox.Wake();
 
-    /// <summary>Queues the confirmation of a read round.</summary>
+    /// <summary>
+    /// Queues a ReadIndex request for a read round (the linearizable reads that share one such request).
+    /// </summary>
     internal bool ReadIndex(ulong round) => _inbox.Post(RaftInput.ReadIndex(round));
 
     /// <summary>Reports an applied configuration change. Call before reporting its entry as applied.</summary>

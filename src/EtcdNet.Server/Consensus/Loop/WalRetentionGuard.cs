@@ -41,7 +41,10 @@ internal sealed class WalRetentionGuard : IDisposable
     /// <summary>The number of holds that were dropped for lack of disk space.</summary>
     public long DroppedHolds => Interlocked.Read(ref _droppedHolds);
 
-    /// <summary>Frees retained segments if the volume is low on space.</summary>
+    /// <summary>
+    /// If the volume is low on space, removes WAL segments that are kept only for a <c>WalHold</c>, dropping holds if
+    /// necessary.
+    /// </summary>
     /// <returns>
     /// True while retained segments are being removed for that reason. A shortage is then no cause for NOSPACE yet.
     /// </returns>

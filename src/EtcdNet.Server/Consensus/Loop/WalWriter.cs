@@ -12,7 +12,7 @@ namespace EtcdNet.Server.Consensus.Loop;
 /// </summary>
 internal sealed class WalWriter
 {
-    // Growth is reported after this many bytes, a small fraction of the smallest disk reserve.
+    // The writer calls OnWalGrew after this many bytes, which is a small fraction of the smallest disk reserve.
     private const long UnreportedBytesMax = 1 << 20;
 
     // Limits for an inline run, enough for one small write from one client.
@@ -65,7 +65,7 @@ internal sealed class WalWriter
     /// <summary>Queues a write requested by the Raft core. Called by the Raft loop.</summary>
     public void Append(Message work) => _inbox.Post(new LogWork(work, 0), MovesOnlyCommit(work) ? Urgency.Lazy : Urgency.Now);
 
-    /// <summary>Segments are being removed, or are about to be. Any thread.</summary>
+    /// <summary>Whether WAL segments are being removed or are queued for removal. Any thread.</summary>
     public bool IsReleasing => Volatile.Read(ref _releases) > 0 || _wal.IsReleasing;
 
     /// <summary>Queues the removal of segments that no kept checkpoint needs.</summary>
@@ -193,7 +193,8 @@ internal sealed class WalWriter
         IReceivedState state = _snapshots.Take(snapshot);
         state.MakeDurable();
         HardState hardState = message.HardState is { IsEmpty: false } changed ? changed : _wal.HardState;
-        // The commit index on the disk must not be ahead of the entries there.
+        // Save the marker with the snapshot's index as the commit index. The later entries are not written yet, and the
+        // commit index on disk must not be ahead of the entries on disk.
         _wal.SaveSnapshot(new WalSnapshotMark(snapshot.Index, snapshot.Term), hardState with { Commit = snapshot.Index });
         _wal.Save(hardState with { Commit = Math.Max(hardState.Commit, snapshot.Index) }, message.Entries);
         _entries.Reset(new EntryId(snapshot.Term, snapshot.Index));

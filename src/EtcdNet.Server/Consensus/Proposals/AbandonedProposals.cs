@@ -33,7 +33,8 @@ internal sealed class AbandonedProposals
     {
         proposal.SeenAt ??= now;
         if (now - proposal.SeenAt >= timeLimit)
-            // Keep the lowest last index seen since the time limit, because a new leader may truncate the log.
+            // If the proposal is in the log, its index is at most the last index. Keep the lowest such bound seen since
+            // the time limit passed, because a new leader may truncate the log.
             proposal.IndexMax = Math.Min(proposal.IndexMax ?? ulong.MaxValue, lastIndex);
         return proposal.IndexMax <= appliedIndex;
     });

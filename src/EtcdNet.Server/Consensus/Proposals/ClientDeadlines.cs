@@ -51,7 +51,8 @@ internal sealed class ClientDeadlines(TimeProvider time, Func<long> expire) : ID
 
     private void Fire()
     {
-        // Later writes set the timer themselves. Earlier ones are already registered, so expire() sees them.
+        // No deadline is missed: a write that calls Expect after this reset sets the timer itself, and an earlier write
+        // is already registered, so expire() sees it.
         lock (_gate)
             Volatile.Write(ref _next, long.MaxValue);
         Expect(expire());
