@@ -73,7 +73,9 @@ public sealed class DataDirectory : IDisposable
         return (disk.FileExists(marker) && DataDirectoryMarker.Read(disk, marker) == DataDirectoryMarker.State.Ready) || DataDirectorySwap.IsDue(disk, path);
     }
 
-    /// <summary>Whether the directory holds a member's files but has lost the marker that identifies them.</summary>
+    /// <summary>
+    /// Whether the directory holds a member's files but has lost its marker file, <c>member/format</c>.
+    /// </summary>
     public static bool HasUnmarkedData(IDisk disk, string path)
     {
         string member = Path.Combine(Path.GetFullPath(path), "member");
@@ -140,7 +142,9 @@ public sealed class DataDirectory : IDisposable
         IsNew = false;
     }
 
-    /// <summary>Durably records in the marker whether the directory holds v2 data, if that has changed.</summary>
+    /// <summary>
+    /// Durably records in the marker file whether the directory holds v2 data. Does nothing if that is unchanged.
+    /// </summary>
     internal void MarkV2Data(bool hasV2Data)
     {
         if (hasV2Data == _hasV2Data)
@@ -170,7 +174,8 @@ public sealed class DataDirectory : IDisposable
         try
         {
             directory = new DataDirectory(disk, root, logDirectory, @lock);
-            // Check again: --wal-dir may have been created inside this directory through another path.
+            // Check for foreign files again: --wal-dir may be another path into this directory, and may have just been
+            // created here.
             RejectForeign(disk, root, member);
             directory.Prepare();
             return directory;
@@ -184,7 +189,8 @@ public sealed class DataDirectory : IDisposable
 
     internal static void RejectForeignEntries(IDisk disk, string root)
     {
-        // A command that was killed after it created the member leaves an empty staging directory.
+        // A restore or export that was killed after it created the member leaves an empty staging directory, which is
+        // allowed.
         bool hasMember = disk.DirectoryExists(Path.Combine(root, "member"));
         foreach (string name in disk.List(root))
         {

@@ -33,7 +33,8 @@ public static class IncompleteBootstrap
         {
             if (!disk.DirectoryExists(checkpoints) || !disk.DirectoryExists(log) || disk.List(log).Count(IsSegment) != 1)
                 return null;
-            // Check the small manifests first. That saves most established members a second read of the WAL.
+            // Check the checkpoint manifests before the WAL. They are small and rule out most established members,
+            // whose startup would otherwise read the WAL twice.
             ulong applied = 0;
             foreach (string name in disk.List(checkpoints))
             {

@@ -26,7 +26,7 @@ public static class LegacyLayout
     /// <summary>The path at which older releases kept simple tokens.</summary>
     public static string TokensFile(string dataDirectory) => Path.Combine(dataDirectory, TokensName);
 
-    /// <summary>Whether an entry of a data directory is one of the hidden files.</summary>
+    /// <summary>Whether an entry of a data directory is one of the hidden files of older releases.</summary>
     internal static bool Contains(string name) =>
         name == ImportName || s_tokens.Contains(name) || s_guards.Contains(name) || IsKeptMember(name);
 

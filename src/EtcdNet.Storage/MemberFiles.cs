@@ -358,7 +358,8 @@ public sealed class MemberFiles : IDisposable
         }
     }
 
-    // Does not modify the WAL. Entries that the checkpoint covers are verified, but only the newest are kept.
+    // Reads the WAL without modifying it. Entries up to appliedIndex are verified, but only the newest of them are kept
+    // in memory, for lagging followers.
     private void ReadLog(ulong appliedIndex)
     {
         ulong from = appliedIndex > _options.CatchUpEntries ? appliedIndex - _options.CatchUpEntries : 1;

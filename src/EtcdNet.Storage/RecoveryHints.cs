@@ -11,7 +11,7 @@ public static class RecoveryHints
         "run 'etcdctl member remove' and 'etcdctl member add' for this member, then start it with "
         + "--initial-cluster-state=existing and an empty data directory (and --wal-dir, if any)";
 
-    /// <summary>For a member that cannot start because its data is damaged.</summary>
+    /// <summary>The advice for a member that cannot start because its data is damaged.</summary>
     public const string Text =
         "No data was removed. Check the disk and keep the damaged files until the cluster is healthy. "
         + $"If the cluster has other members: {ReplaceMember}. This needs a quorum of the other members; if that is "
@@ -20,12 +20,12 @@ public static class RecoveryHints
         + "If this is the only member, or no member is intact: run 'etcdnet snapshot restore' with the newest snapshot "
         + "and a new --data-dir; writes after that snapshot are lost";
 
-    /// <summary>For damage that is found while the member runs.</summary>
+    /// <summary>The advice for damage that is found while the member runs.</summary>
     public const string WhileRunning =
         "Check the disk. If the cluster has other members: restart this member, and it fetches their state. "
         + "If this is the only member: first copy the keys that are still readable ('etcdctl get'), because "
         + "'snapshot save' fails on damaged data and the member may not start again; then restore the newest snapshot";
 
-    /// <summary>For files of another release.</summary>
+    /// <summary>The advice for files in a format version that this release does not support.</summary>
     public const string OtherVersion = "Use the release that wrote it";
 }

@@ -64,7 +64,8 @@ internal sealed class WalLocation : IDisposable
     }
 
     /// <summary>
-    /// Verifies that the WAL belongs to this existing member and is current, and then rotates the token.
+    /// Verifies that the WAL belongs to this existing member and is not a stale copy. For a separate WAL directory, it
+    /// then replaces the random token that ties it to the data directory.
     /// </summary>
     /// <exception cref="DataDirectoryException">The WAL is missing, stale or belongs to another member.</exception>
     internal void Find()
@@ -101,7 +102,7 @@ internal sealed class WalLocation : IDisposable
     }
 
     /// <summary>
-    /// Binds the WAL location of a new member. No WAL may exist, except one from an interrupted first startup.
+    /// Records where a new member keeps its WAL. No WAL may exist, except one from an interrupted first startup.
     /// </summary>
     /// <exception cref="DataDirectoryException">A WAL already exists.</exception>
     internal void Found()
@@ -141,8 +142,8 @@ internal sealed class WalLocation : IDisposable
     /// <inheritdoc/>
     public void Dispose() => _lock?.Dispose();
 
-    // Writes the data directory's record first, so that the WAL never has a token unknown to the data directory. Once
-    // both have the new token, the previous token is revoked.
+    // Writes a new token to both directories. The data directory comes first, so that the WAL directory never has a
+    // token that the data directory does not know. Once both have the new token, the previous one is revoked.
     private void Bind(WalLocationRecord record)
     {
         // The directory entry of the owner file may not be durable yet.
@@ -153,7 +154,8 @@ internal sealed class WalLocation : IDisposable
             (record with { Before = default }).Write(_disk, _record);
     }
 
-    // Between the first two writes of Bind, the owner file still has the previous token.
+    // The previous token is accepted too: after a crash between the first two writes of Bind, the owner file still has
+    // it.
     private static bool IsOwn(WalLocationRecord owner, WalLocationRecord record) =>
         owner.Token == record.Token || (record.Before != default && owner.Token == record.Before);
 

@@ -11,7 +11,7 @@ public sealed record BoltFreelist(ulong Page, uint Overflow, IReadOnlyList<ulong
     /// <summary>The page number that means the file has no freelist. bbolt then scans for free pages.</summary>
     internal const ulong None = ulong.MaxValue;
 
-    // This count in the page header means that the first entry holds the real count.
+    // If the page header's count has this value, the first element of the list holds the real count.
     private const int CountIsInside = ushort.MaxValue;
 
     internal static BoltFreelist Parse(ulong id, ReadOnlySpan<byte> page, uint overflow)

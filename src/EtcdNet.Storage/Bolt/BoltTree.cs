@@ -64,8 +64,9 @@ internal sealed class BoltTree(BoltPages pages)
         if (level == _branches.Count)
             _branches.Add(new BoltNode(isLeaf: false));
         BoltNode node = _branches[level];
-        // A branch needs at least two children, however long the keys are, or the tree would never narrow. It is
-        // written only when it has three, because its last child moves to the next branch.
+        // A branch needs at least two children, however long the keys are, or the levels would never converge on one
+        // root. A full branch is written only once it has three children, because its last child moves to the next
+        // branch.
         if (node.Count >= 3 && !node.Fits(key.Length, 0))
             WriteBranch(level, node);
         node.Add(key, child);

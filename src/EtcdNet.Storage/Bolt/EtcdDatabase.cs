@@ -34,8 +34,8 @@ public static class EtcdDatabase
     {
         if (state.ClusterVersion != DowngradedVersion)
             return SchemaVersion(state.ClusterVersion);
-        // Without the key, etcd 3.6 recognizes schema 3.5 by the stored term and Raft configuration. If either is
-        // missing, record the default version instead.
+        // Without a storageVersion key, etcd 3.6 recognizes schema 3.5 by the stored term and Raft configuration. If
+        // either is missing, record the default version instead.
         bool isRecognizable = state.AppliedTerm > 0 && !state.ConfState.IsEmpty;
         return isRecognizable ? "" : StorageVersion;
     }
@@ -91,7 +91,7 @@ public static class EtcdDatabase
             rows.Add((Name("confState"), EtcdJson.ConfState(Protocol.Raftpb.ConfState.Parser.ParseFrom(state.ConfState.Span))));
         if (state.History.CompactRevision >= 0)
         {
-            // The exported rows look as if compaction had finished, even if the local compactor is still running.
+            // Record the compaction as both scheduled and finished, even if the local compactor is still running.
             byte[] compacted = KeyRows.Name(new(state.History.CompactRevision, 0), isTombstone: false);
             rows.Add((Name("scheduledCompactRev"), compacted));
             rows.Add((Name("finishedCompactRev"), compacted));

@@ -129,7 +129,10 @@ public sealed class EtcdDatabaseReader(BoltDatabase database)
             ? alarm
             : throw new InvalidDataException("the database is damaged: an alarm has neither a member nor a type");
 
-    /// <summary>Reads users or roles. etcd finds them by key and EtcdNet by name, so the two must be equal.</summary>
+    /// <summary>
+    /// Reads users or roles. etcd looks them up by row key and EtcdNet by the name in the value, so the key and the
+    /// name must be equal.
+    /// </summary>
     private IEnumerable<T> ReadNamed<T>(string bucket, MessageParser<T> parser, Func<T, ByteString> nameOf)
         where T : IMessage<T>
     {

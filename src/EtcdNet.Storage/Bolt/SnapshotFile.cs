@@ -8,7 +8,8 @@ namespace EtcdNet.Storage.Bolt;
 /// </summary>
 public sealed class SnapshotFile : IDisposable
 {
-    // Page sizes are multiples of this, so the remainder of the file length reveals a trailer.
+    // Every page size is a multiple of this, so a file length that leaves a remainder of 32 bytes indicates a SHA-256
+    // trailer.
     private const int SectorBytes = 512;
     private const int ChunkBytes = 1 << 20;
 

@@ -26,12 +26,12 @@ public static class V2Backup
     private const ulong UsedFlag = 2;
     private const int FlagBits = 2;
 
-    /// <summary>Returns the image of a store that is known to be empty and unused.</summary>
+    /// <summary>Returns the serialized form of an empty v2 store that no client has written to.</summary>
     public static V2Image Empty() => ImageOf(V2Store.Load(default), isUsed: false);
 
     /// <summary>
-    /// Returns the image of a store. "Used" means that a v2 client has written to the store, which is always assumed if
-    /// it has data.
+    /// Serializes a v2 store. The result is marked as used (written to by a v2 client) if <paramref name="isUsed"/> is
+    /// true or the store has data.
     /// </summary>
     public static V2Image ImageOf(V2Store store, bool isUsed) => new()
     {

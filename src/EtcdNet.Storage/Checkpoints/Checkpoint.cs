@@ -47,7 +47,8 @@ public sealed record Checkpoint
     public bool IsInstall { get; init; }
 
     /// <summary>
-    /// The raw CRC-32C register for each page from <see cref="BeginAddress"/> through <see cref="TailAddress"/>.
+    /// The CRC-32C of each hybrid log page from <see cref="BeginAddress"/> through <see cref="TailAddress"/>, without
+    /// the CRC's final inversion.
     /// </summary>
     public required IReadOnlyList<uint> PageChecksums { get; init; }
 

@@ -89,7 +89,7 @@ public sealed class CheckpointStore
     /// <summary>Removes every manifest, because the member replays the WAL from its first entry.</summary>
     public void AcceptNone()
     {
-        // Sequences begin at 1.
+        // Sequence numbers begin at 1, so every checkpoint is newer than 0.
         lock (_lock)
             RemoveNewerThan(0);
     }
@@ -119,7 +119,10 @@ public sealed class CheckpointStore
             _openGenerations.Remove(generation);
     }
 
-    /// <summary>Immediately removes a store that was never installed: the disk may be short of space.</summary>
+    /// <summary>
+    /// Removes a store that was created for a snapshot but never installed. It does so immediately, because the disk
+    /// may be short of space.
+    /// </summary>
     public void Abandon(ulong generation)
     {
         lock (_lock)
@@ -166,7 +169,8 @@ public sealed class CheckpointStore
         {
             if (_checkpoints is [var newest, ..] && newest.Generation > checkpoint.Generation)
             {
-                // The WAL is about to be reset to a leader's snapshot, so its checkpoint must never be discarded.
+                // A newer store has replaced this checkpoint's store, so the checkpoint is discarded. For a leader's
+                // snapshot that is an error, because the WAL is about to be reset to that snapshot.
                 return checkpoint.IsInstall
                     ? throw new InvalidOperationException($"store {checkpoint.Generation} is not the newest")
                     : null;

@@ -39,7 +39,8 @@ public sealed class DiskSpaceGuard(IDisk disk, IReadOnlyList<DiskReserve> reserv
     public bool HasRoom => FindShortage(0) is null;
 
     /// <summary>
-    /// Whether 1.5 times each reserve is free. If not, the member should reclaim space before it has to reject writes.
+    /// Whether the free space is at least 1.5 times the reserve on each file system. If not, the member should reclaim
+    /// space before it has to reject writes.
     /// </summary>
     public bool HasEnoughFreeSpace
     {
@@ -54,8 +55,8 @@ public sealed class DiskSpaceGuard(IDisk disk, IReadOnlyList<DiskReserve> reserv
     }
 
     /// <summary>
-    /// Describes the WAL's volume if it has less than one and a half times its reserve or its reserved inodes free.
-    /// Returns null otherwise. Always asks the file system.
+    /// Returns a shortage if the WAL's file system has less than 1.5 times the reserved bytes or inodes free, and null
+    /// otherwise. It always queries the file system instead of using cached figures.
     /// </summary>
     public DiskShortage? FindLowWalSpace()
     {
@@ -79,7 +80,10 @@ public sealed class DiskSpaceGuard(IDisk disk, IReadOnlyList<DiskReserve> reserv
     /// </summary>
     public bool HasBytes(long count) => disk.FreeBytes(reserves[0].Directory) >= count;
 
-    /// <summary>Returns the shortage that would exist after the in-flight bytes are written, or null.</summary>
+    /// <summary>
+    /// Returns the reserve that would fall short if <paramref name="bytesInFlight"/> more bytes were written, or null
+    /// if all reserves would stay intact.
+    /// </summary>
     public DiskShortage? FindShortage(long bytesInFlight)
     {
         lock (_lock)

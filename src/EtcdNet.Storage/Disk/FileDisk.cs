@@ -91,7 +91,8 @@ public abstract class FileDisk : IDisk
     /// </summary>
     internal Change BeginChange()
     {
-        // Increment before checking, so that a zero count after a failure guarantees that no change will follow.
+        // Count this change before checking for a failure. Then, once the disk has failed and the count is zero, no
+        // further change can start.
         Interlocked.Increment(ref _changes);
         try
         {
@@ -116,7 +117,10 @@ public abstract class FileDisk : IDisk
     /// <summary>Removes an empty directory. Does nothing if it does not exist.</summary>
     private protected abstract void DeleteEmptyDirectory(string path);
 
-    /// <summary>Returns a lock that is released once it is disposed and no change is in progress.</summary>
+    /// <summary>
+    /// Wraps a file lock that is already held. <paramref name="unlock"/> runs once the result is disposed and no change
+    /// to the disk is in progress.
+    /// </summary>
     private protected IDisposable Hold(Action unlock) => new FileLock(this, unlock);
 
     internal void ThrowIfFailed()

@@ -65,8 +65,8 @@ public interface IDisk
     bool HasRecordLock(string path);
 
     /// <summary>
-    /// Returns whether a directory is a symbolic link or a mount point. Its contents then do not move with its parent,
-    /// or survive its replacement.
+    /// Returns whether a directory is a symbolic link or a mount point. The contents of such a directory are stored
+    /// elsewhere, so renaming or replacing its parent does not move or remove them.
     /// </summary>
     bool IsLinkOrMountPoint(string directory);
 }

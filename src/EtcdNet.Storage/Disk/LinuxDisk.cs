@@ -123,7 +123,8 @@ internal sealed class LinuxDisk : FileDisk
 
     private static void Unlock(SafeFileHandle handle)
     {
-        // Closing is not enough: a child process that is just starting still has the descriptor.
+        // Unlock explicitly. Closing would not release the lock while a child process that is just starting still has a
+        // copy of the descriptor.
         _ = Native.Lock(handle, Native.LockRelease);
         handle.Dispose();
     }

@@ -25,8 +25,8 @@ internal sealed class LinuxDiskFile(FileDisk disk, string path, SafeFileHandle h
     public override void WriteOut(long offset, long length)
     {
         Disk.ThrowIfFailed();
-        // The kernel reports a disk error only once, so the next sync would miss one that is ignored here. Any other
-        // error means that the kernel or a sandbox does not offer this call, and the sync does all the work.
+        // Throw on a disk error: the kernel reports it only once, so the next sync would not see it. Any other error
+        // means that the kernel or a sandbox does not offer sync_file_range, and the next sync writes the data instead.
         if (Native.WriteOut(Handle, offset, length, Native.WriteOutAndWait) != 0
             && Marshal.GetLastPInvokeError()
                 is Native.ErrorInputOutput or Native.ErrorNoSpace or Native.ErrorQuotaExceeded)
@@ -78,7 +78,7 @@ internal sealed class LinuxDiskFile(FileDisk disk, string path, SafeFileHandle h
         return 0;
     }
 
-    // For file systems without fallocate.
+    // Reserves space by writing zeros, for file systems without fallocate.
     private bool TryFillWithZeros(long length)
     {
         byte[] zeros = new byte[ZeroBlockBytes];

@@ -26,7 +26,8 @@ internal sealed class PortableDisk : FileDisk
     /// <inheritdoc/>
     public override IDiskFile Open(string path, DiskOpenMode mode)
     {
-        // On Unix, .NET takes a shared flock on every file that it opens, which our own lock would reject.
+        // Reuse the stream of a file that this process has locked. On Unix, .NET takes a shared flock on every file
+        // that it opens, which would conflict with our exclusive lock.
         if (mode == DiskOpenMode.Read && s_locked.TryGetValue(Path.GetFullPath(path), out FileStream? locked))
             return new PortableDiskFile(this, path, locked, leaveOpen: true);
         using Change change = mode == DiskOpenMode.Read ? default : BeginChange();
@@ -52,7 +53,7 @@ internal sealed class PortableDisk : FileDisk
     /// <inheritdoc/>
     public override void CreateDirectory(string path) => Apply("mkdir", path, () =>
     {
-        // .NET would create the parents too, and so hide a volume that is not mounted.
+        // Require the parent to exist. .NET would create it, which would hide the fact that a volume is not mounted.
         string? parent = Path.GetDirectoryName(Path.TrimEndingDirectorySeparator(Path.GetFullPath(path)));
         if (parent is not null && !Directory.Exists(parent))
             throw new DirectoryNotFoundException($"{parent} does not exist");
@@ -129,7 +130,7 @@ internal sealed class PortableDisk : FileDisk
         }
     }
 
-    /// <summary>NTFS and APFS have no fixed number of inodes.</summary>
+    /// <summary>Reports no limit, because NTFS and APFS have no fixed number of inodes.</summary>
     public override long FreeFiles(string directory) => long.MaxValue;
 
     /// <inheritdoc/>
@@ -163,7 +164,10 @@ internal sealed class PortableDisk : FileDisk
         });
     }
 
-    /// <summary>etcd holds its WAL with flock on macOS, and keeps it open for writing on Windows.</summary>
+    /// <summary>
+    /// Returns whether the file cannot be opened exclusively. That detects a running etcd, which holds its WAL with
+    /// flock on macOS and keeps it open for writing on Windows.
+    /// </summary>
     public override bool HasRecordLock(string path)
     {
         using FileStream? stream = TryOpenExclusively(path, FileMode.Open, FileAccess.Read);
@@ -226,7 +230,9 @@ internal sealed class PortableDisk : FileDisk
         IsOpenElsewhere(error) || (OperatingSystem.IsWindows() && (error is UnauthorizedAccessException
             || FileErrors.CodeOf(error) is WindowsAccessDenied or WindowsDirectoryNotEmpty));
 
-    /// <summary>Repeats an operation while it fails for a temporary reason, without having changed anything.</summary>
+    /// <summary>
+    /// Retries an operation that fails for a temporary reason. The failed attempt must not have changed anything.
+    /// </summary>
     private static void Retry(Action operation, Func<Exception, bool> isBusy)
     {
         long started = Environment.TickCount64;

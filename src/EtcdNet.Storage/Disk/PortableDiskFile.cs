@@ -29,7 +29,7 @@ internal sealed class PortableDiskFile(FileDisk disk, string path, FileStream st
 
     public override void DropCache(long offset)
     {
-        // .NET has no such call.
+        // .NET has no API for evicting a file from the page cache.
     }
 
     /// <summary>

@@ -21,7 +21,8 @@ internal static partial class PosixSync
     /// <exception cref="IOException">The sync failed.</exception>
     public static void File(SafeFileHandle file)
     {
-        // The fsync of macOS does not flush the drive's cache, so it is only for file systems without F_FULLFSYNC.
+        // On macOS, fsync does not flush the drive's cache. Use F_FULLFSYNC, and fall back to fsync only on file
+        // systems that do not support it.
         int error = OperatingSystem.IsMacOS() ? ErrorOf(() => Control(file, FullSyncOfMacOS)) : 0;
         if (!OperatingSystem.IsMacOS() || s_fullSyncUnsupported.Contains(error))
             error = ErrorOf(() => Sync(file));

@@ -11,7 +11,10 @@ internal static class SystemFiles
         ".DS_Store", "desktop.ini", "Thumbs.db", "System Volume Information", "$RECYCLE.BIN",
     };
 
-    /// <summary>Whether a name is one of them. macOS archives the attributes of NAME as <c>._NAME</c>.</summary>
+    /// <summary>
+    /// Whether a name is that of a system file. This includes <c>._NAME</c>, in which macOS archives the attributes of
+    /// NAME.
+    /// </summary>
     public static bool Contains(string name) =>
         s_names.Contains(name) || name.StartsWith("._", StringComparison.Ordinal);
 }

@@ -146,10 +146,11 @@ public sealed class DataDirectorySwap : IDisposable
     {
         if (LogDirectory is { } log)
             WalLocation.Move(_disk, Path.Combine(Staging, "member"), log);
-        // Tokens of a member that used the directory earlier must not be valid for this one.
+        // Auth tokens of a member that used the directory earlier must not be valid for the imported member.
         LegacyLayout.RemoveTokens(_disk, _root);
         string kept = DirectoryLayout.PrepareKeptMember(_disk, _root);
-        // An etcd that is started between the two renames would bootstrap an empty store.
+        // Keep etcd from starting. Between moving its member directory away and moving the new one into place, etcd
+        // would find no member and bootstrap an empty store.
         EtcdGuard.Block(_disk, _root);
         _disk.Replace(Whole, "This member is complete and is about to replace etcd's.\n"u8);
         _disk.RenameDurably(Member, kept);
@@ -243,7 +244,9 @@ public sealed class DataDirectorySwap : IDisposable
         EtcdWalReader.IsFile(name) || name.EndsWith(".tmp", StringComparison.Ordinal)
         || name.EndsWith(".broken", StringComparison.Ordinal) || name is "lock";
 
-    /// <summary>Whether an entry of the WAL directory belongs to neither etcd's WAL nor the new one.</summary>
+    /// <summary>
+    /// Whether an entry of the WAL directory stays in place, because it is part of neither etcd's WAL nor the new WAL.
+    /// </summary>
     private static bool StaysInLog(string name) =>
         name[0] == '.' || name is "lost+found" or StagingName || EtcdGuard.IsFile(name, EtcdGuard.WalFileName)
         || name.StartsWith(DirectoryLayout.KeptWalName, StringComparison.Ordinal);

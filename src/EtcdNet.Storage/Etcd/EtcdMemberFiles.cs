@@ -109,8 +109,9 @@ public sealed class EtcdMemberFiles : IDisposable
     }
 
     /// <summary>
-    /// Checks that the database matches the WAL. If etcd stopped while installing a leader's snapshot, the WAL already
-    /// depends on the received database, so that file is used instead.
+    /// Checks that the database's applied index lies between the WAL's newest snapshot and its last entry. If etcd
+    /// stopped while installing a leader's snapshot, <c>db</c> is too old, so the database that was received from the
+    /// leader is used instead.
     /// </summary>
     private void FitToLog()
     {

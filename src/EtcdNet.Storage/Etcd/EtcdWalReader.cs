@@ -20,7 +20,7 @@ public sealed class EtcdWalReader
     private readonly string _directory;
     private readonly (string Name, ulong Sequence, ulong FirstIndex)[] _files;
 
-    // The commit index that Summarize found, or 0 if the newest snapshot covers it.
+    // The commit index that Summarize found, or 0 if it is not above the index of the newest snapshot.
     private ulong _commitAfterSnapshot;
 
     /// <summary>Lists the WAL files in a directory.</summary>
@@ -75,7 +75,8 @@ public sealed class EtcdWalReader
         });
         if (metadata is not { } identity)
             throw records.Damaged("it has no metadata record");
-        // An uncommitted snapshot was never installed: etcd stopped between writing it and the hard state.
+        // Ignore snapshots above the commit index. They were never installed: etcd stopped after writing the snapshot
+        // record and before writing the hard state.
         var summary = new EtcdWalSummary(identity, state, [.. snapshots.Where(mark => mark.Index <= state.Commit)], last, records.IsTorn);
         if (summary.Snapshots.Any(mark => mark.Term > state.Term))
             throw records.Damaged($"it refers to a snapshot with a term higher than its last term {state.Term}");
@@ -211,7 +212,7 @@ public sealed class EtcdWalReader
     }
 }
 
-/// <summary>Selects WAL entries.</summary>
+/// <summary>Returns whether the data of a WAL entry should be loaded.</summary>
 public delegate bool EntryFilter(EntryType type, ulong index, ReadOnlySpan<byte> data);
 
 /// <summary>The contents of an etcd WAL other than its entries.</summary>

@@ -121,9 +121,9 @@ internal sealed class EtcdWalRecords(IDisk disk, IReadOnlyList<string> paths)
     }
 
     /// <summary>
-    /// Returns whether a record that extends past the end of the file is a torn write. A corrupted length prefix looks
-    /// the same, and etcd would truncate the WAL there. This method detects that case, because such a prefix disagrees
-    /// with the data length inside the record.
+    /// Returns whether a record that extends past the end of the file is a torn write. A corrupted length prefix has
+    /// the same symptom, and etcd would truncate the WAL there. This method returns false in that case, which it
+    /// recognizes because the prefix disagrees with the data length inside the record.
     /// </summary>
     private bool IsInterrupted(WalSegmentWindow window, long length, long bytes)
     {

@@ -37,7 +37,10 @@ public sealed class Checkpointer : IDisposable
     /// <summary>Whether a checkpoint is in progress.</summary>
     public bool IsRunning => !Volatile.Read(ref _running).IsCompleted;
 
-    /// <summary>Whether a caller is waiting for the checkpoint, which disables throttling. Any thread.</summary>
+    /// <summary>
+    /// Whether a caller is waiting for the checkpoint. If so, its I/O runs without pauses. Any thread may use this
+    /// property.
+    /// </summary>
     public bool IsUrgent
     {
         get => _backend.Device.IsUrgent;
@@ -112,8 +115,9 @@ public sealed class Checkpointer : IDisposable
     }
 
     /// <summary>
-    /// Reads the records back. This takes much more CPU time than a put, so it runs at low priority until the
-    /// checkpoint becomes urgent. A thread cannot regain its priority, so the low-priority part has its own thread.
+    /// Reads the records back and verifies them. This takes much more CPU time than writing them, so it runs at low
+    /// priority until the checkpoint becomes urgent. A thread cannot regain its priority, so the low-priority work has
+    /// its own thread.
     /// </summary>
     private uint[] Verify(long begin, long tail)
     {

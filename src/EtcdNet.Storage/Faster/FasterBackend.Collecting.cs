@@ -10,7 +10,7 @@ namespace EtcdNet.Storage.Faster;
 /// <summary>Returns whether the key index still refers to a revision. The bytes are the serialized KeyValue.</summary>
 public delegate bool RecordLiveness(Revision revision, ReadOnlySpan<byte> keyValue);
 
-/// <summary>The result of one collection step.</summary>
+/// <summary>The result of one call to <c>CollectStep</c>, which collects at most one page.</summary>
 /// <param name="ScannedBytes">
 /// The bytes removed from the start of the hybrid log. 0 means that nothing can be collected until the next flush.
 /// </param>
@@ -57,8 +57,8 @@ public sealed partial class FasterBackend
     }
 
     /// <summary>
-    /// Pads the current page so that it can be collected as soon as it is written. The padding consists of parts of
-    /// nonexistent records, which all readers skip. Writer thread only.
+    /// Pads the current page so that it can be collected as soon as it is written. The padding consists of dummy
+    /// records that lack their first part, so all readers skip them as incomplete. Writer thread only.
     /// </summary>
     public void EndPage()
     {
@@ -132,15 +132,16 @@ public sealed partial class FasterBackend
             return 0;
         stored.CopyTo(_scratch);
         // A dead put must not outlive its tombstone, or recovery would treat it as live. The put can be located after
-        // the tombstone if it was moved while it was still history. So a dead tombstone is copied to the tail once
-        // more. When it is visited again, all the puts that it deleted have been dropped.
+        // the tombstone if collection moved it before it was compacted. So a dead tombstone is copied to the tail once
+        // more. When collection reaches that copy, all the puts that it deleted have been dropped.
         if (!live)
             RecordCodec.KeepOnceMore(_scratch.AsSpan(0, stored.Length), key.Revision, key.Part);
         Append(key, _scratch.AsSpan(0, stored.Length));
         return RecordSize.OfPart(stored.Length - RecordCodec.HeaderBytes);
     }
 
-    // All parts of a large record share one liveness check, which needs the complete value.
+    // Returns whether a record is live. A large record is split into parts and the check needs the complete value, so
+    // the parts are assembled once and the result is reused for each of them.
     private bool IsLive(RevisionKey key, ReadOnlySpan<byte> stored, RecordLiveness isLive)
     {
         if (RecordCodec.Parts(stored) == 1)

@@ -121,8 +121,8 @@ public sealed partial class FasterBackend : IBackend, IRecordSource, IDisposable
             reader = NewReader();
         try
         {
-            // Collection drops the parts of a dead record one at a time, so a missing part need not be corruption. Only
-            // the caller knows whether the record should be live.
+            // A large record is stored in parts. Collection drops the parts of a dead record one at a time, so a
+            // missing part need not be corruption. Only the caller knows whether the record should be live.
             bool found = TryReadParts(reader, revision, destination, out info, out int missing);
             return found || missing == 0 ? found : throw new RecordMissingException(revision);
         }
@@ -268,7 +268,8 @@ public sealed partial class FasterBackend : IBackend, IRecordSource, IDisposable
         WriteBehind();
     }
 
-    // Flushes in small steps. Otherwise FASTER writes each full 4 MiB page at once while the writer waits.
+    // Starts a flush whenever WriteBytes have been appended since the last one. Otherwise FASTER writes each full 4 MiB
+    // page at once while the writer waits.
     private void WriteBehind()
     {
         long tail = TailAddress;
@@ -313,7 +314,8 @@ public sealed partial class FasterBackend : IBackend, IRecordSource, IDisposable
         return true;
     }
 
-    // Collection may move a record during the read. That also changes the begin address, which triggers a retry.
+    // Reads one part of a record (large records are split into parts). Collection may move the record during the read.
+    // It then also advances the log's begin address, so a failed read is retried if that address changed.
     private bool ReadPart(StoreReader reader, Revision revision, int part, IBufferWriter<byte>? destination = null)
     {
         long begin;

@@ -7,8 +7,9 @@ namespace EtcdNet.Storage.Faster;
 public sealed record FasterOptions
 {
     /// <summary>
-    /// log2 of the page size. The default is 4 MiB. The minimum is 21, because a 1 MiB record part must fit. At that
-    /// size, values of 1.5 MB leave a quarter of each page empty.
+    /// log2 of the page size. The default is 22 (4 MiB). The minimum is 21 (2 MiB), because large records are split
+    /// into parts of 1 MiB, and a part must fit in a page with its headers. With 2 MiB pages, values of 1.5 MB leave a
+    /// quarter of each page empty.
     /// </summary>
     public int PageBits { get; init; } = 22;
 

@@ -26,14 +26,14 @@ internal sealed class HybridLogTotals
         PaddingBytes += address - previousEnd;
     }
 
-    /// <summary>Subtracts a record that collection has passed.</summary>
+    /// <summary>Subtracts a record that collection has removed from the start of the log.</summary>
     internal void Remove(in RevisionKey key)
     {
         if (key.Part == 0)
             Records--;
     }
 
-    /// <summary>Subtracts the padding that collection has passed.</summary>
+    /// <summary>Subtracts the padding below an address, once collection has advanced to that address.</summary>
     internal void RemovePaddingBelow(long address)
     {
         while (_gaps.TryPeek(out (long End, long Bytes) gap) && gap.End <= address)

@@ -68,8 +68,7 @@ internal sealed class IndexPage
     }
 
     /// <summary>
-    /// Distributes the records at or after an address between two pages, by the lowest hash bit that they do not all
-    /// share.
+    /// Copies the records at or after an address into two pages. Hash bit number <see cref="Depth"/> selects the page.
     /// </summary>
     internal void CopyFrom(long address, IndexPage withoutBit, IndexPage withBit)
     {

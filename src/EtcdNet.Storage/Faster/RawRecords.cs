@@ -33,7 +33,7 @@ internal ref struct RawRecords(StoreDevice device, Span<byte> bytes, long addres
     /// <summary>The address of the current record.</summary>
     public long Address { get; private set; }
 
-    /// <summary>The stored bytes of the current record.</summary>
+    /// <summary>The value of the current record as stored: its checksum, flags and payload.</summary>
     public ReadOnlySpan<byte> Stored { get; private set; }
 
     /// <summary>

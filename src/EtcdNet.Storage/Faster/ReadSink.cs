@@ -12,11 +12,12 @@ internal sealed class ReadSink
 
     internal bool Found { get; set; }
 
-    /// <summary>Whether the part that was found has a valid checksum.</summary>
+    /// <summary>Whether the record that was found (or the part, if the record is split) has a valid checksum.</summary>
     internal bool IsValid { get; private set; }
 
     /// <summary>
-    /// The destination for the payload of a valid part. If it is null, the payload stays in <see cref="Bytes"/>.
+    /// The buffer that receives the payload if its checksum is valid. If this is null, the payload stays in
+    /// <see cref="Bytes"/>.
     /// </summary>
     internal IBufferWriter<byte>? Target { get; set; }
 
@@ -48,7 +49,7 @@ internal sealed class ReadSink
 
         Keep(stored[..RecordCodec.HeaderBytes]);
         ReadOnlySpan<byte> bytes = stored[RecordCodec.HeaderBytes..];
-        // The first part reserves space for all parts.
+        // For the first part of a split record, request space for all parts, so that the target grows only once.
         int room = key.Part == 0 && RecordCodec.Parts(stored) > 1 ? RecordCodec.Parts(stored) * RecordCodec.PartBytesMax : bytes.Length;
         bytes.CopyTo(Target.GetSpan(room));
         Target.Advance(bytes.Length);

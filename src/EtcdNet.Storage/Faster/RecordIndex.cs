@@ -7,7 +7,7 @@ namespace EtcdNet.Storage.Faster;
 /// </summary>
 internal sealed class RecordIndex
 {
-    // Enough for tens of billions of records.
+    // The maximum number of hash bits that select a page. It is enough for tens of billions of records.
     private const int DepthMax = 24;
 
     private IndexPage[] _directory = [new()];
@@ -35,7 +35,10 @@ internal sealed class RecordIndex
         }
     }
 
-    /// <summary>The address that a new record <see cref="RecordLinks">links to</see>. Writer thread only.</summary>
+    /// <summary>
+    /// Returns the hash chain link for a new record (see <see cref="RecordLinks"/>): the address of the newest
+    /// uncollected record whose hash has the same bits under the mask, or <c>RecordLinks.None</c>. Writer thread only.
+    /// </summary>
     internal long LinkOf(ulong hash, ulong mask)
     {
         long address = PageOf(hash).Find(hash, mask, long.MaxValue).Address;

@@ -13,8 +13,8 @@ internal static class RecordLinks
     internal const long None = 1;
 
     /// <summary>
-    /// The bits of <see cref="RevisionKey.Hash"/> that linked records always share. They correspond to a 2 MiB FASTER
-    /// index.
+    /// The bits of <see cref="RevisionKey.Hash"/> that all records of a hash chain share. They are the bits that a
+    /// FASTER index of 2 MiB uses to select an entry.
     /// </summary>
     internal const ulong MaskMin = (1UL << (RevisionKey.TagBits + 15)) - 1;
 
@@ -22,7 +22,8 @@ internal static class RecordLinks
     private const int BucketBytes = 64;
 
     /// <summary>
-    /// Returns the hash bits that linked records share, given the number of live records when the store was opened.
+    /// Returns a mask of the hash bits that the records of a hash chain share. More live records at the time the store
+    /// is opened mean a larger FASTER index, and so a wider mask.
     /// </summary>
     internal static ulong MaskFor(long liveRecords)
     {

@@ -4,7 +4,9 @@ using FASTER.core;
 
 namespace EtcdNet.Storage.Faster;
 
-/// <summary>The key of one part of a record: 16 bytes.</summary>
+/// <summary>
+/// The 16-byte key in the hybrid log: a revision and a part number. Large records are split into several parts.
+/// </summary>
 [StructLayout(LayoutKind.Sequential, Pack = 1, Size = Bytes)]
 internal struct RevisionKey(Revision revision, int part)
 {

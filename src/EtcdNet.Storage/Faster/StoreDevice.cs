@@ -25,7 +25,8 @@ internal sealed class StoreDevice : StorageDeviceBase
     private readonly WriteOutQueue _writeOut;
     private DiskFailedException? _failure;
 
-    // FASTER cannot be notified of a failed read, so its caller checks this afterwards. All reads are synchronous.
+    // The calling thread's first failed read. FASTER cannot be notified of a failed read, so the code that called
+    // FASTER checks this afterwards. A thread-static field works because all reads are synchronous.
     [ThreadStatic]
     private static StoreCorruptedException? t_readFailure;
     private readonly Func<bool> _isUrgent;
@@ -60,7 +61,8 @@ internal sealed class StoreDevice : StorageDeviceBase
     internal Func<long> FinalUntil { get; set; } = static () => 0;
 
     /// <summary>
-    /// Called once, on the failing thread, when a write fails. The writer may be blocked on that write.
+    /// Called once, on the failing thread, when a file write fails. The store's writer thread may be blocked waiting
+    /// for that write, and so cannot report the failure itself.
     /// </summary>
     internal Action<DiskFailedException>? Failed { get; set; }
 
@@ -183,9 +185,9 @@ internal sealed class StoreDevice : StorageDeviceBase
     }
 
     /// <summary>
-    /// Frees the space below an address. It deletes complete files and punches a hole at the start of the next one,
-    /// because a store that was created on a larger disk may have files larger than the free space. Checkpointer thread
-    /// only.
+    /// Frees the space below an address. It deletes the files that lie entirely below the address, and punches a hole
+    /// at the start of the next file. Deleting alone is not enough: the file size is fixed when a store is created, and
+    /// may exceed the free space if the store has moved to a smaller disk. Checkpointer thread only.
     /// </summary>
     /// <param name="address">The start of the oldest needed page. Recovery reads complete pages.</param>
     internal void RemoveBelow(long address)
@@ -270,11 +272,11 @@ internal sealed class StoreDevice : StorageDeviceBase
         if (start >= end || !_files.TryGetValue(segment, out IDiskFile? file))
             return;
         long offset = start - ((long)segment << SegmentBits);
-        // Drop the checksums first, as RemoveBelow does for files.
+        // Drop the checksums first, so that a concurrent reader does not report the hole as corruption.
         _checksums.Forget(segment, offset, end - start);
         if (!file.TryPunchHoleInSteps(offset, end - start, _isUrgent))
             return;
-        // Journaling file systems reuse freed blocks only after the journal is committed.
+        // Sync to make the space available: journaling file systems reuse freed blocks only after a journal commit.
         file.Sync();
         _holeEnd = end;
     }

@@ -12,7 +12,7 @@ namespace EtcdNet.Storage.Faster;
 /// </summary>
 internal sealed class StoreFileRecords(StoreDevice device, Checkpoint checkpoint, FasterBackend backend) : IRecordSource
 {
-    /// <summary>Receives one part of a record.</summary>
+    /// <summary>Receives a record, or one part of it if the record is large and was split into parts.</summary>
     internal delegate void PartVisitor(in RawRecords record);
 
     /// <inheritdoc/>
@@ -22,7 +22,9 @@ internal sealed class StoreFileRecords(StoreDevice device, Checkpoint checkpoint
         Walk(device, checkpoint, (in record) => Visit(record, assembled, visitor));
     }
 
-    /// <summary>Visits all record parts in address order.</summary>
+    /// <summary>
+    /// Visits a checkpoint's records in address order. Each part of a split record is visited separately.
+    /// </summary>
     /// <exception cref="StoreCorruptedException">A part is corrupt.</exception>
     internal static void Walk(StoreDevice device, Checkpoint checkpoint, PartVisitor visitor)
     {

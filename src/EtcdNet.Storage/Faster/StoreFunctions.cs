@@ -23,7 +23,8 @@ internal sealed class StoreFunctions : FunctionsBase<RevisionKey, SpanByte, Empt
     public override bool SingleWriter(
         ref RevisionKey key, ref Empty input, ref SpanByte src, ref SpanByte dst, ref Empty output, ref UpsertInfo upsertInfo, WriteReason reason)
     {
-        // dst points into the hybrid log, directly after the record's info word and key.
+        // Set the hash chain link in the record's info word (FASTER's 8-byte header). dst points into the hybrid log,
+        // directly after that word and the key.
         Unsafe.As<SpanByte, RecordInfo>(ref Unsafe.SubtractByteOffset(ref dst, RawRecords.LengthOffset)).PreviousAddress = Link;
         WrittenAt = upsertInfo.Address;
         if (HeaderOfPart == 0)
@@ -40,7 +41,7 @@ internal sealed class StoreFunctions : FunctionsBase<RevisionKey, SpanByte, Empt
         return true;
     }
 
-    // Returns the payload without touching the memory before it.
+    // Returns the payload without reading the source's first 8 bytes, which lie outside the payload's buffer.
     private static unsafe ReadOnlySpan<byte> SourceBytes(in SpanByte source) =>
         new(source.ToPointer() + RecordCodec.HeaderBytes, source.Length - RecordCodec.HeaderBytes);
 

@@ -30,7 +30,9 @@ internal sealed class StoreReader : IDisposable
     /// <summary>The FASTER callbacks of this session.</summary>
     internal StoreFunctions Functions { get; } = new();
 
-    /// <summary>Reads one part into <see cref="Sink"/>.</summary>
+    /// <summary>
+    /// Reads a record, or one part of a split record, into <see cref="Sink"/>. Returns whether it was found.
+    /// </summary>
     internal bool Read(RevisionKey key)
     {
         try
@@ -52,7 +54,8 @@ internal sealed class StoreReader : IDisposable
         _sink.RecordCopier = taker;
         try
         {
-            // All reads share one entry into FASTER's epoch, because entering costs as much as a read.
+            // Enter FASTER's epoch (its guard for in-memory pages) once for consecutive reads from memory, because
+            // entering costs as much as a read.
             for (int taken = 0; taken < revisions.Length; taken++)
             {
                 var key = new RevisionKey(revisions[taken], 0);
@@ -87,7 +90,8 @@ internal sealed class StoreReader : IDisposable
             return false;
         if (!_isInEpoch && place.Address >= _log.HeadAddress)
             EnterEpoch();
-        // A page that is above the head address now stays in memory until this thread leaves the epoch.
+        // Read the head address (the lowest address in memory) again. Once this thread is inside FASTER's epoch, the
+        // pages at or above that address stay in memory until it leaves.
         long head = _log.HeadAddress;
         if (!_isInEpoch || place.Address < head)
         {
@@ -123,7 +127,8 @@ internal sealed class StoreReader : IDisposable
             }
             catch (DiskFailedException)
             {
-                // The device has already reported the failure, and the data that was read is valid.
+                // Leaving the epoch flushed a page and the flush failed, so the thread is still inside. Do not rethrow:
+                // the device has already reported the failure, and the data that was read is valid.
                 _isInEpoch = true;
             }
         }

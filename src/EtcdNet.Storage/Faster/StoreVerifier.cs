@@ -62,7 +62,7 @@ internal sealed class StoreVerifier
     {
         long end = Math.Min(tail, ((_until >> _pageBits) + 1) << _pageBits);
         long next = ReadChunk(end, learn);
-        // A record may be longer than the buffer.
+        // No progress means that the next record is longer than the buffer, so double the buffer.
         if (next == _until)
             _chunk = new byte[2 * _chunk.Length];
         _until = next;

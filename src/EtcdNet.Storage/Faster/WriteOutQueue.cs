@@ -42,8 +42,8 @@ internal sealed class WriteOutQueue(Action<DiskFailedException> failed) : IDispo
     }
 
     /// <summary>
-    /// Waits until the current writeback step has reported any failure. The kernel reports each error only once per
-    /// open file, so a concurrent sync can miss it. A successful sync counts only after this call.
+    /// Waits until the writeback call in progress has returned and reported any failure. The kernel reports each error
+    /// only once per open file, so a concurrent sync can miss it. Trust a successful sync only after this call.
     /// </summary>
     internal void WaitForReport()
     {

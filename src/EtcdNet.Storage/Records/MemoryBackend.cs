@@ -20,7 +20,7 @@ public sealed class MemoryBackend : IBackend, IRecordSource
     /// <inheritdoc/>
     public long SizeInUseInBytes => Interlocked.Read(ref _sizeInUse);
 
-    /// <summary>Number of records that are not released.</summary>
+    /// <summary>The number of live records, which are those that compaction has not released.</summary>
     public int Count => _records.Count;
 
     /// <inheritdoc/>

@@ -48,7 +48,7 @@ internal static class RecordCodec
         return crc;
     }
 
-    /// <summary>True when the stored part carries the right checksum.</summary>
+    /// <summary>Returns whether a stored record, or one part of a split record, matches its checksum.</summary>
     internal static bool IsValid(ReadOnlySpan<byte> stored, Revision revision, int part) =>
         stored.Length >= HeaderBytes && Crc(stored) == Checksum(revision, part, Flags(stored), stored[HeaderBytes..]);
 
@@ -59,7 +59,10 @@ internal static class RecordCodec
     /// <summary>Returns whether <see cref="KeepOnceMore"/> has marked this dead tombstone.</summary>
     internal static bool IsKeptOnceMore(ReadOnlySpan<byte> stored) => (Flags(stored) & KeptOnceMoreFlag) != 0;
 
-    /// <summary>Marks the copy of a dead tombstone, so that the next collection may drop it.</summary>
+    /// <summary>
+    /// Flags a dead tombstone that collection is copying to the tail, and updates its checksum. Collection drops a
+    /// flagged tombstone when it reaches it again.
+    /// </summary>
     internal static void KeepOnceMore(Span<byte> stored, Revision revision, int part)
     {
         uint flags = Flags(stored) | KeptOnceMoreFlag;

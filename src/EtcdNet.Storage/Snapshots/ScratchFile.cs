@@ -11,11 +11,15 @@ internal static class ScratchFile
 {
     private const double FreeSpaceShare = 0.9;
 
-    // How far a file may exceed its declared size. bbolt grows its file 16 MiB ahead of the pages that it uses.
+    // How far a database file may exceed the size in its meta pages. bbolt grows its file 16 MiB ahead of the pages
+    // that it uses.
     private const long DatabaseSlackBytes = 64L << 20;
     private const long ArchiveSlackBytes = 1L << 20;
 
-    /// <summary>Reads the bytes that identify a format, however short the individual reads are.</summary>
+    /// <summary>
+    /// Reads the first bytes of a stream, which identify its format. Returns fewer than <c>HeadBytes</c> only if the
+    /// stream ends.
+    /// </summary>
     public static byte[] ReadHead(Stream source)
     {
         byte[] head = new byte[SnapshotFormats.HeadBytes];

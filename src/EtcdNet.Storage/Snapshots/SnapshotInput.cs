@@ -73,7 +73,8 @@ public static class SnapshotInput
         using var content = new DecompressedStream(
             new GZipStream(file, CompressionMode.Decompress, leaveOpen: true), "the gzip data");
         byte[] head = ScratchFile.ReadHead(content);
-        // GZipStream reports truncated input as a normal end of stream. A truncated database is detected by its size.
+        // GZipStream reports truncated input as a normal end of stream, so empty content may mean truncation. If some
+        // content was read, truncation is detected later from the database's size.
         if (head.Length == 0)
             throw new InvalidDataException("the gzip file is truncated, or its content is empty");
         return ScratchFile.Copy(head, content, subject, scratchDirectory, file.Length);

@@ -37,7 +37,8 @@ public sealed partial class Wal
     }
 
     /// <summary>
-    /// Opens a WAL that was already read for appending. This is the first change to its directory during startup.
+    /// Opens a WAL for appending, after <paramref name="reader"/> has read it. Startup does not modify the WAL
+    /// directory before this call.
     /// </summary>
     internal static Wal Resume(IDisk disk, string directory, WalReader reader, WalContents contents, WalOptions options)
     {
@@ -67,7 +68,7 @@ public sealed partial class Wal
         }
     }
 
-    // Header, metadata and hard state are synced before the file gets its final name.
+    // Creates a segment. Its header, metadata and hard state are synced before the file gets its final name.
     private static (WalSegment Segment, string Name) Begin(
         IDisk disk, string directory, WalSegmentPreallocator maker, int bytesMin, WalMetadata metadata,
             HardState hardState,

@@ -133,8 +133,8 @@ public sealed partial class Wal : IDisposable
 
     /// <summary>
     /// Removes the segments whose entries are all below an index. Pass the applied index of the older checkpoint plus
-    /// one. Segments that <see cref="Holds"/> retains are removed by the first call after the hold has moved on or
-    /// ended, whatever index that call passes.
+    /// one. A segment that a hold in <see cref="Holds"/> still needs is kept. It is removed by the first call after the
+    /// hold has advanced or ended, whatever index that call passes.
     /// </summary>
     /// <returns>The number of segments removed or queued for removal (see <see cref="IsReleasing"/>).</returns>
     public int ReleaseBefore(ulong index)
@@ -296,7 +296,8 @@ public sealed partial class Wal : IDisposable
         }
     }
 
-    // Skips the capacity check, so that a segment's final frame can use the reserved space. Zeroes the padding.
+    // Reserves buffer space for a frame and zeroes its padding. It does not check that the frame fits in the segment,
+    // so that a seal or close frame can use the segment's last ReservedBytes.
     private Span<byte> ReserveInBuffer(int payloadBytes)
     {
         Span<byte> frame = ReserveBytes(WalFrame.SizeOf(payloadBytes));

@@ -73,8 +73,8 @@ internal static class WalFrame
         BinaryPrimitives.ReadUInt32LittleEndian(frame[CrcOffset..]) == Checksum(frame, seed);
 
     /// <summary>
-    /// Verifies a frame's CRC from its first <see cref="BytesMin"/> bytes and the precomputed checksums of the
-    /// surrounding data.
+    /// Verifies a frame's CRC without reading the entire frame. It needs only the first <see cref="BytesMin"/> bytes,
+    /// and derives the CRC of the rest from <paramref name="checksums"/>.
     /// </summary>
     internal static bool IsValid(ReadOnlySpan<byte> beginning, int frameBytes, PartChecksums checksums, long at, uint seed) =>
         BinaryPrimitives.ReadUInt32LittleEndian(beginning[CrcOffset..]) == ~checksums.Update(~Checksum(beginning[..BytesMin], seed), at + BytesMin, at + frameBytes);

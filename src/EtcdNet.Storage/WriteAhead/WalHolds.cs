@@ -105,7 +105,7 @@ public sealed class WalHolds
     private int CountReleasable()
     {
         ulong held = _holds.Count > 0 ? _holds.Min(static hold => hold.From) : ulong.MaxValue;
-        // Entries before a leader's snapshot cannot be read, so they are not held.
+        // Entries before a leader's snapshot can no longer be read, so a hold does not keep their segments.
         return CountBefore(Math.Min(_neededByCheckpoints, Math.Max(held, _index.FirstIndex)));
     }
 

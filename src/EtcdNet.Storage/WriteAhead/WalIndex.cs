@@ -24,7 +24,7 @@ internal sealed class WalIndex
     private readonly Lock _gate = new();
     private readonly List<(ulong Index, string Segment, long Offset)> _positions = [];
 
-    // Only the writing thread uses these two.
+    // Only the writing thread uses _newest and _lastAdded.
     private (string? Segment, long Offset) _newest;
     private ulong _lastAdded;
     private ulong _lastDurable;

@@ -82,7 +82,8 @@ internal sealed class WalReader(IDisk disk, string directory, ulong fromIndex)
         string path = Path.Combine(directory, Segments[^1].Name);
         IDiskFile file = disk.Open(path, DiskOpenMode.ReadWrite);
         file.DropCache(_unsyncedTail.Bytes.IsEmpty ? _tail.End : _unsyncedTail.Start);
-        // After a power loss here, each sector has its old or its rewritten contents. At worst that is a torn batch.
+        // Rewriting the unsynced frames is safe. After a power loss during the write, each sector has its old or its
+        // rewritten contents, which at worst looks like a torn final write.
         if (!_unsyncedTail.Bytes.IsEmpty)
             file.Write(_unsyncedTail.Start, _unsyncedTail.Bytes);
         if (_tornBytes > 0)
@@ -97,7 +98,8 @@ internal sealed class WalReader(IDisk disk, string directory, ulong fromIndex)
         if (_hardState.Commit > _last)
             throw Damaged(Segments[^1].Name, _tail.End,
                 $"commit index {_hardState.Commit} exceeds the last entry {_last}");
-        // If a batch was torn before its hard state, take the term from the entries. No vote was sent in that term.
+        // A torn write may have stored entries but not the hard state after them. In that case, take the term from the
+        // last entry. The member cannot have sent a vote in a term that it had not stored.
         ulong lastTerm = _entries.Count > 0 ? _entries[^1].Term : 0;
         if (lastTerm > _hardState.Term)
             _hardState = new HardState(lastTerm, 0, _hardState.Commit);

@@ -5,11 +5,15 @@ namespace EtcdNet.Storage.WriteAhead;
 /// <summary>The segment that is being appended to. It tracks the written and the synced length.</summary>
 internal sealed class WalSegment : IDisposable
 {
-    /// <summary>How many bytes one sync zeroes in advance. This takes about 2 ms on a slow disk.</summary>
+    /// <summary>
+    /// How many bytes after the end of the log <c>ZeroAhead</c> fills with zeros before a sync. This takes about 2 ms
+    /// on a slow disk.
+    /// </summary>
     internal const int ZeroedBytes = 256 << 10;
 
     /// <summary>
-    /// The largest batch that triggers zeroing. For larger batches, writing each block twice costs more than it saves.
+    /// <c>ZeroAhead</c> runs only before a sync of at most this many bytes. For larger syncs, writing each block twice
+    /// (zeros, then data) costs more than it saves.
     /// </summary>
     internal const int SmallBatchBytes = 48 << 10;
 

@@ -12,7 +12,8 @@ namespace EtcdNet.Storage.WriteAhead;
 /// </remarks>
 internal sealed class WalSegmentPreallocator(IDisk disk, string directory, WalOptions options) : IDisposable
 {
-    // Smaller segments would cost more in extra syncs than they save.
+    // The minimum segment size on a nearly full disk. Smaller segments would need too many extra syncs for the space
+    // that they save.
     private const int ScarceBytesMin = 1 << 20;
 
     private Task<(IDiskFile File, string Path)?>? _next;
@@ -71,7 +72,8 @@ internal sealed class WalSegmentPreallocator(IDisk disk, string directory, WalOp
         }
         catch (DiskFailedException)
         {
-            // The file held no data, and the next write will report the failure.
+            // Ignore the failure. The unused file held no data, and the next write to this disk will report the
+            // failure.
         }
     }
 

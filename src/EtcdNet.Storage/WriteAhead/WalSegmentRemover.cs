@@ -54,7 +54,8 @@ internal sealed class WalSegmentRemover(IDisk disk, string directory, WalOptions
         }
         catch (DiskFailedException)
         {
-            // The disk is disabled. The next startup removes what is left of the file.
+            // The failure has disabled the disk, so the next write reports it. The next startup removes what is left of
+            // the file.
         }
 
         if (Interlocked.Decrement(ref _pending) == 0)

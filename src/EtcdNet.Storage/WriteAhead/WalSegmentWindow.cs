@@ -31,8 +31,9 @@ internal sealed class WalSegmentWindow : IDisposable
     }
 
     /// <summary>
-    /// Scans the data after an invalid frame. Returns the highest synced offset that a later valid frame records, or 0
-    /// if no frame records one past the invalid frame. Also reports where the nonzero data ends.
+    /// Scans the data after an invalid frame for evidence that the frame had been synced. Each frame records how far
+    /// the segment was synced when it was written. Returns the highest such offset in a later valid frame, or 0 if none
+    /// lies past <paramref name="offset"/>. Also reports where the nonzero data ends.
     /// </summary>
     internal long FindSyncedAfter(long offset, uint seed, out long garbageEnd)
     {

@@ -94,6 +94,6 @@ public sealed class WalContents
     /// <summary>The byte offset at which the log ends in the last segment.</summary>
     public required long EndOffset { get; init; }
 
-    /// <summary>The size of the torn batch that was discarded from the end. It is 0 after a clean shutdown.</summary>
+    /// <summary>The size of the incomplete final write that was discarded. It is 0 after a clean shutdown.</summary>
     public required long TornBytes { get; init; }
 }

@@ -26,7 +26,10 @@ internal sealed class WalUnsyncedTail
         _syncedEnd = proven;
     }
 
-    /// <summary>Adds the next valid frame. Its synced offset may show that earlier frames are durable.</summary>
+    /// <summary>
+    /// Adds the next valid frame. Each frame records how far the segment was synced when it was written, so the frames
+    /// collected so far are dropped if they all lie before that offset.
+    /// </summary>
     internal void Add(long offset, ReadOnlySpan<byte> frame)
     {
         _syncedEnd = Math.Max(_syncedEnd, WalFrame.SyncedBefore(frame));
