@@ -63,7 +63,8 @@ internal sealed class DnsDiscovery(
             : throw Failed($"cannot find local etcd member \"{options.Name}\" in SRV records: "
                 + $"none of them matches {string.Join(',', options.InitialAdvertisePeerUrls)}");
 
-        // Other members are named by number. Skip this member's name if it is a number, or the two would be merged.
+        // Other members are named 0, 1, 2 and so on. Skip a number that equals this member's name, because two members
+        // with the same name would be merged into one.
         string NextName()
         {
             string next = (number++).ToString(CultureInfo.InvariantCulture);

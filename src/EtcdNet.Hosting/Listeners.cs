@@ -77,7 +77,10 @@ internal sealed class Listeners : IAsyncDisposable
                 new GrpcHost(HttpOptions(options, connections, log), addresses.Metrics, [], http.HandleMetricsAsync));
     }
 
-    /// <summary>Creates the server for the peer URLs, which may be needed before the member is open.</summary>
+    /// <summary>
+    /// Creates the HTTP server for the peer URLs. It is created separately, because a member with a damaged store needs
+    /// it to obtain a snapshot before the member is open.
+    /// </summary>
     public static PeerListener ForPeers(EtcdOptions options, ListenAddresses addresses, int connections, ILogger log) =>
         new(addresses.Peers, HttpOptions(options, connections, log) with { ReadTimeout = options.RaftReadTimeout });
 
@@ -133,7 +136,10 @@ internal sealed class Listeners : IAsyncDisposable
         TranslateError = ErrorTranslation.Translate,
     };
 
-    /// <summary>Returns how many connections the file descriptor limit allows, after the reserve.</summary>
+    /// <summary>
+    /// Returns how many connections the file descriptor limit allows, after subtracting the descriptors in use and
+    /// those reserved for the WAL, the store and the runtime.
+    /// </summary>
     /// <exception cref="ConfigurationException">The limit is too low.</exception>
     public static int ConnectionsMax()
     {

@@ -44,8 +44,8 @@ internal sealed class PreviousBootstrap(EtcdOptions options, ILogger log)
     }
 
     /// <summary>
-    /// Warns that <c>--initial-cluster</c> is ignored if it matches neither the initial cluster nor the result of
-    /// normal membership changes.
+    /// A restart ignores <c>--initial-cluster</c>. This method logs a warning if the flag appears to describe
+    /// another cluster: it matches neither the initial cluster nor the result of normal membership changes.
     /// </summary>
     /// <param name="clusterId">The ID of the running cluster.</param>
     /// <param name="members">The current members, after the log is applied.</param>

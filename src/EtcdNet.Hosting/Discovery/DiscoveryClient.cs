@@ -32,7 +32,8 @@ internal sealed class DiscoveryClient(EtcdUrl endpoint, DiscoveryOptions options
     /// </summary>
     public async Task WaitForChangeAsync(WatchCreateRequest request, CancellationToken cancellation)
     {
-        // Makes a server that loses its leader fail the watch, which would otherwise stall.
+        // The "hasleader" header makes the server fail the watch if it loses its leader. The watch would otherwise
+        // stall.
         var headers = new Metadata { { "hasleader", "true" } };
         foreach (Metadata.Entry header in _connection.Headers)
             headers.Add(header);

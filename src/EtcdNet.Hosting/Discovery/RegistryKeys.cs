@@ -3,7 +3,9 @@ using Google.Protobuf;
 
 namespace EtcdNet.Hosting.Discovery;
 
-/// <summary>The keys that the discovery service uses for one token. They are the same as etcd's.</summary>
+/// <summary>
+/// The keys that the discovery service uses for one discovery token (one new cluster). They are the same as etcd's.
+/// </summary>
 /// <param name="token">Identifies the new cluster.</param>
 /// <param name="memberId">The ID of this member.</param>
 internal sealed class RegistryKeys(string token, ulong memberId)

@@ -2,7 +2,7 @@ using EtcdNet.Server.Versioning;
 
 namespace EtcdNet.Hosting.Http;
 
-/// <summary>The versions of <c>/version</c> that are only known at run time.</summary>
+/// <summary>The version numbers in the <c>/version</c> response that are known only at run time.</summary>
 /// <param name="Cluster">Version of the cluster, or null while it is not decided.</param>
 /// <param name="Storage">Version of the stored data, or null while it is not known.</param>
 public sealed record ClusterVersions(string? Cluster, string? Storage)

@@ -47,7 +47,7 @@ internal static class HttpResponseWriter
         }
     }
 
-    // WebUtility.HtmlEncode uses other entities than Go does.
+    // Escapes with the same HTML entities as Go. WebUtility.HtmlEncode uses different ones.
     private static string EscapeHtml(string text) => new StringBuilder(text)
         .Replace("&", "&amp;").Replace("<", "&lt;").Replace(">", "&gt;").Replace("\"", "&#34;").Replace("'", "&#39;")
         .ToString();

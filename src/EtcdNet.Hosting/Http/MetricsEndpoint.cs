@@ -19,7 +19,7 @@ internal sealed class MetricsEndpoint
 
     public MetricsEndpoint(CollectorRegistry registry)
     {
-        // OpenMetrics would name counters differently from etcd.
+        // Disable the OpenMetrics format, because it would name counters differently from etcd.
         server = new MetricServerMiddleware(static _ => Task.CompletedTask, new MetricServerMiddleware.Settings { Registry = registry, EnableOpenMetrics = false });
         reader = new RegistryReader(registry);
         IMetricFactory factory = registry.Factory();

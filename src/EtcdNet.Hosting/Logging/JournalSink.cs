@@ -19,7 +19,7 @@ namespace EtcdNet.Hosting.Logging;
 /// </remarks>
 internal sealed class JournalSink(string socketPath, LogFormat format, Stream fallback) : ILogEventSink, IDisposable
 {
-    /// <summary>Prevents collisions with the journal's own field names.</summary>
+    /// <summary>The prefix of log field names, which prevents collisions with the journal's own fields.</summary>
     private const string FieldPrefix = "ETCD_";
 
     /// <summary>The longest field name that journald accepts.</summary>

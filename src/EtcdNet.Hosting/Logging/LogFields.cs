@@ -11,8 +11,8 @@ namespace EtcdNet.Hosting.Logging;
 public static class LogFields
 {
     /// <summary>
-    /// Returns a logger that adds <paramref name="fields"/>. Use the final field names, such as
-    /// <c>environment-variable</c>.
+    /// Returns a logger that adds <paramref name="fields"/> to each line. Name them as they should appear in the
+    /// output, such as <c>environment-variable</c>.
     /// </summary>
     public static ILogger With(this ILogger log, params ReadOnlySpan<(string Name, object? Value)> fields)
     {

@@ -30,7 +30,7 @@ internal static partial class LogFile
         return file;
     }
 
-    /// <summary>Returns a file's mode, so that its successor can use the same one.</summary>
+    /// <summary>Returns a log file's permissions, so that the file that replaces it can get the same ones.</summary>
     public static UnixFileMode ModeOf(FileStream file) => OperatingSystem.IsWindows() ? Private : File.GetUnixFileMode(file.SafeFileHandle);
 
     [LibraryImport("libc", EntryPoint = "fcntl")]

@@ -109,7 +109,7 @@ internal sealed class RotatingFile : Stream
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
-            // Keep writing to the oversized file instead of losing lines.
+            // Rotation failed. Keep writing to the oversized file instead of losing lines.
             return;
         }
         Tidy();
@@ -123,7 +123,7 @@ internal sealed class RotatingFile : Stream
             string path = Path.Combine(Path.GetDirectoryName(_path)!, $"{Prefix}{now.ToString(TimeFormat, CultureInfo.InvariantCulture)}{Path.GetExtension(_path)}");
             if (!File.Exists(path) && !File.Exists(path + Gz))
                 return path;
-            // Two rotations happened in the same millisecond.
+            // The name is taken by a rotation in the same millisecond, so try the next timestamp.
             now = now.AddMilliseconds(1);
         }
     }
@@ -140,7 +140,7 @@ internal sealed class RotatingFile : Stream
             }
             catch (Exception error) when (error is IOException or UnauthorizedAccessException)
             {
-                // The next rotation tries again.
+                // Compressing or deleting old files failed. The next rotation tries again.
             }
         }
     }));

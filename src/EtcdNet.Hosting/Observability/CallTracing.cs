@@ -25,7 +25,7 @@ internal sealed class CallTracing : IDisposable
         _listener = new ActivityListener
         {
             ShouldListenTo = source => ReferenceEquals(source, _source),
-            // Sampling is decided before the activity is created.
+            // Record every activity, because Begin creates one only for calls that it has already chosen to sample.
             Sample = static (ref ActivityCreationOptions<ActivityContext> _) => ActivitySamplingResult.AllDataAndRecorded,
             ActivityStopped = finished,
         };

@@ -12,7 +12,7 @@ internal readonly struct MetricFamily(ReadOnlyMemory<byte> text)
     // Go writes a bucket bound in exponent notation if it has more digits than this: 1000000 becomes 1e+06.
     private const int PlainDigitsMax = 6;
 
-    /// <summary>The lines, without an empty last one.</summary>
+    /// <summary>The family's text split into lines, without a trailing empty line.</summary>
     public string[] Lines => Encoding.UTF8.GetString(text.Span).TrimEnd('\n').Split('\n');
 
     /// <summary>

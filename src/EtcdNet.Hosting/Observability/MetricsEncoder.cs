@@ -13,7 +13,7 @@ namespace EtcdNet.Hosting.Observability;
 /// </summary>
 internal sealed class MetricsEncoder(CollectorRegistry registry, Resource resource, DateTime startedUtc)
 {
-    /// <summary>Path of the collector's method.</summary>
+    /// <summary>The gRPC path of the collector's method that receives metrics.</summary>
     public const string Service = "opentelemetry.proto.collector.metrics.v1.MetricsService/Export";
 
     private readonly RegistryReader _reader = new(registry);
@@ -30,7 +30,7 @@ internal sealed class MetricsEncoder(CollectorRegistry registry, Resource resour
 
     private Metric Encode(string[] lines, ulong now)
     {
-        // "# HELP name text", "# TYPE name type"
+        // A family starts with the lines "# HELP name text" and "# TYPE name type". Its samples follow.
         string[] help = lines[0].Split(' ', 4);
         IEnumerable<MetricSample> samples = lines.Skip(2).Select(MetricSample.Parse);
         var metric = new Metric { Name = help[2], Description = help[3] };

@@ -13,8 +13,8 @@ using Serilog;
 namespace EtcdNet.Hosting.Observability;
 
 /// <summary>
-/// Makes the three OTLP/gRPC export calls without TLS, like etcd's exporter. It logs once when the collector becomes
-/// unreachable, once when it recovers, and once per service when it rejects data.
+/// Exports spans, metrics and logs over OTLP/gRPC without TLS, like etcd's exporter. It logs once when the collector
+/// becomes unreachable, once when it recovers, and once per OTLP service when the collector rejects data.
 /// </summary>
 /// <param name="address">The collector's host:port.</param>
 /// <param name="log">The logger.</param>
@@ -128,7 +128,7 @@ internal sealed class OtlpClient(string address, ILogger log) : IDisposable
         }
         catch (InvalidProtocolBufferException)
         {
-            // The status was OK, so treat the export as successful.
+            // The response body is malformed, but the gRPC status was OK, so treat the export as successful.
             return null;
         }
     }

@@ -8,7 +8,7 @@ namespace EtcdNet.Hosting.Observability;
 /// <summary>Encodes log events as OTLP records, with the same message and field names as the log.</summary>
 internal sealed class OtlpLogEncoder(Resource resource)
 {
-    /// <summary>Path of the collector's method.</summary>
+    /// <summary>The gRPC path of the collector's method that receives logs.</summary>
     public const string Service = "opentelemetry.proto.collector.logs.v1.LogsService/Export";
 
     /// <summary>Encodes a batch as one export request.</summary>

@@ -3,8 +3,8 @@ using Prometheus;
 namespace EtcdNet.Hosting.Observability;
 
 /// <summary>
-/// Reads a registry in the same form as etcd's: families sorted by name, with empty ones omitted. prometheus-net
-/// exposes its values only as text, in registration order.
+/// Reads a metrics registry in the form of etcd's <c>/metrics</c> output: families sorted by name, with empty ones
+/// omitted. prometheus-net exposes its values only as text, in registration order.
 /// </summary>
 internal sealed class RegistryReader(CollectorRegistry registry)
 {

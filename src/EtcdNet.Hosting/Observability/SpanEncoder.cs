@@ -8,7 +8,7 @@ namespace EtcdNet.Hosting.Observability;
 /// <summary>Encodes completed activities as OTLP spans.</summary>
 internal sealed class SpanEncoder(Resource resource)
 {
-    /// <summary>Path of the collector's method.</summary>
+    /// <summary>The gRPC path of the collector's method that receives spans.</summary>
     public const string Service = "opentelemetry.proto.collector.trace.v1.TraceService/Export";
 
     private const uint HasRemoteFlag = 0x100;

@@ -19,7 +19,8 @@ internal sealed class BackgroundGcKeepAlive
     internal const long HeapBytesMin = 64 << 20;
 
     /// <summary>
-    /// No GC is requested above this heap size, because such frequent GCs would use a tenth of a CPU.
+    /// No GC is requested above this heap size, because collecting such a heap every 10 to 15 seconds would use a tenth
+    /// of a CPU.
     /// </summary>
     internal const long HeapBytesMax = 3L << 30;
 

@@ -23,7 +23,7 @@ internal sealed class DnsLookup(ResolverConfiguration configuration)
         UseTcpOnly = configuration.UsesTcp,
         Retries = 0,
         UseCache = false,
-        // Go's value. Larger responses are fetched over TCP instead of being fragmented.
+        // The maximum UDP response size, as in Go. Larger responses are fetched over TCP instead of being fragmented.
         ExtendedDnsBufferSize = 1232,
     };
 
@@ -84,7 +84,7 @@ internal sealed class DnsLookup(ResolverConfiguration configuration)
         return failure is null ? [] : throw new IOException(failure);
     }
 
-    /// <summary>Tries the servers in order until one of them knows whether the name exists.</summary>
+    /// <summary>Queries the name servers in order until one responds with success or NXDOMAIN.</summary>
     private async Task<(IDnsQueryResponse? Response, string? Error)> QueryAsync(
         string name, QueryType type, CancellationToken cancellation)
     {

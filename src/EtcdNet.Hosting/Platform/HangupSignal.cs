@@ -2,7 +2,7 @@ using System.Runtime.InteropServices;
 
 namespace EtcdNet.Hosting.Platform;
 
-/// <summary>Handles SIGHUP as a request instead of terminating the process.</summary>
+/// <summary>Makes SIGHUP run a callback instead of terminating the process.</summary>
 internal static class HangupSignal
 {
     /// <summary>

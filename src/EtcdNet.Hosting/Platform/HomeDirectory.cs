@@ -1,8 +1,8 @@
 namespace EtcdNet.Hosting.Platform;
 
 /// <summary>
-/// .NET looks for certificate stores in the home directory whenever it builds a chain, and throws without one.
-/// That is the case in a container with a uid that has no passwd entry and no <c>HOME</c>.
+/// Ensures that the process has a home directory. .NET looks for certificate stores there whenever it builds a chain,
+/// and throws if there is none. That happens in a container with a uid that has no passwd entry and no <c>HOME</c>.
 /// </summary>
 internal static class HomeDirectory
 {

@@ -4,8 +4,8 @@ namespace EtcdNet.Hosting.Platform;
 
 /// <summary>
 /// Turns SIGTERM and SIGINT into a cancellation token. The first signal requests a graceful shutdown, and the second
-/// terminates the process. A child of <c>local-cluster</c> also stops when its standard input closes, as it does when
-/// the parent exits, and leaves Ctrl+C to the parent.
+/// terminates the process. A child process of the <c>local-cluster</c> command leaves Ctrl+C to its parent. It also
+/// stops when its standard input closes, which happens when the parent exits.
 /// </summary>
 public sealed class ShutdownSignals : IDisposable
 {
@@ -50,7 +50,7 @@ public sealed class ShutdownSignals : IDisposable
             context.Cancel = true;
             return;
         }
-        // Do not cancel a second signal, so that the runtime terminates the process immediately.
+        // Leave a second signal to the runtime's default handling, which terminates the process immediately.
         if (Received is not null) return;
         Received = context.Signal == PosixSignal.SIGTERM ? "terminated" : "interrupt";
         context.Cancel = true;

@@ -19,7 +19,7 @@ internal static partial class WriteAccess
         // Windows has no equivalent of access(2), so missing permissions show only when the file is opened.
         if (OperatingSystem.IsWindows())
             return null;
-        // These pass the permission check for root, but nothing can be created in them.
+        // Directories on procfs and sysfs pass the permission check for root, but nothing can be created in them.
         if (isDirectory && new DriveInfo(place).DriveFormat is "proc" or "sysfs")
             return $"{place} is on a virtual file system";
         return Access(place, isDirectory ? Write | Enter : Write) == 0 ? null : $"{place}: {new Win32Exception(Marshal.GetLastPInvokeError()).Message.ToLowerInvariant()}";

@@ -49,7 +49,8 @@ internal sealed class CallGate(ServerMetrics metrics, IConsensusStatus status)
         return new GrpcCallContext(call, CertificatesAreUsers);
     }
 
-    // The version becomes a metric label, which must be valid UTF-8. etcd 3.6 rejects other values; 3.5 panics.
+    // Returns the client-api-version header. It becomes a metric label, so it must be valid UTF-8. etcd 3.6 rejects
+    // invalid values; 3.5 panics.
     private static string VersionOf(GrpcCall call)
     {
         string? version = call.Metadata("client-api-version");

@@ -7,8 +7,8 @@ using Prometheus;
 namespace EtcdNet.Hosting.Rpc;
 
 /// <summary>
-/// Records the calls of one method in <c>etcd_server_request_duration_seconds</c>. As in etcd, a series appears with
-/// its first request.
+/// Records the calls of one method in <c>etcd_server_request_duration_seconds</c>. As in etcd, a time series is absent
+/// from <c>/metrics</c> until a request with its labels is recorded.
 /// </summary>
 internal sealed class RequestDurations
 {

@@ -75,7 +75,7 @@ internal sealed class SlowCalls(TimeSpan read, TimeSpan unary, Counter slowReads
     {
         RangeResponse range => $"range_response_count:{range.Kvs.Count} size:{call.ResponseBytes}",
         TxnResponse txn => $"responses:<{string.Join(' ', txn.Responses.Select(static part => $"range_response_count:{part.ResponseRange?.Kvs.Count ?? 0}"))}> size:{call.ResponseBytes}",
-        // The response was sent in chunks, or there was none.
+        // Log only the size if the response has another type or was sent in chunks, and nothing if there was none.
         _ => call.ResponseBytes > 0 ? $"size:{call.ResponseBytes}" : "",
     };
 
@@ -96,7 +96,10 @@ internal sealed class SlowCalls(TimeSpan read, TimeSpan unary, Counter slowReads
             .Write(took >= unary ? LogEventLevel.Warning : LogEventLevel.Debug, "request stats");
     }
 
-    /// <summary>Returns the request statistics of the transaction branch that ran.</summary>
+    /// <summary>
+    /// Returns the counts and sizes for a transaction's "request stats" log line. The request's count and size cover
+    /// only the branch that ran.
+    /// </summary>
     private static (long, long, long, long) Sizes(RepeatedField<RequestOp> branch, long responseSize) =>
         (branch.Count, branch.Sum(static part => (long)part.CalculateSize()), 0, responseSize);
 }

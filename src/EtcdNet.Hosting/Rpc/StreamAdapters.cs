@@ -18,8 +18,8 @@ internal sealed class RequestStream<T>(GrpcStreamReader<T> requests) : IRequestS
 internal sealed class ResponseStream<T>(GrpcOutput output) : IResponseStream<T>, IRawResponseStream
     where T : class, IMessage<T>
 {
-    // The range of the number of bytes that are buffered before a flush. The limit doubles after each flush that does
-    // not wait. New streams and slow clients get the minimum, because there may be thousands of them.
+    // A stream flushes once it has buffered a number of bytes between these two bounds. That number doubles after each
+    // flush that does not wait. New streams and slow clients get the minimum, because there may be thousands of them.
     private const int UnflushedBytesMin = 4 << 10;
     private const int UnflushedBytesMax = 16 << 10;
 

@@ -3,7 +3,9 @@ using System.Security.Cryptography.X509Certificates;
 
 namespace EtcdNet.Hosting.Tls;
 
-/// <summary>Recognizes the certificates that OpenSSL does not send at its usual security level.</summary>
+/// <summary>
+/// Recognizes certificates that are so weak that OpenSSL will not send them at its usual security level.
+/// </summary>
 internal static class CertificateWeakness
 {
     private const int RsaBitsMin = 2048;

@@ -21,7 +21,7 @@ internal sealed class ExpiringFile
         where T : class =>
         files is null ? [] : [new ExpiringFile(flag, path, () => files.Current, loaded => describe((T)loaded))];
 
-    /// <summary>Reloads the file if it has changed.</summary>
+    /// <summary>Reloads the file if it has changed, and returns the expiry of each certificate or CRL in it.</summary>
     /// <param name="version">Identifies the contents that the caller knows; initially null.</param>
     /// <returns>The entries in use, or null if the caller already knows them.</returns>
     public IEnumerable<Expiry>? ReadIfChanged(ref object? version)

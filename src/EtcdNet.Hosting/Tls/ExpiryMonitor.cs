@@ -12,7 +12,10 @@ namespace EtcdNet.Hosting.Tls;
 /// </summary>
 internal sealed class ExpiryMonitor : IDisposable
 {
-    /// <summary>Limits the series and warnings of one file. The entries that expire first are kept.</summary>
+    /// <summary>
+    /// The maximum number of certificates or CRLs per file that get a metric series and warnings. If a file has more,
+    /// the ones that expire first are reported.
+    /// </summary>
     public const int EntriesPerFileMax = 256;
 
     /// <summary>The time between two checks of the files.</summary>

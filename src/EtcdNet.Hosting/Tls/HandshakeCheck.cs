@@ -72,8 +72,8 @@ internal sealed class HandshakeCheck(
         }
         else
         {
-            // The configured cipher suites are not applied to a client certificate, because they restrict only the type
-            // of the server's key.
+            // Test a client certificate with the default cipher suites. A cipher suite restricts only the type of the
+            // server's key, so the configured suites do not affect whether a client certificate works.
             client.ClientCertificateContext = context;
             server.ServerCertificateContext = CreateServerCertificate();
             server.ClientCertificateRequired = true;

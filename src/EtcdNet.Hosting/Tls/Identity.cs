@@ -20,7 +20,10 @@ internal sealed class Identity
         Expiries = [.. certificates.Select((each, i) => Expiry.Of(i == leaf ? Expiry.OwnKind : "chain", i, each))];
     }
 
-    /// <summary>CA certificates of the file that some verifiers may need, but that cannot be sent.</summary>
+    /// <summary>
+    /// CA certificates of the file that some verifiers may need, but that are not sent, because .NET sends only one
+    /// certification path.
+    /// </summary>
     public IReadOnlyList<X509Certificate2> Omitted { get; }
 
     /// <summary>When each certificate of the file expires.</summary>

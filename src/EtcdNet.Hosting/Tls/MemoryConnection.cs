@@ -57,7 +57,7 @@ internal sealed class MemoryConnection : IDisposable
         }
         catch (Exception error)
         {
-            // The other end would otherwise wait indefinitely.
+            // Close the pipe, because the other end would otherwise wait indefinitely for the handshake.
             await output.Writer.CompleteAsync().ConfigureAwait(false);
             return error;
         }

@@ -3,8 +3,8 @@ using System.Security.Cryptography.X509Certificates;
 namespace EtcdNet.Hosting.Tls;
 
 /// <summary>
-/// The policy for chains that do not decide trust: this member's own, and the one that SslStream always builds before
-/// it calls the validation callback.
+/// The policy for building certificate chains whose result is not used to decide trust. These are this member's own
+/// chain, and the chain that SslStream always builds before it calls the validation callback.
 /// </summary>
 internal static class OfflineChainPolicy
 {

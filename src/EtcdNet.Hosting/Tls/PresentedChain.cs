@@ -41,7 +41,10 @@ internal sealed class PresentedChain
             Extend(_path);
     }
 
-    /// <summary>Valid CA certificates of the file that would lead to a further CA, but cannot be sent.</summary>
+    /// <summary>
+    /// Valid CA certificates of the file that lead to a CA that the selected path does not reach. They cannot be sent,
+    /// because .NET sends only one path.
+    /// </summary>
     public IEnumerable<X509Certificate2> Omitted => _candidates.Where(candidate =>
         IsValid(candidate)
         && !Issuers(_path).Contains(IssuerOf(candidate))
@@ -64,7 +67,8 @@ internal sealed class PresentedChain
         HashSet<string> reached = Issuers(path);
         foreach (X509Certificate2 issuer in _candidates)
         {
-            // CAs can sign each other, so never return to one that the path has reached.
+            // CAs can cross-sign each other. To avoid a cycle, skip a certificate issued by a CA that the path has
+            // already reached.
             if (!SameName(path[^1].Issuer, issuer.Subject) || reached.Contains(IssuerOf(issuer)))
                 continue;
             if (++_linkChecks > LinkChecksMax)
@@ -74,7 +78,10 @@ internal sealed class PresentedChain
         }
     }
 
-    /// <summary>Whether a path reaches every CA that the best one so far reaches, and more.</summary>
+    /// <summary>
+    /// Whether a path reaches every CA that the best path so far reaches, and at least one more. CAs reached through
+    /// currently valid certificates are compared first, and the others break a tie.
+    /// </summary>
     private bool ReachesMore(X509Certificate2[] path)
     {
         (HashSet<string> reached, HashSet<string> best) = (ValidIssuers(path), ValidIssuers(_path));

@@ -72,7 +72,8 @@ internal sealed class ReloadedFiles<T>
             FileMark[] marks = StatFiles();
             if (_version.Marks.SequenceEqual(marks))
                 return _version.Value;
-            // Reading may include test handshakes, which are too expensive to repeat for every connection.
+            // If these same files failed to load recently, do not retry yet. Loading may include test handshakes, which
+            // are too expensive to repeat for every connection.
             if (_failed is var (same, at) && same.SequenceEqual(marks) && _time.GetElapsedTime(at) < s_retryInterval)
                 return _version.Value;
             try
@@ -101,8 +102,8 @@ internal sealed class ReloadedFiles<T>
         {
             try
             {
-                // One stat call is enough for a regular file. A link has its own timestamp, so its target must be
-                // opened.
+                // One stat call is enough for a regular file. For a symbolic link, it would return the link's own
+                // timestamp, so the target must be opened.
                 var plain = new FileInfo(path);
                 if (plain.Exists && !plain.Attributes.HasFlag(FileAttributes.ReparsePoint))
                     return new FileMark(plain.Length, plain.LastWriteTimeUtc, null);

@@ -44,7 +44,7 @@ internal sealed class RevocationList
     /// <summary>Whether the serial number of the certificate is on the list.</summary>
     public bool Has(X509Certificate2 certificate) => _serials.Contains(Convert.ToHexString(certificate.SerialNumberBytes.Span));
 
-    /// <summary>CertificateList of RFC 5280, section 5.1.</summary>
+    /// <summary>Parses one DER-encoded CRL (RFC 5280, section 5.1) and adds its serial numbers.</summary>
     private void Add(byte[] der, int position)
     {
         AsnReader list = new AsnReader(der, AsnEncodingRules.DER).ReadSequence().ReadSequence();
@@ -64,7 +64,9 @@ internal sealed class RevocationList
             _serials.Add(Convert.ToHexString(entries.ReadSequence().ReadIntegerBytes().Span));
     }
 
-    /// <summary>A malformed date does not invalidate the revocations.</summary>
+    /// <summary>
+    /// Decodes a date of a CRL. Returns null if it is malformed, so that the CRL's revocations still apply.
+    /// </summary>
     private static DateTimeOffset? TryDecodeTime(ReadOnlyMemory<byte> encoded)
     {
         var reader = new AsnReader(encoded, AsnEncodingRules.BER);

@@ -4,12 +4,12 @@ using Serilog;
 
 namespace EtcdNet.Hosting.Tls;
 
-/// <summary>Reloads the JWT keys when their files change, as for certificates.</summary>
+/// <summary>Reloads the JWT keys when their files change, in the same way as TLS certificates.</summary>
 internal static class TokenKeys
 {
     /// <summary>
-    /// The maximum delay until a change takes effect. Every request has a token, and checking the files costs as much
-    /// as verifying it.
+    /// The time between checks of the key files, and so the maximum delay until a change takes effect. They are not
+    /// checked on every request, because that would cost as much as verifying the request's token.
     /// </summary>
     public static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
 

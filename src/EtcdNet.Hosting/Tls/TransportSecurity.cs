@@ -36,7 +36,7 @@ internal sealed class TransportSecurity
         // certificates itself. Its peers are assumed to have the same configuration.
         TlsRoles required = roles.HasFlag(TlsRoles.Server) && options.RequiresCertificate ? roles : TlsRoles.Server;
         var check = new HandshakeCheck(versions, cipherSuites, required, log.ForContext<HandshakeCheck>());
-        // A certificate without its key is rejected elsewhere if TLS is in use, and is ignored otherwise.
+        // Ignore a client certificate that has no key file. If TLS is in use, that configuration is rejected elsewhere.
         string callerCertFile = options.ClientKeyFile.Length > 0 ? options.ClientCertFile : "";
         TlsRoles mainRoles = callerCertFile.Length == 0 ? roles : roles & TlsRoles.Server;
         _identity = Watch(

@@ -9,7 +9,9 @@ namespace EtcdNet.Http2.Protocol;
 /// </summary>
 internal sealed class BodyBuffer
 {
-    /// <summary>The size of the built-in first block, which is enough for the response to a write request.</summary>
+    /// <summary>
+    /// The size of the first block, which is allocated with the buffer. It fits the response to a write such as Put.
+    /// </summary>
     public const int OwnBytes = 64;
 
     private const int BlockBytesMin = 4 << 10;

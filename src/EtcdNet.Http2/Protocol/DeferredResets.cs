@@ -1,9 +1,9 @@
 namespace EtcdNet.Http2.Protocol;
 
 /// <summary>
-/// Defers the RST_STREAM with NO_ERROR that follows a response that ends before its request (RFC 9113, section 8.1), if
-/// the request body has not started yet. Such a request usually ends with its next frame, and then needs no reset. The
-/// connection's heartbeat writes the resets that remain. Thread-safe.
+/// When a response ends before its request, the server sends RST_STREAM with NO_ERROR (RFC 9113, section 8.1). This
+/// class defers that reset if the request body has not started yet, because such a request usually ends with its next
+/// frame and then needs no reset. Kestrel's periodic heartbeat callback writes any resets that remain. Thread-safe.
 /// </summary>
 internal sealed class DeferredResets(FrameWriter output)
 {

@@ -31,10 +31,13 @@ internal static class FieldRules
         _ => false,
     };
 
-    /// <summary>Whether a client may send this regular field in headers or trailers.</summary>
+    /// <summary>Whether a client may send this field, which is not a pseudo-header, in headers or trailers.</summary>
     public static bool IsAllowedInRequest(string name, string value) =>
         name == "te" ? Is(value, "trailers") : !IsConnectionSpecific(name);
 
-    /// <summary>Compares without regard to case: the static table has ASP.NET Core's spelling of names.</summary>
+    /// <summary>
+    /// Compares case-insensitively, because the HPACK static table spells header names with ASP.NET Core's
+    /// capitalization.
+    /// </summary>
     public static bool Is(string text, string expected) => text.Equals(expected, StringComparison.OrdinalIgnoreCase);
 }

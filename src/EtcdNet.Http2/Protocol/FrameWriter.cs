@@ -23,7 +23,10 @@ internal sealed class FrameWriter
     /// </summary>
     private const int UnsentBytesMaxWhenCongested = 4 << 10;
 
-    /// <summary>The total unsent bytes of all queued streams above which the lower per-stream limit applies.</summary>
+    /// <summary>
+    /// The total unsent bytes of all queued streams above which a handler's flush waits at UnsentBytesMaxWhenCongested
+    /// instead of UnsentBytesMax.
+    /// </summary>
     private const int QueuedBytesMax = 128 << 10;
 
     /// <summary>
@@ -36,8 +39,8 @@ internal sealed class FrameWriter
 
     /// <summary>
     /// The acknowledgement of a bandwidth probe (a client's PING) may be delayed only if less data than this was sent
-    /// since the previous probe. A client enlarges its window when it receives two thirds of a window during a probe,
-    /// and this limit is well below that.
+    /// since the previous probe. A client enlarges its flow-control window if it receives two thirds of that window
+    /// between a probe and its acknowledgement. This limit is well below that amount.
     /// </summary>
     private const int ProbedBytesMin = 16 << 10;
 
@@ -73,8 +76,8 @@ internal sealed class FrameWriter
     public int InitialWindow { get; private set; } = DefaultWindow;
 
     /// <summary>
-    /// The number of streams on which the server has finished sending. A stream is counted before its last frame can
-    /// leave, so a client that respects the stream limit is never refused.
+    /// The number of streams on which the server has finished sending. A stream is counted before its last frame is
+    /// sent, so a client that opens another stream on receiving that frame never exceeds the server's stream limit.
     /// </summary>
     public int ClosedStreams => _closedStreams;
 
@@ -143,7 +146,8 @@ internal sealed class FrameWriter
     }
 
     /// <summary>
-    /// Accepts more bytes of a response. Returns false if the handler must wait for <see cref="Http2Response.Resume"/>.
+    /// Writes frames for bytes that the handler has added to a response's body buffer, as far as flow control and the
+    /// send buffer allow. Returns false if the handler must wait for <see cref="Http2Response.Resume"/>.
     /// </summary>
     public bool Write(Http2Response response, long bytes)
     {
@@ -173,7 +177,10 @@ internal sealed class FrameWriter
             return response.Send.IsQueued && _queue.Count == 1;
     }
 
-    /// <summary>Accepts the final bytes of a response. Returns true if that closed the stream.</summary>
+    /// <summary>
+    /// Ends a response with the last bytes that the handler has added to its body buffer. Returns true if all frames
+    /// could be written now, which closes the stream.
+    /// </summary>
     public bool End(Http2Response response, long bytes)
     {
         lock (_gate)
@@ -280,7 +287,7 @@ internal sealed class FrameWriter
     /// <summary>Sends the written frames. If a send is in progress, they are sent after it.</summary>
     public void Flush() => _buffer.Flush();
 
-    /// <summary>Waits until a slow client has read enough output to get below the reply limit.</summary>
+    /// <summary>Waits until a slow client has read enough that at most RepliesBytesMax bytes are unsent.</summary>
     public Task WaitForReplyCapacityAsync()
     {
         Task sent = _buffer.WhenLeftAsync(RepliesBytesMax);
@@ -308,8 +315,8 @@ internal sealed class FrameWriter
     }
 
     /// <summary>
-    /// Takes the streams that closed because credit or buffer space became available. Their handlers had already
-    /// finished writing.
+    /// Returns and clears the list of streams whose last frames were written after their handlers had finished writing,
+    /// once flow-control credit or buffer space became available.
     /// </summary>
     private Http2Stream[]? TakeClosed()
     {
@@ -328,7 +335,7 @@ internal sealed class FrameWriter
 
     /// <summary>
     /// Writes more frames of a waiting response on behalf of its handler. Resumes the handler's pending flush once the
-    /// unsent bytes have dropped to half of the limit.
+    /// unsent bytes have dropped to half of the limit that made it wait.
     /// </summary>
     private void AdvanceLater(Http2Response response)
     {

@@ -5,7 +5,7 @@ namespace EtcdNet.Http2.Protocol;
 /// <summary>A response field that is sent so often that its HPACK representations are encoded only once.</summary>
 public sealed class FrequentField
 {
-    /// <summary>The longest string whose length fits the first byte of its representation.</summary>
+    /// <summary>The maximum length of a name or value. HPACK encodes lengths up to this in one byte.</summary>
     private const int LengthMax = 126;
 
     /// <param name="name">A lowercase name of at most 126 characters.</param>

@@ -8,7 +8,10 @@ internal sealed class HeaderBlockBuffer(TimeProvider clock)
     /// <summary>The time within which a client must finish a header block that it has started.</summary>
     public static readonly TimeSpan Timeout = TimeSpan.FromSeconds(30);
 
-    /// <summary>The size limit for all frames of a block. It exceeds the limit for the decoded fields.</summary>
+    /// <summary>
+    /// The limit on the total size of a header block's frames. It is larger than the separate limit on the size of the
+    /// decoded fields.
+    /// </summary>
     private const int BytesMax = 320 << 10;
 
     private const long NotStarted = long.MinValue;
@@ -42,7 +45,7 @@ internal sealed class HeaderBlockBuffer(TimeProvider clock)
     {
         if (_fragments is null)
             (_fragments, First, _frameBytes) = (new ArrayBufferWriter<byte>(), header, 0);
-        // Empty frames count too.
+        // Count the frame header too, so that an endless series of empty frames also reaches the limit.
         _frameBytes += FrameHeader.Size + header.Length;
         if (_frameBytes > BytesMax)
             throw new Http2ConnectionException(Http2Error.EnhanceYourCalm, "a header block is too large");

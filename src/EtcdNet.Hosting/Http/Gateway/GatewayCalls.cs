@@ -3,7 +3,7 @@ using Google.Protobuf;
 
 namespace EtcdNet.Hosting.Http.Gateway;
 
-/// <summary>Runs each kind of gRPC call over the loopback, converting from and to JSON.</summary>
+/// <summary>Runs each kind of gRPC call in-process, converting requests from JSON and responses to JSON.</summary>
 internal static class GatewayCalls
 {
     /// <summary>Runs a unary call. As in etcd, anything after the first JSON value of the body is ignored.</summary>
@@ -65,7 +65,8 @@ internal static class GatewayCalls
         }
         catch (Exception error) when (error is OperationCanceledException or IOException or Microsoft.AspNetCore.Http.BadHttpRequestException)
         {
-            // The response stream has ended or the client has disconnected. The response side handles both.
+            // The response stream has ended or the client has disconnected. The code that sends the responses handles
+            // both cases.
         }
         call.CompleteRequests();
     }

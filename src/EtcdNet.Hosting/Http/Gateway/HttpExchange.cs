@@ -5,7 +5,7 @@ using Microsoft.Net.Http.Headers;
 
 namespace EtcdNet.Hosting.Http.Gateway;
 
-/// <summary>An ordinary HTTP request.</summary>
+/// <summary>Carries one gateway request and its response over plain HTTP, without a WebSocket.</summary>
 internal sealed class HttpExchange(HttpContext context) : GatewayExchange
 {
     public override PipeReader Body => context.Request.BodyReader;

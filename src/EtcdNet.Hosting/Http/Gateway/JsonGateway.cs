@@ -11,8 +11,8 @@ using Serilog;
 namespace EtcdNet.Hosting.Http.Gateway;
 
 /// <summary>
-/// Serves the gRPC methods as JSON over HTTP, like etcd's grpc-gateway. Calls pass through the gRPC host's loopback, so
-/// the same authentication, limits and metrics apply.
+/// Serves the gRPC methods as JSON over HTTP, like etcd's grpc-gateway. Each request becomes an in-process call to the
+/// gRPC host, so the same authentication, limits and metrics apply.
 /// </summary>
 internal sealed class JsonGateway(IEnumerable<GrpcMethod> methods, ILogger log)
 {
@@ -23,8 +23,9 @@ internal sealed class JsonGateway(IEnumerable<GrpcMethod> methods, ILogger log)
     private readonly ILogger _log = log.ForContext<JsonGateway>();
 
     /// <summary>
-    /// How much JSON is buffered for a line of an HTTP/1.1 stream, or for an HTTP/1.0 response. Beyond it the line is
-    /// split into several chunks and the HTTP/1.0 request fails. The default is 1/16 of the memory limit.
+    /// The maximum JSON, in bytes, that is buffered so that it can be sent in one piece. A longer line of an HTTP/1.1
+    /// stream is split into several chunks, and a longer HTTP/1.0 response fails the request. The default is 1/16 of
+    /// the memory limit, and at most 1 GiB.
     /// </summary>
     public long UnsplitBytesMax { get; init; } =
         Math.Min(GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 16, 1 << 30);
@@ -63,13 +64,16 @@ internal sealed class JsonGateway(IEnumerable<GrpcMethod> methods, ILogger log)
         }
     }
 
-    /// <summary>Runs the call of a request. Returns the error that remains to be reported, or null.</summary>
+    /// <summary>
+    /// Runs the gRPC method for the path. Returns an error that the caller must send to the client, or null if there is
+    /// nothing more to send.
+    /// </summary>
     private async ValueTask<(GrpcStatusCode Code, string Message)?> TryCallAsync(
         HttpContext context, GatewayExchange exchange, GatewayResponse response, string path, string verb)
     {
         if (!_routes.TryGetValue(path, out GrpcMethod? method))
             return (GrpcStatusCode.NotFound, "Not Found");
-        // etcd accepts only POST, but users often try PUT for a put.
+        // etcd accepts only POST. PUT is accepted too, because users often try it to write a key.
         if (!HttpMethods.IsPost(verb) && !HttpMethods.IsPut(verb))
             return (GrpcStatusCode.Unimplemented, "Method Not Allowed");
         try
@@ -106,7 +110,7 @@ internal sealed class JsonGateway(IEnumerable<GrpcMethod> methods, ILogger log)
         HeaderDictionary metadata = GatewayMetadata.Of(context.Request.Headers);
         if (GatewayMetadata.Timeout(context.Request.Headers) is not null)
             metadata[HeaderNames.GrpcTimeout] = context.Request.Headers.GrpcTimeout;
-        // Allow for base64, which adds a third, and for whitespace.
+        // Allow twice the gRPC message limit, because base64 adds a third and JSON may contain whitespace.
         using var body = new JsonBodyReader(exchange.Body, checked(2 * loopback.MaxReceiveMessageSize));
         Func<IMessage?, GrpcLoopbackCall> start = request => loopback.Start(method, metadata, context.Features, request, exchange.Aborted);
         Task run = method.Kind switch

@@ -5,8 +5,8 @@ using Google.Protobuf.Reflection;
 namespace EtcdNet.Hosting.Http.Gateway;
 
 /// <summary>
-/// The cached field information that JSON conversion needs for a message type. The client API has no maps, no
-/// well-known types and no numbers other than plain varints.
+/// The cached field information that JSON conversion needs for a message type. It does not support maps, well-known
+/// types or numbers other than plain varints, because etcd's client API has none.
 /// </summary>
 internal sealed class JsonMessageSchema
 {

@@ -29,7 +29,7 @@ internal static class JsonNumber
 
     /// <summary>
     /// Returns the JSON number at the start of a string; empty if there is none or the string has surrounding
-    /// whitespace. As in protojson, text after a delimiter is ignored.
+    /// whitespace. As in protojson, a delimiter such as a comma or a space ends the number, and the rest is ignored.
     /// </summary>
     public static ReadOnlySpan<byte> Prefix(ReadOnlySpan<byte> text)
     {

@@ -41,7 +41,8 @@ internal sealed class JsonScanner
     }
 
     /// <summary>
-    /// Whether the value is complete if the input ends here. This applies only to a top-level scalar.
+    /// Whether the bytes scanned so far are a complete value if the input ends here. A top-level scalar needs this
+    /// check, because the scanner otherwise detects its end at the following byte.
     /// </summary>
     public bool EndsHere()
     {

@@ -61,7 +61,10 @@ internal sealed class JsonTranscoder(PooledBuffer output, JsonMessageSchema shap
         return size;
     }
 
-    /// <summary>Writes the next field, or opens it if it is a large message. Returns the bytes consumed.</summary>
+    /// <summary>
+    /// Writes the next field as JSON. For a large nested message it writes only the name and the opening brace, and
+    /// later calls write its fields. Returns the bytes consumed.
+    /// </summary>
     private long WriteField(in ReadOnlySequence<byte> available)
     {
         using var header = new ContiguousBytes(available.Slice(0, Math.Min(available.Length, FieldHeaderBytesMax)));
@@ -107,7 +110,7 @@ internal sealed class JsonTranscoder(PooledBuffer output, JsonMessageSchema shap
             output.Append(","u8);
             return;
         }
-        // A second member of the same name would make JSON parsers drop the first one.
+        // Fail instead of writing a field name twice in one object, because JSON parsers would drop the first value.
         if (!message.WrittenFields.Add(field))
             throw new InvalidOperationException($"the values of {field.Descriptor.FullName} are not adjacent");
         if (message.LastField is { } previous)

@@ -71,7 +71,7 @@ internal sealed class WebSocketExchange : GatewayExchange
 
     public override void Begin(GrpcStatusCode code, string message, long? length)
     {
-        // The upgrade response has already been sent. Errors are reported in a message.
+        // The HTTP status and headers were sent with the upgrade. Errors are reported in a WebSocket message.
     }
 
     public override async ValueTask<bool> SendAsync(ReadOnlyMemory<byte> json, bool endsMessage)

@@ -19,7 +19,10 @@ internal sealed class AdminCredentials(RunningMember member, bool certificatesAr
 {
     private const string Basic = "Basic ";
 
-    /// <summary>Returns the context for v3 services, or null if v3 does not accept the caller as root.</summary>
+    /// <summary>
+    /// Returns the call context with which to invoke v3 services as this client, or null if v3 authentication does not
+    /// grant the client root access.
+    /// </summary>
     public async ValueTask<CallContext?> AuthorizeAsync(HttpContext context)
     {
         var certificate = context.Features.Get<ITlsConnectionFeature>()?.ClientCertificate;

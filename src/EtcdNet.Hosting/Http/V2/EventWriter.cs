@@ -17,7 +17,7 @@ internal sealed class EventWriter(HttpContext context, TimeProvider time, Cancel
     private long _now;
     private WriteDeadline _deadline;
 
-    /// <summary>Removes the store's prefix from a key or from the cause of an error.</summary>
+    /// <summary>Removes the store's internal /1 prefix from a key or from the "cause" field of an error.</summary>
     public static string WithoutPrefix(string path) =>
         path.StartsWith(KeyRequestParser.StorePrefix, StringComparison.Ordinal)
             ? path[KeyRequestParser.StorePrefix.Length..]

@@ -2,7 +2,10 @@ using System.Text;
 
 namespace EtcdNet.Hosting.Http.V2;
 
-/// <summary>One entry of /v2/stats/leader. Latencies are round trips of probes, in milliseconds.</summary>
+/// <summary>
+/// The statistics of one follower in /v2/stats/leader. Latencies are the round-trip times of probes sent to that
+/// follower, in milliseconds.
+/// </summary>
 internal sealed class FollowerStatistics
 {
     private long _samples;

@@ -5,7 +5,10 @@ using EtcdNet.StateMachine.V2;
 
 namespace EtcdNet.Hosting.Http.V2;
 
-/// <summary>Converts a /v2/keys form to a store request. With several errors, it reports the one etcd does.</summary>
+/// <summary>
+/// Converts the parameters of a /v2/keys request to a store request. If several are invalid, it reports the same error
+/// as etcd.
+/// </summary>
 internal static class KeyRequestParser
 {
     /// <summary>The directory of the store that holds the keys of clients.</summary>
@@ -42,7 +45,7 @@ internal static class KeyRequestParser
         bool omitsNodes = Switch(form, "noValueOnSuccess");
         if (form["ttl"] is { Length: > 0 })
         {
-            // A TTL of centuries wraps around, as it does in etcd.
+            // A TTL of centuries overflows the 64-bit expiration time and wraps around, as it does in etcd.
             ulong seconds = Number(form, "ttl", V2ErrorCodes.TtlNaN);
             request.Expiration = unchecked(now.UnixNanoseconds() + ((long)seconds * NanosecondsPerSecond));
         }

@@ -18,7 +18,7 @@ namespace EtcdNet.Hosting.Http.V2;
 internal sealed class KeysEndpoint(
     V2Service service, IConsensusStatus status, V2Authorizer authorizer, TimeProvider time, CancellationToken stopping)
 {
-    // Go's limit for forms.
+    // The largest form body that Go's HTTP server parses.
     private const int FormBytesMax = 10 << 20;
 
     // Percent-encoding can triple the size of a value.
@@ -84,13 +84,13 @@ internal sealed class KeysEndpoint(
             hasSlot = isLarge && _listings.TryEnter();
             if (isLarge && !hasSlot)
             {
-                // A waiting request must not keep its copy of the tree.
+                // Drop the large listing while waiting for a slot, so that it uses no memory. It is read again below.
                 result = null;
                 await _listings.EnterAsync(context.RequestAborted).ConfigureAwait(false);
                 hasSlot = true;
             }
             result ??= await service.DoAsync(request, context.RequestAborted).ConfigureAwait(false);
-            // The permissions may have changed while the request waited for the quorum or for a slot.
+            // Check the permissions again. They may have changed during a quorum read or the wait for a listing slot.
             if (request.Quorum || isLarge)
                 access = await authorizer.KeyAccessAsync(context, key, request.Recursive).ConfigureAwait(false);
             if (Permits(access, request, result.Event))
@@ -122,7 +122,8 @@ internal sealed class KeysEndpoint(
     /// </summary>
     private async ValueTask<V2Result?> WriteDirectoryAsync(Request request, CancellationToken cancellation)
     {
-        // prevIndex and prevValue apply only to plain keys, and the error of a failed comparison reveals the value.
+        // Deny conditional writes. prevIndex and prevValue apply only to plain keys, which this client may not access,
+        // and the error of a failed comparison would reveal the key's value.
         if (request.PrevIndex > 0 || request.PrevValue.Length > 0)
             return null;
         if (request.Method == "PUT")
@@ -134,7 +135,7 @@ internal sealed class KeysEndpoint(
         }
         else if (request.Method == "DELETE")
         {
-            // The store has no operation that deletes only a directory.
+            // Check first that the path is a directory, because the store's delete would also remove a plain key.
             var lookup = new Request { Method = "GET", Path = request.Path, Quorum = true };
             V2Result found = await service.DoAsync(lookup, cancellation).ConfigureAwait(false);
             if (found.Event?.Node is not { Dir: true })
@@ -182,7 +183,10 @@ internal sealed class KeysEndpoint(
         }
     }
 
-    /// <summary>Checks the current permissions of a waiting client, which can be revoked at any time.</summary>
+    /// <summary>
+    /// Whether a watching client may still receive this event. Its permissions are checked again, because they can be
+    /// revoked during the watch.
+    /// </summary>
     private async ValueTask<bool> MayReceiveAsync(HttpContext context, string key, Request request, V2Event change)
     {
         try
@@ -192,12 +196,15 @@ internal sealed class KeysEndpoint(
         }
         catch (V2RejectedException)
         {
-            // The status is already sent. The client gets the error when it retries.
+            // The HTTP status has been sent, so the error cannot be reported now. The client gets it when it retries.
             return false;
         }
     }
 
-    /// <summary>Returns null when the watch has ended. The response then ends normally, and clients retry.</summary>
+    /// <summary>
+    /// Waits for the next event. Returns null when the watch has ended. The response then ends normally, and clients
+    /// retry.
+    /// </summary>
     private static async ValueTask<V2Event?> NextAsync(V2Watch watch, CancellationToken cancellation)
     {
         try

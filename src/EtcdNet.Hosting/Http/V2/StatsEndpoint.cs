@@ -83,8 +83,9 @@ internal sealed class StatsEndpoint : IPeerObserver
             .Append(",\"leaderInfo\":{\"leader\":").AppendQuoted(status.Leader == 0 ? "" : $"{status.Leader:x}");
         lock (_gate)
         {
-            // Refresh the leader only if an append has been sent or received. A member without peers sends none, and
-            // has been the leader since it started, so it keeps its start time.
+            // Update the recorded leader and its start time only after a Raft append has been sent or received. A
+            // member without peers sends none. It has been the leader since it started, so it reports its own start
+            // time.
             if (_leader != 0 && status.Leader != 0)
                 NoteLeader(status.Leader);
             return json.Append(",\"uptime\":").AppendQuoted(GoValue.FormatDuration(_time.GetUtcNow() - _leaderSince))

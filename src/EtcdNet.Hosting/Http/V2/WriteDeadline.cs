@@ -3,7 +3,9 @@ using Microsoft.AspNetCore.Http;
 
 namespace EtcdNet.Hosting.Http.V2;
 
-/// <summary>Limits the time that a client has to read a response or an event. It runs from its creation.</summary>
+/// <summary>
+/// Limits the time that a client has to read a response or an event. The time starts when the deadline is created.
+/// </summary>
 internal readonly struct WriteDeadline(TimeProvider time)
 {
     /// <summary>The time for all flushes together, so that a slow client cannot extend it.</summary>

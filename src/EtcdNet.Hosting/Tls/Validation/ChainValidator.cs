@@ -19,10 +19,12 @@ internal sealed record ChainError(string Reason, X509Certificate2 Certificate);
 /// </remarks>
 internal sealed class ChainValidator
 {
-    /// <summary>The number of possible issuers that are tried for one certificate chain, as in Go.</summary>
+    /// <summary>The maximum number of possible issuers that are tried for one certificate chain, as in Go.</summary>
     public const int MaxCandidates = 100;
 
-    /// <summary>The number of comparisons of a name with a name constraint for one certificate chain.</summary>
+    /// <summary>
+    /// The maximum number of comparisons between names and name constraints while validating one certificate chain.
+    /// </summary>
     public const int MaxNameComparisons = 250_000;
 
     private const string AnyPurpose = "2.5.29.37.0";

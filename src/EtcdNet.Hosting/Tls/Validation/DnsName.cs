@@ -18,7 +18,10 @@ internal static class DnsName
         || (name.EndsWith(constraint, StringComparison.OrdinalIgnoreCase)
             && (constraint[0] == '.' || name.Length == constraint.Length || name[^(constraint.Length + 1)] == '.'));
 
-    /// <summary>Whether the name is a wildcard that can stand for the name in the constraint.</summary>
+    /// <summary>
+    /// Whether the name is a wildcard that matches the constraint's name, as <c>*.example.com</c> matches
+    /// <c>a.example.com</c>.
+    /// </summary>
     public static bool WildcardOverlaps(string name, string constraint) =>
         name.StartsWith('*') && HaveSameParent(name, constraint);
 
@@ -27,7 +30,8 @@ internal static class DnsName
     {
         string relativeHost = host.EndsWith('.') ? host[..^1] : host;
         bool isWildcard = pattern.StartsWith("*.", StringComparison.Ordinal);
-        // Names that are not host names, such as "system:node", must be identical.
+        // If either name is not a valid host name, such as "system:node", wildcards do not apply and the two must be
+        // equal, ignoring case.
         if (!IsHostName(relativeHost) || !IsHostName(isWildcard ? pattern[2..] : pattern))
             return host is not ("" or ".") && pattern.Equals(host, StringComparison.OrdinalIgnoreCase);
         return isWildcard

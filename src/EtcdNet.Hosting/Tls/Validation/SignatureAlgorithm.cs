@@ -17,7 +17,7 @@ internal enum KeyType
 /// <param name="Padding">The padding, for RSA only.</param>
 internal sealed record SignatureAlgorithm(KeyType KeyType, HashAlgorithmName Hash, RSASignaturePadding? Padding = null)
 {
-    /// <summary>Identifies both the key type and the signature algorithm.</summary>
+    /// <summary>The OID of Ed25519, which identifies both the key type and the signature algorithm.</summary>
     public const string Ed25519Oid = "1.3.101.112";
 
     private const string Mgf1Oid = "1.2.840.113549.1.1.8";
@@ -38,8 +38,9 @@ internal sealed record SignatureAlgorithm(KeyType KeyType, HashAlgorithmName Has
     };
 
     /// <summary>
-    /// Reads RSASSA-PSS-params (RFC 4055, section 3.1). The mask must use the same hash, and the salt must be as long
-    /// as the hash. An omitted field has a default that is based on SHA-1, so the first three must be present.
+    /// Reads RSASSA-PSS-params (RFC 4055, section 3.1). The mask generation function must use the signature's hash, and
+    /// the salt must be as long as the hash. The hash, mask and salt fields must all be present, because their defaults
+    /// are based on SHA-1, which is not accepted.
     /// </summary>
     private static SignatureAlgorithm? ReadPss(AsnReader parameters)
     {

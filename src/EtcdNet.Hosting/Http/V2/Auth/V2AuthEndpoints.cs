@@ -70,7 +70,7 @@ internal sealed class V2AuthEndpoints
 
     private Task<Reply> RouteAsync(HttpContext context)
     {
-        // Request.Path leaves %2F encoded, which makes it indistinguishable from %252F.
+        // Decode the raw request target, because Request.Path shows both %2F and %252F as "%2F".
         string target = context.Features.Get<IHttpRequestFeature>()?.RawTarget ?? "";
         string path = target.StartsWith('/')
             ? Uri.UnescapeDataString(target.Split('?', 2)[0])
@@ -176,7 +176,7 @@ internal sealed class V2AuthEndpoints
             return Json(Ok, V2AuthJsonWriter.User(updated));
         }
         V2User created = await _administration.CreateUserAsync(request, cancellation).ConfigureAwait(false);
-        // etcd responds with 200 when it creates a user with roles.
+        // As in etcd, creating a user with roles returns 200 instead of 201.
         return Json(hasRoles ? Ok : Created, V2AuthJsonWriter.User(created));
     }
 

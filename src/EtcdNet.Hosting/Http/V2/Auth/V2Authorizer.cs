@@ -49,7 +49,8 @@ internal sealed class V2Authorizer(V2Service service, bool clientCertAuth, int b
             {
                 if (await _records.RoleAsync(name, cancellation).ConfigureAwait(false) is not { } role)
                     continue;
-                // Unlike in etcd, guests also need a prefix pattern for recursive access.
+                // Recursive access requires a prefix pattern such as "/app/*". etcd exempts guests from this rule, but
+                // this server does not.
                 allowsKey |= role.Allows(key, write, recursive);
                 allowsPlainKey |= role.Allows(plainKey, write, recursive: false);
                 if (allowsKey && allowsPlainKey)
@@ -109,7 +110,7 @@ internal sealed class V2Authorizer(V2Service service, bool clientCertAuth, int b
             Log.Warning("incorrect password for v2 user {UserName}", name);
             return null;
         }
-        // Verification can wait for seconds, during which the password or the roles may have changed.
+        // Read the user again. Verification can wait for seconds, during which the password or the roles may change.
         V2User? current = await _records.UserAsync(name, cancellation).ConfigureAwait(false);
         return current?.Password == user.Password ? current : null;
     }

@@ -13,7 +13,7 @@ internal sealed class V2Passwords(int cost)
 {
     private const int CachedMax = 4096;
 
-    // The limit on concurrent hashing applies to all listeners of the process together.
+    // One hasher per bcrypt cost. Static, so that all listeners of the process share its limit on concurrent hashing.
     private static readonly ConcurrentDictionary<int, Passwords> s_workers = new();
 
     private readonly byte[] _key = RandomNumberGenerator.GetBytes(32);
