@@ -9,7 +9,7 @@ public enum RaftLogLevel
     /// <summary>Elections, configurations, snapshots.</summary>
     Info,
 
-    /// <summary>A request that should not have been made was rejected.</summary>
+    /// <summary>A proposal, campaign or snapshot was rejected, or the leader lost its quorum.</summary>
     Warn,
 
     /// <summary>An invalid message was received.</summary>

@@ -10,8 +10,9 @@ public interface IRetainedLog
     bool Covers(ulong member, ulong next);
 
     /// <summary>
-    /// Returns the entries for one append message, starting at <paramref name="next"/>, which must be covered. If they
-    /// are not in memory yet, it returns null, and the owner calls <c>RaftNode.ReportRetainedEntries</c> when they are.
+    /// Returns the entries for one append message, starting at <paramref name="next"/>, for which <c>Covers</c> must be
+    /// true. If they are not in memory yet, it returns null, and the node's owner calls
+    /// <c>RaftNode.ReportRetainedEntries</c> once they are loaded.
     /// </summary>
     RetainedEntries? Find(ulong member, ulong next);
 }

@@ -24,13 +24,18 @@ public sealed class Message
     /// </summary>
     public ulong LogTerm { get; init; }
 
-    /// <summary>App: index before the entries. AppResp: matched index. Vote: last index. ReadIndexResp: the read index.</summary>
+    /// <summary>
+    /// A log index that depends on the type. App: the index before the first entry. AppResp: the index up to which the
+    /// logs match, or the rejected index. Vote: the candidate's last index. ReadIndexResp: the read index.
+    /// </summary>
     public ulong Index { get; init; }
 
     /// <summary>The log entries in the message.</summary>
     public IReadOnlyList<Entry> Entries { get; init; } = [];
 
-    /// <summary>The commit index for the receiver, which may be lower than the sender's.</summary>
+    /// <summary>
+    /// The index up to which the receiver may commit. It may be lower than the sender's commit index.
+    /// </summary>
     public ulong Commit { get; init; }
 
     /// <summary>StorageAppend only: the vote to make durable together with <see cref="Term"/> and <see cref="Commit"/>.</summary>

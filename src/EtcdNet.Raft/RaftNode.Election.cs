@@ -227,7 +227,7 @@ public sealed partial class RaftNode
                 BroadcastAppend();
                 break;
             case VoteResult.Lost:
-                // A pre-vote message carries a future term, so keep the current term.
+                // Keep the current term instead of taking the message's, because a pre-vote carries a future term.
                 BecomeFollower(_term, 0);
                 break;
         }

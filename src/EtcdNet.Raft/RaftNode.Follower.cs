@@ -82,8 +82,8 @@ public sealed partial class RaftNode
 
         _trace.Write(RaftLogLevel.Debug, $"{_id:x} [logterm: {_log.TermOrZero(message.Index)}, index: {message.Index}] rejected MsgApp [logterm: {message.LogTerm}, index: {message.Index}] from {message.From:x}");
 
-        // Add a hint for the highest index at which the logs may match. Entries with a term above the leader's at that
-        // point cannot match, so they are skipped in one step (Raft paper, end of §5.3).
+        // Add a hint for the highest index at which the logs may match. Our entries up to message.Index with a term
+        // above message.LogTerm cannot match, so the hint skips them all at once (Raft paper, end of §5.3).
         var hint = _log.FindConflictByTerm(Math.Min(message.Index, _log.LastIndex), message.LogTerm);
         Send(new Message
         {
@@ -161,7 +161,7 @@ public sealed partial class RaftNode
         Invariant.Holds(_role == RaftRole.Follower, $"{_id:x} attempted to restore snapshot as {_role}");
         if (!state.Voters.Contains(_id) && !state.Learners.Contains(_id) && !state.VotersOutgoing.Contains(_id))
         {
-            // A member that is not in its own configuration could never recover by itself.
+            // Reject a snapshot whose configuration omits this member, which could never recover from that by itself.
             _trace.Write(RaftLogLevel.Warn, $"{_id:x} attempted to restore snapshot but it is not in the ConfState {Describe.ConfState(state)}; should never happen");
             return false;
         }

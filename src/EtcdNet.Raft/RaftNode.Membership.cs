@@ -15,8 +15,8 @@ public sealed partial class RaftNode
     private ulong _pendingConfIndex;
 
     /// <summary>
-    /// Applies a configuration change. Call it for every committed change, in order; pass a rejected change with member
-    /// ID 0.
+    /// Applies a configuration change. Call it for every committed change, in order. If the caller has rejected the
+    /// change, it must set the member ID to 0, which makes the change a no-op.
     /// </summary>
     /// <returns>The new configuration, which must be stored with the next snapshot.</returns>
     public ConfState ApplyConfChange(ConfChangeV2 change)
@@ -29,7 +29,7 @@ public sealed partial class RaftNode
         }
         catch (ConfChangeException e)
         {
-            // The change is committed, so no member can skip it and continue.
+            // The change is invalid but already committed. No member may skip it, so the error is fatal.
             throw new RaftInvariantException(e.Message);
         }
     }
@@ -58,7 +58,7 @@ public sealed partial class RaftNode
 
         if (TryCommit())
         {
-            // A smaller quorum may have advanced the commit index.
+            // The new configuration may need fewer acknowledgements, so it can commit entries without a new response.
             ReleaseReadsBeforeFirstCommit();
             BroadcastAppend();
         }

@@ -26,7 +26,8 @@ public sealed partial class RaftNode
         if (!_log.TryTerm(member.Next - 1, out var previousTerm))
             return SendCompacted(member, sendIfEmpty);
 
-        // If the window is full, send an empty append. Its response reveals whether the in-flight messages were lost.
+        // If the limit on in-flight messages is reached, send an empty append. Its response reveals whether the
+        // in-flight messages were lost.
         var entries = EntrySlice.Empty;
         if (member.State != ProgressState.Replicate || !member.Inflights.IsFull)
         {
@@ -148,7 +149,7 @@ public sealed partial class RaftNode
             return;
         while (SendAppend(member, sendIfEmpty: false))
         {
-            // The response may have freed window space for several messages.
+            // The response may have acknowledged several in-flight messages, so send as many new ones as are allowed.
         }
 
         if (_leadTransferee == member.Id && member.Match == _log.LastIndex)
@@ -214,7 +215,8 @@ public sealed partial class RaftNode
             member.SnapshotFailed();
         _trace.Write(RaftLogLevel.Debug, $"{_id:x} snapshot {(ok ? "succeeded" : "failed")}, resumed sending replication messages to {member.Id:x} [{member}]");
 
-        // On success, wait for the member's append response. On failure, wait for a heartbeat before retrying.
+        // Pause replication: until the member's append response if the snapshot was sent, and otherwise until a
+        // heartbeat response.
         member.IsFlowPaused = true;
     }
 

@@ -82,7 +82,7 @@ public sealed partial class RaftNode
     /// <summary>The target of the leadership transfer in progress, or 0.</summary>
     public ulong LeadTransferee => _leadTransferee;
 
-    /// <summary>A copy of the node's state. It includes progress only on the leader.</summary>
+    /// <summary>A copy of the node's state. It includes the members' replication progress only on the leader.</summary>
     public RaftStatus Status => new()
     {
         Id = _id, Term = _term, Vote = _vote, Commit = _log.Committed, Applied = _log.Applied, Lead = _lead, Role = _role,
@@ -129,7 +129,8 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// Reports that a message to <paramref name="id"/> could not be delivered. The leader goes back to probing it.
+    /// Reports that a message to <paramref name="id"/> could not be delivered. The leader stops pipelining appends to
+    /// that member and probes it again, one append at a time.
     /// </summary>
     public void ReportUnreachable(ulong id)
     {
@@ -251,8 +252,8 @@ public sealed partial class RaftNode
                 Send(new Message { Type = MessageType.PreVoteResp, To = message.From, From = _id, Term = _term, Reject = true });
                 break;
             case MessageType.StorageAppendResp:
-                // Entries written in an earlier term may have been overwritten. A snapshot is committed state, so it
-                // stays valid.
+                // Ignore the confirmation of entries written in an earlier term, because they may have been overwritten
+                // since. A snapshot is committed state, so its confirmation stays valid.
                 if (message.Index != 0)
                     _trace.Write(RaftLogLevel.Info, $"{_id:x} [term: {_term}] ignored entry appends from a {Describe.Type(message.Type)} message with lower term [term: {message.Term}]");
                 if (message.Snapshot is not null)

@@ -27,7 +27,10 @@ public sealed class RaftOptions
     /// <summary>The index that the state machine had applied before startup, or 0 if it is unknown.</summary>
     public ulong Applied { get; init; }
 
-    /// <summary>If true, storage work is requested and acknowledged through messages.</summary>
+    /// <summary>
+    /// If true (async mode), writes and applies are requested and acknowledged through messages to and from
+    /// <c>LocalThreads</c>, instead of through Ready and Advance.
+    /// </summary>
     public bool AsyncStorageWrites { get; init; }
 
     /// <summary>
@@ -63,8 +66,8 @@ public sealed class RaftOptions
     public int MaxInflightRetainedMessages { get; init; } = 8;
 
     /// <summary>
-    /// If true, a leader steps down after an election timeout without contact with a quorum, and voters respect the
-    /// leader's lease.
+    /// If true, a leader steps down after an election timeout without contact with a quorum, and voters ignore vote
+    /// requests for an election timeout after they hear from the leader (the leader's lease).
     /// </summary>
     public bool CheckQuorum { get; init; }
 

@@ -42,7 +42,7 @@ public sealed class Ready
     /// </summary>
     public HardState? HardState { get; init; }
 
-    /// <summary>Reads whose index is now known.</summary>
+    /// <summary>The read indexes that are now known for earlier ReadIndex requests.</summary>
     public IReadOnlyList<ReadState> ReadStates { get; init; } = [];
 
     /// <summary>The entries to append. They replace any stored entries from their first index onward.</summary>

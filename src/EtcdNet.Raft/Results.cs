@@ -1,8 +1,8 @@
 namespace EtcdNet.Raft;
 
 /// <summary>
-/// The result of a proposal. Any result except <see cref="Accepted"/> means that it is not in any log and can be
-/// retried.
+/// The result of a proposal. Any result except <see cref="Accepted"/> means that the proposal is not in any log and can
+/// be retried.
 /// </summary>
 public enum ProposeResult
 {

@@ -13,7 +13,7 @@ namespace EtcdNet.Http2.Protocol;
 /// </summary>
 internal sealed class HeaderEncoder(FrequentField? header, FrequentField? trailer)
 {
-    /// <summary>The size of the dynamic table until a block announces another.</summary>
+    /// <summary>The size of the dynamic table in bytes until a header block announces a different size.</summary>
     public const int InitialTableBytes = 4096;
 
     private const int Status200 = 8;
@@ -72,7 +72,7 @@ internal sealed class HeaderEncoder(FrequentField? header, FrequentField? traile
 
     private ArrayBufferWriter<byte> BeginBlock()
     {
-        // The memory of an unusually large block is not kept.
+        // Replace a buffer that an unusually large block has grown, so that the connection does not keep its memory.
         if (_room is null || _room.Capacity > FrameHeader.PayloadBytesMax)
             _room = new ArrayBufferWriter<byte>(64);
         _room.ResetWrittenCount();

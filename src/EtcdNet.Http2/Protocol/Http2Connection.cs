@@ -16,12 +16,14 @@ namespace EtcdNet.Http2.Protocol;
 /// </summary>
 internal sealed class Http2Connection : IThreadPoolWorkItem
 {
-    /// <summary>What a client may send on one stream before its handler reads.</summary>
+    /// <summary>
+    /// The number of body bytes that a client may send on one stream before the stream's handler reads any.
+    /// </summary>
     public const int StreamWindowBytes = 768 << 10;
 
     /// <summary>
-    /// What a client may send on all streams together before their handlers read. It is large enough for 84 streams
-    /// with a full window, so that streams that are not read do not stall the others.
+    /// The number of body bytes that a client may send on all streams together before their handlers read any. It is
+    /// large enough for 84 streams with a full window, so that streams that are not read do not stall the others.
     /// </summary>
     public const int WindowBytes = 64 << 20;
 
@@ -93,7 +95,7 @@ internal sealed class Http2Connection : IThreadPoolWorkItem
             ?.OnHeartbeat(static self => ((Http2Connection)self).OnHeartbeat(), this);
         _reader.WritePreface();
         Output.Flush();
-        // Registered only now, so that the preface is always sent before a GOAWAY.
+        // These callbacks can send GOAWAY, so register them only after the preface, which must be sent first.
         await using (_options.Draining.UnsafeRegister(static self => ((Http2Connection)self!).BeginDraining(), this))
         await using (_options.Closing.UnsafeRegister(static self => ((Http2Connection)self!).CloseWhenIdle(), this))
         {

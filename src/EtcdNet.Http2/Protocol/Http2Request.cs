@@ -58,7 +58,7 @@ internal sealed class Http2Request(RequestBody body) : IHeaderReceiver, IHttpReq
 
     public string Path
     {
-        // Other forms of target, such as * or an authority, have no path.
+        // A request target that does not start with '/', such as * or host:port, has no path.
         get => _path ??= RawTarget.StartsWith('/') ? PathString.FromUriComponent(RawTarget[..TargetEnd()]).Value! : "";
         set => Change(ref _path, value);
     }
@@ -140,7 +140,7 @@ internal sealed class Http2Request(RequestBody body) : IHeaderReceiver, IHttpReq
             }
             DeclaredLength = length;
         }
-        // :authority takes precedence over host.
+        // Drop a host field if :authority or an earlier host field has already set the host.
         if (!FieldRules.Is(name, "host") || IsFirst(SeenFields.Host))
             _headers.Append(name, value);
         return FieldRules.IsAllowedInRequest(name, value);
@@ -160,7 +160,7 @@ internal sealed class Http2Request(RequestBody body) : IHeaderReceiver, IHttpReq
                 Scheme = value;
                 return value.Length > 0;
             case ":authority" when IsFirst(SeenFields.Authority):
-                // Not validated: some clients send a URL or the path of a socket.
+                // The authority is not validated, because some clients send a URL or the path of a socket in it.
                 _seen |= SeenFields.Host;
                 _headers.Append(HeaderNames.Host, value);
                 return true;

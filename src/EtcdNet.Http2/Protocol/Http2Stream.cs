@@ -41,7 +41,10 @@ internal sealed class Http2Stream : IHttpRequestLifetimeFeature, IHttpResetFeatu
 
     public ReceiveWindow Window { get; } = new(Http2Connection.StreamWindowBytes);
 
-    /// <summary>Whether the request has not been queued yet, so that only the reading side can access it.</summary>
+    /// <summary>
+    /// Whether the request has not been queued to run yet. Until then, only the thread that reads the connection's
+    /// frames accesses the stream.
+    /// </summary>
     public bool IsWaiting { get; set; }
 
     /// <summary>Whether the client has disconnected or the stream was reset.</summary>
@@ -105,10 +108,10 @@ internal sealed class Http2Stream : IHttpRequestLifetimeFeature, IHttpResetFeatu
             Closed();
     }
 
-    /// <summary>Sends what has been written.</summary>
+    /// <summary>Asks the connection to send the response frames that have been written so far.</summary>
     public void Flush() => _connection.FlushSoon();
 
-    /// <summary>Records that the last frame has been written, or that none will be.</summary>
+    /// <summary>Records that the response's last frame has been written, or that it never will be.</summary>
     public void Closed() => EndPart();
 
     public void Abort() => Reset((int)Http2Error.Internal);
@@ -250,7 +253,7 @@ internal sealed class Http2Stream : IHttpRequestLifetimeFeature, IHttpResetFeatu
     {
         if (Interlocked.Decrement(ref _parts) > 0)
             return;
-        // A pending read or an undelivered abort must not reach the next request, so such a stream is not reused.
+        // Do not reuse a stream that was aborted or has a pending body read: either could affect the next request.
         bool isFree = !IsAborted && !Request.Content.IsAwaited;
         Request.Content.Close();
         Response.Send.Body.Release();

@@ -14,7 +14,9 @@ internal static class HuffmanCode
     /// <summary>The code length of each symbol in bits. The last symbol is EOS.</summary>
     public static readonly byte[] Lengths = BuildLengths();
 
-    /// <summary>For each length, the first code that is longer, left-aligned in 32 bits.</summary>
+    /// <summary>
+    /// For each code length, the exclusive upper bound of the codes of that length, left-aligned in 32 bits.
+    /// </summary>
     private static readonly ulong[] Limits = new ulong[LongestCode + 1];
     private static readonly uint[] FirstCodes = new uint[LongestCode + 1];
     private static readonly int[] FirstSlots = new int[LongestCode + 1];
@@ -71,7 +73,7 @@ internal static class HuffmanCode
             have -= length;
         }
 
-        // What is left over must be less than a byte, and all ones.
+        // The remaining bits are padding, which must be shorter than a byte and all ones.
         return have < 8 && bits == ~(ulong.MaxValue >> have) ? count : -1;
     }
 

@@ -1,8 +1,8 @@
 namespace EtcdNet.Http2.Protocol;
 
 /// <summary>
-/// What a client may still send on a stream. It outlives a stream that the server ends first, because the client's
-/// frames may be in flight.
+/// Tracks which frames and how many body bytes a client may still send on a stream. If the server ends the stream
+/// first, this state is kept, because more of the client's frames may be in flight.
 /// </summary>
 internal sealed class ReceiveState
 {
@@ -19,7 +19,10 @@ internal sealed class ReceiveState
     /// <summary>Whether the server has reset the stream with an error. Later frames are ignored.</summary>
     public bool IsResetByServer { get => _isResetByServer; set => _isResetByServer = value; }
 
-    /// <summary>Whether the stream was added to <see cref="DeferredResets"/>.</summary>
+    /// <summary>
+    /// Whether the stream was added to <see cref="DeferredResets"/>, so the server may still have to send RST_STREAM
+    /// for it.
+    /// </summary>
     public bool MayOweReset { get => _mayOweReset; set => _mayOweReset = value; }
 
     /// <summary>

@@ -6,7 +6,10 @@ namespace EtcdNet.Http2.Protocol;
 /// </summary>
 internal sealed class ReceiveWindow
 {
-    /// <summary>The most credit that is withheld to save WINDOW_UPDATE frames.</summary>
+    /// <summary>
+    /// The most flow-control credit, in bytes, that accumulates before it is returned to the client. Returning it in
+    /// bulk saves WINDOW_UPDATE frames.
+    /// </summary>
     public const int WithheldBytesMax = 512 << 10;
 
     private readonly int _size;
@@ -18,7 +21,10 @@ internal sealed class ReceiveWindow
     /// <summary>Consumes credit. Returns false if the client has exceeded the window.</summary>
     public bool TryTake(int bytes) => Interlocked.Add(ref _left, -bytes) >= 0;
 
-    /// <summary>Records bytes that were read. Returns the credit to send, or 0 if too little has accrued.</summary>
+    /// <summary>
+    /// Records body bytes that were read. Returns the increment for a WINDOW_UPDATE frame, or 0 if too few bytes have
+    /// accumulated to send one.
+    /// </summary>
     public int Return(int bytes)
     {
         if (Interlocked.Add(ref _read, bytes) < Math.Min(_size / 2, WithheldBytesMax))

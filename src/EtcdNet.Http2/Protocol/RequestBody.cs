@@ -179,7 +179,9 @@ internal sealed class RequestBody(MemoryPool<byte> memory, PipeScheduler handler
         }
     }
 
-    /// <summary>Returns credit for the bytes examined since the last call.</summary>
+    /// <summary>
+    /// Returns flow-control credit to the client for the bytes that were examined since the last call.
+    /// </summary>
     private void Return(long seen, bool closes)
     {
         int count;
@@ -196,8 +198,8 @@ internal sealed class RequestBody(MemoryPool<byte> memory, PipeScheduler handler
     }
 
     /// <summary>
-    /// Returns the array to the pool as soon as it has been read. The pool would run out if a thousand requests kept
-    /// their arrays while waiting for the disk.
+    /// Returns the array that holds a complete body to the pool, as soon as the body has been read. The pool would run
+    /// out if a thousand requests kept their arrays while waiting for the disk.
     /// </summary>
     private void ReleaseWhole()
     {

@@ -17,18 +17,20 @@ internal sealed class RequestQueue(Action flush, Action<Exception> failed) : Pip
     private static RequestQueue? s_running;
 
     /// <summary>
-    /// The queue length above which the reading thread runs requests itself. A client that waits for its responses does
-    /// not reach it.
+    /// The queue length above which the thread that reads frames runs the requests itself, and so stops reading. A
+    /// client that waits for its responses does not reach this length.
     /// </summary>
     private const int WaitingMax = 1000;
 
-    // Not a ConcurrentQueue, which takes a kilobyte of each idle connection.
+    // Not a ConcurrentQueue, which would cost a kilobyte of memory for each idle connection.
     private readonly Queue<(Action<object?> Action, object? State)> _waiting = new();
     private readonly Lock _gate = new();
     private int _isScheduled;
     private int _readingThread;
 
-    /// <summary>Whether the calling thread is running this queue, and will therefore flush afterwards.</summary>
+    /// <summary>
+    /// Whether the calling thread is running this queue's work, and will therefore flush the responses afterwards.
+    /// </summary>
     public bool IsRunning => ReferenceEquals(s_running, this);
 
     /// <summary>Queues a request. The caller must then call <see cref="Release"/>.</summary>

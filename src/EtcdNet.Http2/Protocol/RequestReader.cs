@@ -199,8 +199,8 @@ internal sealed class RequestReader(
         {
             if (isValid && streams.MayBeForgotten(header.Stream))
                 return;
-            // Valid trailers suggest that the stream was once open. Any other block is an attempt to open a new stream
-            // with an old identifier, which is a protocol error.
+            // The stream is closed and unknown. Valid trailers suggest that it was once open. Any other block is an
+            // attempt to open a new stream with an old identifier, which is a protocol error.
             throw ClosedStream(header, isValid ? Http2Error.StreamClosed : Http2Error.Protocol);
         }
         if (state.IsClosedByClient)

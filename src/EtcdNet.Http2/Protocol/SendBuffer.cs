@@ -6,7 +6,10 @@ namespace EtcdNet.Http2.Protocol;
 /// Accumulates bytes while the previous batch is being sent. One batch is sent at a time, by the thread that flushes
 /// first.
 /// </summary>
-/// <param name="gate">The writers' lock. Callers hold it where a member says so; other members take it briefly.</param>
+/// <param name="gate">
+/// The lock shared with the writers. Callers must hold it for members marked "Requires the lock"; other members take it
+/// briefly.
+/// </param>
 /// <param name="send">Sends bytes, and completes when it can accept more. Fails if the connection is lost.</param>
 /// <param name="sent">Called after each batch, when space is available again.</param>
 /// <param name="broken">Called once when the connection is lost.</param>
@@ -37,7 +40,7 @@ internal sealed class SendBuffer(Lock gate, Func<ReadOnlyMemory<byte>, ValueTask
             _gatheredCount = 0;
         if (_gathered.Length - _gatheredCount < count)
         {
-            // A large batch is usually followed by another large one.
+            // Size a new buffer for the previous batch, because a large batch is usually followed by another.
             int least = _gathered.Length == 0 ? Math.Max(BytesMin, _lastCount) : _gathered.Length * 4;
             byte[] larger = ArrayPool<byte>.Shared.Rent(Math.Max(least, _gatheredCount + count));
             _gathered.AsSpan(0, _gatheredCount).CopyTo(larger);

@@ -22,7 +22,7 @@ internal sealed class SendState
     /// <summary>Whether the last frame of the stream has been written, or none will be.</summary>
     public bool IsClosed { get; set; }
 
-    /// <summary>Whether the handler's flush is waiting for space.</summary>
+    /// <summary>Whether the handler is waiting in a flush until more of its response has been sent.</summary>
     public bool IsFlushWaiting { get; set; }
 
     /// <summary>

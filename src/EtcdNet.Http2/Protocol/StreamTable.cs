@@ -9,11 +9,15 @@ namespace EtcdNet.Http2.Protocol;
 /// <param name="maxStreams">The number of streams that the client may have open.</param>
 internal sealed class StreamTable(int maxStreams)
 {
-    /// <summary>The header size that every request may have, as HPACK counts it.</summary>
+    /// <summary>
+    /// The header size in bytes, as HPACK counts it, that each request may have without using the connection's shared
+    /// budget (<c>SharedHeaderBytes</c>).
+    /// </summary>
     public const int HeaderBytesPerRequest = 4 << 10;
 
     /// <summary>
-    /// The total by which the headers of all requests in the table may exceed <c>HeaderBytesPerRequest</c>.
+    /// The connection's shared header budget in bytes. Each request in the table is charged the amount by which its
+    /// headers exceed <c>HeaderBytesPerRequest</c>.
     /// </summary>
     public const int SharedHeaderBytes = 4 << 20;
 
@@ -125,8 +129,8 @@ internal sealed class StreamTable(int maxStreams)
                 stream.Receiving.SendWindow = stream.Response.Send.Window;
                 Remember(stream.Receiving);
             }
-            // A stream that is kept for reuse retains its headers outside the budget, so keep it only if they are
-            // small.
+            // A stream that is kept for reuse retains its headers, which the shared header budget no longer counts.
+            // Keep the stream only if they are small.
             else if (isFree && charge == 0 && _spares.Count < SparesMax)
             {
                 _spares.Push(stream);

@@ -7,7 +7,7 @@ namespace EtcdNet.Http2.Sockets;
 /// <summary>Wraps an edge-triggered Linux epoll instance, which reports each change of a socket once.</summary>
 internal sealed partial class Epoll : IDisposable
 {
-    /// <summary>The key under which <see cref="Call"/> appears in the results.</summary>
+    /// <summary>The key of the result that reports a wakeup by <see cref="Call"/> instead of a socket event.</summary>
     public const long Called = 0;
 
     /// <summary>The maximum number of results of one <see cref="Wait(bool)"/>.</summary>
@@ -21,7 +21,7 @@ internal sealed partial class Epoll : IDisposable
     private const uint ReadHangup = 0x2000;
     private const uint EdgeTriggered = 1u << 31;
 
-    // The kernel's epoll_event structure is packed only on x64.
+    // The offset of the key in the kernel's epoll_event structure, which is packed only on x64.
     private static readonly int s_nameAt = RuntimeInformation.ProcessArchitecture == Architecture.X64 ? 4 : 8;
     private static readonly int s_size = s_nameAt + sizeof(long);
 

@@ -34,7 +34,8 @@ internal sealed class LoopThread(LoopQueues queues)
     public bool IsBusy { get; private set; }
 
     /// <summary>
-    /// Whether no thread could take over if this one stalled. It then only reads, and the thread pool runs the work.
+    /// Whether no other thread could take over if this one stalled. In that case this thread only reads sockets, and
+    /// the thread pool runs the resulting work.
     /// </summary>
     public bool IsIrreplaceable { get; set; }
 
@@ -64,15 +65,18 @@ internal sealed class LoopThread(LoopQueues queues)
     }
 
     /// <summary>
-    /// Charges response bytes to the current iteration. Returns false if its budget is used up or the caller is not a
-    /// loop thread.
+    /// Counts response bytes against the limit for the current socket event or work item (<c>TurnBytesMax</c>). Returns
+    /// false if the limit is exceeded or the caller is not a loop thread.
     /// </summary>
     public static bool Spend(long bytes) => s_current is { } thread && (thread._turnBytes += bytes) <= TurnBytesMax;
 
     /// <summary>Binds this object to the calling thread.</summary>
     public void Enter() => s_current = this;
 
-    /// <summary>Starts a new iteration, either busy or waiting. Requires the loop's lock.</summary>
+    /// <summary>
+    /// Records that the thread starts its next socket event or work item (busy), or starts to wait. Either counts as
+    /// progress and resets the count of response bytes. Requires the loop's lock.
+    /// </summary>
     public void SetBusy(bool isBusy)
     {
         _turns++;

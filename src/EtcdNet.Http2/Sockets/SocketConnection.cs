@@ -22,7 +22,10 @@ internal sealed partial class SocketConnection : ConnectionContext, IConnectionS
     /// </summary>
     private const int UnreadMax = 1 << 20;
 
-    /// <summary>After this many reads, a client that keeps its socket full must let other connections run.</summary>
+    /// <summary>
+    /// The maximum number of consecutive reads from one socket, so that a client that keeps its socket full cannot
+    /// starve other connections.
+    /// </summary>
     private const int ReadsPerTurnMax = 32;
 
     private const int DoNotWait = 0x40;
@@ -141,7 +144,7 @@ internal sealed partial class SocketConnection : ConnectionContext, IConnectionS
     private void HandleShutdown()
     {
         Changed(mayHaveEnded: true, []);
-        // No response can be sent any more, so skip the half-close delay.
+        // No response can be sent any more, so report the close now instead of after s_halfCloseDelay.
         if (_hasEnded)
             NotifyClosed();
     }
@@ -159,7 +162,10 @@ internal sealed partial class SocketConnection : ConnectionContext, IConnectionS
         while (Interlocked.Add(ref _changes, -seen) != 0);
     }
 
-    /// <summary>Consumers of the input run inline. Their exceptions close this connection and no other.</summary>
+    /// <summary>
+    /// Calls <c>Receive</c>, which runs the input's consumer on this thread. An exception from the consumer closes only
+    /// this connection.
+    /// </summary>
     private bool ReceiveOrFail(byte[] buffer)
     {
         try
@@ -204,7 +210,7 @@ internal sealed partial class SocketConnection : ConnectionContext, IConnectionS
                 _ = ResumeAfterFlushAsync(flushing);
                 return false;
             }
-            // The consumer has completed. Further data stays in the kernel, which holds the client back.
+            // The consumer has stopped reading. Further data stays in the kernel, which applies backpressure.
             if (flushing.Result.IsCompleted)
                 break;
             // A short read has drained the socket, so new data will raise a new event.
@@ -234,7 +240,7 @@ internal sealed partial class SocketConnection : ConnectionContext, IConnectionS
         ArrayPool<byte>.Shared.Return(buffer);
     }
 
-    /// <summary>Completes the input.</summary>
+    /// <summary>Completes the input pipe, which tells its consumer that no more bytes will arrive.</summary>
     private void End(Exception? error)
     {
         _hasEnded = true;
@@ -244,7 +250,7 @@ internal sealed partial class SocketConnection : ConnectionContext, IConnectionS
         }
         catch (Exception thrown)
         {
-            // The consumer ran inline and failed. The connection is ending anyway.
+            // Completing the pipe ran its consumer, which threw. The connection is ending anyway, so only report it.
             _loop.Report(thrown);
         }
         if (error is null && !_isCut)

@@ -31,7 +31,7 @@ internal sealed class SocketLoop : IDisposable
     private static readonly TimeSpan s_idle = TimeSpan.FromMilliseconds(100);
 
     /// <summary>
-    /// The maximum delay of work from <see cref="PostLast"/>: about the time of a write to a fast disk.
+    /// The maximum delay of work from <see cref="PostLast"/>. It is about the duration of a write to a fast disk.
     /// </summary>
     private static readonly TimeSpan s_lastMax = TimeSpan.FromMicroseconds(300);
 

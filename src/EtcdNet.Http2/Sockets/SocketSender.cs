@@ -17,7 +17,7 @@ internal static partial class SocketSender
     public static ValueTask SendAllAsync(this Socket socket, ReadOnlyMemory<byte> bytes, CancellationToken cancellation = default)
     {
         cancellation.ThrowIfCancellationRequested();
-        // On an error, the fallback fails too and throws the exception.
+        // Treat an error as 0 bytes sent. SendRestAsync then hits the same error and throws the exception.
         int sent = (int)Math.Max(0, Send(socket.SafeHandle, bytes.Span, bytes.Length, DoNotWait | NoSignal));
         return sent == bytes.Length ? ValueTask.CompletedTask : SendRestAsync(socket, bytes[sent..], cancellation);
     }

@@ -13,7 +13,7 @@ public sealed class SocketTransport(
     Func<EndPoint, Socket> bind, IMemoryPoolFactory<byte> memory, Action<Exception>? onError = null)
     : IConnectionListenerFactory, IDisposable
 {
-    // The other half of the processors is left for the work that requests trigger.
+    // One loop per two processors, which leaves half of the processors for the work that requests trigger.
     private readonly SocketLoop?[] _loops = new SocketLoop?[Math.Max(1, Environment.ProcessorCount / 2)];
     private readonly MemoryPool<byte> _memory = memory.Create();
     private readonly Lock _gate = new();

@@ -14,7 +14,9 @@ public sealed record RunningCluster(ulong ClusterId, IReadOnlyList<Member> Membe
     /// <summary>The peer URL that responded.</summary>
     public string Url { get; init; } = "";
 
-    /// <summary>The member that responded, or a placeholder if the list does not contain its URL.</summary>
+    /// <summary>
+    /// The member that responded, or a placeholder with only that URL if no listed member has <c>Url</c>.
+    /// </summary>
     public Member Answering => Members.FirstOrDefault(member => member.PeerUrls.Contains(Url)) ?? new Member { PeerUrls = [Url] };
 }
 

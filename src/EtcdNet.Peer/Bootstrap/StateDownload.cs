@@ -30,7 +30,8 @@ public sealed class StateDownload(
     {
         if (context.Request.Path.Value == PendingRequests.Path)
             return ConfirmationEndpoint.HandleAsync(context, member, _pending);
-        // Serve only the confirmation callback. To any other request, this member must still appear to be down.
+        // Serve only the callback with which the peer verifies this member's download request. To any other request,
+        // this member must still appear to be down.
         context.Abort();
         return Task.CompletedTask;
     }).GetAwaiter().GetResult();
@@ -61,7 +62,7 @@ public sealed class StateDownload(
     {
         SocketsHttpHandler handler = BoundDialer.NewHandler(local, tls, timeouts: timeouts);
         handler.AllowAutoRedirect = false;
-        // Covers two connections: the request, and the other member's callback.
+        // The timeout allows for opening two connections: this request's, and the peer's callback to verify it.
         return new HttpClient(handler) { Timeout = (2 * timeouts.Total(isTls: true)) + TimeSpan.FromSeconds(10) };
     }
 
@@ -97,7 +98,8 @@ public sealed class StateDownload(
     }
 
     /// <summary>
-    /// Rejects the state of an incompatible release. A peer that sends no version is older, so its format is readable.
+    /// Throws if the peer that sends the state runs an incompatible release. A peer that sends no version header runs
+    /// an older release, whose state this member can read.
     /// </summary>
     private static void RefuseOtherRelease(PeerTransportOptions own, HttpResponseMessage answer)
     {

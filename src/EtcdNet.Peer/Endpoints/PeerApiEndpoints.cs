@@ -75,7 +75,7 @@ internal sealed class PeerApiEndpoints(IPeerReceiver receiver, PromotionAuthoriz
             return;
         }
 
-        // An etcd follower fills in the header for its client, and crashes if it is missing.
+        // An etcd follower writes into this header before it responds to its client, and crashes if it is null.
         answer.Header ??= new ResponseHeader();
         await WriteAsync(context, new LeaseInternalResponse { LeaseTimeToLiveResponse = answer }).ConfigureAwait(false);
     }

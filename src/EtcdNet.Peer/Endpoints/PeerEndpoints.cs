@@ -31,7 +31,7 @@ public sealed class PeerEndpoints(
         {
             "/members" => IfGet(context, WriteMembers),
             "/version" => IfGet(context, buffer => buffer.WriteRawValue(versionJson())),
-            // etcd sets no content type here, and Go's HTTP server then detects this one.
+            // etcd sets no content type for this route, so Go's HTTP server infers text/plain from the body.
             "/raft/probing" => IfGet(context, WriteProbe, "text/plain; charset=utf-8"),
             _ => _routes?.TryHandleAsync(context)
                 ?? PlainText.WriteAsync(context, StatusCodes.Status404NotFound, "404 page not found"),
@@ -64,7 +64,9 @@ public sealed class PeerEndpoints(
         json.WriteEndObject();
     }
 
-    /// <summary>The routes that need a transport.</summary>
+    /// <summary>
+    /// The routes that exist only if the member has a peer transport, that is, if it is not standalone.
+    /// </summary>
     private sealed class MemberRoutes
     {
         private readonly PeerTransport _transport;

@@ -145,7 +145,7 @@ internal sealed class RaftEndpoints(PeerTransport transport)
 
     private async Task ReceiveSnapshotAsync(HttpContext context)
     {
-        // A snapshot is as large as the database, and may be sent slowly on purpose.
+        // Lift Kestrel's size and rate limits: a snapshot is as large as the database, and may be throttled.
         if (context.Features.Get<IHttpMaxRequestBodySizeFeature>() is { IsReadOnly: false } size)
             size.MaxRequestBodySize = null;
         if (context.Features.Get<IHttpMinRequestBodyDataRateFeature>() is { } rate)
@@ -219,7 +219,10 @@ internal sealed class RaftEndpoints(PeerTransport transport)
         }
     }
 
-    /// <summary>See <see cref="PeerTransportOptions.FailedSnapshotPause"/>.</summary>
+    /// <summary>
+    /// Waits for <see cref="PeerTransportOptions.FailedSnapshotPause"/> before a snapshot is rejected, so that the
+    /// leader does not retry immediately.
+    /// </summary>
     private async Task PauseAsync(HttpContext context) =>
         await Task.Delay(_options.FailedSnapshotPause, _options.Time, context.RequestAborted).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 

@@ -44,7 +44,8 @@ internal sealed class StateEndpoint(PeerTransport transport, SenderVerifier send
     {
         if (context.Request.Headers[PeerHeaders.ClusterId] != PeerHeaders.Hex(transport.Options.ClusterId))
             return new(StatusCodes.Status412PreconditionFailed, PeerHeaders.ClusterMismatch);
-        // The state includes password hashes, so require a certificate. The listener has already validated it.
+        // With auth enabled, the state includes password hashes, so require a client certificate. The TLS listener has
+        // already validated any certificate that was presented.
         if (transport.Receiver.IsAuthEnabled
             && context.Features.Get<ITlsConnectionFeature>()?.ClientCertificate is null)
         {

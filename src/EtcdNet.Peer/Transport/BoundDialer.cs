@@ -46,14 +46,14 @@ public sealed class BoundDialer(
         var socket = new Socket(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified);
         try
         {
-            // A non-blocking connect returns at once. A blocking one could not be cancelled if the peer does not
-            // accept.
+            // Always connect asynchronously: on a unix socket this returns at once, whereas a blocking connect could
+            // not be cancelled if the peer does not accept.
             await socket.ConnectAsync(new UnixDomainSocketEndPoint(path), cancellation).ConfigureAwait(false);
             return Opened(socket);
         }
         catch (SocketException error) when (!Path.Exists(path))
         {
-            // The system's message for this case misleadingly refers to an unavailable address.
+            // For a missing socket file, the system's message misleadingly refers to an unavailable address.
             socket.Dispose();
             throw new SocketException(error.ErrorCode, $"{path} does not exist");
         }
@@ -71,7 +71,8 @@ public sealed class BoundDialer(
         Stream stream = await LimitAsync("dial", timeouts?.Dial, DialAsync, cancellation).ConfigureAwait(false);
         if (tls is null || context.InitialRequestMessage.RequestUri?.Scheme != Uri.UriSchemeHttps)
             return stream;
-        // A certificate cannot name a path, so the file name is the host, as in unixs://localhost:2380.
+        // A certificate cannot name a socket path, so TLS uses the socket's file name up to the colon as the host name:
+        // localhost for unixs://localhost:2380.
         string host = socket is null ? to.Host : Path.GetFileName(socket).Split(':')[0];
         return await LimitAsync(
             "TLS handshake", ConnectTimeouts.Handshake, token => SecureAsync(stream, host, tls(), token), cancellation)

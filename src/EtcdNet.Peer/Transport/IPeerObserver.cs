@@ -9,6 +9,8 @@ public interface IPeerObserver
     /// <summary>An append message arrived from a peer.</summary>
     void AppendReceived(ulong peer);
 
-    /// <summary>A probe finished. The round-trip time is null if the peer did not respond.</summary>
+    /// <summary>
+    /// A periodic latency probe of a peer finished. The round-trip time is null if the peer did not respond.
+    /// </summary>
     void Probed(ulong peer, TimeSpan? roundTrip);
 }

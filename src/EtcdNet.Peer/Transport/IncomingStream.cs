@@ -86,7 +86,10 @@ internal sealed class IncomingStream(PeerLink link, StreamKind kind)
         return attempt;
     }
 
-    /// <summary>Whether connecting failed promptly. A timeout shows only that one of the members is slow.</summary>
+    /// <summary>
+    /// Whether the connection attempt failed promptly, which indicates that the peer is down. A timeout does not count,
+    /// because it shows only that the peer or this member is slow.
+    /// </summary>
     private bool IsRejected(Exception error, long began) =>
         error is HttpRequestException { HttpRequestError: HttpRequestError.ConnectionError }
         && error.InnerException is not TimeoutException
@@ -151,7 +154,7 @@ internal sealed class IncomingStream(PeerLink link, StreamKind kind)
         }
         catch (Exception e) when (e is TimeoutException or OperationCanceledException)
         {
-            // The pause is over.
+            // The retry delay has elapsed or was cancelled.
         }
     }
 }

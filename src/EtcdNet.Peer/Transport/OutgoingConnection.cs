@@ -52,7 +52,7 @@ internal sealed class OutgoingConnection : IDisposable
     /// <summary>Queues a message. Returns false if the queue is full or closed.</summary>
     public bool TrySend(Message message)
     {
-        // The first message always fits, however large, else it could never be sent.
+        // An empty queue accepts a message of any size. Otherwise one above the byte limit could never be sent.
         long size = PayloadBytes(message);
         long waiting = Interlocked.Add(ref _bytes, size);
         if ((waiting > _link.Options.StreamBufferBytes && waiting != size) || !_messages.Writer.TryWrite(message))

@@ -128,7 +128,7 @@ public sealed class PeerClient(PeerTransport transport) : IPeerClient
         watch.Expect(link.Options.ForwardTimeout);
         using var request = link.Request(HttpMethod.Post, link.Urls.Current, path);
         request.Content = new ByteArrayContent(question?.ToByteArray() ?? []) { Headers = { ContentType = Protobuf } };
-        // etcd expects the token without a scheme.
+        // etcd expects the bare token in the Authorization header, without a scheme such as "Bearer".
         if (user.Token is { } token && !token.AsSpan().ContainsAnyExceptInRange('!', '~'))
             request.Headers.TryAddWithoutValidation("Authorization", token);
         using var pending = user.Name is { } name ? transport.Pending.Register(request, leader, name) : null;

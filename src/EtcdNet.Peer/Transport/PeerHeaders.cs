@@ -20,12 +20,12 @@ internal static class PeerHeaders
     public const string RequestDigest = "X-Etcdnet-Request-Digest";
 
     /// <summary>
-    /// The oldest release that this one works with, sent with every request. A member that runs a release older than
-    /// that rejects the request, so it never receives data that it does not understand. etcd sends 3.0.0.
+    /// The oldest release that this release can share a cluster with, sent with every request. A receiver that runs an
+    /// even older release rejects the request, so it never receives data that it does not understand. etcd sends 3.0.0.
     /// </summary>
     public const string OldestCluster = EtcdVersion.OldestPeer;
 
-    /// <summary>The version assumed for a member that does not send these headers.</summary>
+    /// <summary>The version assumed for a member that does not send the version headers.</summary>
     private const string Ancient = "2.0.0";
 
     public const string IncompatibleVersion = "incompatible version";

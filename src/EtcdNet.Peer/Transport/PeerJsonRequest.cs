@@ -8,7 +8,9 @@ internal static class PeerJsonRequest
 {
     private static readonly MediaTypeHeaderValue Json = new("application/json");
 
-    /// <summary>Reads the member's <c>/version</c>; returns the default without a valid response.</summary>
+    /// <summary>
+    /// Requests and parses the member's <c>/version</c>. Returns <c>default</c> if there is no valid response.
+    /// </summary>
     public static ValueTask<T?> AskVersionAsync<T>(
         PeerLink link, Func<JsonElement, T?> read, CancellationToken cancellation) =>
         AskAsync(link, "/version", null, link.Options.ResponseTimeout(link.Urls.Current), read, cancellation);

@@ -11,7 +11,9 @@ namespace EtcdNet.Peer.Transport;
 /// </summary>
 internal sealed class PeerLink
 {
-    /// <summary>The grace period for the members of a new cluster to start.</summary>
+    /// <summary>
+    /// How long after this link's creation a peer that has never connected is assumed to be still starting.
+    /// </summary>
     private static readonly TimeSpan _startLimit = TimeSpan.FromSeconds(30);
 
     private readonly PeerMetrics _metrics;
@@ -134,8 +136,9 @@ internal sealed class PeerLink
     }
 
     /// <summary>
-    /// Whether a failure at the given time is expected because the peer may not have started yet. The peer may have
-    /// become active since then, because it also connects to this member.
+    /// Whether a failure at the given time is expected because the peer may not have started yet: the peer had never
+    /// been connected by then, and <c>_startLimit</c> had not elapsed. The current status is not used, because the peer
+    /// may have connected to this member since the failure.
     /// </summary>
     private bool MayHaveBeenStarting(long moment)
     {

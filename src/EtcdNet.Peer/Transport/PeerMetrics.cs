@@ -11,7 +11,8 @@ namespace EtcdNet.Peer.Transport;
 public sealed class PeerMetrics(IMetricFactory factory)
 {
     /// <summary>
-    /// Bounds the number of labels, because any host that reaches the peer port can claim any sender ID.
+    /// The maximum number of distinct sender labels. It is limited because any host that reaches the peer port can
+    /// claim any sender ID.
     /// </summary>
     private const int SendersMax = 10_000;
 
@@ -28,7 +29,7 @@ public sealed class PeerMetrics(IMetricFactory factory)
     public Counter DisconnectedPeers { get; } = factory.CreateCounter("etcd_network_disconnected_peers_total",
         "The total number of disconnected peers.", ["Local", "Remote"]);
 
-    /// <summary>1 for every member that is known.</summary>
+    /// <summary>1 for each known member, including this one, whether or not it is connected.</summary>
     public Gauge KnownPeers { get; } = factory.CreateGauge("etcd_network_known_peers",
         "The current number of known peers.", ["Local", "Remote"]);
 

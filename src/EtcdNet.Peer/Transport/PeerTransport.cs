@@ -124,7 +124,7 @@ public sealed class PeerTransport : IPeerTransport, IAsyncDisposable
         {
             foreach (var peer in peers.Values.ToList())
                 End(peers, peer);
-            // Set under the same lock, because a peer that is added later would never be stopped.
+            // Set the flag under the lock that stops the peers, or a peer added in between would never be stopped.
             _isDisposed = true;
         });
         Task[] ending;
@@ -175,8 +175,8 @@ public sealed class PeerTransport : IPeerTransport, IAsyncDisposable
         handler.AllowAutoRedirect = false;
         handler.UseCookies = false;
         handler.UseProxy = false;
-        // Longer than the probe interval, so that probes reuse a connection; shorter than the 5 s after which the peer
-        // closes it, so that a message is not posted on a connection that is being closed.
+        // Keep an idle connection for longer than the probe interval, so that probes reuse it, but for less than the 5
+        // s after which the peer closes it, so that a message is not posted on a connection that is being closed.
         handler.PooledConnectionIdleTimeout = TimeSpan.FromSeconds(4.5);
         return new HttpClient(handler) { Timeout = Timeout.InfiniteTimeSpan, MaxResponseContentBufferSize = ResponseBytesMax };
     }

@@ -69,10 +69,15 @@ public sealed class PeerTransportOptions
     /// </summary>
     public long StreamBufferBytes { get; init; } = 256 << 20;
 
-    /// <summary>The maximum number of queued messages while there is no stream.</summary>
+    /// <summary>
+    /// The maximum number of messages queued for a peer that has no connected stream. Each of them is sent as a
+    /// separate HTTP request.
+    /// </summary>
     public int PipelineBuffer { get; init; } = 64;
 
-    /// <summary>The maximum number of concurrent requests while there is no stream.</summary>
+    /// <summary>
+    /// The maximum number of concurrent HTTP requests that carry messages to a peer that has no connected stream.
+    /// </summary>
     public int PipelineConnections { get; init; } = 4;
 
     /// <summary>
@@ -103,8 +108,8 @@ public sealed class PeerTransportOptions
     public Func<Socket, Stream>? OpenStream { get; init; }
 
     /// <summary>
-    /// Runs work after the available data of all <see cref="OpenStream"/> streams has been read; null if they are not
-    /// used.
+    /// Schedules a work item to run after the available data of all <see cref="OpenStream"/> streams has been read;
+    /// null if <c>OpenStream</c> is not used.
     /// </summary>
     public Action<IThreadPoolWorkItem>? PostLast { get; init; }
 

@@ -9,7 +9,8 @@ namespace EtcdNet.Peer.Transport;
 /// </summary>
 internal static class PeerUri
 {
-    // No real DNS name has this suffix (RFC 6761). A DNS label has at most 63 characters.
+    // The suffix of a host name that encodes a socket path; no real DNS name has it (RFC 6761). The encoded path is
+    // split into labels, because a DNS label has at most 63 characters.
     private const string SocketSuffix = ".socket.invalid";
     private const int LabelLength = 62;
 

@@ -18,7 +18,10 @@ internal sealed class PendingRequests
 
     private readonly ConcurrentDictionary<string, Registration> _requests = new(StringComparer.Ordinal);
 
-    /// <summary>Identifies a request, so that its nonce is useless for another path or user.</summary>
+    /// <summary>
+    /// Returns the hash that identifies a request in its receiver's callback. It covers the path and the user, so that
+    /// the nonce cannot be reused for another path or user.
+    /// </summary>
     /// <param name="nonce">The request's nonce.</param>
     /// <param name="path">The request's path.</param>
     /// <param name="user">The user that the request is made for; empty for none.</param>
@@ -45,9 +48,9 @@ internal sealed class PendingRequests
     }
 
     /// <summary>
-    /// Returns the nonce of a request that was sent to the given member, or null. Checking the member keeps a receiver
-    /// from replaying the request to another one. Either the ID or a URL must match, because the sender's member list
-    /// may be out of date.
+    /// Returns the nonce of the pending request with this digest if it was sent to the given member, and otherwise
+    /// null. This keeps a receiver from replaying the request to another member. It is enough that either the member's
+    /// ID or one of its URLs matches the request's destination, because this member's member list may be out of date.
     /// </summary>
     public string? Confirm(string digest, ulong receiver, IEnumerable<string> receiverUrls) =>
         _requests.TryGetValue(digest, out Registration? request)

@@ -19,7 +19,8 @@ internal sealed class SnapshotSender(PeerLink link, PeerMetrics metrics)
     private volatile bool _isBusy;
 
     /// <summary>
-    /// The latest transfer. No transfer starts after cancellation, so no state is read once this task has ended.
+    /// The task of the latest snapshot transfer. After cancellation no new transfer starts, so the store is no longer
+    /// read once this task has ended.
     /// </summary>
     public Task Sending
     {

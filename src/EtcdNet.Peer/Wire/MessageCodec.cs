@@ -95,7 +95,7 @@ public static class MessageCodec
             }
         }
 
-        // The WAL reader rejects such an entry, so it must not be stored.
+        // The WAL reader rejects an entry of an unknown type, so such an entry must not be stored.
         if (type > (ulong)EntryType.ConfChangeV2)
             throw new InvalidDataException($"entry {index} has the unknown type {type}");
         return new Entry((EntryType)type, term, index, payload);

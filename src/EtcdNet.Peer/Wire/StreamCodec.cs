@@ -6,10 +6,12 @@ namespace EtcdNet.Peer.Wire;
 /// <summary>The two streams between members; each direction has its own connection.</summary>
 public enum StreamKind
 {
-    /// <summary>Everything but entries and snapshots: heartbeats and votes never wait behind entries.</summary>
+    /// <summary>
+    /// Carries all messages except appends and snapshots, so that heartbeats and votes never wait behind entries.
+    /// </summary>
     Message = 0,
 
-    /// <summary>Entries.</summary>
+    /// <summary>Carries append messages, which hold log entries.</summary>
     Append,
 }
 

@@ -9,10 +9,12 @@ public static class V2SupportJson
 {
     private const string Field = "etcdnetV2";
 
-    /// <summary>Adds the field to a JSON object that has at least one other field.</summary>
+    /// <summary>Adds the <c>etcdnetV2</c> field to a JSON object that has at least one other field.</summary>
     public static string AddTo(string json, V2Support support) => $"{json[..^1]},\"{Field}\":{(int)support}}}";
 
-    /// <summary>Reads the field, or infers it from the version of a member that does not report it.</summary>
+    /// <summary>
+    /// Reads the <c>etcdnetV2</c> field, or infers v2 support from the member's version if the field is missing.
+    /// </summary>
     internal static V2Support Read(JsonElement json)
     {
         if (json.TryGetProperty(Field, out JsonElement field))

@@ -29,14 +29,14 @@ internal ref struct WireWriter(IBufferWriter<byte> output)
         Written += sizeof(ulong);
     }
 
-    /// <summary>A field of wire type 0.</summary>
+    /// <summary>Writes a varint field (wire type 0).</summary>
     public void Field(byte tag, ulong value)
     {
         Byte(tag);
         Varint(value);
     }
 
-    /// <summary>A field of wire type 2.</summary>
+    /// <summary>Writes a length-delimited field (wire type 2).</summary>
     public void Field(byte tag, ReadOnlySpan<byte> value)
     {
         Byte(tag);
@@ -73,7 +73,7 @@ internal ref struct WireWriter(IBufferWriter<byte> output)
     /// <summary>Hands everything written so far to the output.</summary>
     public void Commit()
     {
-        // A writer may throw if Advance is called before GetSpan.
+        // Skip Advance if nothing was written: an IBufferWriter may throw if it is called before GetSpan.
         if (_used > 0)
             output.Advance(_used);
         _free = default;

@@ -52,7 +52,8 @@ public sealed class MessageReader(MessageDescriptor type, int levelsMax)
         return ReadLenient(message.ToArray(), parseError);
     }
 
-    // Call this outside the catch block, because the failed parse's stack frames are freed only when that block exits.
+    // Parses a message that the generated parser has rejected. Call this outside the catch block, because the failed
+    // parse's stack frames are freed only when that block exits.
     private IMessage ReadLenient(byte[] message, InvalidProtocolBufferException parseError)
     {
         MessageSchema shape = MessageSchema.Of(type);

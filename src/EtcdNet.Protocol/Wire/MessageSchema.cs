@@ -23,7 +23,10 @@ public sealed class MessageSchema
         FreeNumber = Enumerable.Range(1, ShortNumbers - 1).FirstOrDefault(number => number >= _fields.Length || _fields[number] is null);
     }
 
-    /// <summary>An unused field number with a one-byte tag, or 0 if all such numbers are in use.</summary>
+    /// <summary>
+    /// An unused field number with a one-byte tag, or 0 if all such numbers are in use. <c>UnknownGroups</c> gives this
+    /// number to the groups that it rewrites, so that the parser skips them.
+    /// </summary>
     internal int FreeNumber { get; }
 
     /// <summary>Returns the cached schema of a message type.</summary>

@@ -12,8 +12,8 @@ namespace EtcdNet.Protocol.Wire;
 internal static class Utf8Sanitizer
 {
     /// <summary>
-    /// Returns a well-formed message with each invalid sequence replaced by U+FFFD, or the same array if all strings
-    /// are valid.
+    /// Returns a copy of a well-formed message in which each invalid UTF-8 sequence in a string field is replaced by
+    /// U+FFFD, or the same array if all strings are valid.
     /// </summary>
     public static byte[] Repair(byte[] message, MessageSchema shape)
     {

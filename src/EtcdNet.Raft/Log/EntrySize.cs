@@ -3,8 +3,8 @@ using System.Numerics;
 namespace EtcdNet.Raft;
 
 /// <summary>
-/// Computes entry sizes in bytes. Message limits use the encoded size; payload limits use the length of
-/// <see cref="Entry.Data"/>.
+/// Computes entry sizes in bytes. The limits on one message and on entries being applied use the encoded size. The
+/// limits on uncommitted and in-flight entries use the payload size, which is the length of <see cref="Entry.Data"/>.
 /// </summary>
 internal static class EntrySize
 {

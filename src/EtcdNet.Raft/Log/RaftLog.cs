@@ -110,8 +110,9 @@ internal sealed class RaftLog
     }
 
     /// <summary>
-    /// Returns the last entry at or before <paramref name="index"/> whose term is at most <paramref name="term"/>. The
-    /// two logs cannot match after that entry. The returned term is 0 if the entry is unavailable.
+    /// Returns the last entry at or before <paramref name="index"/> whose term is at most <paramref name="term"/>.
+    /// Another member's log that has this term at this index cannot match ours after the returned entry. The returned
+    /// term is 0 if the entry is unavailable.
     /// </summary>
     public EntryId FindConflictByTerm(ulong index, ulong term)
     {
@@ -148,7 +149,9 @@ internal sealed class RaftLog
 
     public bool HasNextCommitted(bool allowUnstable) => !_isApplyingPaused && !HasSnapshot && Applying < MaxAppliable(allowUnstable);
 
-    /// <summary>Returns the next entries to apply, within the limit on outstanding bytes.</summary>
+    /// <summary>
+    /// Returns the next committed entries to apply, within the size limit for entries that are being applied at once.
+    /// </summary>
     public EntrySlice NextCommitted(bool allowUnstable)
     {
         if (!HasNextCommitted(allowUnstable))
@@ -164,8 +167,8 @@ internal sealed class RaftLog
         Applying = index;
         _applyingBytes += bytes;
 
-        // If the size limit truncated the batch, pause until it is applied, even if the batch itself is below the
-        // limit.
+        // If the size limit held back some committed entries, return no more until the caller reports entries as
+        // applied, even if the returned ones total less than the limit.
         _isApplyingPaused = _applyingBytes >= _maxApplyingBytes || index < MaxAppliable(allowUnstable);
     }
 

@@ -21,17 +21,20 @@ internal sealed class UnstableLog(ulong offset, RaftTrace trace)
     /// <summary>The index of the first unstable entry, or of the next entry if there are no unstable entries.</summary>
     public ulong Offset { get; private set; } = offset;
 
-    /// <summary>The index of the first entry that is not yet in progress; within [Offset, Offset + Count].</summary>
+    /// <summary>
+    /// The index of the first entry that has not yet been returned in a Ready to be written; within [Offset, Offset +
+    /// Count].
+    /// </summary>
     public ulong OffsetInProgress { get; private set; } = offset;
 
     public int Count { get; private set; }
 
-    /// <summary>A received snapshot that storage has not confirmed.</summary>
+    /// <summary>A received snapshot that storage has not yet confirmed as durable.</summary>
     public Snapshot? Snapshot { get; private set; }
 
     public bool SnapshotInProgress { get; private set; }
 
-    /// <summary>The snapshot, unless it is already in progress.</summary>
+    /// <summary>The snapshot to write next; null if there is none or it has already been returned in a Ready.</summary>
     public Snapshot? NextSnapshot => SnapshotInProgress ? null : Snapshot;
 
     public bool HasNextEntries => OffsetInProgress < Offset + (ulong)Count;
@@ -61,7 +64,9 @@ internal sealed class UnstableLog(ulong offset, RaftTrace trace)
 
     public EntrySlice NextEntries() => Slice(OffsetInProgress, Offset + (ulong)Count);
 
-    /// <summary>Marks all entries and the snapshot as in progress.</summary>
+    /// <summary>
+    /// Marks all entries and the snapshot as in progress, so that the next Ready does not return them again.
+    /// </summary>
     public void AcceptInProgress()
     {
         OffsetInProgress = Offset + (ulong)Count;

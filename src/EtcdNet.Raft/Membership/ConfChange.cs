@@ -33,7 +33,10 @@ public enum ConfChangeTransition
 
 /// <summary>A change to one member.</summary>
 /// <param name="Type">The kind of change.</param>
-/// <param name="NodeId">The affected member. ID 0 is skipped, which is how a rejected change is applied.</param>
+/// <param name="NodeId">
+/// The affected member. A change with ID 0 has no effect, so the caller applies a change that it has rejected with this
+/// ID.
+/// </param>
 public readonly record struct ConfChangeSingle(ConfChangeType Type, ulong NodeId);
 
 /// <summary>A single-member configuration change (raftpb.ConfChange), the only kind that etcd proposes.</summary>

@@ -37,7 +37,10 @@ internal sealed class ConfChanger
         CheckInvariants();
     }
 
-    /// <summary>Applies a committed change. Probing of new members starts at <paramref name="lastIndex"/>.</summary>
+    /// <summary>
+    /// Applies a committed change. The leader's search for the point at which a new member's log matches its own starts
+    /// at <paramref name="lastIndex"/>.
+    /// </summary>
     /// <exception cref="ConfChangeException">The change is invalid for the current configuration.</exception>
     public static (Configuration Configuration, Progress[] Members) Apply(ProgressTracker tracker, ulong lastIndex, ConfChangeV2 change)
     {

@@ -21,7 +21,8 @@ public interface IAcknowledged
 }
 
 /// <summary>
-/// A set of voters that decides by majority. The empty set accepts everything, so it is neutral in a joint quorum.
+/// A set of voters that decides by majority. The empty set wins every vote and commits every index, so it has no effect
+/// in a joint quorum.
 /// </summary>
 public sealed class MajorityQuorum
 {

@@ -15,7 +15,10 @@ internal sealed class ReadOnlyQueue
     private readonly List<Pending> _queue = [];
     private ulong _lastNumber;
 
-    /// <summary>The heartbeat context of the newest read. Confirming it confirms all pending reads.</summary>
+    /// <summary>
+    /// The sequence number of the newest read, encoded as a heartbeat context. A quorum that acknowledges this
+    /// heartbeat confirms all pending reads.
+    /// </summary>
     public ReadOnlyMemory<byte> LastContext => _queue.Count == 0 ? default : _queue[^1].Context;
 
     /// <summary>
