@@ -62,7 +62,7 @@ internal sealed class MemberComponents : IDisposable
         memory.WarnWhenNearlyFull();
         Quota = new QuotaGuard(size, memory, storage.Space, () => core.Pending.Bytes, alarm.Raise, time)
         {
-            // Once the alarm is raised, writes are rejected anyway, so they must not wait.
+            // Once the NOSPACE alarm is raised, writes are rejected anyway, so they must not wait for a compaction.
             IsCompacting = () => !machine.Alarms.HasNoSpace && machine.Compactor.IsPending,
             IsReclaimPending = () =>
                 !machine.Alarms.HasNoSpace && (WalRetention.Reclaim() || Housekeeping.IsReclaimingSpace),

@@ -60,7 +60,7 @@ public static class MemberMetrics
     {
         metrics.ServerId.Tell(member.Status.Current.MemberId.ToString("x", CultureInfo.InvariantCulture));
         metrics.RuntimeVersion.Tell($"dotnet{Environment.Version}");
-        // Create these series up front: gateway requests carry no client version.
+        // Create the "unknown" series up front. Requests through the HTTP gateway carry no client version.
         metrics.ClientRequests.WithLabels("unknown", "unary");
         metrics.ClientRequests.WithLabels("unknown", "stream");
     }
@@ -135,7 +135,8 @@ public static class MemberMetrics
         public void OnSlice(TimeSpan took, bool last)
         {
             _total += took;
-            // etcd times index and database pauses separately. Here one slice does both, so it counts in both metrics.
+            // etcd times index and database pauses separately. Here each slice of a compaction does both, so its
+            // duration counts in both metrics.
             metrics.CompactionPause.Observe(took.TotalMilliseconds);
             metrics.IndexCompactionPause.Observe(took.TotalMilliseconds);
             if (!last)

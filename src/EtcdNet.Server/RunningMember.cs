@@ -243,7 +243,8 @@ public sealed class RunningMember : IAsyncDisposable, ICoreOwner
         await versions.Releases.WaitForClusterAsync(_leaderKnown.Task, cancellation).ConfigureAwait(false);
         _storage.ReleaseRecoveryMemory();
         await new AttributePublisher(_options, _core.State, _core.Proposer, versions.Releases, _time, _log).PublishAsync(cancellation).ConfigureAwait(false);
-        // Check again now that the log is applied. The first check covered only the last checkpoint.
+        // Compare hashes with the peers again now that the log is applied. The first check covered only the last
+        // checkpoint.
         if (_options.InitialCorruptCheck)
             await _parts.Corruption.BeforeServingAsync(cancellation).ConfigureAwait(false);
         // A sole voter can set the cluster version at once, so that the first clients see it.
@@ -320,7 +321,7 @@ public sealed class RunningMember : IAsyncDisposable, ICoreOwner
 
     private async Task WaitForJobsAsync()
     {
-        // Wait for startup first, because it assigns the other two tasks.
+        // Wait for startup first, because it sets _monitored and _firstElection.
         await _started.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         await _monitored.ConfigureAwait(false);
         await _firstElection.ConfigureAwait(false);
@@ -370,7 +371,7 @@ public sealed class RunningMember : IAsyncDisposable, ICoreOwner
         }
         catch (EtcdException) when (_stopping.IsCancellationRequested)
         {
-            // The job's request was failed by the shutdown.
+            // The background job's request failed because the member is shutting down.
         }
         catch (Exception error)
         {

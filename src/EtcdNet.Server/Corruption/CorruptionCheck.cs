@@ -61,8 +61,8 @@ internal sealed class CorruptionCheck(
     }
 
     /// <summary>
-    /// Runs the leader's periodic check (<c>--corrupt-check-time</c>). Raises the alarm for each member with a
-    /// different hash or an impossible revision.
+    /// Runs the leader's periodic check (<c>--corrupt-check-time</c>). Raises the CORRUPT alarm for each member that
+    /// has a different hash, or a revision or compact revision higher than the leader's.
     /// </summary>
     /// <exception cref="EtcdException">There is no quorum, or proposing the alarm failed.</exception>
     public async Task CompareAsync(CancellationToken cancellation)
@@ -150,7 +150,8 @@ internal sealed class CorruptionCheck(
         _log.Error("the members' hashes of compaction {Revision} differ: {Hashes:l}", here.Revision,
             string.Join("; ", members.Select(static group => $"{group.Key}: {string.Join(',', group.Select(static member => member.ToString("x")))}")));
         int quorum = ((others.Length + 1) / 2) + 1;
-        // Without a majority the correct hash is unknown, so raise the alarm for ID 0, which means all members.
+        // If no majority agrees on a hash, the correct one is unknown, so raise the CORRUPT alarm for member ID 0,
+        // which means all members.
         ulong[] wrong = members.FirstOrDefault(group => group.Count() >= quorum) is { } right
             ? [.. members.Where(group => group.Key != right.Key).SelectMany(static group => group)]
             : [0];

@@ -15,7 +15,7 @@ internal sealed class LeaseClock(TimeProvider time)
         return seconds > (Last - moment) / _frequency ? Last : moment + (seconds * _frequency);
     }
 
-    /// <summary>Adds a duration to a timestamp, with the same saturation.</summary>
+    /// <summary>Adds a duration to a timestamp, saturating just below <c>TimedLease.Never</c>.</summary>
     public long After(long moment, TimeSpan span)
     {
         double ticks = span.TotalSeconds * _frequency;

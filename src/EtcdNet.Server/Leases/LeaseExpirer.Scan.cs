@@ -7,7 +7,10 @@ namespace EtcdNet.Server.Leases;
 /// <summary>The periodic scan for leases that have expired or need a checkpoint.</summary>
 public sealed partial class LeaseExpirer
 {
-    /// <summary>Leases ordered by their next checkpoint. Updated lazily, like <see cref="LeaseTimers"/>.</summary>
+    /// <summary>
+    /// Leases ordered by the time of their next lease checkpoint. As in <see cref="LeaseTimers"/>, outdated items stay
+    /// in the queue until they come due.
+    /// </summary>
     private readonly PriorityQueue<TimedLease, long> _checkpoints = new();
 
     /// <summary>The maximum number of revocations that one scan proposes.</summary>
@@ -101,7 +104,8 @@ public sealed partial class LeaseExpirer
         }
         catch (Exception failed) when (failed is EtcdException or OperationCanceledException)
         {
-            // The scan retries after the retry interval. The lease cannot be renewed until the outcome is known.
+            // A later scan proposes the revocation again after the retry interval. The failed proposal may still be
+            // applied, so the lease cannot be renewed until the outcome is known.
             _log.Debug("failed to revoke expired lease {LeaseId:x}: {Reason}", id, failed.Message);
         }
     }

@@ -176,7 +176,7 @@ public sealed partial class LeaseExpirer : ILeaseObserver, IDisposable
             await wait.WaitAsync(cancellation);
             if (!renewed)
                 continue;
-            // A later leader must not shorten the renewed lease to the remainder of an old checkpoint.
+            // Clear the checkpointed remaining TTL, so that a later leader does not shorten the renewed lease to it.
             await ProposeCheckpointsAsync([new LeaseCheckpoint { ID = id, RemainingTTL = 0 }], _status.Current.Term, cancellation);
             return Store.TryGet(id, out Lease? lived) ? lived.Ttl : null;
         }
@@ -266,8 +266,9 @@ public sealed partial class LeaseExpirer : ILeaseObserver, IDisposable
     }
 
     /// <summary>
-    /// Delays sorted expiry times so that leases expire at no more than three quarters of the maximum revocation rate.
-    /// After a leader change, many leases have the same remaining time.
+    /// Postpones some of the sorted expiry times so that leases expire at no more than three quarters of the maximum
+    /// revocation rate. Otherwise many leases would expire at once, because a leader change gives them the same
+    /// remaining time.
     /// </summary>
     private void Spread(long[] expiries, long now)
     {

@@ -70,8 +70,8 @@ public sealed class LeaseRouter(
 
     /// <summary>
     /// Renews a lease locally. The process may pause at any point and resume after another member has become the
-    /// leader, which has not seen the renewal. A slow renewal therefore succeeds only if leadership in the same term is
-    /// confirmed again.
+    /// leader, which has not seen the renewal. A renewal that ends an election timeout or more after the last
+    /// leadership confirmation therefore succeeds only if leadership in the same term is confirmed again.
     /// </summary>
     private async ValueTask<long> RenewConfirmedAsync(long id, Confirmation confirmed, CancellationToken cancellation)
     {
@@ -85,7 +85,8 @@ public sealed class LeaseRouter(
     private bool IsRecent(Confirmation confirmed) => time.GetElapsedTime(confirmed.AskedAt) < options.ElectionTimeout;
 
     /// <summary>
-    /// Enumerates a lease's keys in sorted order. This is lazy, because most callers need no per-key check.
+    /// Enumerates a lease's keys in sorted order. The keys are read only on enumeration, because most callers need no
+    /// permission check for each key.
     /// </summary>
     private IEnumerable<ReadOnlyMemory<byte>> KeysOf(long id)
     {
@@ -131,7 +132,8 @@ public sealed class LeaseRouter(
             }
             catch (EtcdException error) when (error.Message == EtcdError.NotLeader.Message)
             {
-                // Leadership is changing. Clients abandon a lease on NotLeader, but retry on Timeout.
+                // Leadership is changing. Report Timeout, on which clients retry, because NotLeader makes them abandon
+                // the lease.
                 failure = EtcdError.Timeout.ToException();
             }
             catch (EtcdException error) when (error.Code == GrpcStatus.Unavailable && error.Message != EtcdError.Stopped.Message)
@@ -186,8 +188,9 @@ public sealed class LeaseRouter(
         public async ValueTask<LeaseTimeToLiveResponse?> AskLeaderAsync(IPeerClient link, ulong leader, CancellationToken cancellation)
         {
             LeaseTimeToLiveResponse? answer = await link.LeaseTimeToLiveAsync(leader, Request, cancellation);
-            // This member authorizes access to the keys, so its state must be at least as recent as they are. Otherwise
-            // a permission revoked before a key was attached would still apply.
+            // This member checks the caller's permission for the keys that the leader returned, so its state must be at
+            // least as recent as that list. Otherwise it could honor a permission that was revoked before a key was
+            // attached.
             if (answer is { Keys.Count: > 0 })
                 await Router.ConfirmReadAsync(cancellation);
             return answer;

@@ -6,7 +6,9 @@ namespace EtcdNet.Server.Leases;
 /// </summary>
 internal sealed class LeaseTimers
 {
-    /// <summary>The number of extra stale items that are tolerated before the heap is rebuilt.</summary>
+    /// <summary>
+    /// The heap is rebuilt when its size exceeds twice the number of live leases by more than this many items.
+    /// </summary>
     private const int StaleMax = 1024;
 
     private readonly PriorityQueue<TimedLease, long> _heap = new();

@@ -5,7 +5,9 @@ namespace EtcdNet.Server.Leases;
 /// <summary>A lease with its expiry state on this member. Guarded by the expirer's lock.</summary>
 internal sealed class TimedLease(Lease lease)
 {
-    /// <summary>The expiry of every lease while this member is not the leader.</summary>
+    /// <summary>
+    /// A timestamp that is never reached. It is the expiry of every lease while this member is not the leader.
+    /// </summary>
     public const long Never = long.MaxValue;
 
     public Lease Lease { get; } = lease;

@@ -2,7 +2,9 @@ using EtcdNet.Server.Calls;
 
 namespace EtcdNet.Server.Locks;
 
-/// <summary>A queue entry that a call has abandoned.</summary>
+/// <summary>
+/// An entry in a lock or election queue whose call was cancelled or failed, so that it may need to be deleted.
+/// </summary>
 /// <param name="Entry">The entry as that call saw it.</param>
 /// <param name="Caller">The identity under which the entry is deleted.</param>
 internal sealed record AbandonedWaiter(QueueEntry Entry, CallContext Caller)

@@ -74,7 +74,7 @@ internal sealed class LeaderObserver(LockQueue queue, IResponseStream<LeaderResp
 
     private async ValueTask SendLeaderAsync(ResponseHeader header, KeyValue leader)
     {
-        // After a compaction the same value may be found again.
+        // After a compaction cancels the watch, the leader is looked up again. Skip a value that was already sent.
         if (leader.Key == _lastSent.Key && leader.ModRevision <= _lastSent.Revision)
             return;
         _lastSent = (leader.Key, leader.ModRevision);

@@ -34,7 +34,10 @@ internal sealed class LocalWaiters
             await deletion.WaitAsync(cancellation).ConfigureAwait(false);
     }
 
-    /// <summary>Records the create revision of the entry that a registered call received.</summary>
+    /// <summary>
+    /// Records that a call registered by <c>EnterAsync</c> has created or found its queue entry, which has the given
+    /// create revision.
+    /// </summary>
     public void Settle(ByteString key, long revision)
     {
         lock (_gate)
@@ -45,7 +48,7 @@ internal sealed class LocalWaiters
         }
     }
 
-    /// <summary>Unregisters a call that failed before it received its entry.</summary>
+    /// <summary>Unregisters a call that failed before it created or found its queue entry.</summary>
     /// <returns>
     /// An entry that another call abandoned and that must now be deleted, as for <see cref="Leave"/>.
     /// </returns>
@@ -59,7 +62,7 @@ internal sealed class LocalWaiters
         }
     }
 
-    /// <summary>Unregisters a call that received its entry.</summary>
+    /// <summary>Unregisters a call that has created or found its queue entry.</summary>
     /// <param name="entry">The entry.</param>
     /// <param name="caller">The call's identity.</param>
     /// <param name="holds">The call acquired the lock or the leadership.</param>
@@ -141,7 +144,7 @@ internal sealed class LocalWaiters
         /// </summary>
         private AbandonedWaiter? _abandoned;
 
-        /// <summary>The number of calls that have not received their entry yet.</summary>
+        /// <summary>The number of registered calls that have not yet created or found their queue entry.</summary>
         public int Asking { get; set; }
 
         /// <summary>

@@ -143,8 +143,8 @@ internal sealed class LockQueue(KvService kv, WatchService watch, LeaseService l
         error.Code is GrpcStatus.Unavailable or GrpcStatus.Unknown or GrpcStatus.DeadlineExceeded ? error : new EtcdException(GrpcStatus.Unknown, error.Message);
 
     /// <summary>
-    /// Cleans up after a call that was cancelled before it received its entry. An entry that already existed is kept,
-    /// because it may hold the lock.
+    /// Cleans up after a call that was cancelled while it was still creating or looking up its queue entry. An entry
+    /// that already existed is kept, because it may hold the lock.
     /// </summary>
     private async Task LeaveJoinedAsync(Task<QueueEntry> joining, CallContext caller)
     {
@@ -176,7 +176,7 @@ internal sealed class LockQueue(KvService kv, WatchService watch, LeaseService l
             var delete = new RequestOp { RequestDeleteRange = new DeleteRangeRequest { Key = entry.Key } };
             for (int attempt = 1; !await TryDeleteAsync(entry, delete, given.Caller).ConfigureAwait(false) && attempt < DeleteAttempts; attempt++)
             {
-                // Retry after an auth or leader change, or the entry blocks the queue while its lease lives.
+                // Retry after an auth or leader change. Otherwise the entry blocks the queue until its lease ends.
             }
         }
         finally
@@ -195,7 +195,7 @@ internal sealed class LockQueue(KvService kv, WatchService watch, LeaseService l
         }
         catch (EtcdException error)
         {
-            // The client has already received its own error, so this one is not reported.
+            // The client's call has already failed with its own error, so a failed deletion is not reported to it.
             bool isPassing = error.Code == GrpcStatus.Unavailable && error.Message != EtcdError.Stopped.Message;
             return !isPassing && error.Message != EtcdError.AuthOldRevision.Message;
         }
@@ -271,7 +271,10 @@ internal sealed class LockQueue(KvService kv, WatchService watch, LeaseService l
         return keys;
     }
 
-    /// <summary>Builds a request for one key with the prefix <c>name/</c>. '0' is the byte after '/'.</summary>
+    /// <summary>
+    /// Builds a range request over the keys with the prefix <c>name/</c>, sorted by create revision and limited to one
+    /// result. The range ends at <c>name0</c>, because '0' is the byte after '/'.
+    /// </summary>
     private static RangeRequest KeysOf(ByteString name) => new()
     {
         Key = ByteString.CopyFrom([.. name.Span, (byte)'/']),

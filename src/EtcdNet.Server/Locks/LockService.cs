@@ -59,7 +59,9 @@ public sealed class LockService
     }
 
     /// <summary>Releases a lock or leaves its queue. A missing key is not an error.</summary>
-    /// <exception cref="EtcdException">Unknown with the EmptyKey message, or a general write error.</exception>
+    /// <exception cref="EtcdException">
+    /// Unknown with the EmptyKey message, or any error of a proposal, such as a timeout.
+    /// </exception>
     public async ValueTask<UnlockResponse> UnlockAsync(UnlockRequest request, CallContext call)
     {
         try

@@ -83,7 +83,7 @@ internal sealed class ClusterVersionMonitor(
             return;
         }
         IReadOnlyList<Version?> releases = await Releases.AskAsync(cancellation).ConfigureAwait(false);
-        // A member that is too old to participate counts as unknown.
+        // The lowest version is unknown (null) if any member did not respond or is too old to be a peer.
         Version? lowest = releases.All(static release => release >= OldestPeer) ? releases.Min() : null;
         if (lowest is null && agreed is null)
             lowest = Undecided;
@@ -153,7 +153,7 @@ internal sealed class ClusterVersionMonitor(
         }
         catch (OperationCanceledException) when (!cancellation.IsCancellationRequested)
         {
-            // The interval is over.
+            // The interval elapsed without a call to Wake, so the next regular check is due.
         }
     }
 

@@ -152,7 +152,7 @@ public sealed record EtcdUrl(string Text, string Scheme, string Host, int Port)
 
     private static string? TryUnwrap(string text, ref string host)
     {
-        // %25 is the percent sign before a zone.
+        // In a URL, the percent sign that precedes an IPv6 zone is escaped as %25.
         host = host[1..^1].Replace("%25", "%", StringComparison.Ordinal);
         return IsIPv6(host.Split('%')[0])
             ? null

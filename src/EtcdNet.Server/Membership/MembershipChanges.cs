@@ -25,7 +25,8 @@ internal sealed class MembershipChanges(
 
     /// <summary>Adds a member that has not been started yet, and returns it with its new ID.</summary>
     /// <exception cref="EtcdException">
-    /// MemberBadURLs, MemberNotEnoughStarted, Unhealthy, PeerURLExist, TooManyLearners; or what proposals throw.
+    /// MemberBadURLs, MemberNotEnoughStarted, Unhealthy, PeerURLExist, TooManyLearners; or any error of
+    /// <c>IProposer.ProposeAsync</c>.
     /// </exception>
     public async ValueTask<Member> AddAsync(IReadOnlyCollection<string> peerUrls, bool asLearner, CancellationToken cancellation)
     {
@@ -43,7 +44,7 @@ internal sealed class MembershipChanges(
 
     /// <summary>Removes a member permanently.</summary>
     /// <exception cref="EtcdException">
-    /// MemberNotFound, MemberNotEnoughStarted, Unhealthy; or what proposals throw.
+    /// MemberNotFound, MemberNotEnoughStarted, Unhealthy; or any error of <c>IProposer.ProposeAsync</c>.
     /// </exception>
     public ValueTask RemoveAsync(ulong id, CancellationToken cancellation)
     {
@@ -52,10 +53,13 @@ internal sealed class MembershipChanges(
     }
 
     /// <summary>Changes the peer URLs of a member.</summary>
-    /// <exception cref="EtcdException">MemberBadURLs, MemberNotFound, PeerURLExist; or what proposals throw.</exception>
+    /// <exception cref="EtcdException">
+    /// MemberBadURLs, MemberNotFound, PeerURLExist; or any error of <c>IProposer.ProposeAsync</c>.
+    /// </exception>
     public ValueTask UpdateAsync(ulong id, IReadOnlyCollection<string> peerUrls, CancellationToken cancellation)
     {
-        // etcd does not validate the URLs here, so an unknown member takes precedence over invalid URLs.
+        // If the member is unknown and the URLs are also invalid, report MemberNotFound. etcd does the same, because it
+        // does not validate the URLs here.
         if (EtcdUrl.TryParseList(peerUrls, out _) is not null && members.Find(id) is null)
             throw EtcdError.MemberNotFound.ToException();
         var member = new Member { Id = id, PeerUrls = Parse(peerUrls) };
@@ -66,7 +70,8 @@ internal sealed class MembershipChanges(
     /// Promotes a learner. A follower forwards the request, because only the leader knows the learner's progress.
     /// </summary>
     /// <exception cref="EtcdException">
-    /// MemberNotFound, MemberNotLearner, LearnerNotReady, MemberNotEnoughStarted; or what proposals throw.
+    /// MemberNotFound, MemberNotLearner, LearnerNotReady, MemberNotEnoughStarted; or any error of
+    /// <c>IProposer.ProposeAsync</c>.
     /// </exception>
     public async ValueTask<IReadOnlyList<Member>> PromoteAsync(
         ulong id, ForwardedUser user, CancellationToken cancellation)

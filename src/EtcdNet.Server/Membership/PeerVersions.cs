@@ -101,8 +101,9 @@ internal sealed class PeerVersions(ulong self, MembershipStore members, Func<IPe
     private bool IsDecided => EtcdVersion.Minor(members.ClusterVersion) >= Oldest;
 
     /// <summary>
-    /// Returns whether a request must also carry its v2 form. Until the cluster version is set, an unresponsive member
-    /// could run any version. etcd up to 3.6 applies only the v2 form of such a request, and 3.7 only the v3 form.
+    /// Returns whether a request that sets member attributes or the cluster version must also carry the equivalent v2
+    /// store write. That is the case if any member is older than 3.5 or did not respond, and so could run any version.
+    /// Given both forms, etcd up to 3.6 applies only the v2 form, and 3.7 only the v3 form.
     /// </summary>
     private static bool NeedV2(IReadOnlyList<Version?> releases) => !releases.All(static release => release >= Oldest);
 

@@ -21,8 +21,8 @@ internal sealed class ReconfigurationCheck(ulong self, MembershipStore members, 
     {
         if (!asLearner && !HasQuorumWithOneMore(Voters))
             throw EtcdError.MemberNotEnoughStarted.ToException();
-        // The connected voters must still form a quorum with one more voter that is down. This applies to a learner
-        // too, because it may be promoted. A single-member cluster may always grow.
+        // The connected voters must still form a quorum after a voter that is not running yet is added. This applies to
+        // a learner too, because it may be promoted. A single-member cluster may always grow.
         Member[] voters = [.. Voters];
         if (voters.Length > 1 && voters.Count(IsConnected) < QuorumOf(voters.Length + 1))
             throw EtcdError.Unhealthy.ToException();

@@ -11,7 +11,7 @@ public static class Buckets
     /// <summary>1 ms to 8.192 s; nearly all of etcd's disk metrics.</summary>
     public static readonly HistogramConfiguration Disk = Exponential(0.001, 2, 14);
 
-    /// <summary>0.1 ms to 52.4288 s; apply and range.</summary>
+    /// <summary>0.1 ms to 52.4288 s; used for the durations of applies and range reads.</summary>
     public static readonly HistogramConfiguration Request = Exponential(0.0001, 2, 20);
 
     /// <summary>Creates <paramref name="count"/> buckets whose bounds grow by <paramref name="factor"/>.</summary>

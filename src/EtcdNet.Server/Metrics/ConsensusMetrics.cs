@@ -57,7 +57,7 @@ public sealed class ConsensusMetrics(IMetricFactory factory)
     public Counter ReadIndexesFailed { get; } = factory.CreateCounter("etcd_server_read_indexes_failed_total",
             "The total number of failed read indexes seen.");
 
-    /// <summary>The total number of pending read indexes not in sync with leader's or timed out read index requests.</summary>
+    /// <summary>The number of ReadIndex requests that were retried because they were not confirmed in time.</summary>
     public Counter SlowReadIndexes { get; } = factory.CreateCounter("etcd_server_slow_read_indexes_total",
             "The total number of pending read indexes not in sync with leader's or timed out read index requests.");
 
@@ -65,7 +65,7 @@ public sealed class ConsensusMetrics(IMetricFactory factory)
     public Counter SlowApplies { get; } = factory.CreateCounter("etcd_server_slow_apply_total",
             "The total number of slow apply requests (likely overloaded from slow disk).");
 
-    /// <summary>The followers for which this leader retains its WAL.</summary>
+    /// <summary>The number of lagging followers for which this leader retains its WAL.</summary>
     public Gauge CatchUps { get; } = factory.CreateGauge("etcdnet_follower_catchups_in_progress",
             "Followers that are receiving a snapshot from this leader or catching up after one.");
 
@@ -75,7 +75,7 @@ public sealed class ConsensusMetrics(IMetricFactory factory)
     public Counter CatchUpsAbandoned { get; } = factory.CreateCounter("etcdnet_follower_catchups_abandoned_total",
             "Catch-ups abandoned because the follower stalled, disk space was low or the WAL could not be read.");
 
-    /// <summary>The entries that were read from the WAL for followers.</summary>
+    /// <summary>The number of entries that were read from the WAL to send to lagging followers.</summary>
     public Counter CatchUpEntries { get; } = factory.CreateCounter("etcdnet_follower_catchup_wal_entries_total",
             "Entries read from the WAL for followers that are catching up after a snapshot.");
 
@@ -87,11 +87,11 @@ public sealed class ConsensusMetrics(IMetricFactory factory)
     public Gauge SnapshotApplyInProgress { get; } = factory.CreateGauge("etcd_server_snapshot_apply_in_progress_total",
             "1 if the server is applying the incoming snapshot. 0 if none.");
 
-    /// <summary>The latency distributions of v2 apply called by backend.</summary>
+    /// <summary>The time to apply a request, by operation and outcome.</summary>
     public Histogram ApplyDuration { get; } = factory.CreateHistogram("etcd_server_apply_duration_seconds",
             "The latency distributions of v2 apply called by backend.", ["op", "success", "version"], Buckets.Request);
 
-    /// <summary>The latency distributions of txn.Range.</summary>
+    /// <summary>The duration of range reads, by outcome.</summary>
     public Histogram RangeDuration { get; } = factory.CreateHistogram("etcd_server_range_duration_seconds",
             "The latency distributions of txn.Range", ["success"], Buckets.Request);
 

@@ -17,7 +17,7 @@ public sealed class DiskMetrics(IMetricFactory factory)
     public Gauge WalWriteBytes { get; } = factory.CreateGauge("etcd_disk_wal_write_bytes_total",
             "Total number of bytes written in WAL.");
 
-    /// <summary>The size of the WAL segments that are kept only for lagging followers or the backup log.</summary>
+    /// <summary>The size of the WAL segments that are kept only for lagging followers or the log archive.</summary>
     public Gauge WalRetainedBytes { get; } = factory.CreateGauge("etcdnet_wal_retained_bytes",
             "Size of the WAL segments that are kept only for lagging followers or the backup log.");
 
@@ -25,7 +25,7 @@ public sealed class DiskMetrics(IMetricFactory factory)
     public Counter WalHoldsDropped { get; } = factory.CreateCounter("etcdnet_wal_holds_dropped_total",
             "Times that WAL retention for a follower or the backup log was abandoned because disk space was low.");
 
-    /// <summary>The latency distributions of commit called by backend.</summary>
+    /// <summary>The time to apply one batch of entries, in the metric where etcd reports its backend commits.</summary>
     public Histogram BackendCommit { get; } = factory.CreateHistogram("etcd_disk_backend_commit_duration_seconds",
             "The latency distributions of commit called by backend.", Buckets.Disk);
 
@@ -41,7 +41,7 @@ public sealed class DiskMetrics(IMetricFactory factory)
     public Gauge DefragInflight { get; } = factory.CreateGauge("etcd_disk_defrag_inflight",
             "Whether or not defrag is active on the member. 1 means active, 0 means not.");
 
-    /// <summary>The latency distributions of fsync called by snap.</summary>
+    /// <summary>The time that a checkpoint spends in fsync. etcd reports its snapshots in this metric.</summary>
     public Histogram SnapFsync { get; } = factory.CreateHistogram("etcd_snap_fsync_duration_seconds",
             "The latency distributions of fsync called by snap.", Buckets.Disk);
 
@@ -53,7 +53,7 @@ public sealed class DiskMetrics(IMetricFactory factory)
     public Histogram ReceivedSave { get; } = factory.CreateHistogram("etcd_snap_db_save_total_duration_seconds",
             "The total latency distributions of v3 snapshot save", Buckets.Exponential(0.1, 2, 10));
 
-    /// <summary>The total latency distributions of save called by snapshot.</summary>
+    /// <summary>The total duration of a checkpoint. etcd reports its snapshots in this metric.</summary>
     public Histogram SnapSave { get; } = factory.CreateHistogram("etcd_debugging_snap_save_total_duration_seconds",
             "The total latency distributions of save called by snapshot.", Buckets.Disk);
 }

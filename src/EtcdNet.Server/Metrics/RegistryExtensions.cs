@@ -7,7 +7,8 @@ namespace EtcdNet.Server.Metrics;
 /// </summary>
 public static class RegistryExtensions
 {
-    // Disables exemplars. The default provider looks up a span on every increment, and the output format has none.
+    // Disables exemplars. The default exemplar provider looks up the current trace span on every increment, although
+    // the text format that is served cannot carry exemplars.
     private static readonly ExemplarBehavior s_noExemplars = new();
 
     /// <summary>Returns a factory that creates metrics in <paramref name="registry"/>.</summary>

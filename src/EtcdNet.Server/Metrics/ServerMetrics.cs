@@ -43,8 +43,8 @@ public sealed class ServerMetrics(IMetricFactory factory)
     internal WatchSendMetrics WatchSends { get; } = new(factory);
 
     /// <summary>
-    /// Counts a unary or streaming request under the label <paramref name="clientApiVersion"/>. Versions that exceed
-    /// the limits count as <c>unknown</c>.
+    /// Counts a unary or streaming request under the label <paramref name="clientApiVersion"/>. A version counts as
+    /// <c>unknown</c> if it is empty or too long, or if too many different versions have been seen.
     /// </summary>
     public void CountClientRequest(string clientApiVersion, bool stream)
     {

@@ -67,7 +67,8 @@ public static class EtcdExport
         int first = entries.Count;
         while (first > 0 && (entries[first - 1].Index > begin.Index || !MembershipEntryScanner.Contains(entries[first - 1].Type, entries[first - 1].Data.Span)))
             first--;
-        // The entry before the first exported one supplies the snapshot's term.
+        // etcd's WAL starts with a snapshot marker that holds the index and term of the preceding entry. If no such
+        // entry is available, use the first entry for the marker instead of exporting it.
         if (first == 0 && entries.Count > 0 && entries[0].Index <= begin.Index)
             first++;
         if (first > 0 && entries[first - 1].Index < begin.Index)

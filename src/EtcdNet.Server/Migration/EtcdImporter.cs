@@ -93,7 +93,8 @@ public sealed class EtcdImporter
             .Information(
                 "importing etcd data; {Records} records, {Entries} entries to apply", keys.Count, entries.Count);
         HardState known = files.Log.HardState;
-        // etcd writes the hard state after the entries, so the entries and the database may both be ahead of it.
+        // etcd writes the hard state after the entries, so the entries and the database may both be ahead of the hard
+        // state. Raise its term and commit index to match them.
         ulong term = entries.Count > 0 ? entries[^1].Term : last.Term;
         var hardState = new HardState(Math.Max(known.Term, term), known.Term < term ? 0 : known.Vote, Math.Max(known.Commit, last.Index));
         var made = new MemberFilesOptions

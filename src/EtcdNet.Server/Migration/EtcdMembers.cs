@@ -30,8 +30,10 @@ internal sealed class EtcdMembers
 
     /// <summary>Starts with the members of a snapshot file.</summary>
     /// <param name="snapshot">The snapshot file; null when the entries begin with the first one.</param>
-    /// <param name="learnersMax">Most learners in the cluster.</param>
-    /// <param name="database">Identifies the release: etcd records the term from 3.5 on.</param>
+    /// <param name="learnersMax">The maximum number of learners in the cluster.</param>
+    /// <param name="database">
+    /// The database's state, which reveals the etcd release: only 3.5 and later record the term in it.
+    /// </param>
     public EtcdMembers(EtcdSnapFile? snapshot, int learnersMax, EtcdState database)
     {
         _machine = Begin(snapshot, learnersMax);
@@ -45,7 +47,9 @@ internal sealed class EtcdMembers
     /// <summary>The v2 store after the entries that were replayed.</summary>
     public V2Store V2 => _machine.V2.Store;
 
-    /// <summary>The last replayed entry that updated a v2 directory, or 0. Only etcd 3.4 allows such updates.</summary>
+    /// <summary>
+    /// The index of the last replayed entry that updated a v2 directory, or 0. Only etcd 3.4 allows such updates.
+    /// </summary>
     public ulong LastDirectoryUpdateIndex { get; private set; }
 
     /// <summary>Applies the entries that <see cref="MembershipEntryScanner"/> selects.</summary>

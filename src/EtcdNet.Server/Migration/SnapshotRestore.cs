@@ -98,8 +98,8 @@ public static class SnapshotRestore
             state.Small.V2 = V2Backup.Empty();
         if (plan.BumpRevision > 0)
         {
-            // A record with an empty key, which clients cannot read, advances the revision. Earlier revisions count as
-            // compacted.
+            // To bump the revision, write a record with an empty key, which clients cannot read, at the new revision.
+            // Earlier revisions count as compacted.
             const long BumpedRevisionMax = (1L << 50) - (1L << 40); // The store's limit, less headroom for new writes.
             if (plan.BumpRevision > BumpedRevisionMax - newest)
             {

@@ -3,7 +3,10 @@ using EtcdNet.Storage;
 
 namespace EtcdNet.Server.Migration;
 
-/// <summary>Rejects an import of v2 data that the member would not serve or would not reproduce.</summary>
+/// <summary>
+/// Rejects the import of an etcd data directory if it holds v2 data that this member would not serve, or v2 writes that
+/// this member would apply differently from etcd.
+/// </summary>
 internal static class V2DataCheck
 {
     private const int ShownKeysMax = 5;
@@ -18,8 +21,8 @@ internal static class V2DataCheck
         EtcdMembers members, IReadOnlyList<Entry> entries, ulong committed, DateTimeOffset now)
     {
         members.Replay(entries.Where(entry => entry.Index <= committed));
-        // With several voters, the remaining entries may be either committed or discarded. Check for v2 data both
-        // without and with them.
+        // With several voters, the entries after the commit index may later be committed or discarded. Check for v2
+        // data both without and with them.
         if (!members.HasSingleVoter)
             ThrowIfAny(members.V2.UserKeys(now));
         members.Replay(entries.Where(entry => entry.Index > committed));

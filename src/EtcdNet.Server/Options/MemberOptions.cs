@@ -256,8 +256,8 @@ public sealed record MemberOptions
         TickInterval = HeartbeatInterval,
         ElectionTicks = ElectionTicks,
         PreVote = PreVote,
-        // Must differ between members and restarts. All but six bits of a new Guid come from the system's random
-        // generator, which does not need OpenSSL.
+        // The first request ID must differ between members and restarts. A Guid serves as the random source: all but
+        // six bits of a new Guid come from the system's random generator, which does not need OpenSSL.
         FirstRequestId = BitConverter.ToUInt64(Guid.NewGuid().ToByteArray(), sizeof(ulong)) >> 1,
         Random = new Random(unchecked((int)(memberId ^ (ulong)time.GetTimestamp()))),
         RaftLogger = new RaftLogAdapter(log),

@@ -170,7 +170,8 @@ internal sealed class MemberStorage : IStateStore, IDisposable
         catch (Exception error)
         {
             incoming.Abandon();
-            // The new state machine is isolated, so an inconsistency in it indicates bad input rather than a bug.
+            // The new state machine was built only from the received snapshot, so an inconsistency in it indicates a
+            // bad snapshot rather than a bug.
             if (error is StateCorruptedException or BackendCorruptedException or InvariantException)
                 throw new InvalidDataException(error.Message, error);
             throw;
@@ -188,8 +189,8 @@ internal sealed class MemberStorage : IStateStore, IDisposable
         return image;
     }
 
-    // A snapshot needs as much space as the current state, and a full disk is fatal. The leader retries after this
-    // error.
+    // Aborts the receipt of a snapshot before it fills the disk, which would be fatal. A snapshot needs as much space
+    // as the current state. The leader retries after this error.
     private void ThrowIfLowOnSpace(FasterBackend backend)
     {
         if (!Space.HasBytes(backend.UnwrittenBytes + SnapshotReserveBytes))
@@ -236,7 +237,8 @@ internal sealed class MemberStorage : IStateStore, IDisposable
         }
         catch (Exception)
         {
-            // Write failures are expected on a sealed disk, and any earlier failure has already been reported.
+            // Seal makes all further writes fail, so errors are expected here. Any earlier failure was already
+            // reported.
         }
         finally
         {
@@ -300,9 +302,10 @@ internal sealed class MemberStorage : IStateStore, IDisposable
             ? SingleMemberReset.Make(store, machine, configuration, options, log) : store.NewEntryLog(configuration);
     }
 
-    // The commit index is written after the bootstrap entries, in the same batch. If it is missing, a power loss tore
-    // the batch, and any surviving entry would never be applied because there are no voters yet. A member that has
-    // voted is waiting for a snapshot instead, and bootstrapping it would erase its vote.
+    // Returns whether the bootstrap entries must be written. The commit index follows them in the same WAL write. If it
+    // is missing, the write never happened or a power loss tore it, and any surviving entry would never be applied
+    // because there are no voters yet. A member that has voted is waiting for a snapshot instead, and bootstrapping it
+    // would erase its vote.
     private static bool NeedsBootstrap(MemberFiles store, StateMachine.StateMachine machine, MemberOptions options) =>
         machine.ConsistentIndex == 0 && store.Wal.HardState is { Term: <= 1, Vote: 0, Commit: 0 }
         && options.Joins is null && store.Wal.Metadata == MemberIdentity.Of(options);

@@ -78,7 +78,7 @@ internal static class StorageSizing
         }
     }
 
-    // --wal-dir may name the default location inside the data directory.
+    // Returns the WAL directory, or null if --wal-dir is unset or names the default location in the data directory.
     private static string? SeparateLog(MemberOptions options) =>
         options.LogDirectory is { } path && Path.TrimEndingDirectorySeparator(Path.GetFullPath(path)) != Path.Combine(Path.GetFullPath(options.DataDirectory), "member", "wal")
             ? path : null;

@@ -24,7 +24,9 @@ internal sealed class AuditLog(ILogger log)
             Note(RequestFormatter.Operation(request), subject, request.Header?.Username ?? "", call);
     }
 
-    /// <summary>Awaits a change, and logs it if it fails with an unknown outcome.</summary>
+    /// <summary>
+    /// Awaits a change, and writes an audit line if it fails in a way that leaves open whether it was applied.
+    /// </summary>
     public async ValueTask<T> WatchAsync<T>(ValueTask<T> change, InternalRaftRequest request, CallContext call)
     {
         try
@@ -38,7 +40,10 @@ internal sealed class AuditLog(ILogger log)
         }
     }
 
-    /// <summary>Awaits a membership change, and logs it if it fails with an unknown outcome.</summary>
+    /// <summary>
+    /// Awaits a membership change, and writes an audit line if it fails in a way that leaves open whether it was
+    /// applied.
+    /// </summary>
     public async ValueTask WatchAsync(ValueTask change, string name, string subject, Caller caller, CallContext call)
     {
         try

@@ -70,7 +70,7 @@ public sealed class AuthService
             await _guard.IdentifyAsync(call).ConfigureAwait(false);
             await _reads.WaitAsync(call.Cancellation).ConfigureAwait(false);
             AuthView auth = _store.View;
-            // Check again, because a lagging member may have applied a downgrade during the wait.
+            // Check the cluster version again, because a lagging member may have applied a downgrade during the wait.
             if (IsCluster37)
             {
                 return new AuthStatusResponse
@@ -116,7 +116,8 @@ public sealed class AuthService
     /// <exception cref="EtcdException">UserNotFound.</exception>
     public async ValueTask<AuthUserGetResponse> UserGetAsync(AuthUserGetRequest request, CallContext call)
     {
-        // Callers may always read their own user. For an anonymous caller, that user does not exist.
+        // Callers may always read their own user. An anonymous caller's own user has the empty name and does not exist,
+        // so the error is UserNotFound.
         if (request.Name.Length == 0 && (await _guard.IdentifyAsync(call).ConfigureAwait(false)).IsAnonymous)
             throw EtcdError.UserNotFound.ToException();
         return await ProposeAndAuditAsync<AuthUserGetResponse>(new InternalRaftRequest { AuthUserGet = request }, call, static answer => answer.Header).ConfigureAwait(false);
@@ -198,7 +199,7 @@ public sealed class AuthService
             var answer = (AuthenticateResponse)await _proposer
                 .ProposeAsync(new InternalRaftRequest { Authenticate = proposal }, call.Cancellation)
                 .ConfigureAwait(false);
-            // If the auth state changed after the check, the password may have changed too.
+            // Verify the password again if the auth state changed since it was verified: it may have changed too.
             if (revision != _store.View.Revision)
                 continue;
             answer.Token = _tokens.Issue(request.Name, revision, answer.Token);
@@ -216,7 +217,8 @@ public sealed class AuthService
         return answer;
     }
 
-    // A malformed hash is rejected later, when the entry is applied.
+    // Rejects a client-supplied password hash whose bcrypt cost is too high. Only the cost is checked here. A hash that
+    // is not valid Base64 is rejected later, when the entry is applied.
     private void RejectExpensiveHash(string hash)
     {
         byte[] bytes = new byte[Encoding.UTF8.GetMaxByteCount(hash.Length)];

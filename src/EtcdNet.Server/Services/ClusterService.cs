@@ -36,7 +36,8 @@ public sealed class ClusterService
 
     /// <summary>Adds a member that has not started yet.</summary>
     /// <exception cref="StateMachine.Errors.EtcdException">
-    /// MemberBadURLs, MemberNotEnoughStarted, Unhealthy, PeerURLExist, TooManyLearners; or what proposals throw.
+    /// MemberBadURLs, MemberNotEnoughStarted, Unhealthy, PeerURLExist, TooManyLearners; or any error of
+    /// <c>IProposer.ProposeAsync</c>.
     /// </exception>
     public async ValueTask<MemberAddResponse> MemberAddAsync(MemberAddRequest request, CallContext call)
     {
@@ -53,7 +54,7 @@ public sealed class ClusterService
 
     /// <summary>Removes a member permanently. The member stops when it learns of its removal.</summary>
     /// <exception cref="StateMachine.Errors.EtcdException">
-    /// MemberNotFound, MemberNotEnoughStarted, Unhealthy; or what proposals throw.
+    /// MemberNotFound, MemberNotEnoughStarted, Unhealthy; or any error of <c>IProposer.ProposeAsync</c>.
     /// </exception>
     public async ValueTask<MemberRemoveResponse> MemberRemoveAsync(MemberRemoveRequest request, CallContext call)
     {
@@ -67,7 +68,9 @@ public sealed class ClusterService
     }
 
     /// <summary>Changes the peer URLs of a member.</summary>
-    /// <exception cref="StateMachine.Errors.EtcdException">MemberBadURLs, MemberNotFound, PeerURLExist; or what proposals throw.</exception>
+    /// <exception cref="StateMachine.Errors.EtcdException">
+    /// MemberBadURLs, MemberNotFound, PeerURLExist; or any error of <c>IProposer.ProposeAsync</c>.
+    /// </exception>
     public async ValueTask<MemberUpdateResponse> MemberUpdateAsync(MemberUpdateRequest request, CallContext call)
     {
         Caller caller = await _guard.RequireAdminAsync(call).ConfigureAwait(false);
@@ -81,7 +84,8 @@ public sealed class ClusterService
 
     /// <summary>Promotes a learner to a voter.</summary>
     /// <exception cref="StateMachine.Errors.EtcdException">
-    /// MemberNotFound, MemberNotLearner, LearnerNotReady, MemberNotEnoughStarted; or what proposals throw.
+    /// MemberNotFound, MemberNotLearner, LearnerNotReady, MemberNotEnoughStarted; or any error of
+    /// <c>IProposer.ProposeAsync</c>.
     /// </exception>
     public async ValueTask<MemberPromoteResponse> MemberPromoteAsync(MemberPromoteRequest request, CallContext call)
     {

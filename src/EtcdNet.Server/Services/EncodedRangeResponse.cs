@@ -40,7 +40,8 @@ internal sealed class EncodedRangeResponse : IEncodedResponse
     public EncodedRangeResponse(PinnedRange range, ResponseHeader header, TimeProvider time)
     {
         _range = range;
-        // Fields are in ascending order, as in a normally serialized message.
+        // The header precedes the pairs, and More and Count follow them, so that the fields are in field number order,
+        // as in a normally serialized message.
         _head = new RangeResponse { Header = header }.ToByteArray();
         _tail = new RangeResponse { More = range.More, Count = range.Count }.ToByteArray();
         _pinTimer = time.CreateTimer(static state => ((PinnedRange)state!).Unpin(), range, PinLimit, Timeout.InfiniteTimeSpan);
@@ -49,7 +50,10 @@ internal sealed class EncodedRangeResponse : IEncodedResponse
     /// <inheritdoc/>
     public long Size => _head.Length + _pairBytes + _tail.Length;
 
-    /// <summary>Measures the next few pairs in the first pass. Returns false when the pass is complete.</summary>
+    /// <summary>
+    /// Adds the size of the next few key-value pairs to the response size (the first pass). Returns false when all
+    /// pairs have been measured.
+    /// </summary>
     public bool MeasureNext()
     {
         long bytes = _isKept ? _range.ReadNext(_kept, int.MaxValue, PieceBytes) : _range.MeasureNext(PairsPerMeasure);
@@ -63,7 +67,9 @@ internal sealed class EncodedRangeResponse : IEncodedResponse
         return bytes > 0;
     }
 
-    /// <summary>Starts the second pass.</summary>
+    /// <summary>
+    /// Ends the first pass, which computes the size, and starts the second, which sends the response.
+    /// </summary>
     public void Measured()
     {
         if (_isKept)

@@ -18,15 +18,17 @@ namespace EtcdNet.Server.Services;
 /// </summary>
 public sealed class KvService
 {
-    // A proposal cannot be withdrawn, and the proposer enforces the client's deadline and its own timeout. Ignoring
-    // cancellation saves a token and a registration per request.
+    // Writes are proposed without the call's cancellation token. A proposal cannot be withdrawn, and the proposer
+    // enforces the client's deadline and its own timeout. Ignoring cancellation saves a token and a registration per
+    // request.
     private static readonly CancellationToken NotCancelled = CancellationToken.None;
 
     // Up to this many pairs are cheaper to return as a protobuf message than to encode while sending. The message size
     // is bounded, because no pair exceeds the request limit.
     private const int PairsInMessageMax = 32;
 
-    // Larger values are sent from pooled buffers, because allocating just a few arrays of that size triggers a full GC.
+    // Values above this size are sent from pooled buffers instead of a protobuf message, because allocating just a few
+    // such arrays triggers a full GC.
     private const int ValueInMessageMax = 64 << 10;
 
     // Reads of more keys move to the thread pool. Reading this many takes about a millisecond.
@@ -143,7 +145,8 @@ public sealed class KvService
 
     /// <summary>Writes one key.</summary>
     /// <exception cref="EtcdException">
-    /// EmptyKey, ValueProvided, LeaseProvided, KeyNotFound, LeaseNotFound, NoSpace, or a general write error.
+    /// EmptyKey, ValueProvided, LeaseProvided, KeyNotFound, LeaseNotFound, NoSpace, or any error of a proposal, such as
+    /// a timeout.
     /// </exception>
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     public async ValueTask<PutResponse> PutAsync(PutRequest request, CallContext call)
@@ -159,7 +162,7 @@ public sealed class KvService
 
     /// <summary>Deletes one key or a range.</summary>
     /// <exception cref="EtcdException">
-    /// EmptyKey, ResourceExhausted for too many previous pairs, or a general write error.
+    /// EmptyKey, ResourceExhausted for too many previous pairs, or any error of a proposal, such as a timeout.
     /// </exception>
     public async ValueTask<DeleteRangeResponse> DeleteRangeAsync(DeleteRangeRequest request, CallContext call)
     {
@@ -213,7 +216,7 @@ public sealed class KvService
     }
 
     /// <summary>Discards the history before a revision.</summary>
-    /// <exception cref="EtcdException">Compacted, FutureRev, or a general write error.</exception>
+    /// <exception cref="EtcdException">Compacted, FutureRev, or any error of a proposal, such as a timeout.</exception>
     public async ValueTask<CompactionResponse> CompactAsync(CompactionRequest request, CallContext call)
     {
         await _guard.RequireAdminAsync(call).ConfigureAwait(false);
@@ -228,21 +231,22 @@ public sealed class KvService
     }
 
     /// <summary>
-    /// Runs the checks that cannot safely reject a transaction once it is proposed. If the response turned out to be
-    /// too large for this member, the writes would be applied anyway. If a read named an unavailable revision, members
-    /// that run etcd 3.6 or earlier would still apply the writes.
+    /// Checks a transaction's response size and read revisions before it is proposed, because afterwards it cannot
+    /// safely be rejected for either. If the response turned out to be too large for this member, the writes would be
+    /// applied anyway. If a read named an unavailable revision, members that run etcd 3.6 or earlier would still apply
+    /// the writes.
     /// </summary>
     private async ValueTask CheckBeforeProposingAsync(TxnRequest request, CallContext call)
     {
-        // An alarm's error takes priority over a revision error, so skip the revision check. Every member rejects the
-        // transaction when it applies it.
+        // If an alarm blocks this transaction, skip the revision check, because the alarm's error takes priority. Every
+        // member rejects the transaction with that error when it applies it.
         bool isRefused = _alarms.HasCorrupt || (_alarms.HasNoSpace && RequestChecks.HasPut(request));
         bool namesRevision = !isRefused && RequestChecks.HasExplicitRevision(request), isLarge = _txns.NeedsResponseSizeCheck(request, _proposer.RequestBytesMax);
         if (!namesRevision && !isLarge)
             return;
         if (namesRevision)
             await _reads.WaitAsync(call.Cancellation).ConfigureAwait(false);
-        // These errors reveal stored data, so only authorized callers may see them.
+        // The errors of the revision and size checks reveal stored data, so only authorized callers may see them.
         if (_guard.IsOn && !await IsAdmittedAsync(request, call).ConfigureAwait(false))
             return;
         if (namesRevision)

@@ -13,10 +13,11 @@ namespace EtcdNet.Server.Services;
 /// </summary>
 public static class LargePutParser
 {
-    // Below this size, the generated parser's two extra arrays cost less than running this rarely used parser.
+    // Messages below this size go to the generated protobuf parser: the two extra arrays that it allocates cost less
+    // than running this rarely used parser.
     private const int BytesMin = 32 << 10;
 
-    // Largest tag of a field number below 16.
+    // The largest protobuf tag (field number and wire type) of a field number below 16.
     private const ulong FieldsMax = 127;
 
     /// <summary>Parses a serialized PutRequest. Returns null if the generated parser should be used instead.</summary>

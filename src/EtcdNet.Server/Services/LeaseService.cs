@@ -39,7 +39,9 @@ public sealed class LeaseService(
     /// <summary>
     /// Grants a lease. If the ID is 0, the server picks a positive ID. A TTL below the minimum is raised.
     /// </summary>
-    /// <exception cref="EtcdException">LeaseExist, LeaseTTLTooLarge, NoSpace, or what proposals throw.</exception>
+    /// <exception cref="EtcdException">
+    /// LeaseExist, LeaseTTLTooLarge, NoSpace, or any error of <c>IProposer.ProposeAsync</c>.
+    /// </exception>
     public async ValueTask<LeaseGrantResponse> LeaseGrantAsync(LeaseGrantRequest request, CallContext context)
     {
         await CheckQuota(context);
@@ -61,7 +63,9 @@ public sealed class LeaseService(
     }
 
     /// <summary>Revokes a lease and deletes its keys in one revision.</summary>
-    /// <exception cref="EtcdException">LeaseNotFound, PermissionDenied, or what proposals throw.</exception>
+    /// <exception cref="EtcdException">
+    /// LeaseNotFound, PermissionDenied, or any error of <c>IProposer.ProposeAsync</c>.
+    /// </exception>
     public async ValueTask<LeaseRevokeResponse> LeaseRevokeAsync(LeaseRevokeRequest request, CallContext context)
     {
         var proposal = new InternalRaftRequest { LeaseRevoke = new LeaseRevokeRequest { ID = request.ID } };
@@ -91,11 +95,11 @@ public sealed class LeaseService(
                 var batch = new RenewalBatch(guard, context);
                 do
                 {
-                    // Create the header first: a client must not see a live lease with a revision at which it was
-                    // revoked.
+                    // Read the header's revision before renewing. Otherwise the response could report a live lease at a
+                    // revision at which it was already revoked.
                     ResponseHeader header = headers.Header(history.CurrentRevision);
                     ValueTask<long> renewal = router.RenewAsync(request.ID, batch, ended.Token);
-                    // A renewal that waits or fails must not delay earlier responses.
+                    // Send the buffered responses now, so that a renewal that waits or fails does not delay them.
                     if (!renewal.IsCompletedSuccessfully)
                         await SendAsync(answers, responses, ended.Token);
                     answers.Add(new LeaseKeepAliveResponse { Header = header, ID = request.ID, TTL = await renewal });

@@ -39,7 +39,7 @@ internal sealed class QuotaGuard
     private readonly Action<string> _raiseAlarm;
     private readonly TimeProvider _time;
 
-    // The holder checks for free space; other writers wait in FIFO order.
+    // The writer that holds this semaphore checks for free space; other writers wait in FIFO order.
     private readonly SemaphoreSlim _turn = new(1, 1);
     private long _passedBytes;
     private long _passedAt;
@@ -77,7 +77,9 @@ internal sealed class QuotaGuard
     /// <summary>Returns whether a compaction has yet to release its records.</summary>
     public Func<bool> IsCompacting { get; init; } = static () => false;
 
-    /// <summary>The used fraction of the fuller quota after a write of this size.</summary>
+    /// <summary>
+    /// The used fraction of the store quota or the memory quota, whichever is fuller, after a write of this size.
+    /// </summary>
     public double UsedFraction(long cost) => Math.Max(_size.UsedFraction(cost), Memory.UsedFraction);
 
     /// <exception cref="EtcdException">NoSpace, or RequestTooManyRequests if space is not freed in time.</exception>
@@ -124,7 +126,8 @@ internal sealed class QuotaGuard
     public void CheckGrowth(long unappliedBytes)
     {
         Memory.WarnWhenNearlyFull();
-        // Pending writes do not count: they were admitted against the same free space, and may be in the log by now.
+        // Writes that are proposed but not yet applied are not added here: they were admitted against the same free
+        // space, and may already be in the WAL.
         string? shortage = _space.FindShortage(unappliedBytes)?.ToString();
         if ((FindQuotaExcess(0, AlarmDuringCompactionAbove) ?? shortage) is { } excess)
             _raiseAlarm(excess);
@@ -170,7 +173,10 @@ internal sealed class QuotaGuard
         || (IsTight(JustPassed() + cost) && IsReclaimPending())
         || (FindShortage(cost) is not null && _space.FindShortage(WritesPerByte * cost) is null);
 
-    /// <summary>Returns the bytes of recently admitted writes, which may not count as pending yet.</summary>
+    /// <summary>
+    /// Returns the bytes of writes that were admitted so recently that they may not have been proposed yet, and so may
+    /// be missing from the pending bytes.
+    /// </summary>
     private long JustPassed() => _time.GetElapsedTime(_passedAt) < s_interval ? _passedBytes : 0;
 
     private EtcdException Reject(string reason)

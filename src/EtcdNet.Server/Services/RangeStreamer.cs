@@ -36,7 +36,10 @@ internal sealed class RangeStreamer
         _responses = responses;
     }
 
-    /// <summary>Rejects what etcd rejects. A sort target without an order is allowed and sorts ascending.</summary>
+    /// <summary>
+    /// Rejects the range options that etcd does not support in RangeStream. A sort target without an order is allowed
+    /// and sorts ascending.
+    /// </summary>
     /// <exception cref="EtcdException">Unimplemented: an explicit sort order or a revision filter.</exception>
     public static void Check(RangeRequest request)
     {

@@ -24,7 +24,7 @@ internal sealed class AsyncSignal : IValueTaskSource
                 return;
             }
             _waiting = false;
-            // Inside the lock, so that a waiter that waits again cannot reset the core during this call.
+            // Complete under the lock. Otherwise the waiter could wait again and reset _core during this call.
             _core.SetResult(true);
         }
     }

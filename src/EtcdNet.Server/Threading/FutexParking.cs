@@ -23,10 +23,10 @@ internal sealed partial class FutexParking : ThreadParking
         _ => 0,
     };
 
-    // Pinned, because the kernel identifies the word by its address.
+    // The futex word. It is pinned in memory, because the kernel identifies a futex by its address.
     private readonly int[] _word = GC.AllocateArray<int>(1, pinned: true);
 
-    /// <summary>Whether the number of the system call is known for this processor.</summary>
+    /// <summary>Whether the futex system call's number is known for this CPU architecture.</summary>
     public static bool IsSupported => s_futexCall != 0;
 
     /// <inheritdoc/>

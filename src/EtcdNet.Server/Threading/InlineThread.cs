@@ -8,7 +8,8 @@ internal sealed class InlineThread
     private volatile int _id;
 
     /// <summary>
-    /// Whether the caller is the inline thread. This is race-free, because no other thread stores the caller's ID.
+    /// Whether the calling thread is the one that is running the inline write path. This is race-free, because no other
+    /// thread stores the caller's ID.
     /// </summary>
     public bool IsCurrentThread => _id == Environment.CurrentManagedThreadId;
 

@@ -132,7 +132,8 @@ public sealed class Mailbox<T>
                 if (hasTurn)
                 {
                     _wakesAt = wakesAt;
-                    // Wake-ups can be spurious. Only a wait without a timeout has to resume after one.
+                    // Wake-ups can be spurious. A wait with a timeout returns after any wake-up, but a wait without a
+                    // timeout goes back to sleep.
                     if (_urgency >= wakesAt || _closed || (slept && timeout != Timeout.InfiniteTimeSpan))
                         return _incoming.Count != 0 || !_closed;
                     _consumerWaits = true;
@@ -235,7 +236,8 @@ public sealed class Mailbox<T>
             _isRunningInline = false;
             _failure = failure;
             _wakesAt = wakesAt;
-            // A consumer that is no longer waiting woke up during the run, and is parked until the stage is free.
+            // If the consumer is no longer marked as waiting, it woke up during the inline run and parked itself until
+            // the run ends, so it must be woken.
             wakes = !_consumerWaits || _closed || _urgency >= wakesAt;
             _consumerWaits &= !wakes;
         }
@@ -244,8 +246,8 @@ public sealed class Mailbox<T>
     }
 
     /// <summary>
-    /// Returns whether the poster must unpark the consumer. It does so after releasing the lock, on which the consumer
-    /// would otherwise block.
+    /// Returns whether the poster must unpark the consumer. The poster does so after releasing the lock, because the
+    /// woken consumer would otherwise block on it.
     /// </summary>
     private bool WakesConsumer(Urgency urgency)
     {

@@ -49,7 +49,7 @@ internal sealed class V2Expirer(
         }
         catch (EtcdException) when (!cancellation.IsCancellationRequested)
         {
-            // The next check, here or on the next leader, tries again.
+            // The SYNC proposal failed. The next expiry check, on this member or the next leader, tries again.
         }
     }
 }

@@ -22,14 +22,14 @@ public static class V2Limits
     /// <summary>The space beyond <see cref="StoreBytesMax"/> that only users and roles may use.</summary>
     public const long AuthReserveBytes = 1 << 20;
 
-    /// <summary>The maximum number of waiting clients per member.</summary>
+    /// <summary>The maximum number of v2 watches per member.</summary>
     public const int WatchersMax = 10_000;
 
-    // Upper bounds for the JSON of a node without its strings, and of an escaped character.
+    // Upper bounds in bytes: the JSON of a v2 node, not counting its key and value, and one JSON-escaped character.
     private const int NodeBytes = 256;
     private const int EscapeBytes = 6;
 
-    // Every path begins with /1 or /2, which the client does not see.
+    // The length of the internal prefix (/1 or /2) that begins every path and that clients do not see.
     private const int PrefixBytes = 2;
 
     /// <exception cref="V2RejectedException">The path is too deep or too long.</exception>

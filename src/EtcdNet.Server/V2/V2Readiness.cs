@@ -16,7 +16,7 @@ internal sealed class V2Readiness(
     ulong self, V2State state, MembershipStore members, IProposer proposer, IReadIndexGate reads,
     Func<IPeerClient?> client)
 {
-    /// <summary>What this member reports to its peers.</summary>
+    /// <summary>The state of this member's v2 store, as it is reported to peers.</summary>
     public V2Support Own => (state.IsKnown, state.IsUsed) switch
     {
         (true, true) => V2Support.Used,
@@ -37,7 +37,7 @@ internal sealed class V2Readiness(
             .ConfigureAwait(false);
         if (all.Any(static member => member.Support is V2Support.Used or V2Support.Incomplete))
         {
-            // A concurrent request may have initialized the store just now.
+            // A concurrent request may have just initialized the v2 store, so wait until that entry is applied here.
             await reads.WaitAsync(cancellation).ConfigureAwait(false);
             if (!state.IsKnown)
                 throw Incomplete(self);
@@ -69,7 +69,8 @@ internal sealed class V2Readiness(
             throw Unavailable(
                 $"member {id:x} cannot apply v2 requests; every member must run etcd 3.5 or an EtcdNet release "
                 + "with the v2 API");
-        // etcd ignores the initialization, and does not report whether its store is in use.
+        // A member's v2 store cannot be initialized while the cluster has an etcd member: etcd ignores the
+        // initialization request, and does not report whether its own v2 store is in use.
         if (support == V2Support.Uninitialized && hasEtcd)
             throw Incomplete(id);
     }

@@ -26,7 +26,7 @@ public sealed class V2Service
     /// <summary>The local store.</summary>
     public V2Store Store => _machine.V2.Store;
 
-    /// <summary>What this member reports to its peers.</summary>
+    /// <summary>The state of this member's v2 store, as it is reported to peers.</summary>
     public V2Support Support => _readiness.Own;
 
     /// <summary>The maximum size of a request in bytes (<c>--max-request-bytes</c>).</summary>
@@ -68,17 +68,17 @@ public sealed class V2Service
         if (request.Quorum || request.Method == "QGET")
             await _core.Reads.WaitAsync(cancellation).ConfigureAwait(false);
         V2Result result = Store.Get(request.Path, request.Recursive, request.Sorted);
-        // A snapshot may have replaced the store in the meantime.
+        // Check after the read, because a snapshot may have replaced the store with one that missed v2 writes.
         ThrowIfUnknown();
         return result;
     }
 
     private async ValueTask<V2Result> WriteAsync(Request request, CancellationToken cancellation)
     {
-        // An entry with any other prefix would change the membership, or stop every member.
+        // A v2 entry whose path is outside /1 and /2 would change the membership, or stop every member.
         if (request.Path is not (['/', '1' or '2'] or ['/', '1' or '2', '/', ..]))
             throw new ArgumentException("a v2 request must be below /1 or /2", nameof(request));
-        // Keys that an etcd member accepted can always be deleted.
+        // Deletions skip the path limits, so that an oversized key that an etcd member accepted can be deleted.
         if (request.Method != "DELETE")
             V2Limits.CheckPath(request.Path);
         if (Support != V2Support.Used)
@@ -99,7 +99,8 @@ public sealed class V2Service
         }
     }
 
-    // A client that fills the store must not be able to prevent the revocation of its own permissions.
+    // Changes to users and roles ignore the NOSPACE alarm and may use a reserve beyond the size limit, so that a client
+    // that fills the store cannot prevent the revocation of its own permissions.
     private void CheckSpace(long reserved, bool isAuth)
     {
         const int Status = (int)HttpStatusCode.InsufficientStorage;

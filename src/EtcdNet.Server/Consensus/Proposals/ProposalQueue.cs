@@ -14,8 +14,8 @@ internal sealed class ProposalQueue(RaftNode node, PendingProposals pending)
     private bool _wasHeld;
 
     /// <summary>
-    /// The highest request ID that has been passed to the Raft node, limited to just below the lowest ID that is still
-    /// queued here.
+    /// The ID up to which all requests have been passed to the Raft node. Requests can be queued out of order, so this
+    /// is the highest ID that was passed, but always below the lowest ID that is still queued here.
     /// </summary>
     public ulong LastProposed
     {
@@ -42,7 +42,10 @@ internal sealed class ProposalQueue(RaftNode node, PendingProposals pending)
         _data.Add(data);
     }
 
-    /// <summary>Adds a request that is proposed only if this member leads in <paramref name="term"/> at that moment.</summary>
+    /// <summary>
+    /// Adds a request that is proposed only if this member leads in <paramref name="term"/> when the queue is passed to
+    /// the Raft node.
+    /// </summary>
     public void Add(ulong id, ReadOnlyMemory<byte> data, ulong term)
     {
         _requiredTerms.Add(id, term);
@@ -92,8 +95,8 @@ internal sealed class ProposalQueue(RaftNode node, PendingProposals pending)
     }
 
     /// <summary>
-    /// Fails requests that are bound to a term in which this member does not lead. They must never reach another
-    /// leader.
+    /// Fails requests that may be proposed only while this member leads in a specific term, if it does not lead in that
+    /// term now. They must never be forwarded to another leader.
     /// </summary>
     private void RejectOutdated(ulong led)
     {

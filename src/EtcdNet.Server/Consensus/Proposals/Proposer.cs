@@ -17,11 +17,14 @@ public sealed record ProposerLimits
     public ulong CommittedNotAppliedMax { get; init; } = 5000;
 
     /// <summary>
-    /// Whether lease revocations, which shrink the store, tolerate twice the apply lag (feature gate PriorityRequest).
+    /// Whether lease revocations, which shrink the store, are accepted with up to twice as many committed but unapplied
+    /// entries as other writes (feature gate PriorityRequest).
     /// </summary>
     public bool PriorityRequests { get; init; }
 
-    /// <summary>Returns the maximum apply lag at which the request is accepted.</summary>
+    /// <summary>
+    /// Returns the maximum number of committed but unapplied entries at which the request is still accepted.
+    /// </summary>
     public ulong LagMax(InternalRaftRequest request) =>
         PriorityRequests && request.LeaseRevoke is not null ? 2 * CommittedNotAppliedMax : CommittedNotAppliedMax;
 

@@ -4,8 +4,8 @@ using EtcdNet.Server.Consensus.Proposals;
 namespace EtcdNet.Server.Consensus.Reads;
 
 /// <summary>
-/// A read that is waiting for confirmation. The thread that removes it from its <see cref="ReadRound"/> must complete
-/// it.
+/// A read that is waiting for a quorum to confirm the leader (ReadIndex). The thread that removes it from its
+/// <see cref="ReadRound"/> must complete it.
 /// </summary>
 internal sealed class PendingRead(IWaitingClient client) : IValueTaskSource, ICompletion
 {
@@ -24,7 +24,8 @@ internal sealed class PendingRead(IWaitingClient client) : IValueTaskSource, ICo
     /// <inheritdoc/>
     public void CompleteInline()
     {
-        // This can be called twice: if notifying a round's reads throws, they are all notified again at shutdown.
+        // A read can be completed twice: if an exception interrupts the notification of the reads in a ReadRound, they
+        // are all notified again at shutdown. Only the first call has an effect.
         if (Interlocked.Exchange(ref _isCompleted, true))
             return;
         if (Error is { } error)

@@ -18,7 +18,8 @@ internal sealed class ReadIndexGate : IReadIndexGate
     private readonly Lock _gate = new();
     private readonly List<ReadRound> _waitingForApply = [];
 
-    // Holds every round until its reads have been notified, so that no read is left waiting if a thread fails first.
+    // Holds every confirmation round until its reads have been notified, so that no read is left waiting if the thread
+    // that should notify them fails.
     private readonly List<ReadRound> _open = [];
     private readonly NextRoundWorkItem _startOfNext;
     private ReadRound? _next;
@@ -44,7 +45,7 @@ internal sealed class ReadIndexGate : IReadIndexGate
         _startOfNext = new NextRoundWorkItem(this);
     }
 
-    /// <summary>The number of failed rounds (etcd_server_read_indexes_failed_total).</summary>
+    /// <summary>The number of failed leadership confirmation rounds (etcd_server_read_indexes_failed_total).</summary>
     public long Failed { get; private set; }
 
     /// <summary>The number of retried ReadIndex requests (etcd_server_slow_read_indexes_total).</summary>
@@ -84,8 +85,8 @@ internal sealed class ReadIndexGate : IReadIndexGate
                 return ValueTask.FromException(_closedBy);
             done = NextUnderLock().Join(client, answer, out isFirst);
         }
-        // Connections may use different schedulers. Schedule the round's start once on each, so that slow work on one
-        // scheduler does not delay the reads from another.
+        // Connections may run their work on different schedulers. Queue the work item that starts the confirmation
+        // round once on each scheduler, so that slow work on one does not delay the reads from another.
         if (isFirst)
             batch(_startOfNext);
         return done;
@@ -108,7 +109,7 @@ internal sealed class ReadIndexGate : IReadIndexGate
         Applied();
     }
 
-    /// <summary>Completes the confirmed rounds whose index has been applied. Any thread.</summary>
+    /// <summary>Releases the reads of every confirmed round whose read index has been applied. Any thread.</summary>
     public void Applied()
     {
         List<ReadRound>? done = null;
@@ -210,7 +211,7 @@ internal sealed class ReadIndexGate : IReadIndexGate
     }
 
     /// <summary>
-    /// Starts the next round if none is running and the reads that arrived together have all joined it.
+    /// Starts the next confirmation round if none is running and the reads that arrived together have all joined it.
     /// </summary>
     /// <param name="isComplete">True if the caller knows that those reads have all joined.</param>
     private void StartNextUnderLock(bool isComplete = false)
@@ -226,7 +227,9 @@ internal sealed class ReadIndexGate : IReadIndexGate
         _startRound(next.Number);
     }
 
-    /// <summary>Starts the next round once the transport has read all requests that arrived together.</summary>
+    /// <summary>
+    /// Starts the next confirmation round once the transport has read all requests that arrived together.
+    /// </summary>
     private sealed class NextRoundWorkItem(ReadIndexGate gate) : IThreadPoolWorkItem
     {
         public void Execute()

@@ -28,7 +28,7 @@ internal sealed class ReadRound(ulong number)
 
     public long Asked { get; set; }
 
-    /// <summary>Adds a read that continues on the thread pool.</summary>
+    /// <summary>Adds a read to this round. The read's continuation runs on the thread pool.</summary>
     public Task Join() => (_done ??= new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously)).Task;
 
     /// <summary>Adds a read. One work item completes all reads of the round that use the same scheduler.</summary>
@@ -49,7 +49,8 @@ internal sealed class ReadRound(ulong number)
     }
 
     /// <summary>
-    /// Moves cancelled reads to the list. The first call skips the scan, because most rounds end within a tick.
+    /// Moves cancelled reads from this round to <paramref name="cancelled"/>. The first call does nothing, because most
+    /// rounds end within a Raft tick and are not worth scanning.
     /// </summary>
     public void RemoveCancelled(List<PendingRead> cancelled)
     {

@@ -3,7 +3,7 @@ using EtcdNet.StateMachine;
 
 namespace EtcdNet.Server.Consensus.Snapshots;
 
-/// <summary>An outgoing snapshot: the pinned records, and an image that holds all other state.</summary>
+/// <summary>An outgoing snapshot: the pinned records, and an in-memory copy (the image) of all other state.</summary>
 internal sealed class CapturedState(SnapshotMetadata metadata, StateImage image, IRecordSource records, PinnedState pinned, Action unpin) : IOutgoingSnapshot
 {
     private int _disposed;

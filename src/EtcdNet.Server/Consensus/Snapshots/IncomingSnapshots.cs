@@ -62,7 +62,7 @@ internal sealed class IncomingSnapshots
     }
 
     /// <summary>Records that Raft accepted the snapshot. Called by the Raft loop.</summary>
-    /// <exception cref="InvalidOperationException">The snapshot's state was not offered.</exception>
+    /// <exception cref="InvalidOperationException">The snapshot was not registered with <c>Offer</c>.</exception>
     public void Accept(SnapshotMetadata snapshot)
     {
         lock (_gate)

@@ -8,7 +8,8 @@ namespace EtcdNet.Server.Consensus.Snapshots;
 /// </summary>
 internal sealed class OutgoingSnapshots : IDisposable
 {
-    // An unclaimed snapshot is released after this many ticks, because the follower that needed it is gone.
+    // A captured snapshot that Raft has not asked for again is released after this many ticks, because the follower
+    // that needed it has stopped responding.
     private const int TicksUntilStale = 50;
 
     private readonly ConsensusState _state;
@@ -53,7 +54,7 @@ internal sealed class OutgoingSnapshots : IDisposable
         throw new SnapshotTemporarilyUnavailableException();
     }
 
-    /// <summary>Takes the pinned state of a snapshot that was offered. Raft loop only.</summary>
+    /// <summary>Hands over the pinned state of a snapshot that <c>Offer</c> returned. Raft loop only.</summary>
     public IOutgoingSnapshot Take(Snapshot snapshot)
     {
         int at = _promised.FindIndex(promised => ReferenceEquals(promised.Metadata, snapshot.Metadata));
@@ -65,7 +66,9 @@ internal sealed class OutgoingSnapshots : IDisposable
         return taken;
     }
 
-    /// <summary>Releases a stale snapshot. The Raft loop calls it every tick.</summary>
+    /// <summary>
+    /// Releases a captured snapshot that Raft has left unused for too long. The Raft loop calls it every tick.
+    /// </summary>
     public void Tick()
     {
         if (Volatile.Read(ref _captured) is null)
