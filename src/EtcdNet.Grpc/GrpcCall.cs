@@ -191,7 +191,10 @@ public sealed class GrpcCall : IServiceProvidersFeature, IServiceProvider
         return false;
     }
 
-    /// <summary>Prepares the call for its handler, once Grpc.AspNetCore has read what the handler needs.</summary>
+    /// <summary>
+    /// Prepares the call just before its handler runs: sets up the output and the response's content type, and throws
+    /// if the deadline has already passed.
+    /// </summary>
     internal void Enter(ServerCallContext context, IServerStreamWriter<OutgoingMessage>? responses)
     {
         _context = context;
@@ -280,8 +283,8 @@ public sealed class GrpcCall : IServiceProvidersFeature, IServiceProvider
     private Status StatusOfRejectedRequest()
     {
         Status status = Http.Features.Get<IServerCallContextFeature>()?.ServerCallContext.Status ?? new Status(StatusCode.Internal, "");
-        // A status with an exception comes from our marshaller, unless it is Unknown, which Grpc.AspNetCore uses for
-        // unexpected errors.
+        // Keep a status that our marshaller produced. Such a status has an exception attached and is not Unknown, the
+        // code that Grpc.AspNetCore uses for unexpected errors.
         if (status.DebugException is not null && status.StatusCode != StatusCode.Unknown)
             return status;
         Status fault = FindRequestError() ?? new Status(StatusCode.Cancelled, GrpcErrorMessages.Canceled);

@@ -11,10 +11,10 @@ public enum GrpcEndpointServes
     /// <summary>gRPC over HTTP/2.</summary>
     Grpc = 1,
 
-    /// <summary>Everything else, through the fallback delegate.</summary>
+    /// <summary>All requests other than gRPC, which are passed to the host's fallback HTTP handler.</summary>
     Http = 2,
 
-    /// <summary>Both on one port.</summary>
+    /// <summary>Both gRPC and other HTTP requests on one port.</summary>
     GrpcAndHttp = Grpc | Http,
 }
 

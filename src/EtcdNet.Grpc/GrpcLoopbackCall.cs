@@ -13,7 +13,7 @@ namespace EtcdNet.Grpc;
 /// </summary>
 public sealed class GrpcLoopbackCall : IAsyncDisposable
 {
-    // A writer that flushes waits while its reader is this far behind.
+    // The pipes' backpressure threshold: a flush waits while this many written bytes are still unread.
     private const int BufferBytes = 64 << 10;
 
     private static readonly PipeOptions s_streamOptions = Options(PipeScheduler.ThreadPool);

@@ -61,13 +61,14 @@ public abstract class GrpcMethod
     public MessageDescriptor Response { get; }
 
     /// <summary>
-    /// Arbitrary state of the table's owner, such as the method's counters. Set it before the host starts.
+    /// Arbitrary state for the code that defines the method, such as the method's counters. Set it before the host
+    /// starts.
     /// </summary>
     public object? Tag { get; set; }
 
     /// <summary>
-    /// Creates a unary method. The complete request is read before the handler runs. As for all kinds of methods, the
-    /// optional reader is tried before the parser.
+    /// Creates a unary method. The complete request is read before the handler runs. As in the other factory methods,
+    /// the optional <c>reader</c> is a fast path for parsing that is tried before <c>parser</c>.
     /// </summary>
     public static GrpcMethod Unary<TRequest, TResponse>(
         string path, MessageParser<TRequest> parser, Func<TRequest, GrpcCall, ValueTask<TResponse>> handler,

@@ -91,7 +91,9 @@ public sealed class GrpcOutput : IBufferWriter<byte>
     /// <inheritdoc/>
     public Span<byte> GetSpan(int sizeHint = 0) => Destination.GetSpan(sizeHint);
 
-    /// <summary>Sends what was written and waits while the client's window is closed.</summary>
+    /// <summary>
+    /// Sends what was written, and waits while HTTP/2 flow control allows no more data to the client.
+    /// </summary>
     /// <exception cref="OperationCanceledException">The token was cancelled.</exception>
     public ValueTask FlushAsync(CancellationToken cancellation)
     {
@@ -150,7 +152,7 @@ public sealed class GrpcOutput : IBufferWriter<byte>
         }
         catch (Exception error) when (error is IOException or InvalidOperationException or OperationCanceledException)
         {
-            // The stream has ended, and so has the flush.
+            // The stream has already ended, so there is no pending flush to cancel.
         }
     }
 }

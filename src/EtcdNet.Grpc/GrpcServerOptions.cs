@@ -30,20 +30,28 @@ public sealed record GrpcServerOptions
     /// </summary>
     public TimeSpan KeepaliveMinTime { get; init; } = TimeSpan.FromSeconds(5);
 
-    /// <summary>Whether a client without open streams may ping at <see cref="KeepaliveMinTime"/>; if not, once in two hours.</summary>
+    /// <summary>
+    /// Whether a client without open streams may ping as often as <see cref="KeepaliveMinTime"/> allows. If false, such
+    /// a client may ping only once in two hours.
+    /// </summary>
     public bool KeepalivePermitWithoutStream { get; init; }
 
-    /// <summary>Silence after which the server pings (etcd: <c>--grpc-keepalive-interval</c>, 2 h). Zero: never. Shortest 1 s.</summary>
+    /// <summary>
+    /// The idle time after which the server pings a client (etcd: <c>--grpc-keepalive-interval</c>, 2 h). Zero disables
+    /// the pings; otherwise the minimum is 1 s.
+    /// </summary>
     public TimeSpan KeepaliveInterval { get; init; } = TimeSpan.FromHours(2);
 
     /// <summary>
-    /// The timeout for the server's ping (etcd: <c>--grpc-keepalive-timeout</c>, 20 s). At least 1 s.
+    /// How long the server waits for the response to its ping (etcd: <c>--grpc-keepalive-timeout</c>, 20 s). At least 1
+    /// s.
     /// </summary>
     public TimeSpan KeepaliveTimeout { get; init; } = TimeSpan.FromSeconds(20);
 
     /// <summary>
-    /// Closes a connection that is silent for this long before its first byte. HTTP/1.1 connections are also closed
-    /// between requests, within request headers and when a request body stalls. Null: connections may stay idle.
+    /// How long a new connection may take to send its first byte before it is closed. For HTTP/1.1, it also limits the
+    /// idle time between requests, the time to send request headers, and stalls in a request body. If null, connections
+    /// may stay idle.
     /// </summary>
     public TimeSpan? ReadTimeout { get; init; }
 
@@ -53,13 +61,13 @@ public sealed record GrpcServerOptions
     /// <summary>Text of the Unavailable status that long-lived calls get when the host stops.</summary>
     public string ShutdownMessage { get; init; } = "server stopped";
 
-    /// <summary>Metrics and logs hook.</summary>
+    /// <summary>The observer that is notified of calls, for metrics and logs; null for none.</summary>
     public IGrpcObserver? Observer { get; init; }
 
     /// <summary>Maps a service's own exceptions to a status. A null result selects the default mapping.</summary>
     public Func<Exception, Status?>? TranslateError { get; init; }
 
-    /// <summary>The clock of ping intervals.</summary>
+    /// <summary>The clock for ping intervals and connection timeouts.</summary>
     public TimeProvider TimeProvider { get; init; } = TimeProvider.System;
 
     /// <summary>The logger factory for Kestrel, or null to disable its log.</summary>

@@ -77,13 +77,13 @@ public sealed class GrpcStreamReader<T>
         }
         catch (Exception error) when (error is IOException or InvalidOperationException or OperationCanceledException)
         {
-            // Kestrel throws if the stream was reset, which ends the read too.
+            // Kestrel throws if the stream was reset. The reset has already ended the read, so ignore the error.
         }
     }
 
     /// <summary>
-    /// Queues the messages that have already arrived. The first read that would wait, fails or reaches the end of the
-    /// stream is kept for the next <c>ReadAsync</c>.
+    /// Queues the messages that have already arrived. It stops at the first read that is still pending, has failed or
+    /// has reached the end of the stream, and keeps that read for the next <c>ReadAsync</c>.
     /// </summary>
     private void ReadAhead(Queue<T> following)
     {
@@ -100,7 +100,8 @@ public sealed class GrpcStreamReader<T>
     /// <param name="error">Null if the transport aborted the read.</param>
     private T? Failed(Exception? error)
     {
-        // Our marshallers attach the cause. The errors of Grpc.AspNetCore have none.
+        // Pass on a status from our own marshallers. It has an exception attached, unlike the errors of
+        // Grpc.AspNetCore.
         if (error is RpcException { Status.DebugException: not null } ours)
             throw new RpcException(ours.Status);
         if (error is not (null or ConnectionResetException) && _call.FindRequestError() is { } fault)

@@ -24,10 +24,15 @@ internal sealed partial class HostState : IDisposable
 
     public IGrpcObserver? Observer { get; }
 
-    /// <summary>After GOAWAY has been sent: calls with <see cref="GrpcMethod.IsLongLived"/> are cancelled.</summary>
+    /// <summary>
+    /// Fires during shutdown, after GOAWAY has been sent, to cancel the calls of <see cref="GrpcMethod.IsLongLived"/>
+    /// methods.
+    /// </summary>
     public CancellationToken Stopping { get; }
 
-    /// <summary>The last step of a shutdown: each HTTP/2 connection closes as soon as it has no calls.</summary>
+    /// <summary>
+    /// Fires at the end of a shutdown. Each HTTP/2 connection then closes as soon as it has no calls.
+    /// </summary>
     public CancellationToken Closing { get; }
 
     public bool IsStopping => _stopping.IsCancellationRequested;
@@ -35,7 +40,7 @@ internal sealed partial class HostState : IDisposable
     /// <summary>Cancels long-lived calls.</summary>
     public Task StopCallsAsync() => _stopping.CancelAsync();
 
-    /// <summary>Lets the connections close.</summary>
+    /// <summary>Fires <see cref="Closing"/>, so that each HTTP/2 connection closes once it has no calls.</summary>
     public Task CloseAsync() => _closing.CancelAsync();
 
     /// <summary>

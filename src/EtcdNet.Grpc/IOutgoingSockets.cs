@@ -2,7 +2,10 @@ using System.Net.Sockets;
 
 namespace EtcdNet.Grpc;
 
-/// <summary>Reads outgoing connections on the threads of a transport. Dispose it after the last connection.</summary>
+/// <summary>
+/// Reads from the connections that this process opens to other servers, using a transport's threads. Dispose it after
+/// the last connection.
+/// </summary>
 public interface IOutgoingSockets : IDisposable
 {
     /// <summary>Returns an asynchronous stream that owns a connected socket.</summary>

@@ -44,8 +44,8 @@ public sealed class ListenSocket : IDisposable
     }
 
     /// <summary>
-    /// Starts listening, which excludes other processes. Until then, a process that binds with SO_REUSEADDR could still
-    /// listen first.
+    /// Starts listening, which keeps other processes from taking the address. Until then, a process that binds with
+    /// SO_REUSEADDR could still listen first.
     /// </summary>
     /// <exception cref="GrpcBindException">Another socket started listening first.</exception>
     public void Listen()

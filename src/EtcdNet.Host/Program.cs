@@ -17,7 +17,8 @@ HomeDirectory.EnsureKnown();
 bool isCommand = CommandRunner.IsCommand(args);
 if (!isCommand || args[0] == LocalClusterCommand.Definition.Name)
 {
-    // This must precede any use of the console, which makes the runtime read the signal dispositions.
+    // Undo an inherited "ignore" setting for these signals. This must precede any use of the console, which makes the
+    // runtime read the signal dispositions.
     IgnoredSignals.Restore(PosixSignal.SIGTERM);
     IgnoredSignals.Restore(PosixSignal.SIGINT);
 }

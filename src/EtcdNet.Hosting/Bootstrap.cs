@@ -135,8 +135,8 @@ internal sealed class Bootstrap(EtcdOptions options, ILogger log, Func<SslClient
     }
 
     /// <summary>
-    /// Fails if the cluster has an etcd that is too old. This member's Raft entries would crash it permanently, so the
-    /// check runs before anything is written.
+    /// Fails if a member of the cluster runs an etcd release that is too old. This member's Raft entries would crash
+    /// that etcd permanently, so the check runs before anything is written.
     /// </summary>
     private static void ThrowIfPeersTooOld(IReadOnlyList<RunningCluster> clusters)
     {
@@ -144,7 +144,7 @@ internal sealed class Bootstrap(EtcdOptions options, ILogger log, Func<SslClient
         {
             if (EtcdVersion.IsTooOld(answer.ServerVersion))
                 throw Fatal(new IncompatibleMemberException(answer.Answering, answer.ServerVersion!).Message);
-            // A cluster reports "3.0.0" until it knows the versions of all its members.
+            // Do not reject version "3.0.0", which a cluster reports until it knows the versions of all its members.
             if (EtcdVersion.IsTooOld(answer.ClusterVersion) && EtcdVersion.Minor(answer.ClusterVersion) > new Version(3, 0))
                 throw Fatal($"the version of the cluster is {answer.ClusterVersion}, so one of its members runs an etcd below {EtcdVersion.OldestPeer}, the oldest that works together with EtcdNet: upgrade all members first");
         }
@@ -168,7 +168,7 @@ internal sealed class Bootstrap(EtcdOptions options, ILogger log, Func<SslClient
     private async Task<(RunningCluster Running, Member Self)> FindSelfAsync(IReadOnlyList<RunningCluster> clusters, CancellationToken cancellation)
     {
         string? mismatch = null;
-        // A lagging peer may not know this member yet.
+        // Try each peer's view of the cluster, because a lagging peer may not know this member yet.
         foreach (RunningCluster running in clusters.OrderBy(static cluster => cluster.ServerVersion is null))
         {
             string? why = await FindMismatchAsync(running, cancellation).ConfigureAwait(false);

@@ -91,7 +91,7 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
         LogStart();
         if (options.MemoryMlock)
             MemoryLock.LockAll();
-        // Program also calls this, but an embedded member does not run Program.
+        // Program makes this call too. It is repeated here for embedded members, which do not run Program.
         HomeDirectory.EnsureKnown();
         // Run all checks before a new member writes any data, so that a failed startup leaves no files.
         MemberTls tls = MemberTls.Load(options, TimeProvider.System, serverLog.Logger);
@@ -118,8 +118,8 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
             LogPeers();
             Task removed = WaitRemovedAsync(member);
             Task started = member.StartAsync(owner.Token);
-            // Without a leader, serve clients after a timeout, so that they get status, local reads and useful errors.
-            // A joining member has no data to serve yet, and the initial corruption check must finish first.
+            // If no leader appears in time, serve clients anyway, so that they get status, local reads and useful
+            // errors. The exceptions include a joining member, which has no data yet, and the initial corruption check.
             Task patience = Task.Delay(ReadyTimeout, owner.Token);
             Task first = await FirstAsync(started, removed, _fatal.Task, patience).ConfigureAwait(false);
             WarnIfClusterIsIgnored(settings, member);
@@ -182,7 +182,7 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
 
     /// <summary>
     /// Closes the member. A failed member is not closed normally, because the state of the thread that died must not be
-    /// used or written. It is abandoned instead if the process keeps running.
+    /// used or written. If the process outlives the member, <c>AbandonAsync</c> releases it instead.
     /// </summary>
     private async Task EndAsync(RunningMember member, bool hasFailed, IMemberHost owner)
     {

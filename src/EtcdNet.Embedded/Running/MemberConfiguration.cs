@@ -37,7 +37,7 @@ internal static class MemberConfiguration
     public static EtcdOptions Load(ResolvedMemberOptions plan, ILogger log)
     {
         var values = new FlagValues();
-        // The default for embedded members. The application can override it with a flag.
+        // Embedded members use the Kestrel transport by default. The application can override it with a flag.
         ArgumentParser.Parse(["--etcdnet-transport=kestrel"], values);
         foreach ((string name, string value) in plan.OwnFlags)
         {

@@ -93,7 +93,7 @@ internal sealed class MemberRun : IMemberHost, IAsyncDisposable
     /// <inheritdoc/>
     void IMemberHost.Notify(string state)
     {
-        // Notifying the service manager is the application's job.
+        // Do nothing: in an embedded member, notifying systemd is the application's job.
     }
 
     /// <inheritdoc/>

@@ -29,7 +29,9 @@ internal sealed class ReservedPort : IDisposable
     /// <summary>The port number.</summary>
     public int Number => _address.Port;
 
-    /// <summary>Lets the member bind the port.</summary>
+    /// <summary>
+    /// Lets the member bind the port, by closing the reserving socket on systems where both cannot bind it.
+    /// </summary>
     public void Lend()
     {
         if (!_isShareable)
@@ -46,7 +48,8 @@ internal sealed class ReservedPort : IDisposable
         }
         catch (SocketException)
         {
-            // If the port is still in use when the member restarts, the restart reports it.
+            // The port could not be reserved again. If it is still in use when the member restarts, the restart reports
+            // the error.
         }
     }
 

@@ -40,10 +40,14 @@ internal sealed class ResolvedMemberOptions : IDisposable
 
     public string Name { get; }
 
-    /// <summary>The client URL, or null if flags configure it.</summary>
+    /// <summary>
+    /// The client URL, or null if the application set it with etcd flags such as <c>listen-client-urls</c>.
+    /// </summary>
     public string? ClientUrl { get; }
 
-    /// <summary>The peer URL, or null if flags configure it.</summary>
+    /// <summary>
+    /// The peer URL, or null if the application set it with etcd flags such as <c>listen-peer-urls</c>.
+    /// </summary>
     public string? PeerUrl { get; }
 
     public string DataDirectory { get; }

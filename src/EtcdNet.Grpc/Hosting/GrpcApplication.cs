@@ -104,7 +104,9 @@ internal sealed class GrpcApplication(Calls calls, GrpcLoopback loopback, Reques
     /// <summary>The context of a request. It is reused when the transport reuses the stream object.</summary>
     internal sealed record Request(DefaultHttpContext Http, ConnectionState? Connection)
     {
-        /// <summary>What the current request has been charged by the connection's <see cref="HeaderBudget"/>.</summary>
+        /// <summary>
+        /// The header bytes that the current request has taken from the connection's <see cref="HeaderBudget"/>.
+        /// </summary>
         public int HeaderCharge { get; set; }
     }
 }

@@ -3,13 +3,16 @@ namespace EtcdNet.Grpc.Hosting;
 /// <summary>The <c>grpc-timeout</c> header: one to eight digits and a unit out of H M S m u n.</summary>
 internal static class GrpcTimeout
 {
-    /// <summary>How early a timer may fire: its clock moves with the kernel's ticks (10 ms at most), and it counts whole milliseconds.</summary>
+    /// <summary>
+    /// The most by which a .NET timer can fire early: its clock advances with the kernel's ticks (10 ms at most), and
+    /// it counts whole milliseconds.
+    /// </summary>
     public static readonly TimeSpan TimerError = TimeSpan.FromMilliseconds(11);
 
     /// <summary>The longest timeout that a timer can wait for; a deadline beyond it (49 days) never fires.</summary>
     public static readonly TimeSpan LongestTimer = TimeSpan.FromMilliseconds(uint.MaxValue - 1) - TimerError;
 
-    /// <summary>Parses strictly: no sign, no space, no ninth digit.</summary>
+    /// <summary>Parses a <c>grpc-timeout</c> value. Rejects signs, spaces and more than eight digits.</summary>
     public static bool TryParse(ReadOnlySpan<char> text, out TimeSpan timeout)
     {
         timeout = default;

@@ -13,7 +13,9 @@ internal sealed class OutgoingMessage
     public static readonly Marshaller<OutgoingMessage> Marshaller =
         new(static (message, context) => message.Serialize(context), static _ => throw new NotSupportedException());
 
-    /// <summary>Null if the handler writes the bytes to <see cref="Destination"/>.</summary>
+    /// <summary>
+    /// The message to serialize, or null if the handler writes the bytes to <see cref="Destination"/> itself.
+    /// </summary>
     public IMessage? Message { get; set; }
 
     public int Size { get; set; }

@@ -19,7 +19,10 @@ internal static class RequestError
     private static readonly Status s_secondMessage =
         new(StatusCode.Internal, "cardinality violation: received multiple request messages for a unary RPC");
 
-    /// <summary>The reason to reject a single request before all of it has arrived, or null.</summary>
+    /// <summary>
+    /// Checks the part of a single-message request that has arrived so far. Returns the error if its prefix is invalid
+    /// or a second message follows; otherwise null.
+    /// </summary>
     public static Status? OfIncomplete(in ReadOnlySequence<byte> received, int maxSize)
     {
         if (MessagePrefix.Read(received) is not { } prefix)

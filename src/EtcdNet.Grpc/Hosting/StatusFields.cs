@@ -9,7 +9,7 @@ namespace EtcdNet.Grpc.Hosting;
 /// <summary>The status of a call in the headers of a response without messages.</summary>
 internal static class StatusFields
 {
-    // All other characters are percent-encoded.
+    // The characters that are sent unchanged in the status message. All others are percent-encoded.
     private static readonly SearchValues<char> s_plain = SearchValues.Create([.. Enumerable.Range(' ', '~' - ' ' + 1).Select(static c => (char)c).Where(static c => c != '%')]);
 
     /// <summary>Rejects a call before it reaches Grpc.AspNetCore.</summary>

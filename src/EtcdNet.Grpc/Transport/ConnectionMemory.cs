@@ -87,7 +87,8 @@ internal sealed class ConnectionMemory(IMemoryPoolFactory<byte> small) : IMemory
 
     private sealed class Pool(ConnectionMemory owner, MemoryPool<byte> small) : MemoryPool<byte>
     {
-        // Pipes use this to decide whether to rent from the pool. A block that is larger than requested is fine.
+        // Pipes rent from the pool only for sizes up to this value. Report the limit of Kestrel's pool: a request
+        // within it may still get a large block, which pipes accept.
         public override int MaxBufferSize => small.MaxBufferSize;
 
         public override IMemoryOwner<byte> Rent(int minBufferSize = -1) =>

@@ -21,7 +21,9 @@ internal sealed class ConnectionState(GrpcEndpoint endpoint, EndPoint? remote)
     /// <summary>The remote address as a string, or <c>@</c> for an unnamed socket.</summary>
     public string Peer => _peer ??= remote?.ToString() is { Length: > 0 } name ? name : "@";
 
-    /// <summary>Null if the transport bounds the size of headers by itself.</summary>
+    /// <summary>
+    /// The memory budget for the connection's request headers; null if the transport limits that memory itself.
+    /// </summary>
     public HeaderBudget? HeaderBudget { get; set; }
 
     public int OpenStreams => Volatile.Read(ref _openStreams);

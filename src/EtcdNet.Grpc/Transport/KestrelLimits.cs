@@ -10,14 +10,18 @@ internal static class KestrelLimits
     /// <summary>Kestrel's default for the slowest request body that it accepts.</summary>
     private const int BodyBytesPerSecondMin = 240;
 
-    /// <summary>Kestrel checks its timeouts once a second, and requires a longer grace period than that.</summary>
+    /// <summary>
+    /// The shortest grace period for the minimum data rate of a request body. Kestrel checks its timeouts once a
+    /// second, and requires a longer period than that.
+    /// </summary>
     private static readonly TimeSpan s_gracePeriodMin = TimeSpan.FromSeconds(1.1);
 
     /// <param name="limits">The limits to set.</param>
     /// <param name="readTimeout">See <see cref="GrpcServerOptions.ReadTimeout"/>.</param>
     public static void Apply(KestrelServerLimits limits, TimeSpan? readTimeout)
     {
-        // Streams of gRPC live for days, are silent for hours, and have message limits of their own.
+        // Lift the limits on body size and data rate: gRPC streams can stay open for days and be silent for hours, and
+        // their messages have a separate size limit.
         limits.MaxRequestBodySize = null;
         limits.MinRequestBodyDataRate = null;
         limits.MinResponseDataRate = null;

@@ -31,7 +31,7 @@ internal sealed class SharedListener(GrpcEndpoint endpoint, int maxConnections, 
     /// <summary>The address listened on, with the real port.</summary>
     public EndPoint BoundTo => _socket?.EndPoint ?? Endpoint.Address;
 
-    /// <summary>Formats an address as Go does, with the network first.</summary>
+    /// <summary>Formats an address as Go does, with the network first: <c>tcp 127.0.0.1:2379</c>.</summary>
     public static string Describe(EndPoint address) =>
         address is UnixDomainSocketEndPoint ? $"unix {address}" : $"tcp {address}";
 
@@ -146,7 +146,8 @@ internal sealed class SharedListener(GrpcEndpoint endpoint, int maxConnections, 
             var verdict = Http2Preface.Judge(read.Buffer);
             bool decided = verdict != PrefaceVerdict.Undecided;
             bool empty = read.Buffer.IsEmpty;
-            // Consume nothing. Once the protocol is known, examine nothing either, so the next read returns at once.
+            // Leave all bytes in the pipe for Kestrel. Once the protocol is known, do not mark them as examined either,
+            // so that Kestrel's first read returns at once.
             input.AdvanceTo(read.Buffer.Start, decided ? read.Buffer.Start : read.Buffer.End);
             if (decided)
                 return verdict == PrefaceVerdict.Http2 ? ListenerShare.Http2 : ListenerShare.Http1;

@@ -9,7 +9,7 @@ namespace EtcdNet.Grpc.Transport;
 /// </summary>
 internal sealed class SilentConnections(TimeSpan timeout, TimeProvider time)
 {
-    /// <summary>Builds the connection pipeline.</summary>
+    /// <summary>Returns middleware that passes a connection to <c>next</c> once its first byte has arrived.</summary>
     public ConnectionDelegate Wrap(ConnectionDelegate next) => async connection =>
     {
         if (await HasDataAsync(connection).ConfigureAwait(false))

@@ -24,8 +24,8 @@ internal static class ClientFlags
     ];
 
     /// <summary>
-    /// Whether a user is given without a password. <c>root:</c> means no authentication: scripts pass it when their
-    /// password is empty.
+    /// Whether a user is given without a password. A user with an empty password, as in <c>root:</c>, does not count
+    /// and means no authentication, because scripts pass that form when their password is empty.
     /// </summary>
     public static bool LacksPassword(ClientOptions options, FlagValues flags) =>
         options.User.Length > 0 && options.Password.Length == 0 && !flags.Text("user").Contains(':', StringComparison.Ordinal);

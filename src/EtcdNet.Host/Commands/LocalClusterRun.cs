@@ -44,8 +44,8 @@ internal sealed class LocalClusterRun(string folder, IReadOnlyList<LocalMember> 
     }
 
     /// <summary>
-    /// Waits for a member to exit, and reports an unexpected exit. Returns the exit code, or 0 if the member exited
-    /// before the shutdown.
+    /// Waits for a member to exit, and reports an unexpected exit. Returns the member's exit code if the cluster is
+    /// being stopped, and 0 if the member exited earlier.
     /// </summary>
     private async Task<int> WatchAsync(LocalMemberProcess process)
     {
@@ -54,7 +54,7 @@ internal sealed class LocalClusterRun(string folder, IReadOnlyList<LocalMember> 
             return 0;
         string log = Path.Combine(folder, process.Member.LogFile);
         string last = File.Exists(log) ? File.ReadLines(log).LastOrDefault("") : "";
-        // A killed member logs no error, so its last line explains nothing.
+        // Quote the last log line unless it is informational, as after a kill, where it does not explain the exit.
         string reason = last.Contains("\"level\":\"info\"", StringComparison.Ordinal) ? "" : $", which ends with:\n  {last}";
         await terminal.Error.WriteLineAsync(
             $"{process.Member.Name} exited with code {code}. Its log is {log}{reason}").ConfigureAwait(false);

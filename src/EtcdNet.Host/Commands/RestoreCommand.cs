@@ -37,8 +37,9 @@ internal static class RestoreCommand
 
     private static async Task<int> Run(CommandCall call)
     {
-        // These variables set the server's data directory. Without --data-dir, the snapshot would be restored under the
-        // working directory, where the server would ignore it, or even inside the server's data directory.
+        // Require --data-dir if an environment variable sets the server's data directory. Otherwise the snapshot would
+        // be restored under the working directory, where the server would ignore it, or even inside the server's data
+        // directory.
         if (call.Flags.Text("data-dir").Length == 0
             && Array.Find(s_dataDirVariables, name => call.Terminal.Environment.GetValueOrDefault(name) is [_, ..])
                 is { } variable)

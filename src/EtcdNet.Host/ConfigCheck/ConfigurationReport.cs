@@ -80,7 +80,8 @@ internal sealed record ConfigurationReport(string File, IReadOnlyList<Setting> S
     }
 
     /// <summary>
-    /// Whether to show a flag that was not set. Defaults are unknown if the configuration failed to load.
+    /// Whether to show a flag that was not set. No such flag is shown if the configuration failed to load, because the
+    /// defaults are then unknown.
     /// </summary>
     private static bool IsShownAsDefault(Flag flag, EtcdOptions? options, bool withDefaults) =>
         options is not null && (s_essential.Contains(flag.Name) || (withDefaults && flag is { Status: FlagStatus.Built, Group: not FlagGroup.Deprecated }));

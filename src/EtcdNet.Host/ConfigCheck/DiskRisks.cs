@@ -35,7 +35,8 @@ internal static class DiskRisks
     {
         if (VolumeOf(options.DataDir) is not { } volume)
             return [];
-        // The space that an existing member already uses counts toward its quota.
+        // For an existing member, compare the quota with the volume's total size instead of its free space, because the
+        // space that the member already uses counts toward the quota.
         long room = DataDirectory.HasMember(FileDisk.Create(), options.DataDir)
             ? volume.TotalSize
             : volume.AvailableFreeSpace;
@@ -50,7 +51,9 @@ internal static class DiskRisks
         file.Length == 0 || OperatingSystem.IsWindows() || (File.GetUnixFileMode(file) & UnixFileMode.OtherWrite) == 0
             ? [] : [Finding.Warning($"every user of this machine can change the configuration file {file}; run chmod o-w {file}")];
 
-    /// <summary>Returns null for a Windows path whose drive letter is missing or does not exist.</summary>
+    /// <summary>
+    /// Returns the volume of a directory, or null for a Windows path whose drive letter is missing or does not exist.
+    /// </summary>
     private static DriveInfo? VolumeOf(string directory) =>
         WriteAccess.NearestExisting(directory) is var place && Path.Exists(place) && !IsUnc(place) ? new(place) : null;
 

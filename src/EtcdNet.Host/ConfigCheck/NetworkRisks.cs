@@ -37,7 +37,7 @@ internal static class NetworkRisks
         foreach (EtcdUrl url in advertised.Where(static url => IsUnspecified(url)))
             yield return Finding.Warning(
                 $"{flag} has {url}, which is not a connectable address; give the address or name of this machine");
-        // A local URL is harmless if a reachable one is advertised too.
+        // Warn only if all advertised URLs are local. A local URL is harmless next to one that others can reach.
         if (advertised.All(static url => IsLocal(url)) && listening.Any(static url => !IsLocal(url)))
             yield return Finding.Warning($"{flag} has only {string.Join(',', advertised)}, which other machines cannot reach, although the server listens for them");
     }
@@ -63,7 +63,9 @@ internal static class NetworkRisks
         }
     }
 
-    /// <summary>Finds listeners that accept only local connections although a remote URL is in use.</summary>
+    /// <summary>
+    /// Warns if all listeners accept only local connections, although one of the URLs in <c>used</c> is not local.
+    /// </summary>
     private static IEnumerable<Finding> LocalListeners(
         IEnumerable<EtcdUrl> used, IReadOnlyList<EtcdUrl> listening, string flag, string usage)
     {

@@ -23,7 +23,10 @@ internal static class PathChecks
         }
     }
 
-    /// <summary>Only a warning, because the server starts and serves clients even if every backup fails.</summary>
+    /// <summary>
+    /// Reports an unusable backup directory. This is only a warning, because the server starts and serves clients even
+    /// if every backup fails.
+    /// </summary>
     private static IEnumerable<Finding> Backups(EtcdOptions options)
     {
         if (!UsesBackupDirectory(options))

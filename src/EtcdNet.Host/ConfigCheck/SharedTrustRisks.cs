@@ -45,7 +45,10 @@ internal static class SharedTrustRisks
         return shared is null ? null : $"\"{shared.Subject}\"";
     }
 
-    /// <summary>Whether the CA is one of the anchors, or is signed by one directly or through known CAs.</summary>
+    /// <summary>
+    /// Whether <c>ca</c> is one of the trusted CAs in <c>anchors</c>, or is signed by one of them, either directly or
+    /// through the CAs in <c>known</c>.
+    /// </summary>
     private static bool LeadsTo(X509Certificate2 ca, X509Certificate2[] anchors, X509Certificate2[] known)
     {
         List<X509Certificate2> reached = [ca];
@@ -54,7 +57,7 @@ internal static class SharedTrustRisks
             X509Certificate2 current = reached[i];
             if (anchors.Any(anchor => IsSameCa(anchor, current)))
                 return true;
-            // A renewed or cross-signed copy of a CA may have another issuer, so copies are followed as well.
+            // Follow the CA's issuers and also its renewed or cross-signed copies, which may have another issuer.
             X509Certificate2[] next =
                 [.. known.Except(reached).Where(other => IsSameCa(other, current) || IsSignedBy(current, other))];
             reached.AddRange(next);

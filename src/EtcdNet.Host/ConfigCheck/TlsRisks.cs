@@ -36,7 +36,10 @@ internal static class TlsRisks
             yield return Finding.Warning($"every user of this machine can read the private key {keyFile}; run chmod o= {keyFile}");
     }
 
-    /// <summary>Many CRLs are valid for only a few days, so a CRL is reported only after it has expired.</summary>
+    /// <summary>
+    /// Warns about certificates that expire soon. A CRL is reported only after it has expired, because many CRLs are
+    /// valid for only a few days.
+    /// </summary>
     private static IEnumerable<Finding> Expiring(string path, IEnumerable<Expiry>? expiries, TimeProvider time) =>
         from expiry in expiries ?? []
         let left = expiry.Time - time.GetUtcNow()

@@ -99,11 +99,11 @@ internal sealed class S3Target : IBackupTarget
             (client, token) => client.DeleteObjectAsync(_connection.Bucket, _connection.Prefix + name, token),
             cancellation);
 
-    /// <summary>Returns null for an empty object.</summary>
+    /// <summary>Starts downloading an object. Returns null if the object is empty.</summary>
     private async Task<GetObjectResponse?> OpenAsync(AmazonS3Client client, string name, CancellationToken cancellation)
     {
-        // Without a range the SDK requires the ETag to be an MD5 hash, which is not true for all stores.
-        // Backups have their own checksums.
+        // Request a byte range. Otherwise the SDK checks the data against the ETag as an MD5 hash, which it is not in
+        // all stores. Backups have their own checksums.
         var request = new GetObjectRequest
         {
             BucketName = _connection.Bucket,

@@ -14,7 +14,7 @@ namespace EtcdNet.Hosting.Client;
 /// <summary>A client connection to one etcd endpoint. Calls fail only with <see cref="RpcException"/>.</summary>
 internal sealed class ClientConnection : IDisposable
 {
-    // The same minimums as in grpc-go. Servers close connections that ping too often.
+    // The keepalive minimums are those of grpc-go, because servers close connections that ping too often.
     private static readonly TimeSpan s_keepAliveTimeMin = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan s_keepAliveTimeoutMin = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan s_connectTimeoutMax = TimeSpan.FromDays(24);
@@ -76,7 +76,7 @@ internal sealed class ClientConnection : IDisposable
         }
         catch (RpcException error) when (error.StatusCode == StatusCode.FailedPrecondition)
         {
-            // Authentication is not enabled.
+            // The server has authentication disabled, so continue without a token.
         }
     }
 

@@ -18,7 +18,7 @@ internal static class ClientTls
         var tls = new SslClientAuthenticationOptions
         {
             EnabledSslProtocols = SslProtocols.Tls12 | SslProtocols.Tls13,
-            // A resumed session does not include the server's intermediate certificates.
+            // Disable resumption, because a resumed session does not include the server's intermediate certificates.
             AllowTlsResume = false,
             CertificateChainPolicy = OfflineChainPolicy.Create(),
         };

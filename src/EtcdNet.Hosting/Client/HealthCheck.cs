@@ -68,7 +68,7 @@ internal sealed class HealthCheck(ClientOptions options, SslClientAuthentication
             }
             catch (RpcException error) when (error.Status.Detail == EtcdError.LeaderChanged.Message)
             {
-                // Retry.
+                // The leader changed during the read, so retry it.
             }
         }
     }

@@ -50,7 +50,8 @@ internal sealed class SnapshotDownload(EtcdUrl endpoint, ClientOptions options, 
         }
         catch
         {
-            // Use a new disk object, because the first one is unusable after a failure.
+            // Delete the partial file with a new FileDisk, because a FileDisk is unusable after one of its operations
+            // has failed.
             FileDisk.Create().Delete(part);
             throw;
         }

@@ -8,12 +8,15 @@ public sealed class ConfigurationException(string message, int exitCode = 1) : E
     /// <summary>Exit code of the process.</summary>
     public int ExitCode { get; } = exitCode;
 
-    /// <summary>Message of the log line; the exception's message is a field of it.</summary>
+    /// <summary>
+    /// The message of the log line that reports this error. The exception's own message goes into the log field
+    /// <see cref="FieldName"/>.
+    /// </summary>
     public string LogMessage { get; init; } = "failed to verify flags";
 
-    /// <summary>Name of the field that holds the exception's message.</summary>
+    /// <summary>The name of the structured log field that holds the exception's message.</summary>
     public string FieldName { get; init; } = "error";
 
-    /// <summary>The line is logged as fatal instead of as a warning.</summary>
+    /// <summary>Whether this error is logged at the fatal level instead of as a warning.</summary>
     public bool IsFatal { get; init; }
 }

@@ -9,7 +9,10 @@ namespace EtcdNet.Hosting.Configuration;
 /// <param name="prefix">The prefix of the flag names.</param>
 internal sealed class ClientReader(FlagValues values, string prefix)
 {
-    /// <summary>Whether endpoints without a scheme use TLS, by the rule of etcd's clients.</summary>
+    /// <summary>
+    /// Whether endpoints without a scheme use TLS. As in etcd's clients, they do if <c>insecure-transport</c> is off or
+    /// any TLS flag is set.
+    /// </summary>
     public bool WantsTls =>
         !values.Bool(prefix + "insecure-transport") || values.Bool(prefix + "insecure-skip-tls-verify")
         || Text("cert").Length + Text("key").Length + Text("cacert").Length > 0;

@@ -52,8 +52,8 @@ internal sealed class ConfigurationLoader(FlagValues commandLine, IReadOnlyDicti
         }
         EnvironmentReader.Read(environment, Values, log);
         ImageDefaults.Apply(environment, Values);
-        // The default would advertise an address that the server may not listen on. As in etcd, configuration files
-        // skip this check.
+        // The default of --advertise-client-urls is an address that the server may not listen on. As in etcd, this
+        // check does not apply to configuration files.
         if (Values.IsGiven("listen-client-urls") && !Values.IsGiven("advertise-client-urls"))
             throw new ConfigurationException("--advertise-client-urls is required when --listen-client-urls is set explicitly");
     }

@@ -15,7 +15,10 @@ internal static class DefaultDataDirectory
     public static string Choose(string name) =>
         !MayHoldMember(Own(name)) && MayHoldMember(Etcd(name)) ? Etcd(name) : Own(name);
 
-    /// <summary>Logs a warning if both directories hold a member, or if one of them has lost its member.</summary>
+    /// <summary>
+    /// Logs a warning if both <c>NAME.etcdnet</c> and <c>NAME.etcd</c> hold a member, or if one of them once held a
+    /// member whose data is now missing.
+    /// </summary>
     public static void Warn(string name, ILogger log)
     {
         if (!MayHoldMember(Own(name)))

@@ -6,8 +6,8 @@ namespace EtcdNet.Hosting.Configuration;
 internal static class EndpointAddress
 {
     /// <summary>
-    /// Returns the address, or null if the host name is invalid. For a Unix socket, the host is the name of its file if
-    /// a certificate could contain that name, and otherwise <c>localhost</c>.
+    /// Returns the endpoint's HTTP or HTTPS address, or null if the host name is invalid. For a Unix socket, the host
+    /// is the socket's file name if that is a valid ASCII host name, and otherwise <c>localhost</c>.
     /// </summary>
     public static Uri? Of(EtcdUrl endpoint)
     {
@@ -16,7 +16,7 @@ internal static class EndpointAddress
             : endpoint.Text[(endpoint.Text.IndexOf("://", StringComparison.Ordinal) + 3)..];
         if (endpoint.IsUnix && (Uri.CheckHostName(host) == UriHostNameType.Unknown || !Ascii.IsValid(host)))
             host = "localhost";
-        // The URL has non-ASCII characters in escaped form.
+        // Decode the host, because the endpoint's text has its non-ASCII characters percent-encoded.
         if (!host.StartsWith('['))
             host = Uri.UnescapeDataString(host);
         string scheme = endpoint.IsTls ? "https" : "http";

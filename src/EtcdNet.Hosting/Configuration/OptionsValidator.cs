@@ -114,7 +114,8 @@ public static class OptionsValidator
             throw new ConfigurationException($"distributed tracing configurition is not valid: (tracing sampling rate must be less than {SamplingRateMax})");
         if (options.Metrics && (options.MetricsInterval < MetricsIntervalMin || options.MetricsInterval > MetricsIntervalMax))
             throw new ConfigurationException($"--etcdnet-otlp-metrics-interval must be at least {GoValue.FormatDuration(MetricsIntervalMin)} and at most {GoValue.FormatDuration(MetricsIntervalMax)} (set to {GoValue.FormatDuration(options.MetricsInterval)})");
-        // etcd detects a bad address only when it connects, and does not report it.
+        // Validate the collector's address at startup. etcd notices a bad one only when it connects, and does not
+        // report it.
         if (options.Any && !(Uri.TryCreate($"http://{options.Address}/", UriKind.Absolute, out var uri) && uri is { Port: > 0, PathAndQuery: "/", UserInfo: "" }
             && options.Address.LastIndexOf(':') > options.Address.LastIndexOf(']')))
             throw new ConfigurationException($"--distributed-tracing-address must be \"host:port\" (set to \"{options.Address}\")");

@@ -70,7 +70,8 @@ internal sealed class PeerUrlComparison(Func<string, CancellationToken, Task<IPA
     private static bool IsSamePort(EtcdUrl url, EtcdUrl other) => !url.IsUnix && other.Scheme == url.Scheme && other.Port == url.Port;
 
     /// <summary>
-    /// Whether the host needs a lookup. Like etcd, this excludes localhost, which differs on every machine.
+    /// Whether the URL's host needs a DNS lookup. As in etcd, localhost is not resolved, because it refers to a
+    /// different machine on each member.
     /// </summary>
     private static bool IsName(EtcdUrl url) => url.Address is null && url.Host != "localhost";
 

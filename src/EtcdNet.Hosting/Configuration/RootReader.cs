@@ -17,7 +17,7 @@ internal static class RootReader
     public const string UserVariable = "ETCD_ROOT_USER";
     public const string PasswordVariable = "ETCD_ROOT_PASSWORD";
 
-    // The limit of bcrypt.
+    // The longest password that bcrypt supports.
     private const int PasswordBytesMax = 72;
 
     /// <summary>Returns the account, or null if there is no password. Empty variables count as unset.</summary>

@@ -67,8 +67,8 @@ internal static class TlsValidator
     }
 
     /// <summary>
-    /// Rejects auto TLS combined with certificate checks. etcd drops the other TLS settings in that case, and accepts
-    /// any client even though a certificate was required.
+    /// Rejects auto TLS combined with settings that verify client certificates. etcd ignores those settings in that
+    /// case, and accepts any client even though a certificate was required.
     /// </summary>
     private static void CheckAuto(TlsOptions tls, string kind, IEnumerable<EtcdUrl> urls, long years, ILogger log)
     {

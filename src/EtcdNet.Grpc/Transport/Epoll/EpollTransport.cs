@@ -43,7 +43,8 @@ internal sealed class EpollTransport() : GrpcTransport("epoll")
                 OnError = host.RequestFailed,
                 FrequentHeader = new FrequentField("content-type", GrpcHost.ContentType),
                 FrequentTrailer = new FrequentField("grpc-status", "0"),
-                // grpc-go sends this ping after nearly every response to size its windows.
+                // The payload of the ping that grpc-go sends after nearly every response to size its flow-control
+                // windows.
                 BandwidthProbe = new byte[] { 2, 4, 16, 16, 9, 14, 7, 7 },
             };
         }

@@ -57,6 +57,9 @@ internal static class HeaderFrames
         return start + padding <= payload.Length ? payload[start..^padding] : default;
     }
 
-    /// <summary>The reader of a pipe owns the buffer until it advances.</summary>
+    /// <summary>
+    /// Returns a writable view of a pipe's buffer. This is safe because the reader owns the buffer until it calls
+    /// <c>AdvanceTo</c>.
+    /// </summary>
     private static Span<byte> Writable(ReadOnlyMemory<byte> memory) => MemoryMarshal.AsMemory(memory).Span;
 }

@@ -35,7 +35,10 @@ internal sealed class KestrelTransport() : GrpcTransport("kestrel")
         /// </summary>
         private const int ConnectionWindowBytes = 64 << 20;
 
-        /// <summary>A client that does not read must not delay the shutdown for the others.</summary>
+        /// <summary>
+        /// How long a shutdown waits for GOAWAY to be sent, so that a client that does not read cannot delay the
+        /// shutdown for the others.
+        /// </summary>
         private static readonly TimeSpan s_goAwayTimeout = TimeSpan.FromSeconds(1);
 
         private readonly ConcurrentDictionary<KestrelConnection, bool> _connections = new();

@@ -11,7 +11,10 @@ namespace EtcdNet.Grpc.Transport.Kestrel;
 /// </summary>
 internal sealed class OutgoingFrames(IDuplexPipe transport, ConnectionState connection) : PipeWriter
 {
-    /// <summary>GOAWAY with ENHANCE_YOUR_CALM. Its stream ID says that any stream may have been processed.</summary>
+    /// <summary>
+    /// The GOAWAY frame (ENHANCE_YOUR_CALM) for a client that pings too often. Its last-stream ID is the maximum, which
+    /// means that any stream may have been processed.
+    /// </summary>
     private static readonly byte[] s_tooManyPings =
     [
         0, 0, (byte)(8 + PingPolicy.TooManyPings.Length), FramePrefix.GoAway, 0, 0, 0, 0, 0,

@@ -45,7 +45,10 @@ internal static class ShortHuffmanCodes
     public static int LengthOf(byte character) =>
         LengthMin + Array.FindIndex(s_characters, characters => characters.Contains((char)character));
 
-    /// <summary>Replaces a code by that of an allowed character, if there is one with the same length.</summary>
+    /// <summary>
+    /// Overwrites the Huffman code at bit offset <c>bit</c> with the code of an allowed character. Does nothing if no
+    /// allowed character has a code of the same length.
+    /// </summary>
     public static void TryOverwrite(Span<byte> encoded, int bit, int length, SearchValues<byte> allowed)
     {
         int index = Array.FindIndex(s_characters[length - LengthMin].ToCharArray(), c => allowed.Contains((byte)c));

@@ -23,7 +23,9 @@ internal sealed class AwsCredentialSource(Func<AWSCredentials> resolve, TimeProv
     private static readonly TimeSpan s_lookupTimeout = TimeSpan.FromMinutes(1);
     private static readonly TimeSpan s_throttleInterval = TimeSpan.FromMinutes(15);
 
-    /// <summary>Static keys are read again after this time. The SDK misses updates of Kubernetes secrets.</summary>
+    /// <summary>
+    /// Static keys are read again after this time, because the SDK does not notice when a Kubernetes secret is updated.
+    /// </summary>
     private static readonly TimeSpan s_staticKeyLifetime = TimeSpan.FromMinutes(1);
 
     private readonly List<Task> _abandoned = [];
@@ -118,7 +120,7 @@ internal sealed class AwsCredentialSource(Func<AWSCredentials> resolve, TimeProv
             ? (last.Provider, last.ResolvedAt)
             : (resolve(), time.GetTimestamp());
         ImmutableCredentials found = await provider.GetCredentialsAsync().ConfigureAwait(false);
-        // A variable that was filled from a file often ends with a newline.
+        // Trim the keys, because an environment variable that was filled from a file often ends with a newline.
         var trimmed = new ImmutableCredentials(found.AccessKey.Trim(), found.SecretKey.Trim(), found.Token?.Trim());
         return new Lookup(provider, resolvedAt, trimmed);
     }

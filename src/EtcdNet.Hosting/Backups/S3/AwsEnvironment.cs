@@ -22,12 +22,16 @@ internal static class AwsEnvironment
     public static bool HasWebIdentity =>
         Variable("AWS_ROLE_ARN") is not null && Path.IsPathRooted(Variable("AWS_WEB_IDENTITY_TOKEN_FILE"));
 
-    /// <summary>Must succeed before any other use of the SDK. Reads files, but does not use the network.</summary>
+    /// <summary>
+    /// Loads the AWS profile and gives the SDK the environment's region. It must succeed before any other use of the
+    /// SDK. It reads files, but does not use the network.
+    /// </summary>
     /// <returns>The region that the environment or the profile names, if any.</returns>
     /// <exception cref="InvalidDataException">A profile file is malformed, and the environment has no keys.</exception>
     public static string? Prepare()
     {
-        // The SDK also reads the profile in a type initializer, where a failure would last until a restart.
+        // Read the profile here first, to detect a malformed file. The SDK also reads it in a type initializer, where a
+        // failure would last until the process restarts.
         CredentialProfile? profile = null;
         try
         {
@@ -38,7 +42,7 @@ internal static class AwsEnvironment
             HideProfiles();
         }
 
-        // The SDK does not read AWS_DEFAULT_REGION, and its STS client needs a region too.
+        // Set the SDK's global region, because its STS client needs one and the SDK does not read AWS_DEFAULT_REGION.
         string? region = Variable("AWS_REGION") ?? Variable("AWS_DEFAULT_REGION");
         if (region is not null && FallbackRegionFactory.GetRegionEndpoint(includeInstanceMetadata: false) is null)
             AWSConfigs.AWSRegion = region;
@@ -62,7 +66,8 @@ internal static class AwsEnvironment
         AWSConfigs.AWSProfilesLocation ??= Variable("AWS_SHARED_CREDENTIALS_FILE");
         if (Variable(ConfigFileVariable) is not { } config)
         {
-            // Without this variable the SDK looks for the config file next to the credentials file.
+            // Set AWS_CONFIG_FILE to the default path, or the SDK would look for the config file next to the custom
+            // credentials file.
             if (AWSConfigs.AWSProfilesLocation is not null)
                 Environment.SetEnvironmentVariable(ConfigFileVariable, SharedCredentialsFile.DefaultConfigFilePath);
             return new AwsProfiles(lateConfigFile: null);
@@ -76,7 +81,9 @@ internal static class AwsEnvironment
         return new AwsProfiles(selected == config ? null : config);
     }
 
-    /// <summary>Directs the SDK to a directory that does not exist for both profile files.</summary>
+    /// <summary>
+    /// Keeps the SDK from reading the credentials and config files, by pointing it to a directory that does not exist.
+    /// </summary>
     private static void HideProfiles()
     {
         AWSConfigs.AWSProfilesLocation = Path.Combine(AppContext.BaseDirectory, $"{Guid.NewGuid()}", "credentials");

@@ -30,7 +30,7 @@ internal static partial class AwsErrors
         text = QuotedInput().Replace(text, Redacted);
         foreach (string? secret in secrets)
         {
-            // A shorter value is a placeholder that would match ordinary words.
+            // Do not redact secrets under 8 characters: they are placeholders, and would match ordinary words.
             if (secret is { Length: >= 8 })
                 text = text.Replace(secret, Redacted, StringComparison.Ordinal);
         }

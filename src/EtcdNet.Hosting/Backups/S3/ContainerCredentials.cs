@@ -5,8 +5,8 @@ using Amazon.Runtime;
 namespace EtcdNet.Hosting.Backups.S3;
 
 /// <summary>
-/// Container credentials whose authorization token may end with a newline. The SDK rejects CRLF. The base class
-/// validates the endpoint, and sends the request if the token needs no trimming.
+/// Container credentials that accept an authorization token with a trailing newline, which the SDK rejects if it is
+/// CRLF. The base class validates the endpoint. It also sends the request, unless the token needs trimming.
 /// </summary>
 internal sealed partial class ContainerCredentials : GenericContainerCredentials
 {
@@ -32,7 +32,10 @@ internal sealed partial class ContainerCredentials : GenericContainerCredentials
         }
     }
 
-    /// <summary>Must match the endpoint that the base class has validated but does not expose.</summary>
+    /// <summary>
+    /// Returns the URL of the credential service. It must be the same URL that the base class has validated but does
+    /// not expose.
+    /// </summary>
     private static Uri Endpoint() =>
         Environment.GetEnvironmentVariable("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI") is { Length: > 0 } path
             ? new UriBuilder("169.254.170.2") { Path = path }.Uri

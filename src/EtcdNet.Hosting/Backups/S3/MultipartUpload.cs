@@ -119,7 +119,8 @@ internal sealed class MultipartUpload : IBackupFile
                 PartNumber = number,
                 PartSize = _length,
                 InputStream = new MemoryStream(_buffer, 0, _length, writable: false),
-                // Buckets with Object Lock require a checksum, and this is the one that every store accepts.
+                // Buckets with Object Lock require a checksum, and MD5 is the one that every S3-compatible store
+                // accepts.
                 MD5Digest = Convert.ToBase64String(MD5.HashData(_buffer.AsSpan(0, _length))),
                 // Some stores do not decode aws-chunked and would store the framing.
                 UseChunkEncoding = false,

@@ -55,7 +55,7 @@ internal sealed class S3Connection(S3Options options, AwsCredentialSource creden
             (config.ServiceURL, config.AuthenticationRegion, config.ForcePathStyle) = (options.Endpoint, region, true);
         else
             config.RegionEndpoint = RegionEndpoint.GetBySystemName(region);
-        // These settings select among Amazon's endpoints. The SDK rejects them together with a custom one.
+        // FIPS and dual-stack select among Amazon's endpoints. The SDK rejects them together with a custom endpoint.
         if (!string.IsNullOrEmpty(config.ServiceURL))
             (config.UseFIPSEndpoint, config.UseDualstackEndpoint) = (false, false);
         // The retry count is negative if AWS_MAX_ATTEMPTS is zero or negative. Use the default then.
@@ -99,7 +99,7 @@ internal sealed class S3Connection(S3Options options, AwsCredentialSource creden
     public IOException Failure(string action, Exception error)
     {
         string message = $"cannot {action} in {Location}: {AwsErrors.Describe(error, credentials.Secrets)}";
-        // The original is left out because its message may contain secrets.
+        // Do not attach the original as the inner exception, because its message may contain secrets.
         return AwsErrors.IsFull(error) ? new DestinationFullException(message) : new IOException(message);
     }
 
@@ -116,7 +116,7 @@ internal sealed class S3Connection(S3Options options, AwsCredentialSource creden
 
     private (AmazonS3Client Client, string Region) Client()
     {
-        // Outside the lock, so that a profile on a hung file system cannot block the shutdown.
+        // Find the region outside the lock, so that reading a profile on a hung file system cannot block the shutdown.
         string region = Volatile.Read(ref _region) ?? InitialRegion();
         lock (_lock)
         {

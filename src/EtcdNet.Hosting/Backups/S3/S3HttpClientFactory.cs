@@ -26,10 +26,10 @@ internal sealed partial class S3HttpClientFactory(S3Options options, Action<stri
         {
             AllowAutoRedirect = false,
             UseCookies = false,
-            // Picks up DNS changes.
+            // Replace connections periodically, so that DNS changes take effect.
             PooledConnectionLifetime = TimeSpan.FromMinutes(10),
         };
-        // The SDK applies this variable only to the HTTP clients that it creates itself.
+        // Apply AWS_CA_BUNDLE here, because the SDK applies it only to the HTTP clients that it creates itself.
         if (Environment.GetEnvironmentVariable("AWS_CA_BUNDLE") is { Length: > 0 } bundle)
             handler.SslOptions.CertificateChainPolicy = Trust(bundle);
         var listing = new ServiceOperationEndpointParameters(new ListObjectsV2Request { BucketName = options.Bucket });

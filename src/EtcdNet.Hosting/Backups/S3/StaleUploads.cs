@@ -169,7 +169,7 @@ internal sealed class StaleUploads(S3Connection connection, TimeProvider time, I
             }
             catch (AmazonS3Exception error) when (error.StatusCode == HttpStatusCode.Forbidden)
             {
-                // A policy may restrict listings to the prefix.
+                // An access policy may allow listings only within the prefix. Treat the denial as an empty list.
                 return new ListMultipartUploadsResponse();
             }
         }, cancellation);

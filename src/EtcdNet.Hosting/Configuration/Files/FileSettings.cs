@@ -32,7 +32,8 @@ internal sealed class FileSettings(string path, FlagValues values, ILogger log)
     {
         string text = FileValue.Text(flag, node)
             ?? throw Error(node, $"{key}: a {flag.Kind.ToString().ToLowerInvariant()} value is expected; {FileValue.Instead(flag)}");
-        // Templates leave unset values empty. Keep the default unless an empty string is meaningful for the flag.
+        // Treat an empty value as unset, because configuration templates often leave values empty. The exception is a
+        // non-list flag for which an empty string is valid.
         if (text.Length == 0 && (flag.Kind == FlagKind.List || FlagCheck.Error(flag, text) is not null))
             return;
         // As in etcd, 0 in a file means unset.

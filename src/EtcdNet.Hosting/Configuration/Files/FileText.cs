@@ -6,7 +6,9 @@ namespace EtcdNet.Hosting.Configuration.Files;
 /// <summary>Reads a configuration file encoded as UTF-8, or as UTF-16 with a byte order mark.</summary>
 internal static class FileText
 {
-    /// <summary>Replaces invalid UTF-8. <see cref="FileParser"/> rejects it everywhere except in comments.</summary>
+    /// <summary>
+    /// The character that replaces invalid UTF-8. <see cref="FileParser"/> rejects it everywhere except in comments.
+    /// </summary>
     public const char Unreadable = '\uFFFD';
 
     private const char ByteOrderMark = '\uFEFF';

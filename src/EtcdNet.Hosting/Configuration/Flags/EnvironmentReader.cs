@@ -31,7 +31,8 @@ public static class EnvironmentReader
             if (!variable.StartsWith(Prefix, StringComparison.Ordinal) || variable is RootReader.UserVariable or RootReader.PasswordVariable) continue;
             if (variable == "ETCD_VERSION")
             {
-                // Container images set this to their version. Treating it as a flag would print the version and exit.
+                // Container images set ETCD_VERSION to their version. Treating it as --version would print the version
+                // and exit.
                 log.With(("environment-variable", variable)).Warning("environment variable is not used: it collides with the flag --version");
                 continue;
             }

@@ -85,10 +85,15 @@ public sealed record Flag(string Name, FlagKind Kind, string Default, FlagGroup 
     /// <summary>The flag that replaces this one.</summary>
     public string? ReplacedBy { get; init; }
 
-    /// <summary>The value of <see cref="ReplacedBy"/> that this boolean flag selects, if any.</summary>
+    /// <summary>
+    /// For a deprecated boolean flag, the value that <see cref="ReplacedBy"/> gets when this flag is true; null if the
+    /// flag's own value is passed on.
+    /// </summary>
     public string? ReplacementValue { get; init; }
 
-    /// <summary>The alternative to an unsupported flag. It follows a semicolon in the error message.</summary>
+    /// <summary>
+    /// Advice on what to use instead of an unsupported flag. It follows a semicolon in the error message.
+    /// </summary>
     public string? Instead { get; init; }
 
     /// <summary>Whether an empty value selects the default, as in etcd.</summary>

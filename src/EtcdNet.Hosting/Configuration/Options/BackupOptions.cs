@@ -11,7 +11,7 @@ public sealed record BackupOptions
     /// <summary>Which backups are kept.</summary>
     public BackupRetention Retention { get; init; }
 
-    /// <summary>Whether the log is archived too.</summary>
+    /// <summary>Whether the WAL is also copied to the backup destinations (the log archive).</summary>
     public bool WithLog { get; init; }
 
     /// <summary>The backup directory; empty for none.</summary>

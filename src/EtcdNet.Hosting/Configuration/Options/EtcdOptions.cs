@@ -104,7 +104,9 @@ public sealed record EtcdOptions
     /// <summary>The election timeout in ticks, rounded down as in etcd; at least 5.</summary>
     public int ElectionTicks => (int)(ElectionTimeout / HeartbeatInterval);
 
-    /// <summary>Shorten the first election after a start.</summary>
+    /// <summary>
+    /// Whether to shorten the first election timeout after startup, so that a leader is elected sooner.
+    /// </summary>
     public required bool InitialElectionTickAdvance { get; init; }
 
     /// <summary>The number of applied entries after which old entries are dropped from memory.</summary>
@@ -162,7 +164,9 @@ public sealed record EtcdOptions
     /// <summary>Size of the store that raises NOSPACE, in bytes; null for no limit.</summary>
     public long? EffectiveQuotaBytes => QuotaBackendBytes switch { 0 => QuotaDefaultBytes, < 0 => null, _ => QuotaBackendBytes };
 
-    /// <summary>The memory quota: 0 derives it from the memory limit, and a negative value means no limit.</summary>
+    /// <summary>
+    /// The memory quota in bytes. 0 derives it from the process's memory limit, and a negative value means no quota.
+    /// </summary>
     public long MemoryQuotaBytes { get; init; }
 
     /// <summary>What automatic compaction keeps.</summary>

@@ -32,7 +32,7 @@ public sealed class FeatureGates
         ("TxnModeWriteWithSharedBuffer", "BETA", true),
     ];
 
-    /// <summary>State of every gate.</summary>
+    /// <summary>Whether each feature gate is enabled, by name.</summary>
     public FrozenDictionary<string, bool> Enabled { get; }
 
     /// <summary>Flags of etcd 3.4 and 3.5 that became gates, with their gate.</summary>

@@ -18,7 +18,7 @@ public sealed record TlsOptions
     /// <summary>The private key file of <see cref="ClientCertFile"/>.</summary>
     public string ClientKeyFile { get; init; } = "";
 
-    /// <summary>The file with the only trusted CAs; empty to use the system's CAs.</summary>
+    /// <summary>The file of trusted CAs, which replace the system's CAs; empty to use the system's CAs.</summary>
     public string TrustedCaFile { get; init; } = "";
 
     /// <summary>The certificate revocation list file.</summary>
