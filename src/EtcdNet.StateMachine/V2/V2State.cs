@@ -96,11 +96,11 @@ public sealed class V2State
     private void Replace(V2Store store, bool isKnown, bool isUsed)
     {
         _image = null;
-        bool hasMissedWrites = !isKnown && !_isKnown && _isUsed;
         // If the new store is an empty placeholder, clear IsKnown first, so that readers never take it for real data.
         _isKnown &= isKnown;
         Store.Adopt(store);
-        SetUsed(isUsed || Store.HasData || hasMissedWrites);
+        // An unknown state may hide v2 writes, so a member that has already seen one must not report an unused store.
+        SetUsed(isUsed || Store.HasData || (!isKnown && _isUsed));
         _isKnown = isKnown;
     }
 

@@ -63,6 +63,7 @@ public sealed class V2ServiceTests
         await world.AgreeAsync();
         await ForgetAsync(world[2]);
 
+        Assert.Equal(V2Support.Incomplete, world[2].V2.Support);
         await Assert.ThrowsAsync<V2RejectedException>(() => SetAsync(world[2], "/1/b"));
         await Assert.ThrowsAsync<V2RejectedException>(
             () => DoAsync(world[2], new Request { Method = "GET", Path = "/1/a" }));
