@@ -31,7 +31,7 @@ internal sealed class OtlpQueue<T>(string service, Func<IReadOnlyList<T>, IMessa
     /// <summary>The number of dropped records.</summary>
     public long Dropped => Interlocked.Read(ref _dropped);
 
-    /// <summary>Enqueues a record without blocking. Any thread.</summary>
+    /// <summary>Enqueues a record without blocking. Thread-safe.</summary>
     public void Add(T record)
     {
         if (!_records.Writer.TryWrite(record))

@@ -11,7 +11,7 @@ internal sealed class RegistryReader(CollectorRegistry registry)
     // The buffer is reused because it is on the large object heap, and each scrape needs about the same size.
     private MemoryStream? _spare;
 
-    /// <summary>Passes each family to the callback. A family is valid only during that call. Any thread.</summary>
+    /// <summary>Passes each family to the callback. A family is valid only during that call. Thread-safe.</summary>
     public Task ReadAsync(Action<MetricFamily> show) => ReadAsync(stream => registry.CollectAndExportAsTextAsync(stream), show);
 
     /// <summary>

@@ -89,7 +89,7 @@ internal sealed partial class Epoll : IDisposable
     }
 
     /// <summary>
-    /// Wakes the current <see cref="Wait(bool)"/>, or the next one if none is in progress. Any thread.
+    /// Wakes the current <see cref="Wait(bool)"/>, or the next one if none is in progress. Thread-safe.
     /// </summary>
     public void Call()
     {

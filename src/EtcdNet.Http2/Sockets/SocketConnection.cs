@@ -91,7 +91,7 @@ internal sealed partial class SocketConnection : ConnectionContext, IConnectionS
     /// <summary>The output pipe. It is created on first use, because cleartext HTTP/2 does not need it.</summary>
     public PipeWriter Output => _output.Value.Writer;
 
-    /// <summary>Handles a socket event. Any thread.</summary>
+    /// <summary>Handles a socket event. Thread-safe.</summary>
     /// <param name="mayHaveEnded">Whether the event may be a hangup or an error.</param>
     /// <param name="buffer">The receive buffer of the calling thread.</param>
     public void Changed(bool mayHaveEnded, byte[] buffer)

@@ -54,11 +54,11 @@ internal sealed class CheckpointScheduler
         _keepsLongLog = storage.Checkpointer.LowestNeededIndex <= _index;
     }
 
-    /// <summary>Whether a checkpoint has begun and the WAL that it covers is not released yet. Any thread.</summary>
+    /// <summary>Whether a checkpoint has begun and the WAL that it covers is not released yet. Thread-safe.</summary>
     public bool IsRunning => _isRunning;
 
     /// <summary>
-    /// Whether a checkpoint is due because the WAL has grown or the disk is low on space. Any thread.
+    /// Whether a checkpoint is due because the WAL has grown or the disk is low on space. Thread-safe.
     /// </summary>
     public bool IsDueForLog =>
         (HasGrownSince(_writtenAtNewest)
@@ -66,7 +66,7 @@ internal sealed class CheckpointScheduler
         && CanBegin;
 
     /// <summary>
-    /// Whether a checkpoint is due in order to release collected space, even if the WAL has not grown. Any thread.
+    /// Whether a checkpoint is due in order to release collected space, even if the WAL has not grown. Thread-safe.
     /// </summary>
     public bool IsDueForStore => _collector.IsReleaseDue(_intervalBytes) && CanBegin;
 
@@ -75,7 +75,7 @@ internal sealed class CheckpointScheduler
         _storage.Machine.ConsistentIndex > 0
         && _storage.Space.HasBytes(_storage.Backend.UnwrittenBytes + ManifestBytesMax(_storage.Machine));
 
-    /// <summary>Returns the disk space to allow for the manifest of a state. Any thread.</summary>
+    /// <summary>Returns the disk space to allow for the manifest of a state. Thread-safe.</summary>
     public static long ManifestBytesMax(StateMachine.StateMachine machine) =>
         BaseManifestBytes + machine.V2.Store.SizeWithHistoryInBytes;
 

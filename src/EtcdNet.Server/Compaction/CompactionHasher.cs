@@ -31,7 +31,7 @@ internal sealed class CompactionHasher(MvccStore store, Action wake, ILogger log
     private int _hashing;
     private bool _hasWarned;
 
-    /// <summary>Whether a compaction is waiting for its hash. Any thread.</summary>
+    /// <summary>Whether a compaction is waiting for its hash. Thread-safe.</summary>
     public bool IsBusy => Volatile.Read(ref _hashing) > 0;
 
     /// <summary>

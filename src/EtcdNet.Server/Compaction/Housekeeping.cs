@@ -86,11 +86,11 @@ internal sealed class Housekeeping : IHousekeeping
     /// <summary>Called with the duration of each defragmentation.</summary>
     public Action<TimeSpan> Defragmented { get; set; } = static _ => { };
 
-    /// <summary>The store is being defragmented. Any thread.</summary>
+    /// <summary>The store is being defragmented. Thread-safe.</summary>
     public bool IsDefragmenting => Volatile.Read(ref _defragmentation) is not null;
 
     /// <summary>
-    /// Whether collection, a checkpoint or the deletion of WAL segments is about to free disk space. Any thread.
+    /// Whether collection, a checkpoint or the deletion of WAL segments is about to free disk space. Thread-safe.
     /// </summary>
     /// <remarks>
     /// The steps are checked in the order in which they occur, so a transition between two is not missed.

@@ -47,7 +47,7 @@ internal sealed class StoreCollector
         _log = log.ForContext<StoreCollector>();
     }
 
-    /// <summary>Automatic collection wants another slice. Any thread.</summary>
+    /// <summary>Automatic collection wants another slice. Thread-safe.</summary>
     public bool IsCollecting => _isCollecting;
 
     /// <summary>Writes are outpacing collection.</summary>
@@ -79,7 +79,7 @@ internal sealed class StoreCollector
         _backend.SizeInUseInBytes, _backend.ReclaimableBytes,
         _backend.StoredRecords - _storage.Machine.Store.Footprint.Revisions, !HasEnoughFreeSpace);
 
-    /// <summary>Whether a checkpoint should begin in order to release collected space. Any thread.</summary>
+    /// <summary>Whether a checkpoint should begin in order to release collected space. Thread-safe.</summary>
     /// <param name="intervalBytes">The amount that justifies a checkpoint while the disk has ample space.</param>
     public bool IsReleaseDue(long intervalBytes) => _isCollecting
         ? _collected - _collectedAtNewest >= intervalBytes

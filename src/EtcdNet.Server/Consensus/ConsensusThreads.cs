@@ -40,7 +40,7 @@ internal sealed class ConsensusThreads
     /// <summary>Completes when a thread has failed, after the failure has been reported.</summary>
     public Task Failed => _failed.Task;
 
-    /// <summary>Reports a fatal error, after which a stop no longer waits for the threads. Any thread.</summary>
+    /// <summary>Reports a fatal error, after which a stop no longer waits for the threads. Thread-safe.</summary>
     public void Fail(Exception error)
     {
         try

@@ -37,7 +37,7 @@ internal sealed class ClusterVersionMonitor(
     /// </summary>
     public TimeSpan DowngradeInterval { get; init; } = TimeSpan.FromSeconds(5);
 
-    /// <summary>Triggers a check without waiting for the next interval. Any thread.</summary>
+    /// <summary>Triggers a check without waiting for the next interval. Thread-safe.</summary>
     public void Wake()
     {
         try

@@ -135,7 +135,7 @@ internal sealed class MemberStorage : IStateStore, IDisposable
     private static DateTimeOffset LastWrite(string directory) =>
         Directory.Exists(directory) ? Directory.EnumerateFiles(directory).Select(static file => new DateTimeOffset(File.GetLastWriteTimeUtc(file))).DefaultIfEmpty().Max() : default;
 
-    /// <summary>Whether a snapshot is reading the state, which blocks compaction and collection. Any thread.</summary>
+    /// <summary>Whether a snapshot is reading the state, which blocks compaction and collection. Thread-safe.</summary>
     public bool IsPinned => Volatile.Read(ref _pins) > 0;
 
     /// <inheritdoc/>

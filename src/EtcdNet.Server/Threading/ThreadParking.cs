@@ -34,7 +34,7 @@ internal abstract class ThreadParking
         Sleep(timeout);
     }
 
-    /// <summary>Wakes the sleeper. Any thread.</summary>
+    /// <summary>Wakes the sleeper. Thread-safe.</summary>
     public abstract void Unpark();
 
     /// <summary>Sleeps for a positive or infinite time, unless woken since <see cref="Prepare"/>.</summary>

@@ -26,7 +26,7 @@ internal sealed class WriteOutQueue(Action<DiskFailedException> failed) : IDispo
     private bool _isRunning;
     private bool _isClosed;
 
-    /// <summary>Queues a dirty range for writeback. Any thread.</summary>
+    /// <summary>Queues a dirty range for writeback. Thread-safe.</summary>
     internal void Add(IDiskFile file, long offset, long length)
     {
         lock (_waiting)

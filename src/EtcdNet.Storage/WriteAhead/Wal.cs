@@ -60,10 +60,10 @@ public sealed partial class Wal : IDisposable
     /// <summary>The member and cluster that own the WAL.</summary>
     public WalMetadata Metadata => _metadata;
 
-    /// <summary>Reads committed entries from the segment files. Any thread.</summary>
+    /// <summary>Reads committed entries from the segment files. Thread-safe.</summary>
     public WalEntryReader Reader { get; }
 
-    /// <summary>Keeps segments that <see cref="ReleaseBefore"/> would remove. Any thread.</summary>
+    /// <summary>Keeps segments that <see cref="ReleaseBefore"/> would remove. Thread-safe.</summary>
     public WalHolds Holds { get; }
 
     /// <summary>Index of the last entry given to <see cref="Save"/>.</summary>
@@ -72,10 +72,10 @@ public sealed partial class Wal : IDisposable
     /// <summary>The hard state last given to <see cref="Save"/>.</summary>
     public HardState HardState => _hardState;
 
-    /// <summary>Bytes written since the log was opened. Any thread.</summary>
+    /// <summary>Bytes written since the log was opened. Thread-safe.</summary>
     public long WrittenBytes => Volatile.Read(ref _writtenBytes);
 
-    /// <summary>Whether released segments are still being deleted. Any thread.</summary>
+    /// <summary>Whether released segments are still being deleted. Thread-safe.</summary>
     public bool IsReleasing => _remover.IsBusy;
 
     /// <summary>The current number of segment files.</summary>
@@ -146,7 +146,7 @@ public sealed partial class Wal : IDisposable
         return released.Count;
     }
 
-    /// <summary>Removes released files without pauses, because the disk is low on space. Any thread.</summary>
+    /// <summary>Removes released files without pauses, because the disk is low on space. Thread-safe.</summary>
     public void HurryRelease() => _remover.Hurry();
 
     /// <summary>

@@ -13,7 +13,7 @@ internal sealed class WalSegmentRemover(IDisk disk, string directory, WalOptions
     private volatile bool _isUrgent;
     private int _pending;
 
-    /// <summary>Whether deletions are pending. Any thread.</summary>
+    /// <summary>Whether deletions are pending. Thread-safe.</summary>
     internal bool IsBusy => !Volatile.Read(ref _running).IsCompleted;
 
     /// <summary>
@@ -36,7 +36,7 @@ internal sealed class WalSegmentRemover(IDisk disk, string directory, WalOptions
             _ => TryRemove(name), CancellationToken.None, TaskContinuationOptions.LongRunning, TaskScheduler.Default));
     }
 
-    /// <summary>Removes files without pauses until the queue has drained. Any thread.</summary>
+    /// <summary>Removes files without pauses until the queue has drained. Thread-safe.</summary>
     internal void Hurry() => _isUrgent = true;
 
     /// <summary>Waits until all queued segments are deleted.</summary>

@@ -34,13 +34,13 @@ internal sealed class FollowerCatchUps(
     private long _abandoned;
     private long _entriesRead;
 
-    /// <summary>The number of followers for which the WAL is held. Any thread.</summary>
+    /// <summary>The number of followers for which the WAL is held. Thread-safe.</summary>
     public int Count => _byFollower.Count;
 
-    /// <summary>The number of catch-ups that were abandoned. Any thread.</summary>
+    /// <summary>The number of catch-ups that were abandoned. Thread-safe.</summary>
     public long Abandoned => Volatile.Read(ref _abandoned);
 
-    /// <summary>The number of entries that were read from the WAL for followers. Any thread.</summary>
+    /// <summary>The number of entries that were read from the WAL for followers. Thread-safe.</summary>
     public long EntriesRead => Volatile.Read(ref _entriesRead);
 
     /// <summary>Starts to retain the entries after a snapshot that is about to be sent.</summary>
@@ -224,7 +224,10 @@ internal sealed class FollowerCatchUps(
         /// <summary>When the follower last needed entries that were no longer in memory.</summary>
         public long NeededWalAt { get; set; } = now;
 
-        /// <summary>The index that the follower has to reach to complete the current round.</summary>
+        /// <summary>
+        /// The follower's catch-up target: first the snapshot's index, then the leader's commit index at the time the
+        /// previous target was reached.
+        /// </summary>
         public ulong RoundGoal { get; set; } = snapshot.Index;
 
         public long RoundBeganAt { get; set; } = now;

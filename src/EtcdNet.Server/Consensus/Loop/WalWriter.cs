@@ -59,13 +59,13 @@ internal sealed class WalWriter
         };
     }
 
-    /// <summary>The timestamp at which the current write began, or 0 if there is none. Any thread.</summary>
+    /// <summary>The timestamp at which the current write began, or 0 if there is none. Thread-safe.</summary>
     public long WritingSince => Volatile.Read(ref _writingSince);
 
     /// <summary>Queues a write requested by the Raft core. Called by the Raft loop.</summary>
     public void Append(Message work) => _inbox.Post(new LogWork(work, 0), MovesOnlyCommit(work) ? Urgency.Lazy : Urgency.Now);
 
-    /// <summary>Whether WAL segments are being removed or are queued for removal. Any thread.</summary>
+    /// <summary>Whether WAL segments are being removed or are queued for removal. Thread-safe.</summary>
     public bool IsReleasing => Volatile.Read(ref _releases) > 0 || _wal.IsReleasing;
 
     /// <summary>Queues the removal of segments that no kept checkpoint needs.</summary>

@@ -97,13 +97,13 @@ internal sealed class PendingProposals
             return _byId.ContainsKey(id);
     }
 
-    /// <summary>Fails the proposals that have exceeded the member's request timeout. Any thread.</summary>
+    /// <summary>Fails the proposals that have exceeded the member's request timeout. Thread-safe.</summary>
     /// <param name="now">The current clock timestamp.</param>
     /// <param name="error">Creates the error for a proposal with the given deadline.</param>
     public int Expire(long now, Func<long, Exception> error) =>
         FailAll(pending => !pending.IsClientDeadline && pending.Deadline <= now, TakeAbandoned, pending => error(pending.Deadline));
 
-    /// <summary>Fails the proposals whose client deadline has passed. Any thread.</summary>
+    /// <summary>Fails the proposals whose client deadline has passed. Thread-safe.</summary>
     public int ExpireClients(long now) =>
         FailAll(pending => pending.IsClientDeadline && pending.Deadline <= now, TakeAbandoned, static _ => EtcdError.DeadlineExceeded.ToException());
 
@@ -122,7 +122,7 @@ internal sealed class PendingProposals
         return earliest;
     }
 
-    /// <summary>Fails all proposals up to a request ID, because they are lost. Any thread.</summary>
+    /// <summary>Fails all proposals up to a request ID, because they are lost. Thread-safe.</summary>
     public int FailUpTo(ulong id, Exception error)
     {
         lock (_gate)

@@ -109,7 +109,7 @@ internal sealed class ReadIndexGate : IReadIndexGate
         Applied();
     }
 
-    /// <summary>Releases the reads of every confirmed round whose read index has been applied. Any thread.</summary>
+    /// <summary>Releases the reads of every confirmed round whose read index has been applied. Thread-safe.</summary>
     public void Applied()
     {
         List<ReadRound>? done = null;

@@ -21,7 +21,7 @@ internal sealed class ReadRound(ulong number)
     /// <summary>The index that must be applied before the reads may proceed.</summary>
     public ulong Index { get; set; }
 
-    /// <summary>True when <see cref="End"/> has notified every read. Any thread.</summary>
+    /// <summary>True when <see cref="End"/> has notified every read. Thread-safe.</summary>
     public bool HasEnded => _hasEnded;
 
     public long Started { get; set; }

@@ -20,7 +20,7 @@ internal sealed class IncomingSnapshots
         Accepted,
     }
 
-    /// <summary>Whether a snapshot has been accepted but not yet installed. Any thread.</summary>
+    /// <summary>Whether a snapshot has been accepted but not yet installed. Thread-safe.</summary>
     public bool IsInstalling
     {
         get
