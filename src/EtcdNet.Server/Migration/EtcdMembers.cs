@@ -29,7 +29,7 @@ internal sealed class EtcdMembers
     private ConfState _configuration;
 
     /// <summary>Starts with the members of a snapshot file.</summary>
-    /// <param name="snapshot">The snapshot file; null when the entries begin with the first one.</param>
+    /// <param name="snapshot">The snapshot file, or null if the WAL is replayed from its start.</param>
     /// <param name="learnersMax">The maximum number of learners in the cluster.</param>
     /// <param name="database">
     /// The database's state, which reveals the etcd release: only 3.5 and later record the term in it.

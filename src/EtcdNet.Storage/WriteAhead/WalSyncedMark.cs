@@ -28,7 +28,7 @@ internal sealed class WalSyncedMark : IDisposable
 
     private WalSyncedMark(IDiskFile file) => _file = file;
 
-    /// <summary>Opens the mark file, or recreates it if it is missing or has the wrong size.</summary>
+    /// <summary>Opens the file that records the synced position, or recreates it if its size is wrong.</summary>
     internal static WalSyncedMark Open(IDisk disk, string directory)
     {
         string path = Path.Combine(directory, FileName);
