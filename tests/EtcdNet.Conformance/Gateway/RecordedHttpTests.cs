@@ -147,8 +147,8 @@ public sealed class RecordedHttpTests(ITestOutputHelper output)
                 var masked = new JsonObject();
                 foreach (var (name, value) in found.OrderBy(static pair => pair.Key, StringComparer.Ordinal))
                 {
-                    // EtcdNet reports its own version in addition to the etcd version.
-                    if (name != "etcdnet")
+                    // EtcdNet reports its own version and, to peers, its v2 state in addition to the etcd version.
+                    if (name is not ("etcdnet" or "etcdnetV2"))
                         masked[name] = _notCompared.Contains(name) ? "#" : Masked(value);
                 }
 

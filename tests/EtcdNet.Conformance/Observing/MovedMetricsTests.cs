@@ -9,7 +9,7 @@ namespace EtcdNet.Conformance.Observing;
 public sealed class MovedMetricsTests(ITestOutputHelper output)
 {
     private const string Tree = "the store has no pages of a tree to rebalance and spill";
-    private const string FirstStore = "there is no store of the v2 API";
+    private const string FirstStore = "the v2 store reports its counters only in /v2/stats/store";
     private const string Proxy = "there is no gRPC proxy";
     private const string Moment = "shows a moment, which is over at the end of the script";
     private const string Busy = "depends on how busy the machine is";
@@ -26,6 +26,8 @@ public sealed class MovedMetricsTests(ITestOutputHelper output)
         ["etcd_debugging_store_watch_requests_total"] = FirstStore,
         ["etcd_debugging_store_watchers"] = FirstStore,
         ["etcd_debugging_store_writes_total"] = FirstStore,
+        ["etcd_debugging_server_watch_send_loop_progress_duration_seconds"] =
+            "the script ends before the first periodic progress notification",
         ["etcd_grpc_proxy_cache_hits_total"] = Proxy,
         ["etcd_grpc_proxy_cache_keys_total"] = Proxy,
         ["etcd_grpc_proxy_cache_misses_total"] = Proxy,
