@@ -11,6 +11,9 @@ namespace EtcdNet.Hosting.Http;
 /// </summary>
 internal sealed class MetricsEndpoint
 {
+    // The response is sent in parts of about this size, so that it is not held in memory twice.
+    private const int FlushBytes = 16 << 10;
+
     private readonly MetricServerMiddleware server;
     private readonly RegistryReader reader;
     private readonly Gauge inFlight;
@@ -35,7 +38,15 @@ internal sealed class MetricsEndpoint
         inFlight.Inc();
         try
         {
-            await reader.ReadAsync(text => CollectAsync(context, text), family => family.WriteTo(context.Response.BodyWriter));
+            int unflushed = 0;
+            await reader.ReadAsync(text => CollectAsync(context, text), async family =>
+            {
+                family.WriteTo(context.Response.BodyWriter);
+                if ((unflushed += family.Length) < FlushBytes)
+                    return;
+                unflushed = 0;
+                await context.Response.BodyWriter.FlushAsync(context.RequestAborted);
+            });
             await context.Response.BodyWriter.FlushAsync(context.RequestAborted);
             (context.Response.StatusCode == StatusCodes.Status200OK ? ok : failed).Inc();
         }

@@ -12,6 +12,9 @@ internal readonly struct MetricFamily(ReadOnlyMemory<byte> text)
     // Go writes a bucket bound in exponent notation if it has more digits than this: 1000000 becomes 1e+06.
     private const int PlainDigitsMax = 6;
 
+    /// <summary>The size of the family's text in bytes.</summary>
+    public int Length => text.Length;
+
     /// <summary>The family's text split into lines, without a trailing empty line.</summary>
     public string[] Lines => Encoding.UTF8.GetString(text.Span).TrimEnd('\n').Split('\n');
 
