@@ -219,8 +219,8 @@ internal sealed class Bootstrap(EtcdOptions options, ILogger log, Func<SslClient
     }
 
     /// <summary>
-    /// Whether a member has ever started, judged by the client URLs that it publishes at startup. Its name is no
-    /// evidence, because etcd lists the names of initial members even before they start.
+    /// Whether a member has ever started, based on the client URLs that it publishes at startup. Its name does not
+    /// show this, because etcd lists the names of initial members even before they start.
     /// </summary>
     private static bool HasStarted(Member member) => member.ClientUrls.Count > 0;
 
