@@ -1,0 +1,57 @@
+using EtcdNet.Protocol.Etcdserverpb;
+
+namespace EtcdNet.Hosting.Diagnostics;
+
+/// <summary>What was measured in a cluster. The status table and the doctor's findings are computed from it.</summary>
+/// <param name="Time">When the measurements were taken.</param>
+/// <param name="ClusterId">The ID of the cluster.</param>
+/// <param name="Members">All members, including those that did not respond.</param>
+internal sealed record ClusterReport(DateTimeOffset Time, ulong ClusterId, IReadOnlyList<MemberReport> Members)
+{
+    /// <summary>The active alarms.</summary>
+    public IReadOnlyList<AlarmMember> Alarms { get; init; } = [];
+
+    /// <summary>Whether authentication is enabled; null if that is unknown.</summary>
+    public bool? IsAuthEnabled { get; init; }
+
+    /// <summary>The oldest revision that has not been compacted; null if it is unknown.</summary>
+    public long? CompactRevision { get; init; }
+}
+
+/// <summary>What was measured on one member. A property is null if the measurement was not possible.</summary>
+/// <param name="Member">The member's entry in the member list.</param>
+internal sealed record MemberReport(Member Member)
+{
+    /// <summary>The member's status.</summary>
+    public StatusResponse? Status { get; init; }
+
+    /// <summary>Whether the member responded at all, even if it did not provide its status.</summary>
+    public bool IsReachable { get; init; }
+
+    /// <summary>Why <see cref="Status"/> is missing.</summary>
+    public string? Error { get; init; }
+
+    /// <summary>The EtcdNet version; null for etcd.</summary>
+    public string? EtcdNetVersion { get; init; }
+
+    /// <summary>The member's metrics.</summary>
+    public MetricSet? Metrics { get; init; }
+
+    /// <summary>The member's clock minus the observer's clock.</summary>
+    public ClockOffset? Clock { get; init; }
+
+    /// <summary>The certificates that the member presented in a TLS handshake. Its metrics may name more.</summary>
+    public IReadOnlyList<CertificateExpiry> Certificates { get; init; } = [];
+
+    /// <summary>The hash of the store, at the same revision for all members.</summary>
+    public HashKVResponse? Hash { get; init; }
+
+    /// <summary>Whether the member requires client certificates.</summary>
+    public bool? RequiresClientCertificate { get; init; }
+}
+
+/// <summary>A measured clock offset. The true value is within <paramref name="Uncertainty"/> of it.</summary>
+internal readonly record struct ClockOffset(TimeSpan Value, TimeSpan Uncertainty);
+
+/// <summary>The subject or file name of a certificate, and when it expires.</summary>
+internal sealed record CertificateExpiry(string Name, DateTimeOffset NotAfter);
