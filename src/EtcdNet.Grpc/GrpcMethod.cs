@@ -21,7 +21,7 @@ public delegate T? GrpcMessageReader<out T>(in ReadOnlySequence<byte> message)
 /// </summary>
 public abstract class GrpcMethod
 {
-    private protected GrpcMethod(string path, MethodType kind, MessageDescriptor request, MessageDescriptor response)
+    private protected GrpcMethod(string path, MethodType kind)
     {
         ArgumentNullException.ThrowIfNull(path);
         int slash = path.LastIndexOf('/');
@@ -31,8 +31,6 @@ public abstract class GrpcMethod
         Service = path[1..slash];
         Name = path[(slash + 1)..];
         Kind = kind;
-        Request = request;
-        Response = response;
     }
 
     /// <summary>The path, <c>/etcdserverpb.KV/Put</c>.</summary>
@@ -55,10 +53,10 @@ public abstract class GrpcMethod
     public bool IsLongLived => Kind != MethodType.Unary;
 
     /// <summary>The type of the request messages.</summary>
-    public MessageDescriptor Request { get; }
+    public abstract MessageDescriptor Request { get; }
 
     /// <summary>The type of the response messages.</summary>
-    public MessageDescriptor Response { get; }
+    public abstract MessageDescriptor Response { get; }
 
     /// <summary>
     /// Arbitrary state for the code that defines the method, such as the method's counters. Set it before the host

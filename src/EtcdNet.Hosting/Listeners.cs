@@ -5,6 +5,8 @@ using EtcdNet.Hosting.Configuration.Options;
 using EtcdNet.Hosting.Http;
 using EtcdNet.Hosting.Http.Gateway;
 using EtcdNet.Hosting.Http.V2;
+using EtcdNet.Hosting.Http.WebConsole;
+using EtcdNet.Hosting.Inspection;
 using EtcdNet.Hosting.Logging;
 using EtcdNet.Hosting.Observability;
 using EtcdNet.Hosting.Platform;
@@ -34,6 +36,7 @@ internal sealed class Listeners : IAsyncDisposable
     private readonly PeerNetwork _peers;
     private readonly PeerListener _peerListener;
     private readonly V2Endpoints? _v2;
+    private readonly Lazy<InspectionService> _inspection;
     private readonly CancellationTokenSource _stopping = new();
 
     /// <param name="options">The options.</param>
@@ -59,13 +62,22 @@ internal sealed class Listeners : IAsyncDisposable
             () => ClusterVersions.Of(member.Machine.Members.ClusterVersion), log);
         if (options.EnableGrpcGateway)
             http.Add(new JsonGateway(methods, log));
+        var reporter = new LocalReporter(options, member, registry);
+        _inspection = new Lazy<InspectionService>(() => new InspectionService(
+            options.Name, member,
+            new OverviewCollector(member, reporter, _peers!.Transport, TimeProvider.System, _stopping.Token),
+            clients, metrics.Disk, TimeProvider.System));
+        methods = [.. methods, .. InspectionMethods.Of(gate, member, _inspection)];
+        if (options.EnableConsole)
+            http.Add(new ConsoleEndpoint(methods, ConsoleHostNames(options), log));
         if (options.EnableGrpcReflection)
             methods = [.. methods, .. ReflectionMethods.Of(gate, methods)];
         http.Add(new DebugVars(() => member.Status.Current));
         http.Add(new LogLevelEndpoint(serverLog.Level, member.Administration, log));
         if (options.EnableV2)
             http.Add(_v2 = new V2Endpoints(options, member, TimeProvider.System, log, _stopping.Token));
-        _peers = new PeerNetwork(options, peerTls, member, http.VersionJson, registry, _v2?.PeerObserver, log);
+        _peers = new PeerNetwork(
+            options, peerTls, member, http.VersionJson, registry, _v2?.PeerObserver, reporter.ReportAsync, log);
         var frameworkLog = new FrameworkLog(log);
         var slow = new SlowCalls(options.WarningApplyDuration, options.WarningUnaryRequestDuration, metrics.Consensus.SlowReads, log);
         GrpcServerOptions client = ClientOptions(options, connections - (connections / 4), new CallObserver(methods, registry, metrics, options.ExtensiveMetrics, slow, tracing, log), frameworkLog);
@@ -114,12 +126,22 @@ internal sealed class Listeners : IAsyncDisposable
         await _stopping.CancelAsync().ConfigureAwait(false);
         foreach (GrpcHost host in _clients)
             await host.DisposeAsync().ConfigureAwait(false);
+        if (_inspection.IsValueCreated)
+            await _inspection.Value.DrainAsync().ConfigureAwait(false);
         await _peers.DisposeAsync().ConfigureAwait(false);
         await _peerListener.DisposeAsync().ConfigureAwait(false);
         foreach (GrpcHost host in _others)
             await host.DisposeAsync().ConfigureAwait(false);
         _stopping.Dispose();
     }
+
+    /// <summary>
+    /// Returns the host names that the console accepts without TLS, or null for any name. With the JSON gateway off,
+    /// a web page cannot reach the v3 API through DNS rebinding, and the console must not make that possible.
+    /// </summary>
+    private static IEnumerable<string>? ConsoleHostNames(EtcdOptions options) => options.EnableGrpcGateway
+        ? null
+        : options.HostWhitelist.Concat(options.AdvertiseClientUrls.Select(static url => url.Host));
 
     private static GrpcServerOptions ClientOptions(EtcdOptions options, int maxConnections, CallObserver observer, FrameworkLog frameworkLog) => new()
     {

@@ -22,7 +22,7 @@ internal sealed class PeerNetwork : IAsyncDisposable
 
     public PeerNetwork(
         EtcdOptions options, Func<SslClientAuthenticationOptions> tls, RunningMember member, Func<string> versionJson,
-        CollectorRegistry registry, IPeerObserver? observer, ILogger log)
+        CollectorRegistry registry, IPeerObserver? observer, Func<Task<PeerReport>> report, ILogger log)
     {
         ConsensusStatus self = member.Status.Current;
         _streams = options.Transport.CreateOutgoingSockets("peers");
@@ -43,9 +43,12 @@ internal sealed class PeerNetwork : IAsyncDisposable
         _transport = new PeerTransport(settings, member.Receiver, registry, log);
         _endpoints = new PeerEndpoints(
             member.Machine.Members, self.ClusterId, () => V2SupportJson.AddTo(versionJson(), member.V2.Support),
-            TimeProvider.System, _transport);
+            TimeProvider.System, _transport, report);
         member.Connect(_transport, new PeerClient(_transport));
     }
+
+    /// <summary>The connections to the other members.</summary>
+    public PeerTransport Transport => _transport;
 
     /// <summary>Handles one request from a peer.</summary>
     public Task HandleAsync(HttpContext context) => _endpoints.HandleAsync(context);

@@ -9,6 +9,7 @@ using EtcdNet.Server.Consensus.Peers;
 using EtcdNet.Server.Consensus.Proposals;
 using EtcdNet.Server.Consensus.Reads;
 using EtcdNet.Server.Corruption;
+using EtcdNet.Server.Inspection;
 using EtcdNet.Server.Leases;
 using EtcdNet.Server.Membership;
 using EtcdNet.Server.Options;
@@ -43,6 +44,7 @@ public sealed class RunningMember : IAsyncDisposable, ICoreOwner
     private readonly CancellationTokenSource _stopping = new();
     private readonly TaskCompletionSource _removed = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly TaskCompletionSource _leaderKnown = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private BackupListing? _backupListing;
     private Task _started = Task.CompletedTask;
     private Task _monitored = Task.CompletedTask;
     private Task _firstElection = Task.CompletedTask;
@@ -69,6 +71,9 @@ public sealed class RunningMember : IAsyncDisposable, ICoreOwner
     /// <summary>The services that implement the client API.</summary>
     public MemberServices Services => _parts.Services;
 
+    /// <summary>Lists keys, their versions and their usage.</summary>
+    public KeyInspector Keys => _parts.Keys;
+
     /// <summary>The service behind the v2 API.</summary>
     public V2Service V2 { get; }
 
@@ -92,6 +97,10 @@ public sealed class RunningMember : IAsyncDisposable, ICoreOwner
 
     /// <summary>Authorizes administrative requests that are not RPCs.</summary>
     public IAdminAuthorizer Administration => Guard;
+
+    /// <summary>Lists the scheduled backups. It is created on first use.</summary>
+    public BackupListing BackupListing =>
+        LazyInitializer.EnsureInitialized(ref _backupListing, () => new BackupListing(Backups, _time, _stopping.Token));
 
     /// <summary>Receives messages and requests from the peer transport.</summary>
     public IPeerReceiver Receiver => _parts.Receiver;
@@ -191,6 +200,9 @@ public sealed class RunningMember : IAsyncDisposable, ICoreOwner
             throw;
         }
     }
+
+    /// <inheritdoc cref="AuthGuard.IdentifyAsync"/>
+    public ValueTask<StateMachine.Auth.Caller> IdentifyAsync(Calls.CallContext call) => Guard.IdentifyAsync(call);
 
     /// <summary>Connects the member to its peers. Call before <see cref="StartAsync"/>.</summary>
     /// <param name="transport">Sends Raft messages.</param>

@@ -1,5 +1,6 @@
 using System.Buffers;
 using Google.Protobuf;
+using Google.Protobuf.Reflection;
 using Grpc.Core;
 
 namespace EtcdNet.Grpc.Hosting;
@@ -7,13 +8,18 @@ namespace EtcdNet.Grpc.Hosting;
 /// <summary>The base class of all kinds of methods. It parses the request messages.</summary>
 internal abstract class TypedMethod<TRequest, TResponse>(
     string path, MethodType kind, MessageParser<TRequest> parser, GrpcMessageReader<TRequest>? reader)
-    : GrpcMethod(path, kind, new TRequest().Descriptor, new TResponse().Descriptor)
+    : GrpcMethod(path, kind)
     where TRequest : class, IMessage<TRequest>, new()
     where TResponse : class, IMessage<TResponse>, new()
 {
     private readonly string _readingFailed = kind == MethodType.DuplexStreaming
         ? "grpc: failed to unmarshal the received message: "
         : "grpc: error unmarshalling request: ";
+
+    // The descriptors are loaded on first use, because loading one builds those of its whole proto file.
+    public override MessageDescriptor Request => field ??= new TRequest().Descriptor;
+
+    public override MessageDescriptor Response => field ??= new TResponse().Descriptor;
 
     /// <summary>
     /// Describes the method to Grpc.AspNetCore. Messages are passed as objects, because the native compiler would

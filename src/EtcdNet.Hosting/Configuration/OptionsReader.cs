@@ -39,6 +39,7 @@ public static class OptionsReader
             Transport = Transport(values.Text("etcdnet-transport")),
             EnableGrpcGateway = values.Bool("enable-grpc-gateway"),
             EnableV2 = values.Bool("enable-v2"),
+            EnableConsole = values.Bool("etcdnet-console"),
             EnableGrpcReflection = values.Bool("etcdnet-grpc-reflection"),
         };
     }

@@ -12,12 +12,7 @@ public sealed class AccessControl(IReadOnlySet<string> origins, IReadOnlySet<str
     /// </summary>
     public bool TryRespond(HttpContext context)
     {
-        if (!context.Request.IsHttps && !hosts.Contains(Any) && !hosts.Contains(context.Request.Host.Host))
-        {
-            HttpResponseWriter.Text(context, StatusCodes.Status421MisdirectedRequest,
-                $"The host name \"{context.Request.Host.Host}\" is not accepted here. Use TLS, or add the name to --host-whitelist.\n");
-            return true;
-        }
+        if (TryRejectHost(context)) return true;
         var origin = context.Request.Headers.Origin.ToString();
         if (origins.Contains(Any)) AddHeaders(context, Any);
         else if (origin.Length > 0 && origins.Contains(origin)) AddHeaders(context, origin);
@@ -26,6 +21,20 @@ public sealed class AccessControl(IReadOnlySet<string> origins, IReadOnlySet<str
         context.Response.ContentLength = 0;
         return true;
     }
+
+    /// <summary>Rejects a plaintext request whose host is not in the whitelist, and then returns true.</summary>
+    public bool TryRejectHost(HttpContext context)
+    {
+        if (context.Request.IsHttps || hosts.Contains(Any) || hosts.Contains(context.Request.Host.Host)) return false;
+        RejectHost(context);
+        return true;
+    }
+
+    /// <summary>Responds that the request's host name is not accepted.</summary>
+    internal static void RejectHost(HttpContext context) => HttpResponseWriter.Text(
+        context, StatusCodes.Status421MisdirectedRequest,
+        $"The host name \"{context.Request.Host.Host}\" is not accepted here. Use TLS, or add the name to "
+        + "--host-whitelist.\n");
 
     private static void AddHeaders(HttpContext context, string origin)
     {

@@ -2,6 +2,7 @@ using EtcdNet.Hosting.Common;
 using EtcdNet.Hosting.Configuration;
 using EtcdNet.Hosting.Http.Gateway;
 using EtcdNet.Hosting.Http.V2;
+using EtcdNet.Hosting.Http.WebConsole;
 using EtcdNet.Server.Metrics;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
@@ -23,6 +24,7 @@ public sealed class HttpEndpoints
     private readonly Func<ClusterVersions> versions;
     private readonly ILogger log;
     private JsonGateway? gateway;
+    private ConsoleEndpoint? console;
     private V2Endpoints? v2;
     private bool hasLoggedV2Hint;
     private DebugVars? vars;
@@ -45,6 +47,9 @@ public sealed class HttpEndpoints
     /// <summary>Enables the JSON gateway.</summary>
     internal void Add(JsonGateway jsonGateway) => gateway = jsonGateway;
 
+    /// <summary>Enables the web console.</summary>
+    internal void Add(ConsoleEndpoint endpoint) => console = endpoint;
+
     /// <summary>Enables the v2 API.</summary>
     internal void Add(V2Endpoints endpoints) => v2 = endpoints;
 
@@ -57,10 +62,17 @@ public sealed class HttpEndpoints
     /// <summary>Handles a request on the client port, applying access control first.</summary>
     public async Task HandleClientAsync(HttpContext context)
     {
-        if (access.TryRespond(context)) return;
+        // The console is for its own origin only, so --cors does not apply to it.
+        bool isConsole = console is not null && ConsoleEndpoint.Owns(context.Request.Path);
+        if (isConsole ? access.TryRejectHost(context) : access.TryRespond(context)) return;
         if (PathCleaner.Of(context.Features.Get<IHttpRequestFeature>()!.RawTarget) is { } place)
         {
             HttpResponseWriter.MovedTo(context, place);
+            return;
+        }
+        if (isConsole)
+        {
+            await console!.HandleAsync(context);
             return;
         }
         if (gateway is not null && await gateway.TryHandleAsync(context)) return;
@@ -80,6 +92,7 @@ public sealed class HttpEndpoints
             return;
         }
         if (await TryHandleAsync(context)) return;
+        if (console is not null && ConsoleEndpoint.TryRedirectBrowser(context)) return;
         HttpResponseWriter.NotFound(context);
     }
 

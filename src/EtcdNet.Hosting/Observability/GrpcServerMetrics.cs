@@ -12,6 +12,8 @@ public sealed class GrpcServerMetrics
 {
     private static readonly string[] MethodLabels = ["grpc_method", "grpc_service", "grpc_type"];
     private readonly Dictionary<GrpcMethodLabels, GrpcMethodMetrics> methods;
+    private readonly Func<GrpcMethodLabels, GrpcMethodMetrics> create;
+    private readonly Lock gate = new();
 
     /// <summary>Defines the metrics in <paramref name="factory"/>, with the histogram only when <paramref name="extensive"/>.</summary>
     public GrpcServerMetrics(IMetricFactory factory, IEnumerable<GrpcMethodLabels> methods, bool extensive)
@@ -25,14 +27,25 @@ public sealed class GrpcServerMetrics
             ? factory.CreateHistogram("grpc_server_handling_seconds",
                 "Histogram of response latency (seconds) of gRPC that had been application-level handled by the server.", MethodLabels, Buckets.Default)
             : null;
-        this.methods = methods.ToDictionary(method => method, method => new GrpcMethodMetrics(
+        create = method => new GrpcMethodMetrics(
             started.WithLabels(method.Method, method.Service, method.Type),
             received.WithLabels(method.Method, method.Service, method.Type),
             sent.WithLabels(method.Method, method.Service, method.Type),
             Enum.GetValues<GrpcStatus>().Select(code => handled.WithLabels(code.ToString(), method.Method, method.Service, method.Type)).ToArray(),
-            handling?.WithLabels(method.Method, method.Service, method.Type)));
+            handling?.WithLabels(method.Method, method.Service, method.Type));
+        this.methods = methods.ToDictionary(method => method, create);
     }
 
-    /// <summary>The metrics of one method. This is a dictionary lookup, so cache the result.</summary>
-    public GrpcMethodMetrics this[GrpcMethodLabels method] => methods[method];
+    /// <summary>
+    /// The metrics of one method. The series of a method that was not passed to the constructor are created on first
+    /// use. This takes a lock, so cache the result.
+    /// </summary>
+    public GrpcMethodMetrics this[GrpcMethodLabels method]
+    {
+        get
+        {
+            lock (gate)
+                return methods.TryGetValue(method, out var known) ? known : methods[method] = create(method);
+        }
+    }
 }

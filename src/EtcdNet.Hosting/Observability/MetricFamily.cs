@@ -15,6 +15,16 @@ internal readonly struct MetricFamily(ReadOnlyMemory<byte> text)
     /// <summary>The size of the family's text in bytes.</summary>
     public int Length => text.Length;
 
+    /// <summary>The family's name, from its HELP line.</summary>
+    public string Name
+    {
+        get
+        {
+            ReadOnlySpan<byte> rest = text.Span["# HELP ".Length..];
+            return Encoding.UTF8.GetString(rest[..rest.IndexOfAny((byte)' ', (byte)'\n')]);
+        }
+    }
+
     /// <summary>The family's text split into lines, without a trailing empty line.</summary>
     public string[] Lines => Encoding.UTF8.GetString(text.Span).TrimEnd('\n').Split('\n');
 

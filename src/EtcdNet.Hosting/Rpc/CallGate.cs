@@ -1,5 +1,6 @@
 using System.Text;
 using EtcdNet.Grpc;
+using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Health;
 using EtcdNet.Server.Calls;
@@ -30,7 +31,7 @@ internal sealed class CallGate(ServerMetrics metrics, IConsensusStatus status)
         metrics.CountClientRequest(VersionOf(call), stream: false);
         var context = new GrpcCallContext(call, CertificatesAreUsers) { Request = request };
         call.State = context;
-        if (status.IsLearner && request is not (StatusRequest or RangeRequest { Serializable: true } or HealthCheckRequest or HealthListRequest))
+        if (status.IsLearner && !IsServedByLearner(request))
             throw EtcdError.NotSupportedForLearner.ToException();
         if (status.Leader == 0 && context.RequireLeader)
             throw EtcdError.NoLeader.ToException();
@@ -48,6 +49,10 @@ internal sealed class CallGate(ServerMetrics metrics, IConsensusStatus status)
             throw EtcdError.NotSupportedForLearner.ToException();
         return new GrpcCallContext(call, CertificatesAreUsers);
     }
+
+    private static bool IsServedByLearner(IMessage request) =>
+        request is StatusRequest or RangeRequest { Serializable: true } or HealthCheckRequest or HealthListRequest
+            or SessionRequest or OverviewRequest or ActivityRequest or ClientsRequest or BackupsRequest;
 
     // Returns the client-api-version header. It becomes a metric label, so it must be valid UTF-8. etcd 3.6 rejects
     // invalid values; 3.5 panics.

@@ -25,12 +25,14 @@ internal sealed class CallObserver : IGrpcObserver
         _tracing = tracing;
         _log = log.ForContext<CallObserver>();
         var labels = methods.ToDictionary(method => method, method => new GrpcMethodLabels(method.Service, method.Name, TypeOf(method.Kind)));
-        var series = new GrpcServerMetrics(registry.Factory(), labels.Values, extensive);
+        // The series of the Inspection methods appear when they are first called.
+        var preset = methods.Where(static method => method.Service != RpcTable.InspectionServiceName);
+        var series = new GrpcServerMetrics(registry.Factory(), preset.Select(method => labels[method]), extensive);
         Dictionary<string, Action<GrpcStatusCode, TimeSpan>> special = Special(metrics);
         foreach (GrpcMethod method in methods)
         {
             method.Tag = new MethodSeries(
-                series[labels[method]], special.GetValueOrDefault(method.Path),
+                series, labels[method], special.GetValueOrDefault(method.Path),
                 RequestDurations.For(method, metrics.Consensus.RequestDuration));
         }
     }
@@ -99,5 +101,9 @@ internal sealed class CallObserver : IGrpcObserver
     };
 
     private sealed record MethodSeries(
-        GrpcMethodMetrics Common, Action<GrpcStatusCode, TimeSpan>? Special, RequestDurations? Durations);
+        GrpcServerMetrics All, GrpcMethodLabels Labels, Action<GrpcStatusCode, TimeSpan>? Special,
+        RequestDurations? Durations)
+    {
+        public GrpcMethodMetrics Common => field ??= All[Labels];
+    }
 }

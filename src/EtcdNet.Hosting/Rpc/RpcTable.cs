@@ -13,8 +13,8 @@ using Google.Protobuf;
 namespace EtcdNet.Hosting.Rpc;
 
 /// <summary>
-/// The list of all served RPCs, from which the gRPC endpoints and the <c>grpc_server_*</c> metrics are built. Other
-/// methods return Unimplemented.
+/// The list of etcd's RPCs, from which the gRPC endpoints and the <c>grpc_server_*</c> metrics are built. Inspection
+/// and reflection have their own lists. Other methods return Unimplemented.
 /// </summary>
 internal sealed class RpcTable(CallGate gate)
 {
@@ -22,6 +22,9 @@ internal sealed class RpcTable(CallGate gate)
     /// The maximum message nesting depth: two levels for each nested transaction, plus one for the innermost request.
     /// </summary>
     public const int LevelsMax = (2 * RequestChecks.NestedTxnsMax) + 1;
+
+    /// <summary>The name of EtcdNet's own service.</summary>
+    public const string InspectionServiceName = "etcdnetpb.Inspection";
 
     /// <summary>Binds the methods to the services of one member.</summary>
     public IReadOnlyList<GrpcMethod> Build(MemberServices services) =>

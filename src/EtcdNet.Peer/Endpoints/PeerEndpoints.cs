@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Text.Json;
 using EtcdNet.Peer.Transport;
+using EtcdNet.Peer.Wire;
 using EtcdNet.Server.Versioning;
 using EtcdNet.StateMachine.Cluster;
 using Microsoft.AspNetCore.Http;
@@ -16,11 +17,12 @@ namespace EtcdNet.Peer.Endpoints;
 /// <param name="versionJson">Returns the body for /version.</param>
 /// <param name="time">The clock for probe responses.</param>
 /// <param name="transport">The peer transport; null for a standalone member.</param>
+/// <param name="report">Creates this member's report for its peers; null if it provides none.</param>
 public sealed class PeerEndpoints(
     MembershipStore members, ulong clusterId, Func<string> versionJson, TimeProvider time,
-        PeerTransport? transport = null)
+        PeerTransport? transport = null, Func<Task<PeerReport>>? report = null)
 {
-    private readonly MemberRoutes? _routes = transport is null ? null : new MemberRoutes(transport);
+    private readonly MemberRoutes? _routes = transport is null ? null : new MemberRoutes(transport, report);
 
     /// <summary>Handles one request.</summary>
     public Task HandleAsync(HttpContext context)
@@ -73,18 +75,21 @@ public sealed class PeerEndpoints(
         private readonly RaftEndpoints _raft;
         private readonly PeerApiEndpoints _questions;
         private readonly StateEndpoint _state;
+        private readonly ReportEndpoint? _report;
 
-        public MemberRoutes(PeerTransport transport)
+        public MemberRoutes(PeerTransport transport, Func<Task<PeerReport>>? report)
         {
             var senders = new SenderVerifier(transport);
             _transport = transport;
             _raft = new RaftEndpoints(transport);
             _questions = new PeerApiEndpoints(transport.Receiver, new PromotionAuthorizer(transport, senders));
             _state = new StateEndpoint(transport, senders);
+            _report = report is null ? null : new ReportEndpoint(transport, senders, report);
         }
 
         public Task? TryHandleAsync(HttpContext context) => context.Request.Path.Value == PendingRequests.Path
             ? ConfirmationEndpoint.HandleAsync(context, _transport.Options.MemberId, _transport.Pending)
-            : _raft.TryHandleAsync(context) ?? _questions.TryHandleAsync(context) ?? _state.TryHandleAsync(context);
+            : _raft.TryHandleAsync(context) ?? _questions.TryHandleAsync(context) ?? _state.TryHandleAsync(context)
+                ?? _report?.TryHandleAsync(context);
     }
 }

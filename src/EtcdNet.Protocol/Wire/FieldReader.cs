@@ -1,3 +1,4 @@
+using System.Buffers.Binary;
 using Google.Protobuf;
 
 namespace EtcdNet.Protocol.Wire;
@@ -41,6 +42,12 @@ public ref struct FieldReader(ReadOnlySpan<byte> bytes)
         }
         return TryReadLongVarint(out value);
     }
+
+    /// <summary>Reads the number after a tag: eight bytes for the fixed64 wire type, and otherwise a varint.</summary>
+    public bool TryReadNumber(uint tag, out ulong value) =>
+        WireFormat.GetTagWireType(tag) == WireFormat.WireType.Fixed64
+            ? BinaryPrimitives.TryReadUInt64LittleEndian(_bytes[_position..], out value) && TryAdvance(sizeof(ulong))
+            : TryReadVarint(out value);
 
     /// <summary>Reads a length-delimited value.</summary>
     public bool TryReadBytes(out ReadOnlySpan<byte> value)

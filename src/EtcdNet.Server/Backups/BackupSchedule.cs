@@ -36,11 +36,26 @@ internal sealed class BackupSchedule
         _pruner = new BackupPruner(plan.Retention, owner, target, _catalog, archive, time, _log);
     }
 
+    /// <summary>The time between backups.</summary>
+    public TimeSpan Interval => _interval;
+
     /// <summary>The destination.</summary>
     public IBackupTarget Target { get; }
 
     /// <summary>Archives the log between backups; null without <c>--backup-log</c>.</summary>
     public LogArchive? Archive { get; }
+
+    /// <summary>The time between backups.</summary>
+    public TimeSpan Interval => _interval;
+
+    /// <summary>The member whose backups these are.</summary>
+    public BackupOwner Owner => _owner;
+
+    /// <summary>The newest backup that was verified, or null. Any thread may read it.</summary>
+    public BackupName? NewestVerified { get; private set; }
+
+    /// <summary>Why the last attempt failed, or null if it succeeded. Any thread may read it.</summary>
+    public string? LastError { get; private set; }
 
     /// <summary>Called with the result of each attempt.</summary>
     public Action<BackupResult> Finished { get; set; } = static _ => { };
@@ -71,12 +86,14 @@ internal sealed class BackupSchedule
             {
                 pause = await StepAsync(snapshots, cancellation).ConfigureAwait(false);
                 _retry.Reset();
+                LastError = null;
             }
             catch (Exception error) when (!cancellation.IsCancellationRequested)
             {
                 (pause, wake) = (NextRetry(), s_never);
                 _log.WithError(error).ForContext("retry-after", pause).Error("failed to save a backup");
-                Finished(new BackupResult(Target, _time.GetUtcNow(), 0, 0, TimeSpan.Zero, BackupLogging.Reason(error)));
+                LastError = BackupLogging.Reason(error);
+                Finished(new BackupResult(Target, _time.GetUtcNow(), 0, 0, TimeSpan.Zero, LastError));
             }
             await wake.WaitAsync(pause, _time, cancellation).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             cancellation.ThrowIfCancellationRequested();
@@ -118,7 +135,8 @@ internal sealed class BackupSchedule
         if (Archive is not null)
             await Archive.TryResumeAsync(_catalog.Files, cancellation).ConfigureAwait(false);
         await _catalog.FindNewestAsync(again: false, cancellation).ConfigureAwait(false);
-        if (_catalog.Newest is { } newest)
+        NewestVerified = _catalog.Newest;
+        if (NewestVerified is { } newest)
             Archive?.Confirm(newest);
     }
 
@@ -197,6 +215,7 @@ internal sealed class BackupSchedule
                 await writer.DisposeAsync().ConfigureAwait(false);
         }
         _catalog.Add(name!);
+        NewestVerified = name;
         Archive?.Confirm(name!);
         TimeSpan took = _time.GetElapsedTime(started);
         _log.WithFile(name!).ForContext("revision", name!.Revision).ForContext("bytes", writer!.Bytes)

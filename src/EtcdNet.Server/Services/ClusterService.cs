@@ -131,7 +131,8 @@ public sealed class ClusterService
         return await promotion.ConfigureAwait(false);
     }
 
-    private static Protocol.Etcdserverpb.Member ToMessage(StateMachine.Cluster.Member member)
+    /// <summary>Converts a member to its entry in the member list.</summary>
+    public static Protocol.Etcdserverpb.Member ToMessage(StateMachine.Cluster.Member member)
     {
         var message = new Protocol.Etcdserverpb.Member { ID = member.Id, Name = member.Name, IsLearner = member.IsLearner };
         message.PeerURLs.AddRange(member.PeerUrls);

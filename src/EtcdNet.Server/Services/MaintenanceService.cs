@@ -68,6 +68,12 @@ public sealed class MaintenanceService
     public async ValueTask<StatusResponse> StatusAsync(StatusRequest request, CallContext call)
     {
         await _guard.RequireUserAsync(call).ConfigureAwait(false);
+        return LocalStatus();
+    }
+
+    /// <summary>Returns this member's status without authorizing a caller.</summary>
+    public StatusResponse LocalStatus()
+    {
         ConsensusStatus status = _state.Current;
         var response = new StatusResponse
         {

@@ -21,6 +21,7 @@ public sealed class ReflectionTests
         string[] services = [.. (await AskAsync(call, s_list)).ListServicesResponse.Service.Select(service => service.Name).Order(StringComparer.Ordinal)];
         Assert.Equal(
             [
+                "etcdnetpb.Inspection",
                 "etcdserverpb.Auth", "etcdserverpb.Cluster", "etcdserverpb.KV", "etcdserverpb.Lease", "etcdserverpb.Maintenance", "etcdserverpb.Watch",
                 "grpc.health.v1.Health", "grpc.reflection.v1.ServerReflection", "grpc.reflection.v1alpha.ServerReflection",
                 "v3electionpb.Election", "v3lockpb.Lock",

@@ -1,6 +1,7 @@
 using System.Net;
 using EtcdNet.Peer.Endpoints;
 using EtcdNet.Peer.Transport;
+using EtcdNet.Peer.Wire;
 using EtcdNet.Server.Consensus.Peers;
 using EtcdNet.StateMachine.Cluster;
 using Microsoft.AspNetCore.Builder;
@@ -38,7 +39,8 @@ internal sealed class TestPeer : IAsyncDisposable
     public Member Member => new() { Id = Id, PeerUrls = [Url.ToString()] };
 
     public static async Task<TestPeer> StartAsync(
-        ulong id, Func<PeerTransportOptions, PeerTransportOptions>? configure = null, IPeerReceiver? receiver = null, Serilog.ILogger? log = null)
+        ulong id, Func<PeerTransportOptions, PeerTransportOptions>? configure = null, IPeerReceiver? receiver = null,
+        Serilog.ILogger? log = null, Func<Task<PeerReport>>? report = null)
     {
         var builder = WebApplication.CreateSlimBuilder();
         builder.Logging.ClearProviders();
@@ -54,7 +56,9 @@ internal sealed class TestPeer : IAsyncDisposable
         var recording = receiver as RecordingReceiver ?? new RecordingReceiver();
         var metrics = new CollectorRegistry();
         var transport = new PeerTransport(options, receiver ?? recording, metrics, log ?? Logger.None);
-        endpoints = new PeerEndpoints(new MembershipStore(), options.ClusterId, () => """{"etcdnet":"test"}""", TimeProvider.System, transport);
+        endpoints = new PeerEndpoints(
+            new MembershipStore(), options.ClusterId, () => """{"etcdnet":"test"}""", TimeProvider.System, transport,
+            report);
         return new TestPeer(web, options.MemberId, url, recording, transport, metrics);
     }
 

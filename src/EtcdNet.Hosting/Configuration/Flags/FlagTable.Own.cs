@@ -25,6 +25,8 @@ public static partial class FlagTable
         new("etcdnet-memory-quota-bytes", FlagKind.Int, "0", FlagGroup.Member, FlagStatus.Built,
             "Estimated memory for keys, revisions and leases, in bytes, at which the NOSPACE alarm is raised "
             + "(0: derived from the memory limit of the process; negative: unlimited).") { Versions = "EtcdNet" },
+        new("etcdnet-console", FlagKind.Bool, "true", FlagGroup.Member, FlagStatus.Built,
+            "Serve the web console at /console on the client URLs.") { Versions = "EtcdNet" },
         new("etcdnet-grpc-reflection", FlagKind.Bool, "false", FlagGroup.Member, FlagStatus.Built,
             "Enable gRPC reflection, for tools such as grpcurl.") { Versions = "EtcdNet" },
         new("etcdnet-transport", FlagKind.Choice, GrpcTransport.Fastest.Name, FlagGroup.Member, FlagStatus.Built,

@@ -228,6 +228,9 @@ public sealed record EtcdOptions
     /// <summary>Serve the methods as JSON under <c>/v3/</c>.</summary>
     public bool EnableGrpcGateway { get; init; } = true;
 
+    /// <summary>Whether to serve the web console under <c>/console/</c>.</summary>
+    public bool EnableConsole { get; init; } = true;
+
     /// <summary>Serve the v2 API under <c>/v2/</c>.</summary>
     public bool EnableV2 { get; init; }
 

@@ -14,13 +14,20 @@ namespace EtcdNet.Hosting.Http.Gateway;
 /// Serves the gRPC methods as JSON over HTTP, like etcd's grpc-gateway. Each request becomes an in-process call to the
 /// gRPC host, so the same authentication, limits and metrics apply.
 /// </summary>
-internal sealed class JsonGateway(IEnumerable<GrpcMethod> methods, ILogger log)
+/// <param name="routes">The method for each path.</param>
+/// <param name="log">The log of the process.</param>
+internal sealed class JsonGateway(FrozenDictionary<string, GrpcMethod> routes, ILogger log)
 {
     private const string Root = "/v3/";
     private const string OldRoot = "/v3beta/";
 
-    private readonly FrozenDictionary<string, GrpcMethod> _routes = GatewayRoutes.For(methods);
     private readonly ILogger _log = log.ForContext<JsonGateway>();
+
+    /// <summary>Serves the methods at etcd's paths.</summary>
+    public JsonGateway(IEnumerable<GrpcMethod> methods, ILogger log)
+        : this(GatewayRoutes.For(methods), log)
+    {
+    }
 
     /// <summary>
     /// The maximum JSON, in bytes, that is buffered so that it can be sent in one piece. A longer line of an HTTP/1.1
@@ -50,6 +57,10 @@ internal sealed class JsonGateway(IEnumerable<GrpcMethod> methods, ILogger log)
         return true;
     }
 
+    /// <summary>Handles a request for any path, without support for WebSockets.</summary>
+    public Task HandleHttpAsync(HttpContext context) =>
+        RunAsync(context, new HttpExchange(context), context.Request.Path.Value ?? "", context.Request.Method);
+
     private async Task RunAsync(HttpContext context, GatewayExchange exchange, string path, string verb)
     {
         var response = new GatewayResponse(exchange, UnsplitBytesMax, _log);
@@ -71,7 +82,7 @@ internal sealed class JsonGateway(IEnumerable<GrpcMethod> methods, ILogger log)
     private async ValueTask<(GrpcStatusCode Code, string Message)?> TryCallAsync(
         HttpContext context, GatewayExchange exchange, GatewayResponse response, string path, string verb)
     {
-        if (!_routes.TryGetValue(path, out GrpcMethod? method))
+        if (!routes.TryGetValue(path, out GrpcMethod? method))
             return (GrpcStatusCode.NotFound, "Not Found");
         // etcd accepts only POST. PUT is accepted too, because users often try it to write a key.
         if (!HttpMethods.IsPost(verb) && !HttpMethods.IsPut(verb))

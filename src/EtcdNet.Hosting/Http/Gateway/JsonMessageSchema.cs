@@ -6,7 +6,7 @@ namespace EtcdNet.Hosting.Http.Gateway;
 
 /// <summary>
 /// The cached field information that JSON conversion needs for a message type. It does not support maps, well-known
-/// types or numbers other than plain varints, because etcd's client API has none.
+/// types or numbers other than plain varints and single doubles and fixed64 values, because the client API has none.
 /// </summary>
 internal sealed class JsonMessageSchema
 {
@@ -53,7 +53,8 @@ internal sealed class JsonField
 
     public JsonField(FieldDescriptor descriptor, int index)
     {
-        if (descriptor.IsMap || !s_types.Contains(descriptor.FieldType))
+        bool isEightBytes = descriptor is { FieldType: FieldType.Double or FieldType.Fixed64, IsRepeated: false };
+        if (descriptor.IsMap || !(isEightBytes || s_types.Contains(descriptor.FieldType)))
             throw new NotSupportedException($"{descriptor.FullName} has a type that the gateway does not support");
         Descriptor = descriptor;
         Index = index;

@@ -94,14 +94,15 @@ internal readonly ref struct JsonMessageWriter(PooledBuffer output, bool escapeH
         for (tag = 0; !reader.AtEnd; Expect(reader.TrySkip(tag)))
         {
             Expect(reader.TryReadTag(out tag));
-            if (WireFormat.GetTagFieldNumber(tag) == field.Number && (field.ShowsZero || !IsZero(reader)))
+            if (WireFormat.GetTagFieldNumber(tag) == field.Number && (field.ShowsZero || !IsZero(reader, tag)))
                 return true;
         }
         return false;
     }
 
-    /// <summary>Whether the next varint, which is a value or a length, is 0.</summary>
-    private static bool IsZero(FieldReader reader) => reader.TryReadVarint(out ulong number) && number == 0;
+    /// <summary>Whether the next number, which is a value or a length, is 0.</summary>
+    private static bool IsZero(FieldReader reader, uint tag) =>
+        reader.TryReadNumber(tag, out ulong number) && number == 0;
 
     private static void Expect(bool isRead)
     {
@@ -114,6 +115,15 @@ internal readonly ref struct JsonMessageWriter(PooledBuffer output, bool escapeH
         if (WireFormat.GetTagWireType(tag) == WireFormat.WireType.Varint)
         {
             WriteVarint(ref reader, field);
+            return;
+        }
+        if (WireFormat.GetTagWireType(tag) == WireFormat.WireType.Fixed64)
+        {
+            Expect(reader.TryReadNumber(tag, out ulong bits));
+            if (field.Type == FieldType.Double)
+                WriteDouble(BitConverter.UInt64BitsToDouble(bits));
+            else
+                WriteNumber(bits, quoted: true);
             return;
         }
         Expect(reader.TryReadBytes(out ReadOnlySpan<byte> bytes));
@@ -153,6 +163,16 @@ internal readonly ref struct JsonMessageWriter(PooledBuffer output, bool escapeH
                 WriteNumber((long)number, quoted: field.Type == FieldType.Int64);
                 break;
         }
+    }
+
+    // JSON has no numbers for NaN and the infinities, so they are written as strings.
+    private void WriteDouble(double number)
+    {
+        string text = number.ToString(CultureInfo.InvariantCulture);
+        if (double.IsFinite(number))
+            Text(text);
+        else
+            WriteString(text);
     }
 
     private void WriteEnum(EnumDescriptor type, int number)

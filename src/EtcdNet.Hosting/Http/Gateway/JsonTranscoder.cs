@@ -69,11 +69,11 @@ internal sealed class JsonTranscoder(PooledBuffer output, JsonMessageSchema shap
     {
         using var header = new ContiguousBytes(available.Slice(0, Math.Min(available.Length, FieldHeaderBytesMax)));
         var reader = new FieldReader(header.Span);
-        if (!reader.TryReadTag(out uint tag) || !reader.TryReadVarint(out ulong number))
+        if (!reader.TryReadTag(out uint tag) || !reader.TryReadNumber(tag, out ulong number))
             return 0;
         long fieldBytes = reader.Position + WireFormat.GetTagWireType(tag) switch
         {
-            WireFormat.WireType.Varint => 0,
+            WireFormat.WireType.Varint or WireFormat.WireType.Fixed64 => 0,
             WireFormat.WireType.LengthDelimited => checked((long)number),
             _ => throw new InvalidOperationException($"a response has a field with the unsupported tag {tag}"),
         };

@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.Text;
 using EtcdNet.Hosting.Http.Gateway;
+using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Mvccpb;
 using EtcdNet.Testing;
@@ -27,6 +28,28 @@ public sealed class JsonTranscoderTests(ITestOutputHelper log)
             new JsonMessageWriter(expected, escapeHtml: false).Write(encoded, shape);
             Assert.Equal(Encoding.UTF8.GetString(expected.Written.Span), Transcode(encoded, shape, random));
         }
+    }
+
+    [Fact]
+    public void Doubles_and_fixed_numbers_survive_the_conversion()
+    {
+        int seed = TestSeed.Next();
+        log.WriteLine($"seed {seed}");
+        var random = new Random(seed);
+        // The encodings of 0.5 and 256 begin with a zero byte.
+        foreach (double seconds in (double[])[0, 0.5, 1e-7, 1e21, double.PositiveInfinity, random.NextDouble()])
+            AssertRoundTrip(new ActivityResponse { RequestSeconds = seconds, Fsyncs = 1 });
+        foreach (ulong id in (ulong[])[0, 256, ulong.MaxValue, (ulong)random.NextInt64()])
+        {
+            foreach (int padding in (int[])[0, JsonTranscoder.SmallMessageBytesMax])
+            {
+                var member = new MemberSummary { Id = id, Lag = 0, Error = new string('x', padding) };
+                AssertRoundTrip(new OverviewResponse { ClusterId = id, Members = { member } });
+            }
+        }
+
+        void AssertRoundTrip(IMessage message) => Assert.Equal<object>(message, JsonParser.Default.Parse(
+            Transcode(message.ToByteArray(), JsonMessageSchema.Of(message.Descriptor), random), message.Descriptor));
     }
 
     [Fact]

@@ -1,0 +1,37 @@
+using EtcdNet.Grpc;
+using EtcdNet.Hosting.Rpc;
+using EtcdNet.Protocol.Etcdnetpb;
+using EtcdNet.Server;
+using EtcdNet.Server.Calls;
+using Google.Protobuf;
+
+namespace EtcdNet.Hosting.Inspection;
+
+/// <summary>
+/// Binds the methods of etcdnetpb.Inspection. Most members never receive these calls, so the handlers and the message
+/// descriptors are created on first use.
+/// </summary>
+internal static class InspectionMethods
+{
+    public static IReadOnlyList<GrpcMethod> Of(CallGate gate, RunningMember member, Lazy<InspectionService> service) =>
+    [
+        Unary(gate, "Session", SessionRequest.Parser, (_, call) => service.Value.SessionAsync(call)),
+        Unary(gate, "Browse", BrowseRequest.Parser, (request, call) => member.Keys.BrowseAsync(request, call)),
+        Unary(gate, "KeyHistory", KeyHistoryRequest.Parser,
+            (request, call) => member.Keys.KeyHistoryAsync(request, call)),
+        Unary(gate, "Usage", UsageRequest.Parser, (request, call) => member.Keys.UsageAsync(request, call)),
+        Unary(gate, "Overview", OverviewRequest.Parser, (request, call) => service.Value.OverviewAsync(request, call)),
+        Unary(gate, "Activity", ActivityRequest.Parser, (_, call) => service.Value.ActivityAsync(call)),
+        Unary(gate, "Clients", ClientsRequest.Parser, (_, call) => service.Value.ClientsAsync(call)),
+        Unary(gate, "Backups", BackupsRequest.Parser, (_, call) => service.Value.BackupsAsync(call)),
+    ];
+
+    private static GrpcMethod Unary<TRequest, TResponse>(
+        CallGate gate, string name, MessageParser<TRequest> parser,
+        Func<TRequest, CallContext, ValueTask<TResponse>> handler)
+        where TRequest : class, IMessage<TRequest>, new()
+        where TResponse : class, IMessage<TResponse>, new() =>
+        GrpcMethod.Unary<TRequest, TResponse>(
+            $"/{RpcTable.InspectionServiceName}/{name}", parser,
+            (request, call) => handler(request, gate.Enter(call, request)));
+}

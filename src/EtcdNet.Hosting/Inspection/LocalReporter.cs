@@ -1,0 +1,32 @@
+using System.Buffers;
+using System.Text;
+using EtcdNet.Hosting.Configuration;
+using EtcdNet.Hosting.Configuration.Options;
+using EtcdNet.Hosting.Diagnostics;
+using EtcdNet.Hosting.Observability;
+using EtcdNet.Peer.Wire;
+using EtcdNet.Server;
+using Prometheus;
+
+namespace EtcdNet.Hosting.Inspection;
+
+/// <summary>Creates this member's report, for its own overview and for those of its peers. Thread-safe.</summary>
+internal sealed class LocalReporter(EtcdOptions options, RunningMember member, CollectorRegistry registry)
+{
+    private readonly RegistryReader _reader = new(registry);
+
+    public async Task<PeerReport> ReportAsync()
+    {
+        var metrics = new ArrayBufferWriter<byte>();
+        await _reader.ReadAsync(family =>
+        {
+            if (MetricSet.IsUsed(family.Name) && metrics.WrittenCount + family.Length <= PeerReport.MetricsBytesMax)
+                family.WriteTo(metrics);
+        }).ConfigureAwait(false);
+        bool requiresCertificate = options.ClientTls.RequiresCertificate
+            && options.ListenClientUrls.Concat(options.ListenClientHttpUrls).All(static url => url.IsTls);
+        return new PeerReport(
+            member.Services.Maintenance.LocalStatus(), Encoding.UTF8.GetString(metrics.WrittenSpan), Versions.EtcdNet,
+            requiresCertificate);
+    }
+}

@@ -1,0 +1,48 @@
+using System.Text.Json;
+using EtcdNet.Protocol.Etcdserverpb;
+using Google.Protobuf;
+
+namespace EtcdNet.Peer.Wire;
+
+/// <summary>What a member reports about itself to a peer that assembles an overview. It contains no keys.</summary>
+/// <param name="Status">The member's status.</param>
+/// <param name="Metrics">Selected metric families, in the Prometheus text format.</param>
+/// <param name="Version">The EtcdNet version.</param>
+/// <param name="RequiresClientCertificate">Whether every client URL requires a certificate.</param>
+public sealed record PeerReport(StatusResponse Status, string Metrics, string Version, bool RequiresClientCertificate)
+{
+    /// <summary>The maximum size of <see cref="Metrics"/>, which keeps a report within the response limit.</summary>
+    public const int MetricsBytesMax = 512 << 10;
+
+    /// <summary>The route on the peer port.</summary>
+    internal const string Path = "/etcdnet/report";
+
+    /// <summary>Parses a report. Returns null if it is malformed. Unknown fields are ignored.</summary>
+    internal static PeerReport? Parse(byte[] body)
+    {
+        try
+        {
+            using var document = JsonDocument.Parse(body);
+            JsonElement json = document.RootElement;
+            StatusResponse status = StatusResponse.Parser.ParseFrom(json.GetProperty("status").GetBytesFromBase64());
+            return status.Header is null ? null : new PeerReport(
+                status, json.GetProperty("metrics").GetString() ?? "", json.GetProperty("etcdnet").GetString() ?? "",
+                json.GetProperty("requiresClientCertificate").GetBoolean());
+        }
+        catch (Exception error) when (error is JsonException or KeyNotFoundException or InvalidOperationException
+            or FormatException or InvalidProtocolBufferException)
+        {
+            return null;
+        }
+    }
+
+    internal void WriteTo(Utf8JsonWriter json)
+    {
+        json.WriteStartObject();
+        json.WriteBase64String("status", Status.ToByteArray());
+        json.WriteString("metrics", Metrics);
+        json.WriteString("etcdnet", Version);
+        json.WriteBoolean("requiresClientCertificate", RequiresClientCertificate);
+        json.WriteEndObject();
+    }
+}
