@@ -15,6 +15,7 @@ using EtcdNet.Server.Migration;
 using EtcdNet.Server.Options;
 using EtcdNet.Storage;
 using EtcdNet.Storage.Disk;
+using EtcdNet.Storage.Progress;
 using EtcdNet.Storage.WriteAhead;
 using Prometheus;
 using Serilog;
@@ -31,10 +32,17 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
 
     private readonly ILogger _log = serverLog.Logger.ForContext<Daemon>();
     private readonly TaskCompletionSource<Exception> _fatal = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly ProgressMeter _progress = new();
     private bool _isStopping;
+
+    /// <summary>Shows an import of etcd's data to the user; null for an embedded member.</summary>
+    public IImportObserver? ImportObserver { get; init; }
 
     /// <summary>The cause of a nonzero exit code.</summary>
     public Exception? Failure { get; private set; }
+
+    /// <summary>Called once, after the member has logged that it is ready.</summary>
+    public Action? Ready { get; init; }
 
     /// <summary>Stops a running member abruptly, as <c>kill -9</c> would.</summary>
     public void Kill() => _fatal.TrySetResult(new MemberKilledException());
@@ -44,6 +52,7 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
     {
         try
         {
+            using var recovery = new RecoveryLog(_progress, TimeProvider.System, serverLog.Logger);
             int code = await ServeAsync(owner).ConfigureAwait(false);
             // The shutdown itself can fail, for example in the final checkpoint.
             if (code != 0 || _fatal.Task.IsCompleted)
@@ -216,6 +225,7 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
     private RunningMember OpenWithStartupKeepAlive(MemberOptions settings, ListenAddresses addresses, ServerMetrics metrics, IMemberHost owner)
     {
         using var patience = new Timer(_ => owner.Notify(SystemdNotifier.StillStarting), null, TimeSpan.FromSeconds(10), TimeSpan.FromSeconds(10));
+        settings = settings with { Progress = _progress, ImportObserver = ImportObserver };
         EtcdImporter.RunIfDue(settings, FileDisk.Create, TimeProvider.System, serverLog.Logger, owner.Token);
         return Open(settings, addresses, metrics);
     }
@@ -333,5 +343,6 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
             _log.ForContext("address", url.Text)
                 .Information(url.IsTls ? "serving client traffic securely" : "serving client traffic insecurely; this is strongly discouraged!");
         }
+        Ready?.Invoke();
     }
 }

@@ -2,6 +2,8 @@ using EtcdNet.Raft;
 using EtcdNet.StateMachine;
 using EtcdNet.Storage.Disk;
 using EtcdNet.Storage.Faster;
+using EtcdNet.Storage.Progress;
+using EtcdNet.Storage.Records;
 using EtcdNet.Storage.WriteAhead;
 
 namespace EtcdNet.Storage;
@@ -38,7 +40,8 @@ public static class DataDirectoryBuilder
         IncomingStore incoming = files.BeginInstall();
         try
         {
-            StateImage image = Fill(incoming.Backend, source);
+            StateImage image = Fill(incoming.Backend, source, options.Progress);
+            options.Progress?.Begin("writing the checkpoint");
             incoming.Checkpointer.Begin(image).GetAwaiter().GetResult();
             var last = new EntryId(image.AppliedTerm, image.AppliedIndex);
             (HardState state, IReadOnlyList<Entry> entries) = log(last);
@@ -76,10 +79,11 @@ public static class DataDirectoryBuilder
         throw new DataDirectoryException($"{files.Directory.Root} already holds a member's data");
     }
 
-    private static StateImage Fill(FasterBackend backend, StateSource source)
+    private static StateImage Fill(FasterBackend backend, StateSource source, ProgressMeter? progress)
     {
         var machine = new StateMachine.StateMachine(backend, minLeaseTtl: 1);
-        machine.Import(source(backend), backend);
+        StateImage image = source(backend);
+        machine.Import(image, new MeteredRecords(backend, backend.AppendedBytes, progress));
         return machine.Capture();
     }
 }

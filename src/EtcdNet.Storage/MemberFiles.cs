@@ -205,7 +205,7 @@ public sealed class MemberFiles : IDisposable
         FasterBackend? backend = null;
         try
         {
-            backend = FasterBackend.Recover(_disk, checkpoint, _options.Faster);
+            backend = FasterBackend.Recover(_disk, checkpoint, _options.Faster, _options.Progress);
             load(backend, checkpoint);
             backend.WaitUntilRecovered();
         }
@@ -369,6 +369,7 @@ public sealed class MemberFiles : IDisposable
         {
             AppliedIndex = appliedIndex,
             AppliedBytesMax = _options.CatchUpBytes,
+            Progress = _options.Progress,
         };
         _contents = reader.ReadAll();
         _read = (appliedIndex, reader);

@@ -1,6 +1,7 @@
 using EtcdNet.StateMachine;
 using EtcdNet.Storage.Checkpoints;
 using EtcdNet.Storage.Faster;
+using EtcdNet.Storage.Progress;
 using EtcdNet.Storage.WriteAhead;
 
 namespace EtcdNet.Storage;
@@ -31,6 +32,9 @@ public sealed record MemberFilesOptions
     /// Supplies peers to fetch the state from if no checkpoint is usable. If it is null, startup fails in that case.
     /// </summary>
     public SnapshotSourceList? SnapshotSources { get; init; }
+
+    /// <summary>Receives the progress of recovering or building the files; may be null.</summary>
+    public ProgressMeter? Progress { get; init; }
 
     /// <summary>The WAL settings.</summary>
     public WalOptions Wal { get; init; } = new();

@@ -1,5 +1,7 @@
+using EtcdNet.Host.Terminal;
 using EtcdNet.Server.Migration;
 using EtcdNet.Server.Versioning;
+using EtcdNet.Storage.Progress;
 
 namespace EtcdNet.Host.Commands;
 
@@ -16,7 +18,10 @@ internal static class ExportCommand
     {
         (string data, string? log) = StoppedMemberFlags.Read(call.Flags);
         string target = call.Words[0];
-        ExportedMember member = EtcdExport.Run(data, log, target);
+        var progress = new ProgressMeter();
+        using var display = new ProgressDisplay(call.Terminal.ErrorStream, progress, TimeProvider.System);
+        ExportedMember member = EtcdExport.Run(data, log, target, progress);
+        progress.End();
         call.Terminal.Output.WriteLine($"{target} holds member {member.MemberId:x} of cluster {member.ClusterId:x} ({member.Members} members) at revision {member.Revision}.");
         bool needs37 = EtcdVersion.IsAtLeast37(member.ClusterVersion);
         call.Terminal.Output.WriteLine(

@@ -1,9 +1,11 @@
+using EtcdNet.Host.Terminal;
 using EtcdNet.Hosting.Common;
 using EtcdNet.Hosting.Configuration;
 using EtcdNet.Hosting.Configuration.Flags;
 using EtcdNet.Hosting.Logging;
 using EtcdNet.Hosting.Observability;
 using EtcdNet.Server.Migration;
+using EtcdNet.Storage.Progress;
 using Serilog;
 using Serilog.Events;
 
@@ -44,13 +46,25 @@ internal static class RestoreCommand
             && Array.Find(s_dataDirVariables, name => call.Terminal.Environment.GetValueOrDefault(name) is [_, ..])
                 is { } variable)
             throw new ConfigurationException($"--data-dir is required because {variable} is set", exitCode: 2);
-        using var serverLog = ServerLog.ToWriter(call.Terminal.Error, LogEventLevel.Information);
+        var progress = new ProgressMeter();
+        using var display = new ProgressDisplay(call.Terminal.ErrorStream, progress, TimeProvider.System);
+        using var serverLog = ServerLog.ToWriter(display.CreateLineWriter(), LogEventLevel.Information);
         RestorePlan plan = await ReadAsync(call.Words[0], call.Flags, serverLog.Logger).ConfigureAwait(false);
         ILogger log = serverLog.Logger.ForContext(typeof(SnapshotRestore)).With(("path", plan.File), ("data-dir", plan.DataDirectory), ("wal-dir", plan.LogDirectory ?? ""));
         log.Information("restoring snapshot");
-        RestoredMember member = SnapshotRestore.Run(plan);
+        RestoredMember member = SnapshotRestore.Run(plan with { Progress = progress });
+        progress.End();
         log.With(("cluster-id", $"{member.ClusterId:x}"), ("local-member-id", $"{member.MemberId:x}"), ("revision", member.Revision)).Information("restored snapshot");
+        NextStep.Write(call.Terminal.ErrorStream, Advice(plan));
         return 0;
+    }
+
+    private static string Advice(RestorePlan plan)
+    {
+        string others = plan.Cluster.Count > 1 ? "restore the same file for every other member, then " : "";
+        string wal = plan.LogDirectory is { } directory ? $" --wal-dir {NextStep.Quote(directory)}" : "";
+        return $"{others}start this member, adding its URL flags: "
+            + $"etcdnet --name {NextStep.Quote(plan.Name)} --data-dir {NextStep.Quote(plan.DataDirectory)}{wal}";
     }
 
     private static async Task<RestorePlan> ReadAsync(string file, FlagValues flags, ILogger log)

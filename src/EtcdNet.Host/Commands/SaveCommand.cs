@@ -1,9 +1,10 @@
+using EtcdNet.Host.Terminal;
 using EtcdNet.Hosting.Client;
 using EtcdNet.Hosting.Common;
-using EtcdNet.Hosting.Configuration;
 using EtcdNet.Hosting.Configuration.Options;
 using EtcdNet.Hosting.Logging;
 using EtcdNet.Hosting.Observability;
+using EtcdNet.Storage.Progress;
 using Serilog;
 using Serilog.Events;
 
@@ -23,17 +24,21 @@ internal static class SaveCommand
 
     private static async Task<int> RunAsync(CommandCall call)
     {
-        using var serverLog = ServerLog.ToWriter(call.Terminal.Error, LogEventLevel.Information);
+        var progress = new ProgressMeter();
+        using var display = new ProgressDisplay(call.Terminal.ErrorStream, progress, TimeProvider.System);
+        using var serverLog = ServerLog.ToWriter(display.CreateLineWriter(), LogEventLevel.Information);
         ILogger log = serverLog.Logger.ForContext<SnapshotDownload>();
-        ClientEnvironment.Read(call.Terminal.Environment, call.Flags, Definition.Flags, log);
-        ClientOptions options = new ClientReader(call.Flags, "").Read("command-timeout");
+        ClientOptions options = ClientCommand.ReadWithoutPrompt(call, Definition.Flags);
         if (options.Endpoints is not [var endpoint])
             throw new ConfigurationException($"snapshot must be requested to one selected node, not multiple [{string.Join(' ', options.Endpoints)}]", exitCode: 2);
-        if (ClientFlags.LacksPassword(options, call.Flags))
-            options = options with { Password = PasswordPrompt.Ask(call.Terminal) };
+        options = ClientCommand.WithPassword(options, call);
         DateTime? deadline = call.Flags.IsGiven("command-timeout") ? DateTime.UtcNow + options.RequestTimeout : null;
-        await new SnapshotDownload(endpoint, options, log).SaveAsync(call.Words[0], deadline).ConfigureAwait(false);
+        var download = new SnapshotDownload(endpoint, options, log) { Progress = progress };
+        await download.SaveAsync(call.Words[0], deadline).ConfigureAwait(false);
         await call.Terminal.Output.WriteLineAsync($"Snapshot saved at {call.Words[0]}").ConfigureAwait(false);
+        NextStep.Write(
+            call.Terminal.ErrorStream,
+            $"copy it to another machine, and check it there: etcdnet snapshot verify {NextStep.Quote(call.Words[0])}");
         return 0;
     }
 }

@@ -1,6 +1,8 @@
+using EtcdNet.Host.Terminal;
 using EtcdNet.Hosting.Client;
 using EtcdNet.Hosting.Configuration.Flags;
 using EtcdNet.Storage.Bolt;
+using EtcdNet.Storage.Progress;
 using EtcdNet.Storage.Snapshots;
 
 namespace EtcdNet.Host.Commands;
@@ -20,15 +22,25 @@ internal static class VerifyCommand
     private static Task<int> Run(CommandCall call)
     {
         string path = call.Words[0];
-        using SnapshotFile file = SnapshotInput.Open(path, Path.GetTempPath());
+        var progress = new ProgressMeter();
+        using var display = new ProgressDisplay(call.Terminal.ErrorStream, progress, TimeProvider.System);
+        using SnapshotFile file = SnapshotInput.Open(path, Path.GetTempPath(), progress);
         IReadOnlyList<string> problems = SnapshotCheck.Run(file, needsChecksum: !call.Flags.Bool("skip-hash-check"));
-        foreach (string problem in problems)
-            call.Terminal.Error.WriteLine($"{path}: {problem}");
         if (problems.Count > 0)
+        {
+            display.Dispose();
+            foreach (string problem in problems)
+                call.Terminal.Error.WriteLine($"{path}: {problem}");
+            NextStep.Write(call.Terminal.ErrorStream, "use another backup, or save one with 'etcdnet snapshot save'.");
             return Task.FromResult(1);
-        SnapshotStatus status = SnapshotStatus.Of(file.OpenDatabase());
+        }
+        SnapshotStatus status = SnapshotStatus.Of(file.BeginPass("finding the revision"));
+        progress.End();
         call.Terminal.Output.WriteLine(
             $"{path} is valid: revision {status.Revision}, {ByteSizeFormatter.Of(status.TotalSize)}");
+        string arguments = NextStep.Quote(path) + (file.HasChecksum ? "" : " --skip-hash-check");
+        NextStep.Write(
+            call.Terminal.ErrorStream, $"to restore it, run: etcdnet snapshot restore {arguments} --data-dir DIR");
         return Task.FromResult(0);
     }
 }

@@ -4,6 +4,7 @@ using EtcdNet.Hosting.Logging;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Storage.Bolt;
 using EtcdNet.Storage.Disk;
+using EtcdNet.Storage.Progress;
 using Grpc.Core;
 using Serilog;
 
@@ -18,9 +19,13 @@ namespace EtcdNet.Hosting.Client;
 internal sealed class SnapshotDownload(EtcdUrl endpoint, ClientOptions options, ILogger log)
 {
     private const string UnfinishedSuffix = ".part";
+    private const int ChecksumBytes = 32;
 
     private static readonly Method<SnapshotRequest, SnapshotResponse> s_snapshot =
         ClientConnection.Define<SnapshotRequest, SnapshotResponse>(MethodType.ServerStreaming, "etcdserverpb.Maintenance", "Snapshot");
+
+    /// <summary>Receives the progress; may be null.</summary>
+    public ProgressMeter? Progress { get; init; }
 
     /// <summary>Saves the snapshot. An existing file is replaced only on success.</summary>
     /// <param name="path">The destination file.</param>
@@ -40,10 +45,15 @@ internal sealed class SnapshotDownload(EtcdUrl endpoint, ClientOptions options, 
             {
                 log.With(("path", path + UnfinishedSuffix)).Information("created temporary db file");
                 await FetchAsync(file, deadline).ConfigureAwait(false);
+                Progress?.Begin("syncing the file");
                 file.Sync();
             }
             using (SnapshotFile saved = SnapshotFile.Open(part))
+            {
+                saved.Progress = Progress;
                 saved.VerifyChecksum();
+            }
+            Progress?.End();
             disk.Rename(part, Path.GetFullPath(path));
             disk.SyncDirectory(Path.GetDirectoryName(part)!);
             log.With(("path", path)).Information("saved");
@@ -70,8 +80,12 @@ internal sealed class SnapshotDownload(EtcdUrl endpoint, ClientOptions options, 
             while (await call.ResponseStream.MoveNext(CancellationToken.None).ConfigureAwait(false))
             {
                 SnapshotResponse piece = call.ResponseStream.Current;
+                // The remaining bytes do not include the checksum that follows the database.
+                if (bytes == 0)
+                    Progress?.Begin("downloading", piece.Blob.Length + (long)piece.RemainingBytes + ChecksumBytes);
                 file.Write(bytes, piece.Blob.Span);
                 bytes += piece.Blob.Length;
+                Progress?.Report(bytes);
                 if (piece.Version.Length > 0)
                     version = piece.Version;
             }

@@ -5,12 +5,15 @@ using EtcdNet.Server.Consensus.Entries;
 using EtcdNet.StateMachine;
 using EtcdNet.Storage.Bolt;
 using EtcdNet.Storage.Faster;
+using EtcdNet.Storage.Progress;
+using EtcdNet.Storage.Records;
 
 namespace EtcdNet.Server.Backups;
 
 /// <summary>Replays the archived log (<c>--backup-log</c>) on a backup, up to a given revision.</summary>
 /// <param name="machine">The state loaded from the backup.</param>
-internal sealed class LogReplay(StateMachine.StateMachine machine)
+/// <param name="progress">Receives the size of each replayed entry; may be null.</param>
+internal sealed class LogReplay(StateMachine.StateMachine machine, ProgressMeter? progress = null)
 {
     /// <summary>Advances the state of a backup to a later revision.</summary>
     /// <param name="file">The backup, with its original name and in the same directory as its log files.</param>
@@ -21,15 +24,20 @@ internal sealed class LogReplay(StateMachine.StateMachine machine)
     /// <param name="leaseTtlMin">
     /// The minimum lease TTL. etcd and earlier releases log the requested TTL instead of the granted one.
     /// </param>
+    /// <param name="progress">Receives the progress; may be null.</param>
     /// <exception cref="InvalidDataException">The log does not reach from the backup to the revision.</exception>
-    public static (EtcdState State, long Newest) ReplayTo(string file, EtcdState state, long newest, FasterBackend backend, long revision, long leaseTtlMin)
+    public static (EtcdState State, long Newest) ReplayTo(
+        string file, EtcdState state, long newest, FasterBackend backend, long revision, long leaseTtlMin,
+        ProgressMeter? progress = null)
     {
         BackupName backup = BackupName.Parse(Path.GetFileName(file))
             ?? throw new InvalidDataException(
                 "--to-revision requires a backup with its original name (MEMBER_TIME_CLUSTER-NUMBER_REVISION.db) "
                 + $"and its *.log files in the same directory; got {Path.GetFileName(file)}");
         var machine = new StateMachine.StateMachine(backend, leaseTtlMin, maxLearners: int.MaxValue);
-        machine.Import(state.ToImage(newest, state.Index, state.Term), backend);
+        var records = new MeteredRecords(backend, backend.AppendedBytes, progress);
+        machine.Import(state.ToImage(newest, state.Index, state.Term), records);
+        progress?.Begin("replaying the archive");
         if (machine.Store.CurrentRevision > revision)
         {
             throw new InvalidDataException(
@@ -37,7 +45,8 @@ internal sealed class LogReplay(StateMachine.StateMachine machine)
                 + $"revision {revision}");
         }
         if (machine.Store.CurrentRevision < revision
-            && !new LogReplay(machine).TryReach(revision, EntriesAfter(file, backup, machine.ConsistentIndex)))
+            && !new LogReplay(machine, progress)
+                .TryReach(revision, EntriesAfter(file, backup, machine.ConsistentIndex)))
         {
             throw new InvalidDataException(
                 $"the archived log ends at revision {machine.Store.CurrentRevision}, "
@@ -96,6 +105,7 @@ internal sealed class LogReplay(StateMachine.StateMachine machine)
                 MembershipEntry.Read(entry, machine.Members, ConfStateCodec.Decode(machine.ConfState)).Apply(machine);
             else
                 machine.Apply(entry.Index, entry.Term, EntryReader.Read(entry.Data.Span), isAwaited: false);
+            progress?.Add(entry.Data.Length);
             // Later files are not read, so damage in them does not matter.
             if (machine.Store.CurrentRevision == revision)
                 return true;

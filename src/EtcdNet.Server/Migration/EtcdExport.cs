@@ -3,6 +3,7 @@ using EtcdNet.StateMachine;
 using EtcdNet.Storage;
 using EtcdNet.Storage.Disk;
 using EtcdNet.Storage.Etcd;
+using EtcdNet.Storage.Progress;
 using EtcdNet.Storage.WriteAhead;
 
 namespace EtcdNet.Server.Migration;
@@ -17,9 +18,11 @@ public static class EtcdExport
     /// <param name="dataDirectory">The member's data directory.</param>
     /// <param name="logDirectory">The value of <c>--wal-dir</c>, or null if the WAL is in the data directory.</param>
     /// <param name="target">The new directory, which must be missing or empty.</param>
+    /// <param name="progress">Receives the progress; may be null.</param>
     /// <returns>A summary of the exported member.</returns>
     /// <exception cref="DataDirectoryException">The export failed, and no directory was created.</exception>
-    public static ExportedMember Run(string dataDirectory, string? logDirectory, string target)
+    public static ExportedMember Run(
+        string dataDirectory, string? logDirectory, string target, ProgressMeter? progress = null)
     {
         string source = Path.TrimEndingDirectorySeparator(Path.GetFullPath(dataDirectory));
         if (Paths.IsWithin(Path.GetFullPath(target), source))
@@ -27,9 +30,9 @@ public static class EtcdExport
             throw new DataDirectoryException(
                 $"{target} is inside the data directory {dataDirectory}; choose another location");
         }
-        using StoppedMember member = StoppedMember.Open(dataDirectory, logDirectory, FileDisk.Create());
+        using StoppedMember member = StoppedMember.Open(dataDirectory, logDirectory, FileDisk.Create(), progress);
         using NewDataDirectory made = NewDataDirectory.Begin(FileDisk.Create, target, null, isForEtcd: true);
-        member.ApplyUpTo(member.Committed);
+        member.ApplyUpTo(member.Committed, progress);
         RejectJointChanges(member);
         using PinnedState state = member.Machine.Pin();
         if (state.V2 is { Unknown: true, Used: true })
@@ -39,7 +42,7 @@ public static class EtcdExport
                 + "another member, or remove this one from the cluster and add it again with an empty data directory");
         }
         EtcdDataDirectoryWriter.Make(
-            FileDisk.Create(), Path.Combine(made.Staging, "member"), state, LogOf(member, state));
+            FileDisk.Create(), Path.Combine(made.Staging, "member"), state, LogOf(member, state), progress);
         made.Complete();
         return new ExportedMember(
             member.Id, member.Files.Wal.Metadata.ClusterId, member.Machine.Store.CurrentRevision, state.ClusterVersion,

@@ -56,6 +56,7 @@ public sealed class EtcdImporter
             return;
         IDisk disk = newDisk();
         var takeover = new EtcdImporter(StorageSizing.Fit(options, disk), handover, disk, time, log, cancellation);
+        using IDisposable? display = options.Progress is { } progress ? options.ImportObserver?.Show(progress) : null;
         // The files stay locked until they are renamed, so an etcd that starts meanwhile blocks on its database.
         using EtcdMemberFiles files = takeover.Make();
         // Windows cannot rename a directory with open files, so close them first. This is safe, because the rename also
@@ -102,6 +103,7 @@ public sealed class EtcdImporter
             LogDirectory = _handover.StagingLog,
             Faster = _options.Store,
             Wal = new WalOptions { SegmentBytes = _options.LogSegmentBytes },
+            Progress = _options.Progress,
         };
         if (last.Index == 0)
         {
@@ -110,22 +112,30 @@ public sealed class EtcdImporter
         }
         DataDirectoryBuilder.Make(_disk, _handover.Staging, made, files.Log.Metadata, Copy, _ => (hardState, entries));
 
-        StateImage Copy(IBackend backend) => state.ToImage(files.Database.CopyKeys(backend, bytes => Report(bytes, keys.Bytes)), last.Index, last.Term);
+        StateImage Copy(IBackend backend)
+        {
+            _options.Progress?.Begin("importing the keys", keys.Bytes);
+            long newest = files.Database.CopyKeys(backend, bytes => Report(bytes, keys.Bytes));
+            _options.Progress?.Report(keys.Bytes);
+            return state.ToImage(newest, last.Index, last.Term);
+        }
     }
 
     private void Finish()
     {
         string kept = _handover.Complete();
+        _options.Progress?.End();
         _log.Information(
             "imported etcd data in {Took}; the original files are in {Kept} and can be deleted",
             _time.GetElapsedTime(_started), kept);
+        _options.ImportObserver?.Imported(kept);
     }
 
     private EtcdMemberFiles Open()
     {
         string log = _handover.EtcdLog;
         if (_disk.DirectoryExists(log) && _disk.List(log).Any(EtcdWalReader.IsFile))
-            return EtcdMemberFiles.Open(_disk, _handover.Member, log);
+            return EtcdMemberFiles.Open(_disk, _handover.Member, log, _options.Progress);
         string database = Path.Combine(_handover.Member, "snap", "db");
         throw new DataDirectoryException(
             $"{_handover.Member} contains etcd files, but its log (*.wal) is not in {log}. "
@@ -190,7 +200,13 @@ public sealed class EtcdImporter
     /// </summary>
     private EtcdKeys Measure(EtcdMemberFiles files)
     {
-        EtcdKeys keys = files.Database.MeasureKeys(_ => _cancellation.ThrowIfCancellationRequested());
+        _options.Progress?.Begin("checking etcd's keys", files.DatabaseBytes);
+        EtcdKeys keys = files.Database.MeasureKeys(bytes =>
+        {
+            _cancellation.ThrowIfCancellationRequested();
+            _options.Progress?.Report(bytes);
+        });
+        _options.Progress?.Report(keys.Bytes);
         if (files.State.Index == 0 && keys.Count > 0)
         {
             throw new DataDirectoryException(
@@ -213,6 +229,7 @@ public sealed class EtcdImporter
     private void Report(long copied, long all)
     {
         _cancellation.ThrowIfCancellationRequested();
+        _options.Progress?.Report(copied);
         if (_time.GetElapsedTime(_reported) < s_reportInterval)
             return;
         _reported = _time.GetTimestamp();

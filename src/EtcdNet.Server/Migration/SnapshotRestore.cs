@@ -11,6 +11,7 @@ using EtcdNet.Storage;
 using EtcdNet.Storage.Bolt;
 using EtcdNet.Storage.Disk;
 using EtcdNet.Storage.Faster;
+using EtcdNet.Storage.Progress;
 using EtcdNet.Storage.Snapshots;
 using EtcdNet.Storage.WriteAhead;
 using Google.Protobuf;
@@ -34,7 +35,7 @@ public static class SnapshotRestore
     {
         // Put temporary files on the data directory's volume, which must have space for the data anyway. /tmp is often
         // small or read-only.
-        using SnapshotFile file = SnapshotInput.Open(plan.File, NearestExisting(plan.DataDirectory));
+        using SnapshotFile file = SnapshotInput.Open(plan.File, NearestExisting(plan.DataDirectory), plan.Progress);
         // Open the database first, so that a truncated file is reported as truncated and not as missing its checksum.
         _ = file.OpenDatabase();
         if (!plan.SkipHashCheck && file.IsPlainDatabase)
@@ -51,7 +52,13 @@ public static class SnapshotRestore
         var last = new EntryId(BootstrapTerm, (ulong)members.Length);
         MemberOptions options =
             StorageSizing.Fit(StoppedMember.OptionsOf(made.Staging, made.StagingLog), FileDisk.Create());
-        var files = new MemberFilesOptions { LogDirectory = made.StagingLog, Faster = options.Store, Wal = new WalOptions { SegmentBytes = options.LogSegmentBytes } };
+        var files = new MemberFilesOptions
+        {
+            LogDirectory = made.StagingLog,
+            Faster = options.Store,
+            Wal = new WalOptions { SegmentBytes = options.LogSegmentBytes },
+            Progress = plan.Progress,
+        };
         StateImage image = Make(made, files, identity, backend => Fill(backend, file, plan, members, last, options.LeaseTtlMin), members[0].Id);
         made.Complete();
         return new RestoredMember(identity.MemberId, identity.ClusterId, image.Revision, image.RecordCount);
@@ -81,7 +88,7 @@ public static class SnapshotRestore
 
     private static StateImage Fill(FasterBackend backend, SnapshotFile file, RestorePlan plan, Member[] members, EntryId last, long leaseTtlMin)
     {
-        var reader = new EtcdDatabaseReader(file.OpenDatabase());
+        var reader = new EtcdDatabaseReader(file.BeginPass("copying the keys"));
         EtcdState state = reader.ReadBackupState();
         state.RejectNewerSchema();
         long newest = reader.CopyKeys(backend);
@@ -91,7 +98,8 @@ public static class SnapshotRestore
             string backup = Path.GetExtension(plan.File) is ".gz" or ".zip"
                 ? Path.ChangeExtension(plan.File, null)
                 : plan.File;
-            (state, newest) = LogReplay.ReplayTo(backup, state, newest, backend, plan.ToRevision, leaseTtlMin);
+            (state, newest) =
+                LogReplay.ReplayTo(backup, state, newest, backend, plan.ToRevision, leaseTtlMin, plan.Progress);
         }
         ResetMembership(state.Small, members);
         if (state.Small.V2 is not { Unknown: false })
@@ -161,6 +169,9 @@ public sealed record RestorePlan
     /// The amount to add to the latest revision. All earlier revisions then count as compacted. 0 disables both.
     /// </summary>
     public long BumpRevision { get; init; }
+
+    /// <summary>Receives the progress; may be null.</summary>
+    public ProgressMeter? Progress { get; init; }
 }
 
 /// <summary>A summary of a restored member: its IDs, its latest revision and its number of key versions.</summary>

@@ -6,6 +6,7 @@ using EtcdNet.Server.Persistence;
 using EtcdNet.StateMachine;
 using EtcdNet.Storage;
 using EtcdNet.Storage.Disk;
+using EtcdNet.Storage.Progress;
 
 namespace EtcdNet.Server.Migration;
 
@@ -30,20 +31,17 @@ internal sealed class StoppedMember : IDisposable
     /// <summary>The member ID.</summary>
     public ulong Id => Files.Wal.Metadata.MemberId;
 
-    /// <summary>
-    /// The last index that is known to be committed. A single voter has committed every entry that it stored. For other
-    /// members, the commit index in the WAL may be stale.
-    /// </summary>
-    public ulong Committed => Configuration is { VotersOutgoing.Count: 0, Voters: [var only] } && only == Id
-        ? Files.Wal.LastIndex
-        : Math.Max(Files.Wal.HardState.Commit, Machine.ConsistentIndex);
+    /// <summary>The last index that is known to be committed.</summary>
+    public ulong Committed => MemberStorage.CommittedIndex(Files, Machine, Configuration);
 
     /// <summary>Opens and locks the member's data.</summary>
     /// <param name="dataDirectory">The value of --data-dir.</param>
     /// <param name="logDirectory">The value of --wal-dir, or null if the WAL is in the data directory.</param>
     /// <param name="disk">The disk that holds both directories.</param>
+    /// <param name="progress">Receives the progress; may be null.</param>
     /// <exception cref="DataDirectoryException">The member is missing or running, or its data is corrupt.</exception>
-    public static StoppedMember Open(string dataDirectory, string? logDirectory, IDisk disk)
+    public static StoppedMember Open(
+        string dataDirectory, string? logDirectory, IDisk disk, ProgressMeter? progress = null)
     {
         if (!DataDirectory.HasMember(disk, dataDirectory))
             throw new DataDirectoryException($"{dataDirectory} does not contain an EtcdNet member's data");
@@ -53,6 +51,7 @@ internal sealed class StoppedMember : IDisposable
             CatchUpEntries = options.CatchUpEntries,
             LogDirectory = options.LogDirectory,
             Faster = options.Store,
+            Progress = progress,
             Wal = new() { SegmentBytes = options.LogSegmentBytes },
         });
         try
@@ -79,14 +78,20 @@ internal sealed class StoppedMember : IDisposable
     /// <exception cref="DataDirectoryException">
     /// An entry cannot be applied, or the member is not part of the cluster at that index.
     /// </exception>
-    public void ApplyUpTo(ulong index)
+    public void ApplyUpTo(ulong index, ProgressMeter? progress = null)
     {
+        IEnumerable<Entry> entries =
+            Files.Contents.Entries.Where(entry => entry.Index > Machine.ConsistentIndex && entry.Index <= index);
+        progress?.Begin(WalReplayProgress.Phase, entries.Sum(static entry => (long)entry.Data.Length));
         try
         {
             LargeStackThread.Run(() =>
             {
-                foreach (Entry entry in Files.Contents.Entries.Where(entry => entry.Index > Machine.ConsistentIndex && entry.Index <= index))
+                foreach (Entry entry in entries)
+                {
                     Apply(entry);
+                    progress?.Add(entry.Data.Length);
+                }
             });
         }
         catch (Exception failure)

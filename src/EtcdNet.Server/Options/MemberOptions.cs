@@ -8,6 +8,7 @@ using EtcdNet.Server.Watch;
 using EtcdNet.StateMachine.Cluster;
 using EtcdNet.StateMachine.Mvcc;
 using EtcdNet.Storage.Faster;
+using EtcdNet.Storage.Progress;
 using EtcdNet.Storage.WriteAhead;
 using Serilog;
 
@@ -142,6 +143,12 @@ public sealed record MemberOptions
     /// Fetches the state from a peer if the local store is corrupted. If null, startup fails in that case.
     /// </summary>
     public IStateSource? States { get; init; }
+
+    /// <summary>Receives the progress of an import and of recovery; may be null.</summary>
+    public ProgressMeter? Progress { get; init; }
+
+    /// <summary>Shows <see cref="Progress"/> to a user during an import; may be null.</summary>
+    public IImportObserver? ImportObserver { get; init; }
 
     /// <summary>The plan for scheduled backups (<c>--backup-interval</c>); null disables them.</summary>
     public BackupPlan? Backups { get; init; }

@@ -45,6 +45,11 @@ internal sealed class MemberStorage : IStateStore, IDisposable
         UnappliedBytes = store.Contents.Entries.Where(entry => entry.Index > machine.ConsistentIndex).Sum(entry => (long)entry.Data.Length);
         Space = space;
         Configuration = ConfStateCodec.Decode(machine.ConfState);
+        if (options.Progress is { } progress)
+        {
+            ulong committed = CommittedIndex(store, machine, Configuration);
+            WalReplayProgress.Begin(progress, store.Contents.Entries, committed, () => machine.AppliedIndex);
+        }
         store.ForgetContents();
     }
 
@@ -103,6 +108,7 @@ internal sealed class MemberStorage : IStateStore, IDisposable
             SnapshotSources = options.States is { } others
                 ? new PeerStateRecovery(others, options, disk, time, log).SnapshotSources : null,
             Faster = options.Store,
+            Progress = options.Progress,
             Wal = new WalOptions { SegmentBytes = options.LogSegmentBytes, UnsafeNoSync = options.UnsafeNoSync, Observer = walObserver },
         };
         MemberFiles store = MemberFiles.Open(disk, options.DataDirectory, storeOptions);
@@ -125,6 +131,15 @@ internal sealed class MemberStorage : IStateStore, IDisposable
             throw;
         }
     }
+
+    /// <summary>
+    /// Returns the last index that is known to be committed. A single voter has committed every entry that it stored.
+    /// For other members, the commit index in the WAL may be stale.
+    /// </summary>
+    internal static ulong CommittedIndex(MemberFiles files, StateMachine.StateMachine machine, ConfState members) =>
+        members is { VotersOutgoing.Count: 0, Voters: [var only] } && only == files.Wal.Metadata.MemberId
+            ? files.Wal.LastIndex
+            : Math.Max(files.Wal.HardState.Commit, machine.ConsistentIndex);
 
     private static TokenFile OpenTokens(MemberFiles store, MemberOptions options, bool isNew, DateTimeOffset lastSign)
     {

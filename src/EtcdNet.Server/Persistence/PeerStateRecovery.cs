@@ -8,6 +8,7 @@ using EtcdNet.Storage;
 using EtcdNet.Storage.Checkpoints;
 using EtcdNet.Storage.Disk;
 using EtcdNet.Storage.Faster;
+using EtcdNet.Storage.Records;
 using EtcdNet.Storage.WriteAhead;
 using Serilog;
 
@@ -68,6 +69,7 @@ internal sealed class PeerStateRecovery(
     {
         _log.ForContext("peer-urls", Urls(givers)).ForContext("retry-after", pause).Warning(
             "this member cannot start without a snapshot; waiting for a peer to provide one");
+        options.Progress?.End();
         Task.Delay(pause, time, source.Stop).GetAwaiter().GetResult();
     }
 
@@ -76,9 +78,13 @@ internal sealed class PeerStateRecovery(
         giver.SentSnapshot = false;
         try
         {
+            options.Progress?.Begin("fetching a peer's state");
             using Stream stream = source.Open(self.MemberId, self.ClusterId, giver.Id, giver.Url);
-            StateImage image = StateStream.Read(StateStream.ReadOpening(stream), stream, backend, () => ThrowIfLowOnSpace(backend), RejectNewerSchema);
-            new StateMachine.StateMachine(backend, options.LeaseTtlMin, options.MaxLearners).Restore(image, backend);
+            StateImage image = StateStream.Read(
+                StateStream.ReadOpening(stream), stream, backend, () => ThrowIfLowOnSpace(backend), RejectNewerSchema,
+                options.Progress);
+            var records = new MeteredRecords(backend, backend.AppendedBytes, options.Progress);
+            new StateMachine.StateMachine(backend, options.LeaseTtlMin, options.MaxLearners).Restore(image, records);
             _log.ForContext("address", giver.Url).ForContext("index", image.AppliedIndex)
                 .ForContext("revision", image.Revision).Information(
                     "replaced the corrupted store with a peer's snapshot");

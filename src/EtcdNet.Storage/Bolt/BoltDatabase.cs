@@ -1,6 +1,7 @@
 using System.Buffers.Binary;
 using System.Text;
 using EtcdNet.Storage.Disk;
+using EtcdNet.Storage.Progress;
 
 namespace EtcdNet.Storage.Bolt;
 
@@ -35,6 +36,9 @@ public sealed class BoltDatabase
                 _buckets[Encoding.UTF8.GetString(page.Key(index).Span)] = page.Value(index).ToArray();
         }
     }
+
+    /// <summary>Receives the size of each node that is read. The caller begins the phases.</summary>
+    public ProgressMeter? Progress { get; init; }
 
     public IReadOnlyCollection<string> Buckets => _buckets.Keys;
 
@@ -155,6 +159,7 @@ public sealed class BoltDatabase
     {
         page.Accept(id, ReadBytes(id, page, out uint overflow).Length);
         _pageRead?.Invoke(id, overflow);
+        Progress?.Add((overflow + 1L) * _meta.PageBytes);
     }
 
     private ReadOnlySpan<byte> ReadBytes(ulong id, BoltPage page, out uint overflow)

@@ -32,6 +32,9 @@ public sealed class BoltFile : IDisposable
     /// <summary>The file size in bytes. Available once MeasureNext has returned false.</summary>
     public long Size { get; private set; }
 
+    /// <summary>The size of the pages that <see cref="MeasureNext"/> has counted so far.</summary>
+    public long MeasuredBytes => _measured.Bytes;
+
     /// <summary>
     /// Counts the pages for about the given number of further bytes, without writing them. Returns false when the
     /// entire file has been measured.

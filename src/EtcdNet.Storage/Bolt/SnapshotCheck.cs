@@ -22,14 +22,14 @@ public static class SnapshotCheck
         Try(problems, () => CheckPages(file, problems));
         // Checking the records on corrupt pages would only repeat the errors.
         if (problems.Count == before)
-            Try(problems, () => CheckRecords(file.OpenDatabase()));
+            Try(problems, () => CheckRecords(file.BeginPass("checking the records")));
         return problems;
     }
 
     private static void CheckPages(SnapshotFile file, List<string> problems)
     {
         var map = new BoltPageMap();
-        BoltDatabase database = file.OpenDatabase(map.Add);
+        BoltDatabase database = file.BeginPass("checking the pages", map.Add);
         int before = problems.Count;
         foreach (string bucket in database.Buckets)
         {
@@ -51,7 +51,9 @@ public static class SnapshotCheck
         EtcdState state = reader.ReadBackupState();
         state.RejectNewerSchema();
         var records = new DatabaseRecords(database);
-        new StateMachine.StateMachine(records, minLeaseTtl: 1).Import(state.ToImage(reader.MeasureKeys().Revision, state.Index, state.Term), records);
+        StateImage image = state.ToImage(reader.MeasureKeys().Revision, state.Index, state.Term);
+        database.Progress?.Begin("checking the keys", database.Size);
+        new StateMachine.StateMachine(records, minLeaseTtl: 1).Import(image, records);
     }
 
     private static void Try(List<string> problems, Action check, string where = "")

@@ -1,5 +1,6 @@
 using System.Security.Cryptography;
 using EtcdNet.Storage.Disk;
+using EtcdNet.Storage.Progress;
 
 namespace EtcdNet.Storage.Bolt;
 
@@ -18,6 +19,9 @@ public sealed class SnapshotFile : IDisposable
 
     private SnapshotFile(IDiskFile file, IDisposable @lock) => (_file, _lock) = (file, @lock);
 
+    /// <summary>Receives the progress of reading the file; may be null.</summary>
+    public ProgressMeter? Progress { get; set; }
+
     /// <summary>Whether the file ends with a SHA-256 trailer.</summary>
     public bool HasChecksum => _file.Length % SectorBytes == SHA256.HashSizeInBytes;
 
@@ -35,7 +39,19 @@ public sealed class SnapshotFile : IDisposable
     /// <summary>Opens the database in the file.</summary>
     /// <param name="pageRead">Called for each node that is read. See <see cref="BoltDatabase"/>.</param>
     /// <exception cref="InvalidDataException">The file is corrupt or is not a bbolt database.</exception>
-    public BoltDatabase OpenDatabase(Action<ulong, uint>? pageRead = null) => new(_file, pageRead);
+    public BoltDatabase OpenDatabase(Action<ulong, uint>? pageRead = null) =>
+        new(_file, pageRead) { Progress = Progress };
+
+    /// <summary>Opens the database for one pass over its pages, which is reported as a phase.</summary>
+    /// <param name="phase">The name of the phase.</param>
+    /// <param name="pageRead">Called for each node that is read.</param>
+    /// <exception cref="InvalidDataException">The file is corrupt or is not a bbolt database.</exception>
+    public BoltDatabase BeginPass(string phase, Action<ulong, uint>? pageRead = null)
+    {
+        BoltDatabase database = OpenDatabase(pageRead);
+        Progress?.Begin(phase, database.Size);
+        return database;
+    }
 
     /// <summary>Hashes the database and compares the result with the SHA-256 trailer.</summary>
     /// <exception cref="InvalidDataException">The trailer is missing or does not match.</exception>
@@ -52,6 +68,7 @@ public sealed class SnapshotFile : IDisposable
                 + "not complete pages followed by a SHA-256");
         }
         long content = _file.Length - SHA256.HashSizeInBytes;
+        Progress?.Begin("verifying the checksum", content);
         using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
         byte[] piece = new byte[ChunkBytes];
         for (long offset = 0; offset < content;)
@@ -61,6 +78,7 @@ public sealed class SnapshotFile : IDisposable
                 throw new InvalidDataException($"the file became shorter while it was read, at {offset} bytes");
             hash.AppendData(piece, 0, read);
             offset += read;
+            Progress?.Report(offset);
         }
         Span<byte> expected = stackalloc byte[SHA256.HashSizeInBytes];
         _file.Read(content, expected);

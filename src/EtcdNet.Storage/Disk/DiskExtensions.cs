@@ -19,6 +19,18 @@ public static class DiskExtensions
     private static readonly TimeSpan s_pause = TimeSpan.FromMilliseconds(1);
     private static readonly TimeSpan s_idle = TimeSpan.FromMicroseconds(50);
 
+    /// <summary>Returns the sum of the lengths of files.</summary>
+    public static long TotalLength(this IDisk disk, IEnumerable<string> paths)
+    {
+        long total = 0;
+        foreach (string path in paths)
+        {
+            using IDiskFile file = disk.Open(path, DiskOpenMode.Read);
+            total += file.Length;
+        }
+        return total;
+    }
+
     /// <summary>
     /// Atomically and durably replaces a file: writes a temporary file, syncs it, renames it and syncs the directory.
     /// </summary>

@@ -3,6 +3,7 @@ using EtcdNet.Protocol.Raftpb;
 using EtcdNet.StateMachine;
 using EtcdNet.Storage.Bolt;
 using EtcdNet.Storage.Disk;
+using EtcdNet.Storage.Progress;
 using EtcdNet.Storage.WriteAhead;
 using Google.Protobuf;
 using Entry = EtcdNet.Raft.Entry;
@@ -25,32 +26,37 @@ public static class EtcdDataDirectoryWriter
     /// <param name="member">The directory to create. It must not exist.</param>
     /// <param name="state">The member's state.</param>
     /// <param name="log">The contents of the member's WAL.</param>
-    public static void Make(IDisk disk, string member, PinnedState state, EtcdLog log)
+    /// <param name="progress">Receives the progress; may be null.</param>
+    public static void Make(IDisk disk, string member, PinnedState state, EtcdLog log, ProgressMeter? progress = null)
     {
         string snap = Path.Combine(member, "snap");
         string wal = Path.Combine(member, "wal");
         foreach (string directory in new[] { member, snap, wal })
             disk.CreateDirectoryDurably(directory);
         ConfState configuration = ConfState.Parser.ParseFrom(state.ConfState.Span);
-        WriteDatabase(disk, Path.Combine(snap, "db"), state);
+        WriteDatabase(disk, Path.Combine(snap, "db"), state, progress);
+        progress?.Begin("writing the WAL");
         WriteSnapshot(disk, snap, state, log.Begin, configuration);
         EtcdWalWriter.Write(disk, wal, log.Metadata, log.Begin, configuration, log.State, log.Entries);
         disk.SyncDirectory(snap);
         disk.SyncDirectory(wal);
     }
 
-    private static void WriteDatabase(IDisk disk, string path, PinnedState state)
+    private static void WriteDatabase(IDisk disk, string path, PinnedState state, ProgressMeter? progress)
     {
         using BoltFile database = EtcdDatabase.Of(state);
+        progress?.Begin("measuring the database");
         while (database.MeasureNext(ChunkBytes))
-        {
-        }
+            progress?.Report(database.MeasuredBytes);
+        progress?.Report(database.Size);
+        progress?.Begin("writing the database", database.Size);
         using IDiskFile file = disk.Open(path, DiskOpenMode.Create);
         long written = 0;
         for (ReadOnlyMemory<byte> piece = database.WriteNext(ChunkBytes); !piece.IsEmpty; piece = database.WriteNext(ChunkBytes))
         {
             file.Write(written, piece.Span);
             written += piece.Length;
+            progress?.Report(written);
         }
         file.Sync();
     }

@@ -1,6 +1,7 @@
 using EtcdNet.Raft;
 using EtcdNet.Storage.Bolt;
 using EtcdNet.Storage.Disk;
+using EtcdNet.Storage.Progress;
 using EtcdNet.Storage.WriteAhead;
 
 namespace EtcdNet.Storage.Etcd;
@@ -25,10 +26,10 @@ public sealed class EtcdMemberFiles : IDisposable
     private readonly IDisposable _lock;
     private IDiskFile _file;
 
-    private EtcdMemberFiles(IDisk disk, string snap, string logDirectory, IDisposable @lock)
+    private EtcdMemberFiles(IDisk disk, string snap, string logDirectory, IDisposable @lock, ProgressMeter? progress)
     {
         (_disk, _snap, _lock) = (disk, snap, @lock);
-        _log = new EtcdWalReader(disk, logDirectory);
+        _log = new EtcdWalReader(disk, logDirectory) { Progress = progress };
         Log = _log.Summarize();
         (_file, Database, State) = Read(disk, Path.Combine(snap, DatabaseName));
     }
@@ -49,11 +50,12 @@ public sealed class EtcdMemberFiles : IDisposable
     /// <param name="disk">The file system.</param>
     /// <param name="member">The directory <c>data-dir/member</c>.</param>
     /// <param name="logDirectory">The directory of the WAL files.</param>
+    /// <param name="progress">Receives the progress; may be null.</param>
     /// <exception cref="DataDirectoryException">
     /// etcd is running, or the files are missing, corrupt or inconsistent.
     /// </exception>
     /// <exception cref="WalCorruptedException">The WAL is corrupt.</exception>
-    public static EtcdMemberFiles Open(IDisk disk, string member, string logDirectory)
+    public static EtcdMemberFiles Open(IDisk disk, string member, string logDirectory, ProgressMeter? progress = null)
     {
         string snap = Path.Combine(member, "snap");
         string database = Path.Combine(snap, DatabaseName);
@@ -67,7 +69,7 @@ public sealed class EtcdMemberFiles : IDisposable
             // With --wal-dir, the WAL may belong to another etcd that is running.
             if (disk.List(logDirectory).Where(EtcdWalReader.IsFile).Select(name => Path.Combine(logDirectory, name)).FirstOrDefault(disk.HasRecordLock) is { } inUse)
                 throw new DataDirectoryException($"{inUse} is in use: stop the etcd whose log it is, and start again. Nothing was changed");
-            files = new EtcdMemberFiles(disk, snap, logDirectory, @lock);
+            files = new EtcdMemberFiles(disk, snap, logDirectory, @lock, progress);
             files.FitToLog();
             return files;
         }

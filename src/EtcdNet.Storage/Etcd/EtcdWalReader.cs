@@ -4,6 +4,7 @@ using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Wire;
 using EtcdNet.Raft;
 using EtcdNet.Storage.Disk;
+using EtcdNet.Storage.Progress;
 using EtcdNet.Storage.WriteAhead;
 using Google.Protobuf;
 using RaftEntry = EtcdNet.Protocol.Raftpb.Entry;
@@ -37,6 +38,9 @@ public sealed class EtcdWalReader
                 throw new DataDirectoryException($"the log of etcd in {directory} has a gap: {_files[i].Name} follows {_files[i - 1].Name}. {RecoveryHints.Text}");
         }
     }
+
+    /// <summary>Receives the progress of each pass over the WAL; may be null.</summary>
+    public ProgressMeter? Progress { get; init; }
 
     /// <summary>
     /// Returns whether a name is an etcd WAL file name: a sequence number and a first index, each in 16 hexadecimal
@@ -134,7 +138,8 @@ public sealed class EtcdWalReader
         return entries;
     }
 
-    private EtcdWalRecords RecordsFrom(int file) => new(_disk, [.. _files.Skip(file).Select(known => Path.Combine(_directory, known.Name))]);
+    private EtcdWalRecords RecordsFrom(int file) =>
+        new(_disk, [.. _files.Skip(file).Select(known => Path.Combine(_directory, known.Name))], Progress);
 
     private static ulong ParseHex(string name, int from) =>
         ulong.Parse(name.AsSpan(from, HexDigits), NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture);

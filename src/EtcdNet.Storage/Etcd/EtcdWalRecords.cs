@@ -3,6 +3,7 @@ using EtcdNet.Protocol.Walpb;
 using EtcdNet.Protocol.Wire;
 using EtcdNet.StateMachine;
 using EtcdNet.Storage.Disk;
+using EtcdNet.Storage.Progress;
 using EtcdNet.Storage.WriteAhead;
 
 namespace EtcdNet.Storage.Etcd;
@@ -24,7 +25,8 @@ internal enum EtcdWalRecordType
 /// </summary>
 /// <param name="disk">The file system.</param>
 /// <param name="paths">Consecutive WAL files.</param>
-internal sealed class EtcdWalRecords(IDisk disk, IReadOnlyList<string> paths)
+    /// <param name="progress">Receives the progress; may be null.</param>
+internal sealed class EtcdWalRecords(IDisk disk, IReadOnlyList<string> paths, ProgressMeter? progress = null)
 {
     private const int FrameBytes = sizeof(long);
     private const int SectorBytes = 512;
@@ -50,6 +52,7 @@ internal sealed class EtcdWalRecords(IDisk disk, IReadOnlyList<string> paths)
     /// <exception cref="WalCorruptedException">A record is corrupt.</exception>
     internal void Visit(Visitor visitor)
     {
+        progress?.Begin("reading etcd's WAL", disk.TotalLength(paths));
         using var window = new WalSegmentWindow();
         for (int i = 0; i < paths.Count; i++)
         {
@@ -61,6 +64,7 @@ internal sealed class EtcdWalRecords(IDisk disk, IReadOnlyList<string> paths)
             {
                 visitor(record.Type, record.Data);
                 _offset += record.FrameBytes;
+                progress?.Add(record.FrameBytes);
             }
         }
     }

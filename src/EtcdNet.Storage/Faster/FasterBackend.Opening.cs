@@ -1,5 +1,7 @@
 using EtcdNet.Storage.Checkpoints;
 using EtcdNet.Storage.Disk;
+using EtcdNet.Storage.Progress;
+using EtcdNet.Storage.Records;
 using FASTER.core;
 
 namespace EtcdNet.Storage.Faster;
@@ -32,7 +34,8 @@ public sealed partial class FasterBackend
     /// <see cref="StateMachine.StateImage"/>.
     /// </summary>
     /// <exception cref="StoreCorruptedException">The store is corrupt. Try an older checkpoint.</exception>
-    public static FasterBackend Recover(IDisk disk, Checkpoint checkpoint, FasterOptions? options = null)
+    public static FasterBackend Recover(
+        IDisk disk, Checkpoint checkpoint, FasterOptions? options = null, ProgressMeter? progress = null)
     {
         options = (options ?? new FasterOptions()) with { PageBits = checkpoint.PageBits, SegmentBits = checkpoint.SegmentBits };
         options = options with { MemoryBits = Math.Max(options.MemoryBits, options.PageBits + 2) };
@@ -44,7 +47,8 @@ public sealed partial class FasterBackend
         {
             device.DropCacheAfter(checkpoint.TailAddress);
             var verifier = new StoreVerifier(device, checkpoint.PageBits, checkpoint.BeginAddress);
-            CompareSums(device, checkpoint, verifier.Extend(checkpoint.BeginAddress, checkpoint.TailAddress, learn: true));
+            uint[] sums = verifier.Extend(checkpoint.BeginAddress, checkpoint.TailAddress, learn: true, progress);
+            CompareSums(device, checkpoint, sums);
             var index = new RecordIndex();
             var totals = new HybridLogTotals();
             // Recover FASTER in the background. The caller can scan the records without it in the meantime.
@@ -55,7 +59,9 @@ public sealed partial class FasterBackend
             {
                 _verifier = verifier,
             };
-            backend.RecoveredRecords = new StoreFileRecords(device, checkpoint, backend);
+            backend.RecoveredRecords = new MeteredRecords(
+                new StoreFileRecords(device, checkpoint, backend), checkpoint.TailAddress - checkpoint.BeginAddress,
+                progress);
             return backend;
         }
         catch

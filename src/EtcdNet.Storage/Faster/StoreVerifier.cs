@@ -1,4 +1,5 @@
 using EtcdNet.StateMachine;
+using EtcdNet.Storage.Progress;
 
 namespace EtcdNet.Storage.Faster;
 
@@ -35,12 +36,18 @@ internal sealed class StoreVerifier
     /// <param name="begin">The store's begin address.</param>
     /// <param name="tail">The address at which to stop.</param>
     /// <param name="learn">True at startup, to register the sectors' checksums with the device.</param>
+    /// <param name="progress">Receives the progress; may be null.</param>
     /// <returns>One checksum per page.</returns>
     /// <exception cref="StoreCorruptedException">A record is corrupt or a file ends too early.</exception>
-    internal uint[] Extend(long begin, long tail, bool learn = false)
+    internal uint[] Extend(long begin, long tail, bool learn = false, ProgressMeter? progress = null)
     {
+        long start = _until;
+        progress?.Begin("verifying the store", tail - start);
         while (_until < tail)
+        {
             Advance(tail, learn);
+            progress?.Report(_until - start);
+        }
         int over = (int)Math.Min((begin >> _pageBits) - _firstPage, _checksums.Count);
         _checksums.RemoveRange(0, over);
         _firstPage += over;

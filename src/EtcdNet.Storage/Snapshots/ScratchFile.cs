@@ -1,5 +1,6 @@
 using EtcdNet.Storage.Bolt;
 using EtcdNet.Storage.Disk;
+using EtcdNet.Storage.Progress;
 
 namespace EtcdNet.Storage.Snapshots;
 
@@ -33,9 +34,11 @@ internal static class ScratchFile
     /// <param name="subject">How error messages refer to the stream.</param>
     /// <param name="directory">Where to create the file.</param>
     /// <param name="outerBytes">The size of the archive that the stream comes from; null for a pipe.</param>
+    /// <param name="progress">Receives the progress; may be null.</param>
     /// <exception cref="InvalidDataException">The content is unsupported, truncated or implausibly large.</exception>
     /// <exception cref="IOException">The directory is not writable or has too little free space.</exception>
-    public static FileStream Copy(byte[] head, Stream rest, string subject, string directory, long? outerBytes)
+    public static FileStream Copy(
+        byte[] head, Stream rest, string subject, string directory, long? outerBytes, ProgressMeter? progress)
     {
         bool isDatabase = SnapshotFormats.Identify(head, subject) == SnapshotFormat.Database;
         double declared = isDatabase ? BoltMeta.DeclaredBytes(head)!.Value : 0;
@@ -50,6 +53,7 @@ internal static class ScratchFile
             long available = (long)(FileDisk.Create().FreeBytes(directory) * FreeSpaceShare);
             byte[] buffer = new byte[SnapshotFormats.HeadBytes];
             long total = 0;
+            progress?.Begin(outerBytes is null ? "reading the input" : "decompressing", (long)declared);
             for (ReadOnlySpan<byte> chunk = head; !chunk.IsEmpty; chunk = buffer.AsSpan(0, rest.Read(buffer)))
             {
                 total += chunk.Length;
@@ -61,6 +65,7 @@ internal static class ScratchFile
                         + $"snapshot: it needs at least {Math.Max(total, declared):f0} bytes, {available} are usable");
                 }
                 file.Write(chunk);
+                progress?.Report(total);
             }
             return total >= declared ? file : throw new InvalidDataException(
                 $"{subject} is truncated: it ends after {total} bytes, but the database has {declared:f0}");

@@ -1,5 +1,6 @@
 using System.IO.Compression;
 using EtcdNet.Storage.Bolt;
+using EtcdNet.Storage.Progress;
 
 namespace EtcdNet.Storage.Snapshots;
 
@@ -15,15 +16,16 @@ public static class SnapshotInput
     /// <summary>Opens a snapshot.</summary>
     /// <param name="path">A path, or <c>-</c> for standard input.</param>
     /// <param name="scratchDirectory">An existing directory for temporary files.</param>
+    /// <param name="progress">Receives the progress of this call and of reading the result; may be null.</param>
     /// <exception cref="InvalidDataException">The input is empty, truncated, damaged or not a snapshot.</exception>
     /// <exception cref="IOException">The input cannot be read, or the scratch directory is too small.</exception>
-    public static SnapshotFile Open(string path, string scratchDirectory)
+    public static SnapshotFile Open(string path, string scratchDirectory, ProgressMeter? progress = null)
     {
         // /dev/stdin cannot be reopened if it is a socket or belongs to another user.
         if (path is not ("-" or "/dev/stdin"))
-            return Open(SnapshotFile.OpenLocked(path), path, scratchDirectory);
+            return Open(SnapshotFile.OpenLocked(path), path, scratchDirectory, progress);
         return Console.IsInputRedirected
-            ? Open(Console.OpenStandardInput(), path, scratchDirectory)
+            ? Open(Console.OpenStandardInput(), path, scratchDirectory, progress)
             : throw new IOException("standard input is a terminal; pipe a snapshot into this command, or name a file");
     }
 
@@ -31,10 +33,11 @@ public static class SnapshotInput
     /// <param name="source">The input.</param>
     /// <param name="name">The name of the input in I/O errors.</param>
     /// <param name="scratchDirectory">An existing directory for temporary files.</param>
-    public static SnapshotFile Open(Stream source, string name, string scratchDirectory)
+    /// <param name="progress">Receives the progress; may be null.</param>
+    public static SnapshotFile Open(Stream source, string name, string scratchDirectory, ProgressMeter? progress = null)
     {
         string subject = "the file";
-        FileStream file = MakeSeekable(source, subject, scratchDirectory);
+        FileStream file = MakeSeekable(source, subject, scratchDirectory, progress);
         try
         {
             for (int layer = 0; ; layer++)
@@ -42,15 +45,19 @@ public static class SnapshotInput
                 file.Position = 0;
                 SnapshotFormat format = SnapshotFormats.Identify(ScratchFile.ReadHead(file), subject);
                 if (format == SnapshotFormat.Database)
-                    return SnapshotFile.Of(file, name);
+                {
+                    SnapshotFile snapshot = SnapshotFile.Of(file, name);
+                    snapshot.Progress = progress;
+                    return snapshot;
+                }
                 if (layer == LayersMax)
                     throw new InvalidDataException($"the file is compressed more than {LayersMax} times");
                 file.Position = 0;
                 using FileStream outer = file;
                 subject = format == SnapshotFormat.Gzip ? "the content of the gzip file" : "the zipped file";
                 file = format == SnapshotFormat.Gzip
-                    ? Gunzip(outer, subject, scratchDirectory)
-                    : ZipSnapshot.Extract(outer, subject, scratchDirectory);
+                    ? Gunzip(outer, subject, scratchDirectory, progress)
+                    : ZipSnapshot.Extract(outer, subject, scratchDirectory, progress);
             }
         }
         catch
@@ -60,15 +67,19 @@ public static class SnapshotInput
         }
     }
 
-    private static FileStream MakeSeekable(Stream source, string subject, string scratchDirectory)
+    private static FileStream MakeSeekable(
+        Stream source, string subject, string scratchDirectory, ProgressMeter? progress)
     {
         if (source is FileStream { CanSeek: true } file)
             return file;
         using (source)
-            return ScratchFile.Copy(ScratchFile.ReadHead(source), source, subject, scratchDirectory, outerBytes: null);
+        {
+            byte[] head = ScratchFile.ReadHead(source);
+            return ScratchFile.Copy(head, source, subject, scratchDirectory, outerBytes: null, progress);
+        }
     }
 
-    private static FileStream Gunzip(FileStream file, string subject, string scratchDirectory)
+    private static FileStream Gunzip(FileStream file, string subject, string scratchDirectory, ProgressMeter? progress)
     {
         using var content = new DecompressedStream(
             new GZipStream(file, CompressionMode.Decompress, leaveOpen: true), "the gzip data");
@@ -77,6 +88,6 @@ public static class SnapshotInput
         // content was read, truncation is detected later from the database's size.
         if (head.Length == 0)
             throw new InvalidDataException("the gzip file is truncated, or its content is empty");
-        return ScratchFile.Copy(head, content, subject, scratchDirectory, file.Length);
+        return ScratchFile.Copy(head, content, subject, scratchDirectory, file.Length, progress);
     }
 }

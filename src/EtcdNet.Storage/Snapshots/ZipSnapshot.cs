@@ -1,4 +1,5 @@
 using System.IO.Compression;
+using EtcdNet.Storage.Progress;
 
 namespace EtcdNet.Storage.Snapshots;
 
@@ -10,12 +11,13 @@ internal static class ZipSnapshot
 
     /// <summary>Extracts the archive's only file, or the only one whose content can be a snapshot.</summary>
     /// <exception cref="InvalidDataException">It is damaged, or does not hold exactly one snapshot.</exception>
-    public static FileStream Extract(FileStream file, string subject, string scratchDirectory)
+    public static FileStream Extract(FileStream file, string subject, string scratchDirectory, ProgressMeter? progress)
     {
         using ZipArchive archive = Parse(() => new ZipArchive(file, ZipArchiveMode.Read, leaveOpen: true));
         ZipArchiveEntry[] files = [.. Parse(() => archive.Entries).Where(IsUserFile)];
         using Stream content = Open(files is [var only] ? only : Choose(files));
-        return ScratchFile.Copy(ScratchFile.ReadHead(content), content, subject, scratchDirectory, file.Length);
+        byte[] head = ScratchFile.ReadHead(content);
+        return ScratchFile.Copy(head, content, subject, scratchDirectory, file.Length, progress);
     }
 
     /// <summary>Excludes directories and the metadata that macOS adds.</summary>

@@ -1,5 +1,6 @@
 using EtcdNet.Raft;
 using EtcdNet.Storage.Disk;
+using EtcdNet.Storage.Progress;
 
 namespace EtcdNet.Storage.WriteAhead;
 
@@ -26,6 +27,9 @@ internal sealed class WalReader(IDisk disk, string directory, ulong fromIndex)
 
     /// <summary>The approximate size limit for the cached entries up to <c>AppliedIndex</c>.</summary>
     internal long AppliedBytesMax { get; init; } = long.MaxValue;
+
+    /// <summary>Receives the progress of <see cref="ReadAll"/>; may be null.</summary>
+    internal ProgressMeter? Progress { get; init; }
 
     internal List<WalSegmentFile> Segments { get; } = [];
 
@@ -59,6 +63,7 @@ internal sealed class WalReader(IDisk disk, string directory, ulong fromIndex)
         _last = Segments[0].FirstIndex - 1;
         Index.Reset(_last);
         (WalSegmentHeader Header, string Name)? previous = null;
+        Progress?.Begin("reading the WAL", disk.TotalLength(Segments.Select(s => Path.Combine(directory, s.Name))));
         using var window = new WalSegmentWindow();
         for (int i = 0; i < Segments.Count; i++)
         {
@@ -174,6 +179,7 @@ internal sealed class WalReader(IDisk disk, string directory, ulong fromIndex)
             if (next is null)
                 _unsyncedTail.Add(offset, frame);
             offset += frame.Length;
+            Progress?.Add(frame.Length);
         }
 
         if (next is { } follower)

@@ -3,6 +3,7 @@ using System.Buffers.Binary;
 using EtcdNet.StateMachine;
 using EtcdNet.StateMachine.Mvcc;
 using EtcdNet.Storage;
+using EtcdNet.Storage.Progress;
 
 namespace EtcdNet.Server.Consensus.Snapshots;
 
@@ -70,9 +71,12 @@ internal static class StateStream
     /// <param name="backend">The destination.</param>
     /// <param name="more">Called about once per MiB; may throw to abort.</param>
     /// <param name="begun">Called with the image before the records are read; may throw to abort.</param>
+    /// <param name="progress">Receives the size of each record; may be null.</param>
     /// <exception cref="InvalidDataException">The stream is not a snapshot, or is corrupted.</exception>
     /// <exception cref="EndOfStreamException">The stream is truncated.</exception>
-    public static StateImage Read(ReadOnlySpan<byte> opening, Stream stream, IBackend backend, Action? more = null, Action<StateImage>? begun = null)
+    public static StateImage Read(
+        ReadOnlySpan<byte> opening, Stream stream, IBackend backend, Action? more = null,
+        Action<StateImage>? begun = null, ProgressMeter? progress = null)
     {
         long sinceCheck = BytesPerCheck;
         StateImage image = ReadHead(opening, stream);
@@ -99,6 +103,7 @@ internal static class StateStream
                 }
                 stream.ReadExactly(bytes, 0, length);
                 var revision = new Revision(main, BinaryPrimitives.ReadInt32LittleEndian(header.AsSpan(8)));
+                progress?.Add(length + RecordHeaderBytes);
                 sinceCheck += length + RecordHeaderBytes;
                 if (sinceCheck >= BytesPerCheck)
                 {

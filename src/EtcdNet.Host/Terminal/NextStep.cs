@@ -1,0 +1,22 @@
+namespace EtcdNet.Host.Terminal;
+
+/// <summary>Tells a user at a terminal what to do after a command. Pipes and files get nothing.</summary>
+internal static class NextStep
+{
+    /// <summary>Writes the advice if the stream is a terminal.</summary>
+    public static void Write(TerminalStream stream, string advice)
+    {
+        if (stream.IsTerminal)
+            stream.WriteLine(new Cell("Next: ", Tone.Good), advice);
+    }
+
+    /// <summary>Quotes an argument if necessary, so that a suggested command can be pasted into a shell.</summary>
+    public static string Quote(string argument)
+    {
+        string plain = OperatingSystem.IsWindows() ? "-_./:\\" : "-_./:";
+        if (argument.Length > 0 && argument.All(c => char.IsAsciiLetterOrDigit(c) || plain.Contains(c)))
+            return argument;
+        string quote = OperatingSystem.IsWindows() ? "''" : @"'\''";
+        return $"'{argument.Replace("'", quote, StringComparison.Ordinal)}'";
+    }
+}
