@@ -16,14 +16,19 @@ internal static class LocalClusterCommand
 
     public static Command Definition { get; } = new("local-cluster", "", """
         Runs a cluster on this machine for development: each member is a process listening on 127.0.0.1.
-        Prints how to connect, and reports members that exit. Ctrl+C or SIGTERM stops them all; the next start continues with the same data. The server's variables
-        (ETCD_NAME and so on) are not passed to the members.
+        Prints how to connect, and reports members that exit. Ctrl+C or SIGTERM stops them all; the next start
+        continues with the same data. While it runs, type status, stop 2, kill leader, start 2, restart 2, help or quit.
+        Server flags after -- apply to every member, for example: etcdnet local-cluster -- --log-level debug
+        Relative paths in them start at the cluster's directory. ETCD_* variables are not passed to the members.
         """,
     [
         Command.Flag("data-dir", FlagKind.Text, "local-cluster.etcdnet", "Directory for the data and logs of all members."),
         Command.Flag("members", FlagKind.UInt, "3", $"Number of members of a new cluster, at most {MembersMax}."),
         Command.Flag("port", FlagKind.UInt, "0", $"First port of a new cluster, which uses two per member (0: the first free ones from {LocalPorts.Usual} on)."),
-    ], RunAsync);
+    ], RunAsync)
+    {
+        TakesTrailingArguments = true,
+    };
 
     private static async Task<int> RunAsync(CommandCall call)
     {
@@ -31,10 +36,29 @@ internal static class LocalClusterCommand
         int? port = call.Flags.Text("port") == "0" ? null : InRange(call.Flags, "port", 1, IPEndPoint.MaxPort - (2 * MembersMax));
         if (call.Flags.Text("data-dir").Length == 0)
             throw new ConfigurationException("--data-dir is empty", exitCode: 2);
+        bool hasConsole = MemberFlags.Read(call.Words).Bool("etcdnet-console");
         var folder = new LocalClusterFolder(call.Flags.Text("data-dir"));
-        IReadOnlyList<LocalMember> members = folder.Open(count, port);
+        IReadOnlyList<LocalMember> members = Open(folder, count, port);
         using var signals = new ShutdownSignals();
-        return await new LocalClusterRun(folder.Path, members, Checks(members), call.Terminal).RunAsync(signals.Token).ConfigureAwait(false);
+        var run = new LocalClusterRun(folder.Path, members, Checks(members), call.Terminal)
+        {
+            ServerFlags = call.Words,
+            HasConsole = hasConsole,
+        };
+        return await run.RunAsync(signals.Token).ConfigureAwait(false);
+    }
+
+    private static IReadOnlyList<LocalMember> Open(LocalClusterFolder folder, int? count, int? port)
+    {
+        try
+        {
+            return folder.Open(count, port);
+        }
+        catch (InvalidDataException error)
+        {
+            // The runner would attribute this error to the first argument, which is a server flag here.
+            throw new IOException(error.Message, error);
+        }
     }
 
     /// <summary>Returns a function that checks a member as <c>etcdnet health</c> does.</summary>

@@ -12,33 +12,33 @@ internal sealed class LocalMemberProcess : IDisposable
     private const string ServerVariables = "ETCD_";
     private readonly Process _process;
 
-    private LocalMemberProcess(LocalMember member, Process process)
-    {
-        Member = member;
-        _process = process;
-    }
-
-    public LocalMember Member { get; }
+    private LocalMemberProcess(Process process) => _process = process;
 
     /// <summary>The process ID.</summary>
     public int Id => _process.Id;
 
-    /// <summary>Whether the process is still running.</summary>
-    public bool Runs => !_process.HasExited;
-
     /// <summary>Starts the process in the cluster's directory.</summary>
-    public static LocalMemberProcess Start(LocalMember member, string folder, IEnumerable<LocalMember> cluster)
+    public static LocalMemberProcess Start(string folder, IEnumerable<string> flags)
     {
         (string program, string[] before) = ThisProgram();
-        var start = new ProcessStartInfo(program, [.. before, .. member.Flags(cluster)]) { WorkingDirectory = folder, RedirectStandardInput = true };
+        var start = new ProcessStartInfo(program, [.. before, .. flags])
+        {
+            WorkingDirectory = folder,
+            RedirectStandardInput = true,
+            // A server writes to standard output only if that is a terminal, so nothing needs to read this pipe.
+            RedirectStandardOutput = true,
+        };
         foreach (string variable in start.Environment.Keys.Where(static name => name.StartsWith(ServerVariables, StringComparison.Ordinal)).ToArray())
             start.Environment.Remove(variable);
         start.Environment[ShutdownSignals.ParentVariable] = "true";
-        return new LocalMemberProcess(member, Process.Start(start)!);
+        return new LocalMemberProcess(Process.Start(start)!);
     }
 
     /// <summary>Requests a graceful shutdown.</summary>
     public void Stop() => _process.StandardInput.Close();
+
+    /// <summary>Ends the process immediately.</summary>
+    public void Kill() => _process.Kill();
 
     /// <summary>Waits for the process to exit and returns its exit code.</summary>
     public async Task<int> EndAsync()
