@@ -1,4 +1,5 @@
 using EtcdNet.Hosting.Configuration.Options;
+using EtcdNet.Hosting.Platform;
 using EtcdNet.Server.Options;
 using EtcdNet.Storage.Progress;
 
@@ -13,16 +14,23 @@ internal sealed class ImportProgress(EtcdOptions options, IReadOnlyDictionary<st
     : IImportObserver
 {
     /// <inheritdoc/>
-    public IDisposable? Show(ProgressMeter progress) => new ProgressDisplay(Output(), progress, TimeProvider.System);
+    public IDisposable? Show(ProgressMeter progress) => new ProgressDisplay(Output, progress, TimeProvider.System);
 
     /// <inheritdoc/>
     public void Imported(string originalFiles) => NextStep.Write(
-        Output(), $"check the imported data with 'etcdnet status', then delete etcd's files in {originalFiles}");
+        Output, $"check the imported data with 'etcdnet status', then delete etcd's files in {originalFiles}");
 
-    private TerminalStream Output()
+    private TerminalStream Output => field ??= OpenOutput();
+
+    private TerminalStream OpenOutput()
     {
-        TerminalStream output = TerminalStream.Detect(Console.Out, Console.IsOutputRedirected, environment);
-        return options.LogOutputs.Any(IsTerminal) ? output with { IsDumb = true, HasColor = false } : output;
+        if (Console.IsOutputRedirected)
+            return new TerminalStream(TextWriter.Null);
+        var writer = new StreamWriter(StandardStream.OpenOutput()) { AutoFlush = true };
+        // Detection can send an escape sequence to the terminal, so it is skipped if the log goes there.
+        return options.LogOutputs.Any(IsTerminal)
+            ? new TerminalStream(writer, IsTerminal: true) { IsDumb = true }
+            : TerminalStream.Detect(writer, isRedirected: false, environment);
     }
 
     private static bool IsTerminal(string logOutput) => logOutput is "default" or "stderr"

@@ -58,8 +58,7 @@ public sealed class ProgressTests : IDisposable
         await terminal.Input.WriteAsync('\u0003');
         Assert.Equal(0, (await terminal.FinishAsync(s_limit)).ExitCode);
         AssertShows(string.Join('\n', lines), "Reading etcd's WAL", "Importing the keys", "Next: ");
-        // The runtime may initialize the terminal before the first line.
-        Assert.All(lines.Skip(1).Where(static line => line.Contains('{')), AssertIsJson);
+        Assert.All(lines.Where(static line => line.Contains('{')), AssertIsJson);
     }
 
     private static async Task<string> OnTerminalAsync(string term, params string[] arguments)
