@@ -6,6 +6,7 @@ using EtcdNet.Server.Consensus;
 using EtcdNet.Server.Consensus.Loop;
 using EtcdNet.Server.Consensus.Peers;
 using EtcdNet.Server.Corruption;
+using EtcdNet.Server.Inspection;
 using EtcdNet.Server.Leases;
 using EtcdNet.Server.Locks;
 using EtcdNet.Server.Membership;
@@ -77,6 +78,7 @@ internal sealed class MemberComponents : IDisposable
             simple.Remember(new TokenPersistence(kept, machine.ConsistentIndex, () => machine.Auth.View.Revision));
         machine.Auth.Observer = _tokens as IAuthObserver;
         Guard = new AuthGuard(machine.Auth, machine.Leases, _tokens);
+        Keys = new KeyInspector(machine, core, Guard);
         _passwords = new Passwords(options.BcryptCost);
         if (options.Root is { } root)
             RootUserBootstrap = new RootUserBootstrap(root, machine, core.Proposer, core.Reads, _passwords, time, log);
@@ -111,6 +113,8 @@ internal sealed class MemberComponents : IDisposable
 
     public AuthGuard Guard { get; }
 
+    public KeyInspector Keys { get; }
+
     /// <summary>Creates the root user of a new cluster; null if none is configured.</summary>
     public RootUserBootstrap? RootUserBootstrap { get; }
 
@@ -136,6 +140,7 @@ internal sealed class MemberComponents : IDisposable
         if (_isStopped)
             return;
         _isStopped = true;
+        Keys.Dispose();
         _autoCompactor?.Dispose();
         WalRetention.Dispose();
         Leases.Dispose();

@@ -29,6 +29,9 @@ switch (args is [var word, ..] ? word : "rows")
     case "maintenance":
         await MaintenanceComparison.RunAsync(args[1..]);
         return 0;
+    case "usage":
+        await UsageRun.RunAsync(args[1..]);
+        return 0;
     case "profile" when args is [_, var file]:
         await ProfileRun.RunAsync(file);
         return 0;
@@ -37,6 +40,7 @@ switch (args is [var word, ..] ? word : "rows")
     default:
         Console.Error.WriteLine(
             $"usage: [{RowsOptions.Usage} | costs [ROW...] | start | scale [KEYS [etcdnet]] | growth [OVERWRITES [KEYS]] | logins [SECONDS [etcd]] | maintenance [KEYS [etcdnet]] | " +
+            "usage [KEYS] | " +
             $"profile FILE | raft | limits [all|{LimitsComparison.Words} [ROUNDS [etcdnet]]]]");
         return 2;
 }

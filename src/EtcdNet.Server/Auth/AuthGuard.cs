@@ -184,7 +184,7 @@ public sealed class AuthGuard(AuthStore store, LeaseStore leases, ITokenProvider
     /// <exception cref="EtcdException">
     /// InvalidAuthToken, or AuthOldRevision if the auth state keeps changing.
     /// </exception>
-    private async ValueTask<AuthorizationResult> AdmitAsync(CallContext call)
+    internal async ValueTask<AuthorizationResult> AdmitAsync(CallContext call)
     {
         for (int attempt = 1; attempt <= AttemptsMax; attempt++)
         {

@@ -89,6 +89,16 @@ public sealed class AuthView
             throw EtcdError.PermissionDenied.ToException();
     }
 
+    /// <summary>Returns the sorted intervals of keys that a caller may read. A null end means no upper bound.</summary>
+    /// <exception cref="EtcdException">UserEmpty, AuthOldRevision, PermissionDenied.</exception>
+    internal ReadOnlySpan<(ReadOnlyMemory<byte> Begin, ReadOnlyMemory<byte>? End)> ReadableBy(Caller caller)
+    {
+        if (Enabled && PermissionsOf(caller) is { IsRoot: false } permissions)
+            return permissions.Readable.Intervals;
+        (ReadOnlyMemory<byte> Begin, ReadOnlyMemory<byte>? End)[] all = [(ReadOnlyMemory<byte>.Empty, null)];
+        return all;
+    }
+
     internal AuthView With(bool? enabled = null, ulong? revision = null, ImmutableDictionary<string, User>? users = null, ImmutableDictionary<string, Role>? roles = null) =>
         new(enabled ?? Enabled, revision ?? Revision, users ?? _users, roles ?? _roles);
 

@@ -30,6 +30,9 @@ internal sealed class KeyIntervals
         _intervals = [.. merged];
     }
 
+    /// <summary>The merged intervals, in order. A null end means no upper bound.</summary>
+    public ReadOnlySpan<(ReadOnlyMemory<byte> Begin, ReadOnlyMemory<byte>? End)> Intervals => _intervals;
+
     /// <summary>
     /// Returns true if the range end is a single zero byte, which means that the range has no upper bound.
     /// </summary>

@@ -17,6 +17,9 @@ internal sealed class UserPermissions
     /// <summary>True if the user has the root role, which allows everything.</summary>
     public bool IsRoot { get; }
 
+    /// <summary>The keys that the user's permissions make readable, regardless of the root role.</summary>
+    public KeyIntervals Readable => _read;
+
     public bool MayRead(ReadOnlySpan<byte> key, ReadOnlySpan<byte> rangeEnd) => IsRoot || _read.Covers(key, rangeEnd);
 
     public bool MayWrite(ReadOnlySpan<byte> key, ReadOnlySpan<byte> rangeEnd) => IsRoot || _write.Covers(key, rangeEnd);

@@ -1,0 +1,91 @@
+using System.Text;
+using EtcdNet.Protocol.Etcdnetpb;
+using EtcdNet.StateMachine.Auth;
+using EtcdNet.StateMachine.Inspection;
+using EtcdNet.StateMachine.Tests.Auth;
+using EtcdNet.StateMachine.Tests.Support;
+using EtcdNet.Testing;
+using Xunit.Abstractions;
+using AccessType = EtcdNet.Protocol.Authpb.Permission.Types.Type;
+
+namespace EtcdNet.StateMachine.Tests.Inspection;
+
+/// <summary>Tests listing folders and keys.</summary>
+public sealed class KeyBrowserTests(ITestOutputHelper output)
+{
+    [Fact]
+    public void Pages_of_random_stores_list_exactly_the_keys_that_the_caller_may_read()
+    {
+        int seed = TestSeed.Next();
+        output.WriteLine($"seed {seed}");
+        var random = new Random(seed);
+        for (int round = 0; round < 20; round++)
+        {
+            var store = new AuthMachine();
+            for (int i = 0; i < 6; i++)
+            {
+                string key = RandomKey(random, 3), end = RandomKey(random, 3);
+                bool isRange = string.CompareOrdinal(key, end) < 0;
+                store.Grant("b", i % 3 == 0 ? AccessType.Write : AccessType.Read, key, isRange ? end : "");
+            }
+            for (int i = 0; i < 600; i++)
+            {
+                string key = RandomKey(random, 6);
+                string first = key[..1];
+                Assert.Null(
+                    store.As("root", i % 100 == 99 ? AuthMachine.Delete(first, first + "c") : AuthMachine.Put(key)));
+            }
+            foreach (string prefix in (string[])["", "\u00ff", "b/", RandomKey(random, 2), RandomKey(random, 3)])
+            {
+                Compare(store, "bob", prefix, random.Next(1, 9));
+                Compare(store, "root", prefix, random.Next(1, 9));
+            }
+        }
+    }
+
+    [Fact]
+    public void A_page_of_huge_keys_is_shortened()
+    {
+        var machine = new Machine();
+        for (int i = 0; i < 3; i++)
+            machine.Put(i + new string('k', 600_000));
+        KeySelection all = KeySelection.Of(default, AuthView.Initial, Caller.Anonymous);
+        BrowseResponse page = KeyBrowser.Browse(machine.Store, all, new BrowseRequest());
+        Assert.Equal((2, true), (page.Entries.Count, page.More));
+    }
+
+    private static string RandomKey(Random random, int lengthMax) =>
+        new(random.GetItems<char>("\0/0abc\u00ff/", random.Next(1, lengthMax + 1)));
+
+    private static void Compare(AuthMachine store, string user, string prefix, int limit)
+    {
+        AuthView auth = store.Auth.View;
+        var caller = new Caller(user, auth.Revision);
+        var permissions = new UserPermissions(auth.UserOf(user)!, auth.Roles.ToDictionary(static role => role.Name));
+        var expected = new List<BrowseEntry>();
+        foreach (Protocol.Mvccpb.KeyValue pair in store.Machine.Range("\0", "\0").Kvs)
+        {
+            string key = pair.Key.ToString(Encoding.Latin1);
+            if (!key.StartsWith(prefix, StringComparison.Ordinal) || !permissions.MayRead(pair.Key.Span, default))
+                continue;
+            int slash = key.IndexOf('/', prefix.Length);
+            if (slash < 0)
+                expected.Add(new BrowseEntry { Name = pair.Key, ModRevision = pair.ModRevision });
+            else if (expected is [.., { IsFolder: true } last] && last.Name == Machine.Bytes(key[..(slash + 1)]))
+                last.Keys++;
+            else
+                expected.Add(new BrowseEntry { Name = Machine.Bytes(key[..(slash + 1)]), IsFolder = true, Keys = 1 });
+        }
+        var request = new BrowseRequest { Prefix = Machine.Bytes(prefix), Limit = limit };
+        KeySelection keys = KeySelection.Of(request.Prefix.Memory, auth, caller);
+        for (int listed = 0; ; listed += limit)
+        {
+            BrowseResponse page = KeyBrowser.Browse(store.Machine.Store, keys, request);
+            Assert.Equal(expected.Skip(listed).Take(limit), page.Entries);
+            Assert.Equal(listed + limit < expected.Count, page.More);
+            if (!page.More)
+                return;
+            (request.After, request.AfterIsFolder) = (page.Entries[^1].Name, page.Entries[^1].IsFolder);
+        }
+    }
+}
