@@ -2,6 +2,7 @@ using System.Collections;
 using System.Runtime;
 using System.Runtime.InteropServices;
 using EtcdNet.Host.Commands;
+using EtcdNet.Host.Terminal;
 using EtcdNet.Hosting;
 using EtcdNet.Hosting.Common;
 using EtcdNet.Hosting.Configuration.Options;
@@ -23,9 +24,9 @@ if (!isCommand || args[0] == LocalClusterCommand.Definition.Name)
     IgnoredSignals.Restore(PosixSignal.SIGINT);
 }
 if (isCommand)
-    return await CommandRunner.RunAsync(args, new CommandTerminal(environment, Console.In, Console.Out, Console.Error));
+    return await CommandRunner.RunAsync(args, OpenTerminal(environment));
 TimeSlice.Shorten();
-CommandLineResult result = CommandLine.Run(args, environment, Console.Out, Console.Error);
+CommandLineResult result = ReadCommandLine(args, environment);
 if (result.Options is not { } options)
     return result.ExitCode;
 using ServerLog? log = OpenLog(options);
@@ -34,7 +35,29 @@ if (log is null)
 using var signals = new ShutdownSignals(environment.ContainsKey(ShutdownSignals.ParentVariable) ? Console.OpenStandardInput() : null);
 using PosixSignalRegistration? hangup = log.ReopenOnHangup();
 using Timer? collections = BackgroundGcKeepAlive.Keep(GCSettings.LatencyMode);
-return await new Daemon(options, log).RunAsync(new ServiceProcess(signals));
+var daemon = new Daemon(options, log)
+{
+    ImportObserver = new ImportProgress(options, environment),
+    Ready = () => ReadySummary.Print(options),
+};
+return await daemon.RunAsync(new ServiceProcess(signals));
+
+static CommandTerminal OpenTerminal(Dictionary<string, string> variables) =>
+    new(variables, Console.In, Console.Out, Console.Error)
+    {
+        OutputStream = TerminalStream.Detect(Console.Out, Console.IsOutputRedirected, variables),
+        ErrorStream = TerminalStream.Detect(Console.Error, Console.IsErrorRedirected, variables),
+        RawInput = Console.OpenStandardInput(),
+        RawOutput = StandardStream.OpenOutput(),
+    };
+
+// The server avoids Console.Out and Console.Error, which would put an escape sequence before the log on a terminal.
+static CommandLineResult ReadCommandLine(string[] arguments, Dictionary<string, string> variables)
+{
+    using var stdout = new StreamWriter(StandardStream.OpenOutput()) { AutoFlush = true };
+    using var stderr = new StreamWriter(StandardStream.OpenError()) { AutoFlush = true };
+    return CommandLine.Run(arguments, variables, stdout, stderr, CommandHelp.Overview);
+}
 
 static ServerLog? OpenLog(EtcdOptions options)
 {
@@ -44,7 +67,8 @@ static ServerLog? OpenLog(EtcdOptions options)
     }
     catch (Exception error) when (error is ConfigurationException or IOException or UnauthorizedAccessException)
     {
-        using var stderr = ServerLog.ToWriter(Console.Error, LogEventLevel.Information);
+        using var writer = new StreamWriter(StandardStream.OpenError()) { AutoFlush = true };
+        using var stderr = ServerLog.ToWriter(writer, LogEventLevel.Information);
         stderr.Logger.ForContext("log-outputs", options.LogOutputs).ForContext("error", error.Message).Fatal("failed to open the log");
         return null;
     }

@@ -23,16 +23,19 @@ public static class CommandLine
     /// <summary>
     /// Reads and validates the configuration. Help and version go to <paramref name="stdout"/>.
     /// <paramref name="stderr"/> receives usage errors as text, and warnings and other errors as JSON log lines.
+    /// <paramref name="introduction"/> returns the part of the help that precedes the flags.
     /// </summary>
     public static CommandLineResult Run(
-        IReadOnlyList<string> args, IReadOnlyDictionary<string, string> environment, TextWriter stdout, TextWriter stderr)
+        IReadOnlyList<string> args, IReadOnlyDictionary<string, string> environment,
+        TextWriter stdout, TextWriter stderr, Func<string>? introduction = null)
     {
         using var serverLog = ServerLog.ToWriter(stderr, LogEventLevel.Information);
         var log = serverLog.Logger.ForContext(typeof(CommandLine));
         try
         {
             var values = new FlagValues();
-            if (ArgumentParser.Parse(args, values)) return Print(stdout, Usage.Full());
+            if (ArgumentParser.Parse(args, values))
+                return Print(stdout, Usage.Full(introduction?.Invoke() ?? Usage.Synopsis));
             if (values.Bool("version")) return Print(stdout, Versions.Text());
             return new CommandLineResult(new ConfigurationLoader(values, environment, log).Load(), 0);
         }

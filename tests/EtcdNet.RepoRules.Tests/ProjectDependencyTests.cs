@@ -23,7 +23,7 @@ public sealed class ProjectDependencyTests
                 "prometheus-net.AspNetCore",
             ]
         },
-        { "EtcdNet.Host", ["EtcdNet.Hosting"], [] },
+        { "EtcdNet.Host", ["EtcdNet.Hosting"], ["Spectre.Console"] },
         // The NuGet package contains all libraries, so it must list their dependencies.
         {
             "EtcdNet.Embedded", ["EtcdNet.Hosting"],

@@ -1,11 +1,12 @@
 using System.Collections.Frozen;
+using EtcdNet.Host.Terminal;
 using EtcdNet.Hosting.Configuration.Flags;
 
 namespace EtcdNet.Host.Commands;
 
 /// <summary>A subcommand of <c>etcdnet</c>.</summary>
 /// <param name="Name">The name, which has one or more words.</param>
-/// <param name="Words">The positional arguments as the help shows them, for example <c>FILE</c>.</param>
+/// <param name="Words">The positional arguments as the help shows them, optional ones in brackets.</param>
 /// <param name="Help">The help text.</param>
 /// <param name="Flags">The command's own flags.</param>
 /// <param name="RunAsync">Runs the command and returns the exit code.</param>
@@ -17,13 +18,19 @@ internal sealed record Command(string Name, string Words, string Help, IReadOnly
     /// <summary>Whether the command also accepts all server flags, parsed as the server parses them.</summary>
     public bool TakesServerFlags { get; init; }
 
+    /// <summary>Whether any arguments may follow <c>--</c>. The command receives them as its words.</summary>
+    public bool TakesTrailingArguments { get; init; }
+
     /// <summary>All accepted flags, by long and short name.</summary>
     public FrozenDictionary<string, Flag> FlagsByName => field ??= Flags.Concat(TakesServerFlags ? FlagTable.All : [])
         .SelectMany(static flag => Letters.Where(letter => letter.Value == flag.Name).Select(static letter => letter.Key).Prepend(flag.Name), static (flag, name) => (flag, name))
         .ToFrozenDictionary(static named => named.name, static named => named.flag);
 
     /// <summary>The number of required positional arguments.</summary>
-    public int WordCount => Words.Split(' ', StringSplitOptions.RemoveEmptyEntries).Length;
+    public int WordCount => WordCountMax - Words.AsSpan().Count('[');
+
+    /// <summary>The number of positional arguments, including the optional ones.</summary>
+    public int WordCountMax => Words.Split(' ', StringSplitOptions.RemoveEmptyEntries).Length;
 
     /// <summary>The allowed values of the positional argument, such as <c>bash|zsh|fish</c>; empty for any.</summary>
     public IReadOnlyList<string> WordChoices => Words.Contains('|', StringComparison.Ordinal) ? Words.Split('|') : [];
@@ -42,4 +49,18 @@ internal sealed record CommandCall(IReadOnlyList<string> Words, FlagValues Flags
 /// The environment variables and standard streams of a command. Results go to <c>Output</c>; progress and errors go to
 /// <c>Error</c>.
 /// </summary>
-internal sealed record CommandTerminal(IReadOnlyDictionary<string, string> Environment, TextReader Input, TextWriter Output, TextWriter Error);
+internal sealed record CommandTerminal(
+    IReadOnlyDictionary<string, string> Environment, TextReader Input, TextWriter Output, TextWriter Error)
+{
+    /// <summary><see cref="Output"/> with the properties of its terminal, if it has one.</summary>
+    public TerminalStream OutputStream { get; init; } = new(Output);
+
+    /// <summary><see cref="Error"/> with the properties of its terminal, if it has one.</summary>
+    public TerminalStream ErrorStream { get; init; } = new(Error);
+
+    /// <summary>The bytes of standard input; null if there is only <see cref="Input"/>.</summary>
+    public Stream? RawInput { get; init; }
+
+    /// <summary>Standard output for bytes that may not be text; null if there is only <see cref="Output"/>.</summary>
+    public Stream? RawOutput { get; init; }
+}

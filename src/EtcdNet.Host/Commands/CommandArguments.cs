@@ -22,6 +22,8 @@ internal static class CommandArguments
             string argument = arguments[i];
             if (argument == "--")
             {
+                if (command.TakesTrailingArguments && words.Count == 0)
+                    return [.. arguments.Skip(i + 1)];
                 words.AddRange(arguments.Skip(i + 1));
                 break;
             }
@@ -42,7 +44,8 @@ internal static class CommandArguments
             values.Set(flag, text);
         }
         bool isKnown = command.WordChoices.Count == 0 || words.All(command.WordChoices.Contains);
-        return words.Count == command.WordCount && isKnown ? words : throw Wrong(command.WordCount == 0
+        bool hasRightCount = words.Count >= command.WordCount && words.Count <= command.WordCountMax;
+        return hasRightCount && isKnown ? words : throw Wrong(command.WordCountMax == 0
             ? $"{command.Name} takes no arguments besides flags, but there is \"{words[0]}\""
             : $"{command.Name} needs {command.Words}{(words.Count > 0 ? $", not {string.Join(' ', words)}" : "")}");
     }

@@ -6,14 +6,18 @@ namespace EtcdNet.Host.Commands;
 /// <summary>Formats the <c>--help</c> output of commands in the same style as the server's.</summary>
 internal static class CommandHelp
 {
+    /// <summary>Returns the usage lines and all commands, which precede the flags in <c>etcdnet --help</c>.</summary>
+    public static string Overview() => """
+        Usage:
+          etcdnet COMMAND [flags]     Run a command. 'etcdnet COMMAND --help' shows its flags.
+          etcdnet [flags]             Start a server. 'etcdnet --help' shows its flags.
+          etcdnet --config-file FILE  Start a server from a file, ignoring other flags and variables.
+
+        """ + List(CommandTable.All);
+
     /// <summary>Lists commands with one line of help each.</summary>
-    public static string Of(IEnumerable<Command> commands)
-    {
-        var text = new StringBuilder("Usage:\n");
-        foreach (Command command in commands)
-            text.Append('\n').Append(Usage(command)).Append("    ").Append(command.Help.Split('\n')[0]).Append('\n');
-        return text.Append("\nMore about each: etcdnet COMMAND --help. The flags of the server: etcdnet --help\n").ToString();
-    }
+    public static string Of(IReadOnlyList<Command> commands) =>
+        $"Usage:\n  etcdnet COMMAND [flags]\n{List(commands)}\nRun 'etcdnet COMMAND --help' for details.\n";
 
     /// <summary>Returns the full help of a command, including its flags.</summary>
     public static string Of(Command command)
@@ -25,6 +29,21 @@ internal static class CommandHelp
         {
             string letter = string.Concat(Command.Letters.Where(pair => pair.Value == flag.Name).Select(static pair => $"-{pair.Key}, "));
             text.Append("  ").Append(letter).Append("--").Append(flag.Name).Append(" '").Append(flag.Default).Append("'\n    ").Append(flag.Help).Append('\n');
+        }
+        return text.ToString();
+    }
+
+    private static string List(IReadOnlyList<Command> commands)
+    {
+        var text = new StringBuilder();
+        int width = commands.Max(static command => command.Name.Length) + 2;
+        foreach (CommandGroup group in CommandTable.Groups)
+        {
+            Command[] listed = [.. group.Commands.Where(command => commands.Contains(command))];
+            if (listed.Length > 0)
+                text.Append('\n').Append(group.Title).Append(":\n");
+            foreach (Command command in listed)
+                text.Append($"  etcdnet {command.Name.PadRight(width)}{command.Help.Split('\n')[0]}\n");
         }
         return text.ToString();
     }

@@ -1,9 +1,12 @@
+using EtcdNet.Host.Terminal;
+using EtcdNet.Hosting.Client;
 using EtcdNet.Hosting.Common;
 using EtcdNet.Hosting.Configuration.Flags;
 using EtcdNet.StateMachine;
 using EtcdNet.Storage;
 using EtcdNet.Storage.Disk;
 using EtcdNet.Storage.WriteAhead;
+using Grpc.Core;
 
 namespace EtcdNet.Host.Commands;
 
@@ -18,10 +21,10 @@ internal static class CommandRunner
     private static IEnumerable<string> FirstWords => CommandTable.All.Select(static command => command.Name.Split(' ')[0]).Append(HelpWord).Distinct();
 
     /// <summary>
-    /// Whether the arguments start with a command, possibly mistyped. Otherwise they are the server's flags.
+    /// Whether the arguments start with a word, which must be a command. Otherwise they are the server's flags.
     /// </summary>
     public static bool IsCommand(IReadOnlyList<string> arguments) =>
-        arguments is [var first, ..] && !first.StartsWith('-') && DidYouMean.Find(first, FirstWords) is not null;
+        arguments is [{ Length: > 0 } first, ..] && !first.StartsWith('-');
 
     /// <summary>Runs the command and returns the exit code.</summary>
     public static async Task<int> RunAsync(IReadOnlyList<string> arguments, CommandTerminal terminal)
@@ -44,7 +47,9 @@ internal static class CommandRunner
         }
         catch (Exception error) when (IsExpected(error))
         {
-            await terminal.Error.WriteLineAsync($"Error: {Redactor.Of(Text(error, words))}").ConfigureAwait(false);
+            // A message can quote a server, a certificate or a file.
+            foreach (string line in $"Error: {Redactor.Of(Text(error, words))}".Split('\n'))
+                await terminal.Error.WriteLineAsync(TerminalText.Escape(line)).ConfigureAwait(false);
             if (error is not ConfigurationException { ExitCode: 2 })
                 return 1;
             await terminal.Error.WriteLineAsync($"Run 'etcdnet {command.Name} --help' for usage.").ConfigureAwait(false);
@@ -54,11 +59,12 @@ internal static class CommandRunner
 
     private static bool IsExpected(Exception error) =>
         error is ConfigurationException or DataDirectoryException or InvalidDataException or IOException or UnauthorizedAccessException
-            or WalCorruptedException or StateCorruptedException or BackendCorruptedException;
+            or WalCorruptedException or StateCorruptedException or BackendCorruptedException or RpcException;
 
     private static string Text(Exception error, IReadOnlyList<string>? words) => error switch
     {
         DiskFailedException failed => failed.Summary,
+        RpcException => ClientFailure.Explain(error, endpoint: null),
         InvalidDataException when words is [var file, ..] => $"{file}: {error.Message}",
         _ => error.Message,
     };
@@ -73,13 +79,15 @@ internal static class CommandRunner
         string[] words = [.. arguments.TakeWhile(static argument => !argument.StartsWith('-'))];
         if (words.Length == (named.Length > 0 ? 1 : 0))
         {
-            terminal.Output.Write(CommandHelp.Of(named.Length > 0 ? named : CommandTable.All));
+            terminal.Output.Write(named.Length > 0 ? CommandHelp.Of(named) : CommandHelp.Overview());
             return 0;
         }
         string before = named.Length > 0 ? words[0] + " " : "";
         string unknown = words[named.Length > 0 ? 1 : 0];
-        IEnumerable<string> known = named.Length > 0 ? named.Select(static command => command.Name.Split(' ')[1]) : FirstWords;
-        terminal.Error.WriteLine($"Error: unknown command \"{before}{unknown}\"{DidYouMean.Hint(unknown, known, $"etcdnet {before}")}");
+        string hint = named.Length > 0
+            ? DidYouMean.Hint(unknown, named.Select(static command => command.Name.Split(' ')[1]), $"etcdnet {before}")
+            : CommandSuggestion.For(unknown, FirstWords);
+        terminal.ErrorStream.WriteLine(Redactor.Of($"Error: unknown command \"{before}{unknown}\"{hint}"));
         terminal.Error.WriteLine("Run 'etcdnet help' for all commands.");
         return 1;
     }

@@ -1,11 +1,31 @@
 namespace EtcdNet.Host.Commands;
 
+/// <summary>Commands that the help lists under one heading.</summary>
+internal sealed record CommandGroup(string Title, IReadOnlyList<Command> Commands);
+
 /// <summary>The list of all commands.</summary>
 internal static class CommandTable
 {
-    /// <summary>The commands, in the order in which the help shows them.</summary>
-    public static IReadOnlyList<Command> All { get; } =
-        [SaveCommand.Definition, StatusCommand.Definition, VerifyCommand.Definition, RestoreCommand.Definition, ExportCommand.Definition, RecoverCommand.Definition,
-            ConfigCheckCommand.Definition, HealthCommand.Definition, LocalClusterCommand.Definition, VersionCommand.Definition,
-            ManualCommands.Completion, ManualCommands.Man];
+    /// <summary>The groups, in the order in which the help shows them.</summary>
+    public static IReadOnlyList<CommandGroup> Groups { get; } =
+    [
+        new("Keys", [PutCommand.Definition, GetCommand.Definition, DelCommand.Definition, WatchCommand.Definition]),
+        new("Diagnostics",
+        [
+            StatusCommand.Definition, DoctorCommand.Definition, UsageCommand.Definition, HealthCommand.Definition,
+        ]),
+        new("Backup and recovery",
+        [
+            SaveCommand.Definition, SnapshotStatusCommand.Definition, VerifyCommand.Definition,
+            RestoreCommand.Definition, ExportCommand.Definition, RecoverCommand.Definition,
+        ]),
+        new("Setup",
+        [
+            ConfigCheckCommand.Definition, LocalClusterCommand.Definition, VersionCommand.Definition,
+            ManualCommands.Completion, ManualCommands.Man,
+        ]),
+    ];
+
+    /// <summary>The commands of all groups.</summary>
+    public static IReadOnlyList<Command> All { get; } = [.. Groups.SelectMany(static group => group.Commands)];
 }

@@ -1,11 +1,8 @@
+using EtcdNet.Host.Terminal;
 using EtcdNet.Hosting.Client;
 using EtcdNet.Hosting.Common;
-using EtcdNet.Hosting.Configuration;
 using EtcdNet.Hosting.Configuration.Flags;
 using EtcdNet.Hosting.Configuration.Options;
-using EtcdNet.Hosting.Logging;
-using EtcdNet.Hosting.Observability;
-using Serilog.Events;
 
 namespace EtcdNet.Host.Commands;
 
@@ -27,17 +24,18 @@ internal static class HealthCommand
             endpoints: "Comma-separated client URLs or host:port pairs; each is reported on its own line.",
             user: "NAME:PASSWORD, or NAME with --password; never prompts.",
             commandTimeout: "Timeout of the command."),
-        Command.Flag("write-out", FlagKind.Choice, "simple", "Output format: simple or json.") with { Choices = ["simple", "json"] },
+        Command.Flag("write-out", FlagKind.Choice, "simple", "Output format: simple, table or json.")
+            with { Choices = ["simple", "table", "json"] },
     ], RunAsync);
 
     private static async Task<int> RunAsync(CommandCall call)
     {
-        using var log = ServerLog.ToWriter(call.Terminal.Error, LogEventLevel.Information);
-        ClientEnvironment.Read(call.Terminal.Environment, call.Flags, Definition.Flags, log.Logger.ForContext<HealthCheck>());
         (ClientOptions options, HealthCheck check) = Prepare(call);
         MemberHealth[] members = await Task.WhenAll(options.Endpoints.Select(check.OfAsync)).ConfigureAwait(false);
-        if (call.Flags.Text("write-out") == "json")
+        if (ClientCommand.WantsJson(call))
             await call.Terminal.Output.WriteLineAsync($"[{string.Join(',', members.Select(Json))}]").ConfigureAwait(false);
+        else if (call.Flags.Text("write-out") == "table")
+            TableOf(members).Write(call.Terminal.OutputStream);
         else
             Print(members, call.Terminal);
         return members.Any(static member => member.Problem is not null) ? 1 : 0;
@@ -50,9 +48,7 @@ internal static class HealthCommand
     {
         try
         {
-            ClientOptions options = new ClientReader(call.Flags, "").Read("command-timeout");
-            if (options.Endpoints.Count == 0)
-                throw new ConfigurationException("--endpoints lists no members");
+            ClientOptions options = ClientCommand.ReadWithoutPrompt(call, Definition.Flags);
             if (ClientFlags.LacksPassword(options, call.Flags))
                 throw new ConfigurationException($"the password of {options.User} is missing: set --user {options.User}:PASSWORD or --password");
             return (options, new HealthCheck(options, ClientTls.Load(options)));
@@ -70,8 +66,22 @@ internal static class HealthCommand
             if (member.Problem is null)
                 terminal.Output.WriteLine($"{member.Endpoint} is healthy: took {GoValue.FormatDuration(member.Took)}");
             else
-                terminal.Error.WriteLine($"{member.Endpoint} is unhealthy: {member.Problem}");
+                terminal.ErrorStream.WriteLine($"{member.Endpoint} is unhealthy: {member.Problem}");
         }
+    }
+
+    private static TextTable TableOf(MemberHealth[] members)
+    {
+        TextTable table = new TextTable("ENDPOINT", "HEALTH", "TOOK", "ERROR").AlignRight(2);
+        foreach (MemberHealth member in members)
+        {
+            table.Add(
+                member.Endpoint.Text,
+                member.Problem is null ? new Cell("healthy", Tone.Good) : new Cell("unhealthy", Tone.Error),
+                GoValue.FormatDuration(member.Took),
+                member.Problem ?? "");
+        }
+        return table;
     }
 
     /// <summary>Formats a result with the same fields as <c>etcdctl endpoint health</c>.</summary>

@@ -31,6 +31,7 @@ internal sealed class ClientConnection : IDisposable
     public ClientConnection(EtcdUrl endpoint, ClientOptions options, SslClientAuthenticationOptions tls)
     {
         _options = options;
+        Endpoint = endpoint;
         var handler = new SocketsHttpHandler
         {
             ConnectTimeout = options.DialTimeout > TimeSpan.Zero && options.DialTimeout < s_connectTimeoutMax ? options.DialTimeout : Timeout.InfiniteTimeSpan,
@@ -48,6 +49,9 @@ internal sealed class ClientConnection : IDisposable
         _channel = GrpcChannel.ForAddress(address, new GrpcChannelOptions { HttpHandler = handler, DisposeHttpClient = true, MaxReceiveMessageSize = null });
         Calls = _channel.CreateCallInvoker();
     }
+
+    /// <summary>The endpoint of this connection.</summary>
+    public EtcdUrl Endpoint { get; }
 
     /// <summary>The invoker for streaming calls.</summary>
     public CallInvoker Calls { get; }

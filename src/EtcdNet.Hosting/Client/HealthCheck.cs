@@ -51,8 +51,9 @@ internal sealed class HealthCheck(ClientOptions options, SslClientAuthentication
         catch (RpcException error)
         {
             problem = limit.IsCancellationRequested
-                ? $"no response within {GoValue.FormatDuration(options.RequestTimeout)}"
-                : ClientFailure.Describe(error, endpoint, options)[$"{endpoint}: ".Length..];
+                ? $"no response within {GoValue.FormatDuration(options.RequestTimeout)}. "
+                    + ClientFailure.TimeoutAdvice(options)
+                : ClientFailure.Explain(error, endpoint, options);
         }
         return new MemberHealth(endpoint, problem, Stopwatch.GetElapsedTime(started)) { Serves = serves };
     }

@@ -50,8 +50,8 @@ public sealed class ServerLog : IDisposable
         {
             streams.Add(output switch
             {
-                "default" or "stderr" => Console.OpenStandardError(),
-                "stdout" => Console.OpenStandardOutput(),
+                "default" or "stderr" => StandardStream.OpenError(),
+                "stdout" => StandardStream.OpenOutput(),
                 _ => new RotatingFile(output, options.LogRotation ?? LogRotation.None, TimeProvider.System),
             });
         }

@@ -37,7 +37,7 @@ public sealed class PageTests
         PackageScript.Repository,
         ["deb", "binary", "tool"],
         new Mark("dotnet run") { Instead = "dotnet run --no-build", Until = Ready },
-        new Mark("etcdctl watch") { Until = "PUT" },
+        new Mark("etcdnet watch") { Until = "PUT" },
         new Mark("src/packaging/package") { NotHere = "the tests of the packages have made them" },
         new Mark("docker") { NotHere = "there is no container engine; the image is started by its own test" },
         new Mark("tests/run") { NotHere = "it is what runs this" },

@@ -14,7 +14,7 @@ public sealed class CommandTests
     [InlineData(true, "snapshot", "save", "f")]
     [InlineData(true, "snapshto")]
     [InlineData(true, "help")]
-    [InlineData(false, "extra")]
+    [InlineData(true, "extra")]
     [InlineData(false, "--name", "snapshot")]
     [InlineData(false, "")]
     [InlineData(false)]
@@ -25,6 +25,19 @@ public sealed class CommandTests
     [InlineData(1, "unknown command \"snapshto\". Did you mean etcdnet snapshot?", "snapshto")]
     [InlineData(1, "unknown command \"snapshot stauts\". Did you mean etcdnet snapshot status?", "snapshot", "stauts")]
     [InlineData(1, "unknown command \"snapshot 12345\"\n", "snapshot", "12345", "--help")]
+    [InlineData(1, "unknown command \"xylophone\"\nRun 'etcdnet help'", "xylophone")]
+    [InlineData(1, "Did you mean etcdnet doctor?", "docter")]
+    [InlineData(1, "Did you mean etcdnet snapshot restore?", "restore", "f")]
+    [InlineData(1, "Did you mean etcdnet --data-dir?", "data-dir=d")]
+    [InlineData(1, "Use 'etcdctl member'", "member", "list")]
+    [InlineData(1, "run etcdnet without a command", "serve", "--name=a")]
+    [InlineData(2, "get needs KEY [RANGE_END]\n", "get")]
+    [InlineData(2, "put needs KEY [VALUE], not a b c", "put", "a", "b", "c")]
+    [InlineData(2, "standard input is empty", "put", "a")]
+    [InlineData(2, "--lease must be a hexadecimal lease ID", "put", "a", "b", "--lease=xyz")]
+    [InlineData(2, "--prefix cannot be combined with RANGE_END", "del", "a", "b", "--prefix")]
+    [InlineData(2, "--rev must not be negative", "watch", "a", "--rev=-1")]
+    [InlineData(2, "--print-value-only is only for", "get", "a", "--print-value-only", "-w", "json")]
     [InlineData(2, "unknown flag: --data-dri. Did you mean --data-dir?", "snapshot", "restore", "f", "--data-dri=x")]
     [InlineData(2, "unknown flag: --initial. Did you mean --initial-cluster?", "snapshot", "restore", "f", "--initial")]
     [InlineData(2, "unknown flag: --quite-another\n", "snapshot", "restore", "f", "--quite-another")]
@@ -91,10 +104,16 @@ public sealed class CommandTests
         using var silent = new TcpListener(IPAddress.Loopback, 0);
         silent.Start();
         (int code, string output, string error) = await RunAsync([], "health", "--endpoints", $"{silent.LocalEndpoint}", "--command-timeout=100ms");
-        Assert.Equal((1, "", $"http://{silent.LocalEndpoint} is unhealthy: no response within 100ms\n"), (code, output, error));
+        string problem = $"no response within 100ms. {ClientFailure.TimeoutAdvice(null)}";
+        Assert.Equal((1, "", $"http://{silent.LocalEndpoint} is unhealthy: {problem}\n"), (code, output, error));
         (code, output, error) = await RunAsync([], "health", "--endpoints", $"{silent.LocalEndpoint}", "--command-timeout=100ms", "-w", "json");
         using JsonDocument json = JsonDocument.Parse(output);
-        Assert.Equal((1, "", false, "no response within 100ms"), (code, error, json.RootElement[0].GetProperty("health").GetBoolean(), json.RootElement[0].GetProperty("error").GetString()));
+        Assert.Equal((1, "", false), (code, error, json.RootElement[0].GetProperty("health").GetBoolean()));
+        Assert.Equal(problem, json.RootElement[0].GetProperty("error").GetString());
+        (code, output, _) =
+            await RunAsync([], "health", $"--endpoints={silent.LocalEndpoint}", "--command-timeout=100ms", "-w=table");
+        Assert.Equal(1, code);
+        Assert.Contains($"\nhttp://{silent.LocalEndpoint}  unhealthy  ", output, StringComparison.Ordinal);
     }
 
     /// <summary>A socket path need not be a valid host name, and must not crash the command.</summary>

@@ -33,7 +33,7 @@ public static class Usage
             Show the version.
 
           etcdnet -h | --help
-            Show all flags.
+            Show all commands and flags.
 
           etcdnet --config-file
             Path of a configuration file. All other flags and environment variables are then ignored.
@@ -44,9 +44,10 @@ public static class Usage
         """;
 
     /// <summary>All flags with their defaults, by group.</summary>
-    public static string Full()
+    /// <param name="introduction">The text before the flags.</param>
+    public static string Full(string introduction = Synopsis)
     {
-        var text = new StringBuilder(Synopsis);
+        var text = new StringBuilder(introduction).Append("\nFlags of the server\n");
         foreach (var (group, title) in Groups)
         {
             text.Append('\n').Append(title).Append('\n');

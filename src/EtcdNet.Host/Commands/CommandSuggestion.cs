@@ -1,0 +1,35 @@
+using EtcdNet.Hosting.Common;
+using EtcdNet.Hosting.Configuration.Flags;
+
+namespace EtcdNet.Host.Commands;
+
+/// <summary>Suggests what to type instead of an unknown first word.</summary>
+internal static class CommandSuggestion
+{
+    private const string StartServer = ". To start a server, run etcdnet without a command.";
+
+    /// <summary>Returns a sentence to append to the error; empty if nothing is close.</summary>
+    public static string For(string word, IEnumerable<string> firstWords)
+    {
+        if (word is "etcd" or "etcdnet" or "run" or "serve" or "server" or "start")
+            return StartServer;
+        if (word is "alarm" or "auth" or "compaction" or "defrag" or "elect" or "endpoint" or "lease" or "lock"
+            or "make-mirror" or "member" or "move-leader" or "role" or "txn" or "user")
+        {
+            return $". Use 'etcdctl {word}', which works with EtcdNet.";
+        }
+        string? name = word switch
+        {
+            "set" => "put",
+            "delete" or "remove" or "rm" => "del",
+            "list" or "ls" => "get --prefix",
+            "backup" => "snapshot save",
+            _ => CommandTable.All
+                .FirstOrDefault(command => command.Name.EndsWith($" {word}", StringComparison.Ordinal))?.Name,
+        };
+        if (name is null && FlagTable.ByName.ContainsKey(word.Split('=')[0]))
+            name = $"--{word.Split('=')[0]}";
+        name ??= DidYouMean.Find(word, firstWords);
+        return name is null ? "" : $". Did you mean etcdnet {name}?";
+    }
+}

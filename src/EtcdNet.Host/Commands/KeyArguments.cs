@@ -1,0 +1,37 @@
+using EtcdNet.Hosting.Common;
+using EtcdNet.Hosting.Configuration.Flags;
+using Google.Protobuf;
+
+namespace EtcdNet.Host.Commands;
+
+/// <summary>The arguments that select keys and revisions in <c>get</c>, <c>del</c> and <c>watch</c>.</summary>
+internal static class KeyArguments
+{
+    /// <summary>The positional arguments.</summary>
+    public const string Words = "KEY [RANGE_END]";
+
+    /// <summary>The <c>--prefix</c> flag.</summary>
+    public static Flag Prefix { get; } =
+        Command.Flag("prefix", FlagKind.Bool, "false", "Select all keys that start with KEY.");
+
+    /// <summary>Returns the selected range. The end is empty for a single key.</summary>
+    public static (ByteString Key, ByteString End) Range(CommandCall call)
+    {
+        ByteString key = ByteString.CopyFromUtf8(call.Words[0]);
+        if (!call.Flags.Bool(Prefix.Name))
+            return (key, call.Words.Count > 1 ? ByteString.CopyFromUtf8(call.Words[1]) : ByteString.Empty);
+        if (call.Words.Count > 1)
+            throw new ConfigurationException("--prefix cannot be combined with RANGE_END", exitCode: 2);
+        if (key.IsEmpty)
+            return (ByteString.CopyFromUtf8("\0"), ByteString.CopyFromUtf8("\0"));
+        // UTF-8 has no byte 0xff, so the increment cannot overflow.
+        byte[] end = key.ToByteArray();
+        end[^1]++;
+        return (key, ByteString.CopyFrom(end));
+    }
+
+    /// <summary>Returns the value of an integer flag that must not be negative.</summary>
+    public static long NotNegative(CommandCall call, string name) => call.Flags.Integer(name) is >= 0 and var value
+        ? value
+        : throw new ConfigurationException($"--{name} must not be negative", exitCode: 2);
+}

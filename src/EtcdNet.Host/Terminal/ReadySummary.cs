@@ -1,0 +1,79 @@
+using System.Net;
+using System.Text;
+using EtcdNet.Hosting.Configuration;
+using EtcdNet.Hosting.Configuration.Options;
+using EtcdNet.Hosting.Platform;
+
+namespace EtcdNet.Host.Terminal;
+
+/// <summary>The plain-text summary that a server prints on a terminal once it is ready.</summary>
+internal static class ReadySummary
+{
+    private const string DefaultEndpoint = "http://127.0.0.1:2379";
+
+    /// <summary>Prints the summary if standard output is a terminal and does not carry the log.</summary>
+    public static void Print(EtcdOptions options)
+    {
+        if (Console.IsOutputRedirected || options.LogOutputs.Any(IsStandardOutput))
+            return;
+        try
+        {
+            // A terminal does not interleave a single write with the log lines of other threads.
+            using Stream output = StandardStream.OpenOutput();
+            output.Write(Encoding.UTF8.GetBytes(Text(options)));
+        }
+        catch (IOException)
+        {
+            // A closed terminal must not stop the server.
+        }
+    }
+
+    /// <summary>Returns the summary.</summary>
+    public static string Text(EtcdOptions options)
+    {
+        var text = new StringBuilder($"\nEtcdNet {Versions.EtcdNet} is ready.\n\n");
+        Append(text, "Client URLs", string.Join(", ", options.ListenClientUrls));
+        Append(text, "Peer URLs", string.Join(", ", options.ListenPeerUrls));
+        Append(text, "Data directory", Path.GetFullPath(options.DataDir));
+        IReadOnlyList<EtcdUrl> http =
+            options.ListenClientHttpUrls.Count > 0 ? options.ListenClientHttpUrls : options.ListenClientUrls;
+        if (options.EnableConsole && Best(http) is { IsUnix: false } console)
+            Append(text, "Web console", $"{Reachable(console, options)}/console/");
+        if (Best(options.ListenClientUrls) is { } client)
+        {
+            string endpoint = Reachable(client, options);
+            string flags = endpoint is DefaultEndpoint or "http://localhost:2379" ? "" : $" --endpoints {endpoint}";
+            Append(text, "Try", $"etcdnet status{flags}{(client.IsTls ? " --cacert CA_FILE" : "")}");
+        }
+        return text.Append('\n').ToString();
+    }
+
+    private static bool IsStandardOutput(string output) =>
+        output is "stdout" or "/dev/stdout" or "/dev/fd/1" or "/proc/self/fd/1";
+
+    private static void Append(StringBuilder text, string label, string value) =>
+        text.Append("  ").Append(label.PadRight(16)).Append(TerminalText.Escape(value)).Append('\n');
+
+    /// <summary>Prefers the URL that is easiest to use: plain TCP, then TLS, then a Unix socket.</summary>
+    private static EtcdUrl? Best(IReadOnlyList<EtcdUrl> urls) =>
+        urls.FirstOrDefault(static url => url is { IsUnix: false, IsTls: false, Port: > 0 })
+        ?? urls.FirstOrDefault(static url => url is { IsUnix: false, Port: > 0 })
+        ?? urls.FirstOrDefault(static url => url.IsUnix);
+
+    /// <summary>Replaces a wildcard address with one that a client on this machine can use.</summary>
+    private static string Reachable(EtcdUrl url, EtcdOptions options)
+    {
+        if (!IsWildcard(url))
+            return url.Text;
+        // A certificate is more likely to cover the advertised name than a loopback address.
+        EtcdUrl? advertised = options.AdvertiseClientUrls
+            .FirstOrDefault(other => url.IsTls && other.Scheme == url.Scheme && other.Port == url.Port);
+        if (advertised is not null && !IsWildcard(advertised))
+            return advertised.Text;
+        return $"{url.Scheme}://127.0.0.1:{url.Port}";
+    }
+
+    private static bool IsWildcard(EtcdUrl url) =>
+        !url.IsUnix
+        && (url.Host.Length == 0 || IPAddress.Any.Equals(url.Address) || IPAddress.IPv6Any.Equals(url.Address));
+}

@@ -1,0 +1,153 @@
+using System.Buffers.Binary;
+using System.Net;
+using System.Net.Sockets;
+using EtcdNet.Host.Commands;
+using EtcdNet.Hosting.Client;
+using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Protocol.Mvccpb;
+using Google.Protobuf;
+using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Hosting;
+using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.Server.Kestrel.Core;
+using Microsoft.Extensions.Logging;
+
+namespace EtcdNet.Host.Tests.Client;
+
+/// <summary>Tests the retries and error messages of the key commands against mock members.</summary>
+public sealed class ClientFailoverTests
+{
+    [Theory]
+    [InlineData(1, "put", "k", "v")]
+    [InlineData(1, "del", "k")]
+    [InlineData(2, "get", "k")]
+    public async Task Only_a_read_is_repeated_after_an_unknown_outcome(int expected, params string[] arguments)
+    {
+        int calls = 0;
+        await using WebApplication members = await StartAsync(context =>
+        {
+            Interlocked.Increment(ref calls);
+            End(context, "14", "etcdserver: request timed out");
+            return Task.CompletedTask;
+        });
+        (int code, _, string error) = await RunAsync([.. arguments, "--endpoints", string.Join(',', members.Urls)]);
+        Assert.Equal((1, expected), (code, calls));
+        Assert.Equal(expected == 1, error.Contains("The write may have been applied", StringComparison.Ordinal));
+    }
+
+    [Fact]
+    public async Task A_watch_resumes_on_the_other_member_from_the_first_undelivered_revision()
+    {
+        var created = new WatchResponse { Header = new ResponseHeader { Revision = 10 }, Created = true };
+        var change = new Event { Kv = new KeyValue { Key = ByteString.CopyFromUtf8("k"), ModRevision = 12 } };
+        WatchResponse[][] streams =
+        [
+            [created],
+            [created, new WatchResponse { Header = new ResponseHeader { Revision = 99 }, Events = { change } }],
+            [new WatchResponse { Header = new ResponseHeader { Revision = 99 }, Created = true }],
+            [created, new WatchResponse { Header = new ResponseHeader { Revision = 20 } }],
+            [created, new WatchResponse { Canceled = true, CompactRevision = 30 }],
+        ];
+        var revisions = new List<long>();
+        var ports = new List<int>();
+        await using WebApplication members = await StartAsync(async context =>
+        {
+            byte[] prefix = new byte[5];
+            await context.Request.Body.ReadExactlyAsync(prefix);
+            byte[] request = new byte[BinaryPrimitives.ReadInt32BigEndian(prefix.AsSpan(1))];
+            await context.Request.Body.ReadExactlyAsync(request);
+            revisions.Add(WatchRequest.Parser.ParseFrom(request).CreateRequest.StartRevision);
+            ports.Add(context.Connection.LocalPort);
+            foreach (WatchResponse response in streams[revisions.Count - 1])
+                await SendAsync(context, response);
+            End(context, "14", "etcdserver: no leader");
+        });
+        (int code, string output, string error) =
+            await RunAsync("watch", "k", "--endpoints", string.Join(',', members.Urls));
+        Assert.Equal("0 11 13 13 21", string.Join(' ', revisions));
+        Assert.NotEqual(ports[0], ports[1]);
+        Assert.Equal((1, "PUT\nk\n\n"), (code, output));
+        Assert.Contains("--rev 30 or later", error, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task A_server_without_grpc_is_named()
+    {
+        await using WebApplication server = await StartAsync(static context =>
+        {
+            context.Response.ContentType = "text/html";
+            return context.Response.WriteAsync("<p>hello");
+        });
+        (_, _, string error) = await RunAsync("get", "k", "--endpoints", server.Urls.First());
+        Assert.Contains("does not speak gRPC", error, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData("https", "raise --dial-timeout", "--dial-timeout=100ms", "--command-timeout=1m")]
+    [InlineData("http", "raise --command-timeout", "--dial-timeout=0s", "--command-timeout=100ms")]
+    public async Task A_timeout_names_its_flag(string scheme, string advice, params string[] flags)
+    {
+        using var silent = new TcpListener(IPAddress.Loopback, 0);
+        silent.Start();
+        (_, _, string error) = await RunAsync(["get", "k", $"--endpoints={scheme}://{silent.LocalEndpoint}", .. flags]);
+        Assert.Contains(advice, error, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void A_dns_failure_names_the_host()
+    {
+        Assert.Null(EtcdUrl.TryParseList("http://etcd.invalid:2379", out IReadOnlyList<EtcdUrl> urls));
+        var error = new HttpRequestException("failed", new SocketException((int)SocketError.HostNotFound));
+        Assert.Equal(
+            "cannot resolve etcd.invalid. Check DNS and the name in --endpoints",
+            ClientFailure.Explain(error, urls[0]));
+    }
+
+    /// <summary>Starts a mock with two ports. It responds to Status itself and passes on all other calls.</summary>
+    private static async Task<WebApplication> StartAsync(RequestDelegate handle)
+    {
+        WebApplicationBuilder builder = WebApplication.CreateSlimBuilder();
+        builder.Logging.ClearProviders();
+        builder.WebHost.ConfigureKestrel(static options =>
+        {
+            for (int i = 0; i < 2; i++)
+                options.Listen(IPAddress.Loopback, 0, static listener => listener.Protocols = HttpProtocols.Http2);
+        });
+        WebApplication mock = builder.Build();
+        mock.Run(async context =>
+        {
+            context.Response.ContentType = "application/grpc";
+            if (context.Request.Path != "/etcdserverpb.Maintenance/Status")
+            {
+                await handle(context);
+                return;
+            }
+            await SendAsync(context, new StatusResponse());
+            End(context, "0", "");
+        });
+        await mock.StartAsync();
+        return mock;
+    }
+
+    private static async Task SendAsync(HttpContext context, IMessage message)
+    {
+        byte[] frame = [0, 0, 0, 0, 0, .. message.ToByteArray()];
+        BinaryPrimitives.WriteInt32BigEndian(frame.AsSpan(1), frame.Length - 5);
+        await context.Response.Body.WriteAsync(frame);
+    }
+
+    private static void End(HttpContext context, string status, string message)
+    {
+        context.Response.AppendTrailer("grpc-status", status);
+        context.Response.AppendTrailer("grpc-message", message);
+    }
+
+    private static async Task<(int Code, string Output, string Error)> RunAsync(params string[] arguments)
+    {
+        using var output = new StringWriter();
+        using var error = new StringWriter();
+        var terminal = new CommandTerminal(new Dictionary<string, string>(), TextReader.Null, output, error);
+        int code = await CommandRunner.RunAsync(arguments, terminal).WaitAsync(TimeSpan.FromMinutes(2));
+        return (code, output.ToString(), error.ToString());
+    }
+}
