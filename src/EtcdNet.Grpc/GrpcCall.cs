@@ -34,9 +34,9 @@ public sealed class GrpcCall : IServiceProvidersFeature, IServiceProvider
     private GrpcOutput? _output;
     private volatile bool _hasLeft;
 
-    internal GrpcCall(HostState host, GrpcMethod method, HttpContext http, TimeSpan? timeout)
+    internal GrpcCall(HostState host, GrpcMethod method, HttpContext http, GrpcConnection? connection, TimeSpan? timeout)
     {
-        (_host, Method, _http, _timeout) = (host, method, http, timeout);
+        (_host, Method, _http, Connection, _timeout) = (host, method, http, connection, timeout);
         _headers = http.Request.Headers;
         // Fetch the feature now: any thread may ask for its token later, and HttpContext's feature cache is not
         // thread-safe.
@@ -78,8 +78,14 @@ public sealed class GrpcCall : IServiceProvidersFeature, IServiceProvider
         }
     }
 
+    /// <summary>
+    /// The connection of the call. For a <see cref="GrpcLoopback"/> call it is that of the originating request, or null
+    /// if that request has none.
+    /// </summary>
+    public GrpcConnection? Connection { get; }
+
     /// <summary>The peer as <c>address:port</c>; <c>@</c> for a unix socket without a name.</summary>
-    public string Peer => Http.Features.Get<ConnectionState>()?.Peer ?? "@";
+    public string Peer => Connection?.Peer ?? "@";
 
     /// <summary>The client's TLS certificate, or null (no TLS, or none sent).</summary>
     public X509Certificate2? ClientCertificate => Http.Features.Get<ITlsConnectionFeature>()?.ClientCertificate;
@@ -135,6 +141,9 @@ public sealed class GrpcCall : IServiceProvidersFeature, IServiceProvider
         ThrowIfEnded();
         return _headers.TryGetValue(name, out var value) && value.Count > 0 ? value[0] : null;
     }
+
+    /// <summary>Reports messages of the request stream to the observer.</summary>
+    internal void MessagesRead(int count) => _host.Observer?.StreamMessagesRead(this, count);
 
     /// <summary>Throws if the call has ended, because its request and response objects may have been reused.</summary>
     internal void ThrowIfEnded() => _ = Http;

@@ -234,15 +234,27 @@ public sealed class GrpcHost : IAsyncDisposable
     /// Connection middleware that runs after any TLS handshake. It passes HTTP/2 connections to the transport and
     /// HTTP/1.1 connections to Kestrel.
     /// </summary>
-    private Task ServeAsync(
+    private async Task ServeAsync(
         ConnectionContext connection, GrpcEndpoint endpoint, HttpProtocols protocols, ConnectionDelegate kestrel)
     {
-        var state = new ConnectionState(endpoint, connection.RemoteEndPoint);
+        var state = new ConnectionState(endpoint, connection.RemoteEndPoint)
+        {
+            OpenedAt = _options.TimeProvider.GetUtcNow(),
+        };
         connection.Features.Set(state);
         ReadOnlyMemory<byte> chosen =
             connection.Features.Get<ITlsApplicationProtocolFeature>()?.ApplicationProtocol ?? default;
-        return protocols == HttpProtocols.Http2 || chosen.Span.SequenceEqual(SslApplicationProtocol.Http2.Protocol.Span)
-            ? _transport.ServeHttp2Async(connection, state, _application, kestrel)
-            : kestrel(connection);
+        bool isHttp2 = protocols == HttpProtocols.Http2
+            || chosen.Span.SequenceEqual(SslApplicationProtocol.Http2.Protocol.Span);
+        try
+        {
+            await (isHttp2 ? _transport.ServeHttp2Async(connection, state, _application, kestrel) : kestrel(connection))
+                .ConfigureAwait(false);
+        }
+        finally
+        {
+            state.MarkClosed();
+            _state.Observer?.ConnectionClosed(state);
+        }
     }
 }

@@ -31,13 +31,12 @@ public sealed class GrpcLoopbackCall : IAsyncDisposable
         _responses = new Pipe(method.Kind == MethodType.Unary ? s_unaryOptions : s_streamOptions);
         _features = new LoopbackFeatures(_requests.Reader, _responses.Writer, aborted);
         HttpContext http = _features.NewRequest(method.Path, metadata);
-        http.Features.Set(connection);
         if (request is not null)
         {
             Write(request);
             CompleteRequests();
         }
-        End = RunAsync(calls, http, method.Path);
+        End = RunAsync(calls, http, method.Path, connection);
     }
 
     /// <summary>The status; completes when the call has ended. Never faults.</summary>
@@ -122,9 +121,10 @@ public sealed class GrpcLoopbackCall : IAsyncDisposable
 
     private void Write(IMessage request) => MessagePrefix.WriteWith(_requests.Writer, request);
 
-    private async Task<(GrpcStatusCode Code, string Message)> RunAsync(Calls calls, HttpContext http, string path)
+    private async Task<(GrpcStatusCode Code, string Message)> RunAsync(
+        Calls calls, HttpContext http, string path, ConnectionState? connection)
     {
-        await calls.RunAsync(http, path).ConfigureAwait(false);
+        await calls.RunAsync(http, path, connection).ConfigureAwait(false);
         _responses.Writer.Complete();
         _requests.Reader.Complete();
         return StatusFields.Read(http.Response.Headers);

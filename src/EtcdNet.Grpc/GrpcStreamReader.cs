@@ -51,8 +51,8 @@ public sealed class GrpcStreamReader<T>
         if (!reading.IsCompletedSuccessfully)
             return Failed(reading.Exception?.InnerException);
         T? message = reading.Result ? (T)_messages.Current : null;
-        if (message is not null && following is not null)
-            ReadAhead(following);
+        if (message is not null)
+            _call.MessagesRead(following is null ? 1 : 1 + ReadAhead(following));
         return message;
     }
 
@@ -85,16 +85,18 @@ public sealed class GrpcStreamReader<T>
     /// Queues the messages that have already arrived. It stops at the first read that is still pending, has failed or
     /// has reached the end of the stream, and keeps that read for the next <c>ReadAsync</c>.
     /// </summary>
-    private void ReadAhead(Queue<T> following)
+    /// <returns>The number of messages that were queued.</returns>
+    private int ReadAhead(Queue<T> following)
     {
         for (int count = 0; count < FollowingMax; count++)
         {
             _pending = _messages.MoveNext(CancellationToken.None);
             if (_pending is not { IsCompletedSuccessfully: true, Result: true })
-                return;
+                return count;
             _pending = null;
             following.Enqueue((T)_messages.Current);
         }
+        return FollowingMax;
     }
 
     /// <param name="error">Null if the transport aborted the read.</param>

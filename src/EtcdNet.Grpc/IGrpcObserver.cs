@@ -24,6 +24,11 @@ public interface IGrpcObserver
     {
     }
 
+    /// <summary>Reports that the handler of a bidirectional call has read request messages.</summary>
+    void StreamMessagesRead(GrpcCall call, int count)
+    {
+    }
+
     /// <summary>A response message was handed to the connection.</summary>
     /// <param name="method">The method called.</param>
     /// <param name="bytes">Size of the encoded message, without the 5-byte prefix.</param>
@@ -43,6 +48,14 @@ public interface IGrpcObserver
 
     /// <summary>Reports the end of a call to an observer that needs only the method.</summary>
     void CallHandled(GrpcMethod method, GrpcStatusCode code, TimeSpan elapsed)
+    {
+    }
+
+    /// <summary>
+    /// Reports once that a connection has closed, whether or not it made a call. <see cref="GrpcConnection.IsClosed"/>
+    /// is already true. The last calls of the connection may still start or end after this notification.
+    /// </summary>
+    void ConnectionClosed(GrpcConnection connection)
     {
     }
 

@@ -9,7 +9,7 @@ namespace EtcdNet.Grpc.Hosting;
 internal sealed class Calls(HostState host, MethodTable methods)
 {
     /// <summary>Runs a call to completion. The path is the one that the client sent. The task never faults.</summary>
-    public Task RunAsync(HttpContext http, string path)
+    public Task RunAsync(HttpContext http, string path, GrpcConnection? connection)
     {
         if (Refusal(http, out TimeSpan? timeout) is { } refusal)
             return Refuse(http, refusal);
@@ -19,7 +19,7 @@ internal sealed class Calls(HostState host, MethodTable methods)
         // served, because clients do not retry a write or a login that was rejected.
         if (method.IsLongLived && host.IsStopping)
             return Refuse(http, new Status(StatusCode.Unavailable, host.Options.ShutdownMessage));
-        var call = new GrpcCall(host, method, http, timeout);
+        var call = new GrpcCall(host, method, http, connection, timeout);
         host.Observer?.CallStarted(call);
         return RunAsync(call, endpoint, http);
     }

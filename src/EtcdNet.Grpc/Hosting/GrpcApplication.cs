@@ -43,6 +43,8 @@ internal sealed class GrpcApplication(Calls calls, GrpcLoopback loopback, Reques
     {
         (HttpContext http, ConnectionState? connection) = (context.Http, context.Connection);
         IHttpRequestFeature request = http.Features.GetRequiredFeature<IHttpRequestFeature>();
+        if (connection is { UserAgent: null })
+            connection.SetUserAgent(ClientText.Shorten(request.Headers.UserAgent.ToString()));
         if (!HttpProtocol.IsHttp2(request.Protocol))
             return FallBackAsync(context);
         context.HeaderCharge = connection?.HeaderBudget?.Charge(request.Headers) ?? 0;
@@ -55,7 +57,7 @@ internal sealed class GrpcApplication(Calls calls, GrpcLoopback loopback, Reques
         {
             string contentType = request.Headers.ContentType.ToString();
             if (IsGrpc(contentType))
-                return calls.RunAsync(http, request.RawTarget);
+                return calls.RunAsync(http, request.RawTarget, connection);
             if (connection is { IsCleartext: true } or { ServesHttp: false })
             {
                 RejectContentType(http.Response, contentType);

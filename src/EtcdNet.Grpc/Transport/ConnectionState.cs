@@ -6,9 +6,8 @@ namespace EtcdNet.Grpc.Transport;
 /// The state of a connection, stored as a feature so that its streams can find it. The counters are for the ping policy
 /// and are thread-safe.
 /// </summary>
-internal sealed class ConnectionState(GrpcEndpoint endpoint, EndPoint? remote)
+internal sealed class ConnectionState(GrpcEndpoint endpoint, EndPoint? remote) : GrpcConnection(remote)
 {
-    private string? _peer;
     private int _openStreams;
     private int _serverSent;
 
@@ -18,15 +17,16 @@ internal sealed class ConnectionState(GrpcEndpoint endpoint, EndPoint? remote)
 
     public bool ServesHttp { get; } = endpoint.Serves.HasFlag(GrpcEndpointServes.Http);
 
-    /// <summary>The remote address as a string, or <c>@</c> for an unnamed socket.</summary>
-    public string Peer => _peer ??= remote?.ToString() is { Length: > 0 } name ? name : "@";
-
     /// <summary>
     /// The memory budget for the connection's request headers; null if the transport limits that memory itself.
     /// </summary>
     public HeaderBudget? HeaderBudget { get; set; }
 
     public int OpenStreams => Volatile.Read(ref _openStreams);
+
+    public void SetUserAgent(string userAgent) => UserAgent = userAgent;
+
+    public void MarkClosed() => IsClosed = true;
 
     public void StreamStarted() => Interlocked.Increment(ref _openStreams);
 

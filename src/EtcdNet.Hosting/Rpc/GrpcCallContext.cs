@@ -39,4 +39,10 @@ internal sealed class GrpcCallContext(GrpcCall call, bool certificatesAreUsers) 
     public override string ClientApiVersion => call.Metadata("client-api-version") ?? base.ClientApiVersion;
 
     public override string Remote => call.Peer;
+
+    public override void Authenticated(string user) => ConnectedClient.Of(call.Connection)?.SetUser(user);
+
+    public override void WatchStreamOpened(IWatchList watches) => ConnectedClient.Of(call.Connection)?.Add(watches);
+
+    public override void WatchStreamClosed(IWatchList watches) => ConnectedClient.Of(call.Connection)?.Remove(watches);
 }

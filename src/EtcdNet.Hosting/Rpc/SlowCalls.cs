@@ -43,7 +43,15 @@ internal sealed class SlowCalls(TimeSpan read, TimeSpan unary, Counter slowReads
             NoteAny(call, took, context);
     }
 
-    private static string? ContentOf(IMessage? request) => request switch
+    /// <summary>Whether a unary call has reached a threshold that applies to its type of request.</summary>
+    public bool IsSlow(GrpcCall call, TimeSpan took) =>
+        took >= unary || (took >= read && call.State is GrpcCallContext
+        {
+            Request: RangeRequest or PutRequest or DeleteRangeRequest or TxnRequest,
+        });
+
+    /// <summary>Formats a key-value request without its values. Returns null for other requests.</summary>
+    public static string? ContentOf(IMessage? request) => request switch
     {
         RangeRequest range => RequestFormatter.Of(range),
         PutRequest put => RequestFormatter.Of(put),

@@ -66,6 +66,21 @@ public class CallContext : IProposalClient
 
     /// <summary>Address of the client, for log lines.</summary>
     public virtual string Remote { get; init; } = "";
+
+    /// <summary>Reports the caller's name after its password, token or certificate was verified.</summary>
+    public virtual void Authenticated(string user)
+    {
+    }
+
+    /// <summary>Reports that the call serves a watch stream, until <see cref="WatchStreamClosed"/>.</summary>
+    public virtual void WatchStreamOpened(IWatchList watches)
+    {
+    }
+
+    /// <summary>Reports the end of the call's watch stream.</summary>
+    public virtual void WatchStreamClosed(IWatchList watches)
+    {
+    }
 }
 
 /// <summary>The request messages of a streaming call.</summary>

@@ -18,4 +18,6 @@ internal sealed class InnerCall(CallContext outer, CancellationToken cancellatio
     public override string ClientApiVersion => outer.ClientApiVersion;
 
     public override string Remote => outer.Remote;
+
+    public override void Authenticated(string user) => outer.Authenticated(user);
 }

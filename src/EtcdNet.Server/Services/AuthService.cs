@@ -203,6 +203,7 @@ public sealed class AuthService
             if (revision != _store.View.Revision)
                 continue;
             answer.Token = _tokens.Issue(request.Name, revision, answer.Token);
+            call.Authenticated(request.Name);
             _headers.Complete(answer.Header);
             return answer;
         }

@@ -38,6 +38,7 @@ public sealed class WatchService(
         using var ended = CancellationTokenSource.CreateLinkedTokenSource(context.Cancellation, stopping, lost.Token);
         using IDisposable? registration = context.RequireLeader ? leader.Register(lost.Cancel) : null;
         using var session = new WatchSession(hub, headers, guard, time, context);
+        context.WatchStreamOpened(session);
         try
         {
             await session.RunAsync(requests, new WatchResponseWriter(responses, headers, history, hub), ended);
@@ -55,6 +56,10 @@ public sealed class WatchService(
         catch (Exception) when (context.Cancellation.IsCancellationRequested)
         {
             throw EtcdError.WatchCanceled.ToException();
+        }
+        finally
+        {
+            context.WatchStreamClosed(session);
         }
     }
 }

@@ -17,7 +17,7 @@ namespace EtcdNet.Server.Watch;
 /// after all matched revisions were read for it from the history or the recent batches. From then on it receives every
 /// matched revision from its <c>NextRevision</c> on.
 /// </remarks>
-public sealed class WatchHub : IWatchSink
+public sealed partial class WatchHub : IWatchSink
 {
     private readonly Lock _gate = new();
     private readonly IHistory _history;

@@ -1,3 +1,4 @@
+using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Server.Auth;
 using EtcdNet.Server.Calls;
@@ -10,7 +11,8 @@ namespace EtcdNet.Server.Watch;
 /// The two run independently, except that reading pauses while thousands of control responses are queued.
 /// </summary>
 internal sealed class WatchSession(
-    WatchHub hub, IHeaderSource headers, IWatchGuard? guard, TimeProvider time, CallContext context) : IDisposable
+    WatchHub hub, IHeaderSource headers, IWatchGuard? guard, TimeProvider time, CallContext context)
+    : IWatchList, IDisposable
 {
     /// <summary>The watch ID of a response that does not belong to a watcher.</summary>
     private const long NoWatcher = -1;
@@ -41,6 +43,10 @@ internal sealed class WatchSession(
         if (reason.IsFaulted)
             await reason;
     }
+
+    /// <inheritdoc/>
+    public int List(ICollection<WatchedRange> ranges, int countMax, int keyBytesMax) =>
+        hub.ListWatches(_stream, ranges, countMax, keyBytesMax);
 
     /// <inheritdoc/>
     public void Dispose()

@@ -1,0 +1,38 @@
+using System.Net;
+
+namespace EtcdNet.Grpc;
+
+/// <summary>An HTTP/1.1 or HTTP/2 connection of a client, as the <see cref="IGrpcObserver"/> sees it.</summary>
+/// <param name="remote">The client's address.</param>
+public abstract class GrpcConnection(EndPoint? remote)
+{
+    private volatile object? _observerState;
+    private volatile bool _isClosed;
+
+    /// <summary>The remote address as a string, or <c>@</c> for an unnamed socket.</summary>
+    public string Peer => field ??= remote?.ToString() is { Length: > 0 } name ? name : "@";
+
+    /// <summary>When the connection was established, after any TLS handshake.</summary>
+    public DateTimeOffset OpenedAt { get; init; }
+
+    /// <summary>
+    /// The User-Agent header of the first request, truncated. Null before that request, and empty if it had none.
+    /// </summary>
+    public string? UserAgent { get; protected set; }
+
+    /// <summary>Whether the connection has closed.</summary>
+    public bool IsClosed
+    {
+        get => _isClosed;
+        protected set => _isClosed = value;
+    }
+
+    /// <summary>
+    /// Arbitrary state of the observer. Initially null. The calls of a connection can run on several threads at once.
+    /// </summary>
+    public object? ObserverState
+    {
+        get => _observerState;
+        set => _observerState = value;
+    }
+}
