@@ -34,7 +34,8 @@ public sealed class GrpcCall : IServiceProvidersFeature, IServiceProvider
     private GrpcOutput? _output;
     private volatile bool _hasLeft;
 
-    internal GrpcCall(HostState host, GrpcMethod method, HttpContext http, GrpcConnection? connection, TimeSpan? timeout)
+    internal GrpcCall(
+        HostState host, GrpcMethod method, HttpContext http, GrpcConnection? connection, TimeSpan? timeout)
     {
         (_host, Method, _http, Connection, _timeout) = (host, method, http, connection, timeout);
         _headers = http.Request.Headers;
