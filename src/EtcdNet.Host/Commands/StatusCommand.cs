@@ -1,52 +1,92 @@
-using System.Globalization;
+using EtcdNet.Host.Terminal;
 using EtcdNet.Hosting.Client;
-using EtcdNet.Hosting.Configuration.Flags;
-using EtcdNet.Storage.Bolt;
-using EtcdNet.Storage.Snapshots;
+using EtcdNet.Hosting.Diagnostics;
+using EtcdNet.Protocol.Etcdnetpb;
 
 namespace EtcdNet.Host.Commands;
 
-/// <summary>
-/// <c>etcdnet snapshot status</c>, whose output is identical to that of <c>etcdutl snapshot status</c>.
-/// </summary>
+/// <summary><c>etcdnet status</c>.</summary>
 internal static class StatusCommand
 {
-    private static readonly string[] s_titles = ["HASH", "REVISION", "TOTAL KEYS", "TOTAL SIZE"];
+    private const string None = "-";
 
-    public static Command Definition { get; } = new("snapshot status", "FILE", """
-        Shows the hash, the latest revision, the number of keys and the size of a snapshot file.
-        FILE may be compressed with gzip or zip; - reads standard input.
-        """,
-    [
-        Command.Flag("write-out", FlagKind.Choice, "simple", "Output format: simple, json, table or fields.") with { Choices = ["simple", "json", "table", "fields"] },
-    ], Run);
+    public static Command Definition { get; } = new("status", "", """
+        Shows the members of a running EtcdNet or etcd cluster.
+        One responding endpoint is enough to find all members. The table has their role, version, lag in Raft entries,
+        size against the quota, alarms and last backup.
 
-    private static Task<int> Run(CommandCall call)
+        Exit codes:
+          0  at least one member provided its status
+          1  no member provided its status
+          2  invalid flags
+        """, ClientCommand.Flags(), RunAsync);
+
+    /// <summary>Writes the table, followed by the errors of the members that provided no status.</summary>
+    public static void Print(IReadOnlyList<MemberSummary> members, DateTimeOffset now, TerminalStream output)
     {
-        using SnapshotFile file = SnapshotInput.Open(call.Words[0], Path.GetTempPath());
-        call.Terminal.Output.Write(Format(SnapshotStatus.Of(file.OpenDatabase()), call.Flags.Text("write-out")));
-        return Task.FromResult(0);
-    }
-
-    private static string Format(SnapshotStatus status, string form)
-    {
-        string[] values = [status.Hash.ToString("x", CultureInfo.InvariantCulture), $"{status.Revision}", $"{status.TotalKeys}", ByteSizeFormatter.Of(status.TotalSize)];
-        return form switch
+        var table = new TextTable("NAME", "ID", "ROLE", "VERSION", "LAG", "SIZE", "ALARMS", "BACKUP").AlignRight(4);
+        foreach (MemberSummary member in members)
         {
-            "json" => $$"""{"hash":{{status.Hash}},"revision":{{status.Revision}},"totalKey":{{status.TotalKeys}},"totalSize":{{status.TotalSize}}}""" + "\n",
-            "fields" => $"\"Hash\" : {status.Hash}\n\"Revision\" : {status.Revision}\n\"Keys\" : {status.TotalKeys}\n\"Size\" : {status.TotalSize}\n",
-            "table" => Table(values),
-            _ => string.Join(", ", values) + "\n",
-        };
+            table.Add(
+                NameOf(member),
+                member.Id == 0 ? None : $"{member.Id:x}",
+                new Cell(member.Role, ToneOf(member.Role)),
+                member.Version.Length > 0 ? member.Version : None,
+                member.HasLag ? $"{member.Lag}" : None,
+                SizeOf(member),
+                member.Alarms.Count > 0 ? new Cell(string.Join(',', member.Alarms), Tone.Error) : new Cell(None),
+                member.LastBackup > 0 ? $"{Wording.Duration(now.ToUnixTimeSeconds() - member.LastBackup)} ago" : None);
+        }
+        table.Write(output);
+        MemberSummary[] failed = [.. members.Where(static member => member.Error.Length > 0)];
+        if (failed.Length > 0)
+            output.WriteLine();
+        foreach (MemberSummary member in failed)
+            output.WriteLine(new Cell($"{NameOf(member)}: ", Tone.Error), member.Error);
     }
 
-    private static string Table(string[] values)
+    private static async Task<int> RunAsync(CommandCall call)
     {
-        int[] widths = [.. values.Zip(s_titles, static (value, title) => Math.Max(value.Length, title.Length))];
-        string[] lines = [.. widths.Select(static width => new string('─', width + 2))];
-        return $"┌{string.Join('┬', lines)}┐\n│{string.Join('│', s_titles.Zip(widths, Center))}│\n├{string.Join('┼', lines)}┤\n"
-            + $"│{string.Join('│', values.Zip(widths, static (value, width) => $" {value.PadLeft(width)} "))}│\n└{string.Join('┴', lines)}┘\n";
+        ClusterReport report =
+            await ProbeCommand.MeasureAsync(call, Definition.Flags, ClusterProbe.StatusAsync).ConfigureAwait(false);
+        IReadOnlyList<MemberSummary> members = ClusterSummary.Of(report);
+        if (ClientCommand.WantsJson(call))
+        {
+            JsonOutput.Write(
+                call.Terminal.Output, new OverviewResponse { ClusterId = report.ClusterId, Members = { members } });
+        }
+        else
+        {
+            Print(members, report.Time, call.Terminal.OutputStream);
+        }
+        bool hasStatus = report.Members.Any(static member => member.Status is not null);
+        if (hasStatus && report.MemberListError is { } error)
+            call.Terminal.ErrorStream.WriteLine(new Cell("Warning: ", Tone.Warning), $"cannot list members: {error}");
+        return hasStatus ? 0 : 1;
     }
 
-    private static string Center(string title, int width) => $" {title.PadLeft(title.Length + ((width - title.Length) / 2)).PadRight(width)} ";
+    private static string NameOf(MemberSummary member) => member switch
+    {
+        { Name.Length: > 0 } => member.Name,
+        { ClientUrls.Count: > 0 } => member.ClientUrls[0],
+        _ => None,
+    };
+
+    private static Tone ToneOf(string role) => role switch
+    {
+        "leader" => Tone.Good,
+        "unreachable" => Tone.Error,
+        "unstarted" or "unknown" => Tone.Warning,
+        _ => Tone.Normal,
+    };
+
+    private static Cell SizeOf(MemberSummary member)
+    {
+        (double size, double quota) = (member.SizeBytes, member.QuotaBytes);
+        if (size <= 0 || quota <= 0)
+            return size <= 0 ? None : Wording.Size(size);
+        return new Cell(
+            $"{Wording.Size(size)} / {Wording.Size(quota)} ({Wording.Percent(size, quota)})",
+            size * 100 >= quota * StoreChecks.QuotaWarningPercent ? Tone.Warning : Tone.Normal);
+    }
 }

@@ -16,6 +16,24 @@ internal sealed record ClusterReport(DateTimeOffset Time, ulong ClusterId, IRead
 
     /// <summary>The oldest revision that has not been compacted; null if it is unknown.</summary>
     public long? CompactRevision { get; init; }
+
+    /// <summary>Whether a linearizable read succeeded on any member; null if none was attempted.</summary>
+    public bool? HasQuorum { get; init; }
+
+    /// <summary>Why the member list is unknown, in which case <see cref="Members"/> has only the endpoints.</summary>
+    public string? MemberListError { get; init; }
+
+    /// <summary>Describes each given endpoint that could not be matched with a member.</summary>
+    public IReadOnlyList<string> UnusedEndpoints { get; init; } = [];
+
+    /// <summary>Why hashes are missing.</summary>
+    public string? HashError { get; init; }
+
+    /// <summary>The TLS and user flags that suggested commands need, one word per item.</summary>
+    public IReadOnlyList<string> ConnectionFlags { get; init; } = [];
+
+    /// <summary>Whether ETCDCTL_ENDPOINTS is set, in which case etcdctl rejects --endpoints.</summary>
+    public bool HasEndpointsVariable { get; init; }
 }
 
 /// <summary>What was measured on one member. A property is null if the measurement was not possible.</summary>
@@ -34,6 +52,9 @@ internal sealed record MemberReport(Member Member)
     /// <summary>The EtcdNet version; null for etcd.</summary>
     public string? EtcdNetVersion { get; init; }
 
+    /// <summary>The etcd version from <c>/version</c>, for a member whose status is unknown.</summary>
+    public string? EtcdVersion { get; init; }
+
     /// <summary>The member's metrics.</summary>
     public MetricSet? Metrics { get; init; }
 
@@ -48,6 +69,9 @@ internal sealed record MemberReport(Member Member)
 
     /// <summary>Whether the member requires client certificates.</summary>
     public bool? RequiresClientCertificate { get; init; }
+
+    /// <summary>The URL at which the member responded, which may differ from its advertised URLs.</summary>
+    public string? Endpoint { get; init; }
 }
 
 /// <summary>A measured clock offset. The true value is within <paramref name="Uncertainty"/> of it.</summary>

@@ -17,6 +17,9 @@ public sealed class BackupMetrics(IMetricFactory factory)
 
     private readonly Gauge _log = factory.CreateGauge("etcdnet_backup_log_timestamp_seconds", "Up to when every revision can be restored; moves on with --backup-log only.", s_labels);
 
+    private readonly Gauge _interval = factory.CreateGauge(
+        "etcdnet_backup_interval_seconds", "The configured time between backups.", s_labels);
+
     private readonly Counter _gaps = factory.CreateCounter(
         "etcdnet_backup_log_gaps_total", "Gaps in the archived log: revisions that cannot be restored.", s_labels);
 
@@ -32,6 +35,7 @@ public sealed class BackupMetrics(IMetricFactory factory)
         string target = schedule.Target.Kind;
         _backups.WithLabels(target);
         _failures.WithLabels(target);
+        _interval.WithLabels(target).Set(schedule.Interval.TotalSeconds);
         schedule.Finished = Note;
         schedule.Found = (backup, bytes) => NoteNewest(target, backup.Time, backup.Revision, bytes);
         if (schedule.Archive is not { } archive)

@@ -69,6 +69,10 @@ public sealed class SilentPlaceTests
         await registry.CollectAndExportAsTextAsync(text);
         Assert.Contains("etcdnet_backup_log_timestamp_seconds{target=\"directory\"} 0\n", Encoding.UTF8.GetString(text.ToArray()), StringComparison.Ordinal);
         Assert.Contains(
+            "etcdnet_backup_interval_seconds{target=\"directory\"} 3600\n",
+            Encoding.UTF8.GetString(text.ToArray()),
+            StringComparison.Ordinal);
+        Assert.Contains(
             "etcdnet_backup_log_gaps_total{target=\"directory\"} 0",
             Encoding.UTF8.GetString(text.ToArray()),
             StringComparison.Ordinal);

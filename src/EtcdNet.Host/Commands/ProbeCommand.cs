@@ -1,0 +1,59 @@
+using EtcdNet.Host.Terminal;
+using EtcdNet.Hosting.Common;
+using EtcdNet.Hosting.Configuration.Flags;
+using EtcdNet.Hosting.Configuration.Options;
+using EtcdNet.Hosting.Diagnostics;
+
+namespace EtcdNet.Host.Commands;
+
+/// <summary>The code that <c>etcdnet status</c> and <c>etcdnet doctor</c> share.</summary>
+internal static class ProbeCommand
+{
+    /// <summary>
+    /// Reads the options and measures the cluster. Every configuration error exits with code 2, because 1 means a
+    /// problem in the cluster.
+    /// </summary>
+    public static async Task<ClusterReport> MeasureAsync(
+        CommandCall call, IReadOnlyList<Flag> flags, Func<ClientOptions, Task<ClusterReport>> measure)
+    {
+        try
+        {
+            ClientOptions options = ClientCommand.ReadOptions(call, flags);
+            ClusterReport report = await measure(options).ConfigureAwait(false);
+            foreach (string unused in report.UnusedEndpoints)
+                call.Terminal.ErrorStream.WriteLine(new Cell("Warning: ", Tone.Warning), $"ignoring {unused}");
+            return report with
+            {
+                ConnectionFlags = ConnectionFlags(options, call),
+                HasEndpointsVariable = HasVariable(call, "endpoints"),
+            };
+        }
+        catch (ConfigurationException error)
+        {
+            throw new ConfigurationException(error.Message, exitCode: 2);
+        }
+    }
+
+    /// <summary>Returns the flags that suggested commands need. They never include the password.</summary>
+    private static List<string> ConnectionFlags(ClientOptions options, CommandCall call)
+    {
+        List<string> words = [];
+        Add("cacert", options.TrustedCaFile);
+        Add("cert", options.CertFile);
+        Add("key", options.KeyFile);
+        Add("user", options.User);
+        if (options.SkipVerify && !HasVariable(call, "insecure-skip-tls-verify"))
+            words.Add("--insecure-skip-tls-verify");
+        return words;
+
+        // etcdctl rejects a flag whose variable is also set.
+        void Add(string flag, string value)
+        {
+            if (value.Length > 0 && !HasVariable(call, flag))
+                words.AddRange("--" + flag, value);
+        }
+    }
+
+    private static bool HasVariable(CommandCall call, string flag) => !string.IsNullOrEmpty(
+        call.Terminal.Environment.GetValueOrDefault("ETCDCTL_" + flag.Replace('-', '_').ToUpperInvariant()));
+}

@@ -1,0 +1,52 @@
+using System.Globalization;
+using EtcdNet.Hosting.Client;
+using EtcdNet.Hosting.Configuration.Flags;
+using EtcdNet.Storage.Bolt;
+using EtcdNet.Storage.Snapshots;
+
+namespace EtcdNet.Host.Commands;
+
+/// <summary>
+/// <c>etcdnet snapshot status</c>, whose output is identical to that of <c>etcdutl snapshot status</c>.
+/// </summary>
+internal static class SnapshotStatusCommand
+{
+    private static readonly string[] s_titles = ["HASH", "REVISION", "TOTAL KEYS", "TOTAL SIZE"];
+
+    public static Command Definition { get; } = new("snapshot status", "FILE", """
+        Shows the hash, the latest revision, the number of keys and the size of a snapshot file.
+        FILE may be compressed with gzip or zip; - reads standard input.
+        """,
+    [
+        Command.Flag("write-out", FlagKind.Choice, "simple", "Output format: simple, json, table or fields.") with { Choices = ["simple", "json", "table", "fields"] },
+    ], Run);
+
+    private static Task<int> Run(CommandCall call)
+    {
+        using SnapshotFile file = SnapshotInput.Open(call.Words[0], Path.GetTempPath());
+        call.Terminal.Output.Write(Format(SnapshotStatus.Of(file.OpenDatabase()), call.Flags.Text("write-out")));
+        return Task.FromResult(0);
+    }
+
+    private static string Format(SnapshotStatus status, string form)
+    {
+        string[] values = [status.Hash.ToString("x", CultureInfo.InvariantCulture), $"{status.Revision}", $"{status.TotalKeys}", ByteSizeFormatter.Of(status.TotalSize)];
+        return form switch
+        {
+            "json" => $$"""{"hash":{{status.Hash}},"revision":{{status.Revision}},"totalKey":{{status.TotalKeys}},"totalSize":{{status.TotalSize}}}""" + "\n",
+            "fields" => $"\"Hash\" : {status.Hash}\n\"Revision\" : {status.Revision}\n\"Keys\" : {status.TotalKeys}\n\"Size\" : {status.TotalSize}\n",
+            "table" => Table(values),
+            _ => string.Join(", ", values) + "\n",
+        };
+    }
+
+    private static string Table(string[] values)
+    {
+        int[] widths = [.. values.Zip(s_titles, static (value, title) => Math.Max(value.Length, title.Length))];
+        string[] lines = [.. widths.Select(static width => new string('─', width + 2))];
+        return $"┌{string.Join('┬', lines)}┐\n│{string.Join('│', s_titles.Zip(widths, Center))}│\n├{string.Join('┼', lines)}┤\n"
+            + $"│{string.Join('│', values.Zip(widths, static (value, width) => $" {value.PadLeft(width)} "))}│\n└{string.Join('┴', lines)}┘\n";
+    }
+
+    private static string Center(string title, int width) => $" {title.PadLeft(title.Length + ((width - title.Length) / 2)).PadRight(width)} ";
+}

@@ -1,0 +1,258 @@
+using System.Globalization;
+using System.Net.Security;
+using System.Security.Cryptography.X509Certificates;
+using EtcdNet.Hosting.Common;
+using EtcdNet.Hosting.Configuration.Options;
+using EtcdNet.Hosting.Diagnostics;
+using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.StateMachine.Errors;
+using Google.Protobuf;
+using Grpc.Core;
+using Metadata = Grpc.Core.Metadata;
+
+namespace EtcdNet.Hosting.Client;
+
+/// <summary>Measures whichever member responds at one URL. Each step has its own timeout.</summary>
+internal sealed class EndpointProbe : IDisposable
+{
+    private static readonly TimeSpan s_timeoutMax = TimeSpan.FromDays(24);
+    private static readonly TimeSpan s_retryDelay = TimeSpan.FromMilliseconds(100);
+
+    private static readonly Method<StatusRequest, StatusResponse> s_status =
+        ClientConnection.Define<StatusRequest, StatusResponse>(MethodType.Unary, "etcdserverpb.Maintenance", "Status");
+
+    private static readonly Method<HashKVRequest, HashKVResponse> s_hash =
+        ClientConnection.Define<HashKVRequest, HashKVResponse>(MethodType.Unary, "etcdserverpb.Maintenance", "HashKV");
+
+    private static readonly Method<RangeRequest, RangeResponse> s_range =
+        ClientConnection.Define<RangeRequest, RangeResponse>(MethodType.Unary, "etcdserverpb.KV", "Range");
+
+    private static readonly Method<MemberListRequest, MemberListResponse> s_members = ClientConnection
+        .Define<MemberListRequest, MemberListResponse>(MethodType.Unary, "etcdserverpb.Cluster", "MemberList");
+
+    private readonly ClientOptions _options;
+    private readonly SslClientAuthenticationOptions _tls;
+    private readonly ClientConnection _connection;
+    private readonly HttpProbe _http = new();
+    private CertificateExpiry? _certificate;
+    private bool _hasGrpcResponse;
+    private bool? _requiresCertificate;
+
+    /// <exception cref="ConfigurationException">A TLS file or the URL's host is invalid.</exception>
+    public EndpointProbe(EtcdUrl url, ClientOptions options)
+    {
+        (Url, _options, _tls) = (url, options, ClientTls.Load(options));
+        RemoteCertificateValidationCallback verify = _tls.RemoteCertificateValidationCallback!;
+        _tls.RemoteCertificateValidationCallback = (sender, certificate, chain, errors) =>
+        {
+            // Record the certificate first, because verification throws if it has expired.
+            if (certificate is X509Certificate2 leaf)
+                _certificate = new CertificateExpiry(leaf.Subject, leaf.NotAfter.ToUniversalTime());
+            return verify(sender, certificate, chain, errors);
+        };
+        _connection = new ClientConnection(url, options, _tls);
+    }
+
+    public EtcdUrl Url { get; }
+
+    /// <summary>The headers to send, which hold the auth token.</summary>
+    public Metadata Headers { get; set; } = [];
+
+    /// <summary>The error to report if a call is rejected because it has no credentials.</summary>
+    public string NoCredentials { get; set; } = "authentication is enabled; set --user";
+
+    public StatusResponse? Status { get; private set; }
+
+    /// <summary>Why <see cref="Status"/> is missing.</summary>
+    public string? Error { get; private set; }
+
+    public MemberListResponse? MemberList { get; private set; }
+
+    public string? MemberListError { get; private set; }
+
+    public HashKVResponse? Hash { get; private set; }
+
+    public string? HashError { get; private set; }
+
+    /// <summary>Whether authentication is enabled; null if no response has shown that.</summary>
+    public bool? IsAuthEnabled { get; private set; }
+
+    /// <summary>Whether an etcd or EtcdNet server responded, even with an error.</summary>
+    public bool Responds => _hasGrpcResponse || _http.Metrics is not null;
+
+    /// <summary>The ID of the responding member; 0 if it is unknown.</summary>
+    public ulong MemberId => (Status?.Header ?? MemberList?.Header)?.MemberId ?? MetricsId;
+
+    /// <summary>The ID of the responding member's cluster; 0 if it is unknown.</summary>
+    public ulong ClusterId => (Status?.Header ?? MemberList?.Header)?.ClusterId ?? 0;
+
+    private ulong MetricsId => _http.Metrics?.All(MetricNames.ServerId) is [var sample, ..]
+        && ulong.TryParse(sample.Label("server_id"), NumberStyles.HexNumber, CultureInfo.InvariantCulture, out ulong id)
+            ? id
+            : 0;
+
+    /// <summary>Logs in and returns the headers: empty if authentication is disabled, null on failure.</summary>
+    /// <exception cref="RpcException">The user or password is wrong.</exception>
+    public async Task<Metadata?> LogInAsync(CancellationToken cancellation)
+    {
+        using CancellationTokenSource limit = Limit(_options.RequestTimeout, cancellation);
+        try
+        {
+            await _connection.AuthenticateAsync(limit.Token).ConfigureAwait(false);
+            return _connection.Headers;
+        }
+        catch (RpcException error) when (error.Status.Detail != EtcdError.AuthFailed.Message)
+        {
+            return null;
+        }
+    }
+
+    /// <summary>Reads the status, the member list and the HTTP resources. None of them needs a quorum.</summary>
+    public async Task ObserveAsync()
+    {
+        using CancellationTokenSource limit = Limit(_options.RequestTimeout, CancellationToken.None);
+        TimeSpan connect = _options.DialTimeout > TimeSpan.Zero && _options.DialTimeout < s_timeoutMax
+            ? _options.DialTimeout
+            : s_timeoutMax;
+        Task http = _http.ReadAsync(Url, _tls, connect, limit.Token);
+        Task<Reply<MemberListResponse>> listing = CallAsync(s_members, new MemberListRequest(), limit.Token);
+        Reply<StatusResponse> status =
+            await CallAsync(s_status, new StatusRequest(), limit.Token).ConfigureAwait(false);
+        Reply<MemberListResponse> members = await listing.ConfigureAwait(false);
+        await http.ConfigureAwait(false);
+        (Status, Error) = (status.Response, Explain(status.Error, _options.RequestTimeout));
+        (MemberList, MemberListError) = (members.Response, Explain(members.Error, _options.RequestTimeout));
+    }
+
+    /// <summary>Returns whether a quorum confirms a read in time; null if the response does not show that.</summary>
+    public async Task<bool?> ReadAsync(CancellationToken cancellation)
+    {
+        using CancellationTokenSource limit = Limit(_options.RequestTimeout, cancellation);
+        while (!limit.IsCancellationRequested)
+        {
+            RpcException? error = (await CallAsync(s_range, Read(false), limit.Token).ConfigureAwait(false)).Error;
+            // Permissions are checked after the quorum has confirmed the read.
+            if (error is null || IsDenied(error))
+                return true;
+            if (!IsTimeout(error) && error.StatusCode != StatusCode.Unavailable)
+                return null;
+            await Task.Delay(s_retryDelay, CancellationToken.None).ConfigureAwait(false);
+        }
+        return false;
+    }
+
+    /// <summary>Tries a read without a token or a client certificate, to learn what the member requires.</summary>
+    public async Task TryAnonymousAsync()
+    {
+        using CancellationTokenSource limit = Limit(_options.RequestTimeout, CancellationToken.None);
+        ClientOptions options = _options with { CertFile = "", KeyFile = "" };
+        using var anonymous = new ClientConnection(Url, options, ClientTls.Load(options));
+        try
+        {
+            await anonymous.CallAsync(s_range, Read(true), limit.Token).ConfigureAwait(false);
+            (_requiresCertificate, IsAuthEnabled) = (false, false);
+        }
+        catch (RpcException error) when (IsDenied(error))
+        {
+            (_requiresCertificate, IsAuthEnabled) = (false, true);
+        }
+        catch (RpcException error)
+        {
+            if (Url.IsTls && _options.CertFile.Length > 0 && _hasGrpcResponse
+                && error.Status.DebugException is not null && !IsTimeout(error))
+            {
+                _requiresCertificate = true;
+            }
+        }
+    }
+
+    /// <summary>Records the hash or its error. Returns false if the revision is compacted.</summary>
+    public async Task<bool> HashAsync(long revision, TimeSpan timeout)
+    {
+        using CancellationTokenSource limit = Limit(timeout, CancellationToken.None);
+        Reply<HashKVResponse> reply =
+            await CallAsync(s_hash, new HashKVRequest { Revision = revision }, limit.Token).ConfigureAwait(false);
+        (Hash, HashError) = (reply.Response, Explain(reply.Error, timeout));
+        return reply.Error?.Status.Detail != EtcdError.Compacted.Message;
+    }
+
+    /// <summary>Returns the measurements as those of a member.</summary>
+    public MemberReport Report(Member member)
+    {
+        // Behind a load balancer, another member may have served the HTTP requests.
+        HttpProbe? http = MetricsId == 0 || MetricsId == MemberId ? _http : null;
+        return new MemberReport(member)
+        {
+            Status = Status,
+            IsReachable = Responds,
+            Error = Error,
+            Endpoint = Responds ? Url.Text : null,
+            EtcdNetVersion = http?.EtcdNetVersion,
+            Metrics = http?.Metrics,
+            Clock = Responds ? http?.Clock : null,
+            Certificates = _certificate is null ? [] : [_certificate],
+            Hash = Hash,
+            RequiresClientCertificate = _requiresCertificate,
+        };
+    }
+
+    /// <inheritdoc/>
+    public void Dispose() => _connection.Dispose();
+
+    private static CancellationTokenSource Limit(TimeSpan timeout, CancellationToken cancellation)
+    {
+        var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
+        limit.CancelAfter(TimeSpan.FromTicks(Math.Clamp(timeout.Ticks, 0, s_timeoutMax.Ticks)));
+        return limit;
+    }
+
+    private static RangeRequest Read(bool serializable) =>
+        new() { Key = ByteString.CopyFromUtf8("health"), CountOnly = true, Serializable = serializable };
+
+    private static bool IsDenied(RpcException error) =>
+        error.StatusCode == StatusCode.PermissionDenied || error.Status.Detail == EtcdError.UserEmpty.Message;
+
+    private static bool IsTimeout(RpcException error) =>
+        error.StatusCode is StatusCode.Cancelled or StatusCode.DeadlineExceeded
+        || error.Status.DebugException?.GetBaseException() is TimeoutException or OperationCanceledException;
+
+    private string? Explain(RpcException? error, TimeSpan timeout) => error switch
+    {
+        null => null,
+        { StatusCode: StatusCode.Cancelled or StatusCode.DeadlineExceeded } =>
+            $"no response within {GoValue.FormatDuration(timeout)}",
+        { StatusCode: StatusCode.PermissionDenied } => "permission denied; the user needs the root role",
+        _ when error.Status.Detail == EtcdError.UserEmpty.Message => NoCredentials,
+        _ when error.Status.Detail == EtcdError.NotSupportedForLearner.Message =>
+            "the endpoint is a learner; add a voting member to --endpoints",
+        _ when _options.Endpoints.Contains(Url) => ClientFailure.Explain(error, Url, _options),
+        // The advice after the first sentence is about --endpoints, so it does not apply to a discovered URL.
+        _ => $"{ClientFailure.Explain(error, Url, _options).Split(". ")[0]} ({Url})",
+    };
+
+    private async Task<Reply<TResponse>> CallAsync<TRequest, TResponse>(
+        Method<TRequest, TResponse> method, TRequest request, CancellationToken cancellation)
+        where TRequest : class
+        where TResponse : class
+    {
+        try
+        {
+            using AsyncUnaryCall<TResponse> call = _connection.Calls.AsyncUnaryCall(
+                method, null, new CallOptions(Headers, cancellationToken: cancellation), request);
+            TResponse response = await call.ResponseAsync.ConfigureAwait(false);
+            _hasGrpcResponse = true;
+            return new Reply<TResponse>(response, null);
+        }
+        catch (RpcException error)
+        {
+            if (error.Status.Detail.StartsWith("etcdserver:", StringComparison.Ordinal))
+                _hasGrpcResponse = true;
+            if (IsDenied(error))
+                IsAuthEnabled = true;
+            return new Reply<TResponse>(null, error);
+        }
+    }
+
+    private sealed record Reply<T>(T? Response, RpcException? Error)
+        where T : class;
+}

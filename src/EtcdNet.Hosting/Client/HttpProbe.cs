@@ -1,0 +1,97 @@
+using System.Net.Security;
+using System.Text;
+using System.Text.Json;
+using EtcdNet.Hosting.Configuration;
+using EtcdNet.Hosting.Diagnostics;
+using EtcdNet.Peer.Transport;
+
+namespace EtcdNet.Hosting.Client;
+
+/// <summary>Reads what an endpoint reports over HTTP without credentials: its version, time and metrics.</summary>
+internal sealed class HttpProbe
+{
+    private const int ResponseBytesMax = 16 << 20;
+
+    /// <summary>The EtcdNet version; null for etcd, or if it is unavailable.</summary>
+    public string? EtcdNetVersion { get; private set; }
+
+    /// <summary>The endpoint's clock minus the local clock; null if it is unavailable.</summary>
+    public ClockOffset? Clock { get; private set; }
+
+    /// <summary>The metrics; null if they are unavailable.</summary>
+    public MetricSet? Metrics { get; private set; }
+
+    /// <summary>Derives the clock offset from a Date header, which is rounded down to a second.</summary>
+    public static ClockOffset OffsetOf(DateTimeOffset date, DateTimeOffset sent, DateTimeOffset received)
+    {
+        TimeSpan uncertainty = (TimeSpan.FromSeconds(1) + (received - sent).Duration()) / 2;
+        return new ClockOffset(date - received + uncertainty, uncertainty);
+    }
+
+    /// <summary>Sets the properties. It never fails, because a client port need not serve HTTP.</summary>
+    public async Task ReadAsync(
+        EtcdUrl endpoint, SslClientAuthenticationOptions tls, TimeSpan connectTimeout, CancellationToken cancellation)
+    {
+        var handler = new SocketsHttpHandler
+        {
+            ConnectTimeout = connectTimeout,
+            SslOptions = tls,
+            UseProxy = false,
+            UseCookies = false,
+            AllowAutoRedirect = false,
+            ActivityHeadersPropagator = null,
+        };
+        if (endpoint.IsUnix)
+            handler.ConnectCallback = (_, token) => BoundDialer.ConnectSocketAsync(endpoint.UnixPath, token);
+        using var http = new HttpClient(handler)
+        {
+            BaseAddress = EndpointAddress.Of(endpoint),
+            Timeout = Timeout.InfiniteTimeSpan,
+            MaxResponseContentBufferSize = ResponseBytesMax,
+        };
+        try
+        {
+            // The second request measures the clock more precisely, because the connection is already open.
+            await GetAsync(http, "/version", cancellation).ConfigureAwait(false);
+            if (await GetAsync(http, "/version", cancellation).ConfigureAwait(false) is { } version)
+                EtcdNetVersion = ParseVersion(version);
+            if (await GetAsync(http, "/metrics", cancellation).ConfigureAwait(false) is { } text
+                && MetricSet.Parse(text) is var metrics && metrics.Value(MetricNames.HasLeader) is not null)
+            {
+                Metrics = metrics;
+            }
+        }
+        catch (Exception error) when (error is HttpRequestException or IOException or OperationCanceledException)
+        {
+            // The checks that need the remaining values are skipped.
+        }
+    }
+
+    private static string? ParseVersion(string text)
+    {
+        try
+        {
+            using var json = JsonDocument.Parse(text);
+            return json.RootElement.TryGetProperty("etcdnet", out JsonElement version) ? version.GetString() : null;
+        }
+        catch (Exception error) when (error is JsonException or InvalidOperationException)
+        {
+            return null;
+        }
+    }
+
+    private async Task<string?> GetAsync(HttpClient http, string path, CancellationToken cancellation)
+    {
+        DateTimeOffset sent = DateTimeOffset.UtcNow;
+        using HttpResponseMessage response =
+            await http.GetAsync(new Uri(path, UriKind.Relative), cancellation).ConfigureAwait(false);
+        if (!response.IsSuccessStatusCode)
+            return null;
+        if (response.Headers.Date is { } date && OffsetOf(date, sent, DateTimeOffset.UtcNow) is var offset
+            && (Clock is not { } best || offset.Uncertainty < best.Uncertainty))
+        {
+            Clock = offset;
+        }
+        return Encoding.UTF8.GetString(await response.Content.ReadAsByteArrayAsync(cancellation).ConfigureAwait(false));
+    }
+}

@@ -1,0 +1,36 @@
+using EtcdNet.Protocol.Etcdnetpb;
+
+namespace EtcdNet.Hosting.Diagnostics;
+
+/// <summary>Evaluates the measurements of a cluster.</summary>
+internal static class Doctor
+{
+    /// <summary>Runs all checks. Each yields at least one finding, and the most severe findings come first.</summary>
+    public static IReadOnlyList<DoctorFinding> Examine(ClusterReport report)
+    {
+        List<DoctorFinding> findings = [];
+        Run("quorum", QuorumChecks.Quorum(report));
+        Run("fault-tolerance", QuorumChecks.FaultTolerance(report));
+        Run("alarms", StoreChecks.Alarms(report));
+        Run("peer-latency", TimingChecks.PeerLatency(report));
+        Run("fsync-latency", TimingChecks.FsyncLatency(report));
+        Run("clock-offset", TimingChecks.Clocks(report));
+        Run("leader-changes", TimingChecks.LeaderChanges(report));
+        Run("certificate-expiry", SecurityChecks.Certificates(report));
+        Run("quota", StoreChecks.Quota(report));
+        Run("compaction", StoreChecks.Compaction(report));
+        Run("slow-watchers", StoreChecks.SlowWatchers(report));
+        Run("version-skew", AgreementChecks.Versions(report));
+        Run("hash", AgreementChecks.Hashes(report));
+        Run("backup-age", BackupCheck.Age(report));
+        Run("open-access", SecurityChecks.OpenAccess(report));
+        string[] order = [Finding.Error, Finding.Warning, Finding.Info, Finding.Skipped, Finding.Ok];
+        return [.. order.SelectMany(severity => findings.Where(finding => finding.Severity == severity))];
+
+        void Run(string check, List<DoctorFinding> results)
+        {
+            results.ForEach(finding => finding.Check = check);
+            findings.AddRange(results);
+        }
+    }
+}

@@ -1,0 +1,23 @@
+namespace EtcdNet.Hosting.Diagnostics;
+
+/// <summary>The metric families that the status table and the doctor read.</summary>
+internal static class MetricNames
+{
+    public const string ServerId = "etcd_server_id";
+    public const string HasLeader = "etcd_server_has_leader";
+    public const string LeaderChanges = "etcd_server_leader_changes_seen_total";
+    public const string Quota = "etcd_server_quota_backend_bytes";
+    public const string ActivePeers = "etcd_network_active_peers";
+    public const string RoundTrip = "etcd_network_peer_round_trip_time_seconds";
+    public const string Fsync = "etcd_disk_wal_fsync_duration_seconds";
+    public const string CompactRevision = "etcd_debugging_mvcc_compact_revision";
+    public const string SlowWatchers = "etcd_debugging_mvcc_slow_watcher_total";
+    public const string StartTime = "process_start_time_seconds";
+    public const string MemoryQuota = "etcdnet_memory_quota_bytes";
+    public const string MemoryUsed = "etcdnet_memory_quota_used_bytes";
+    public const string CertificateExpiry = "etcdnet_certificate_expiry_timestamp_seconds";
+    public const string BackupInterval = "etcdnet_backup_interval_seconds";
+    public const string BackupTime = "etcdnet_backup_last_success_timestamp_seconds";
+    public const string BackupDuration = "etcdnet_backup_last_duration_seconds";
+    public const string BackupFailures = "etcdnet_backup_failures_total";
+}
