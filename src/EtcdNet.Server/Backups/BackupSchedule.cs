@@ -36,9 +36,6 @@ internal sealed class BackupSchedule
         _pruner = new BackupPruner(plan.Retention, owner, target, _catalog, archive, time, _log);
     }
 
-    /// <summary>The time between backups.</summary>
-    public TimeSpan Interval => _interval;
-
     /// <summary>The destination.</summary>
     public IBackupTarget Target { get; }
 
