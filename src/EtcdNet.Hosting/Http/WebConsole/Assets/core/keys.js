@@ -1,0 +1,54 @@
+// Reads keys, and writes them with a guard on their revision.
+import { call } from './api.js';
+import { fromBase64, toBase64 } from './bytes.js';
+
+/** @import { Bytes } from './bytes.js' */
+/**
+ * @typedef {object} KeyValue
+ * @property {Bytes} key
+ * @property {Bytes} value
+ * @property {string} mod_revision
+ * @property {string} create_revision
+ * @property {string} version
+ * @property {string} [lease]
+ */
+
+const WRITE_TIMEOUT_MS = 20_000;
+
+/** Dispatches "change" after each attempt to write, so that the views reload. */
+export const keyEvents = new EventTarget();
+
+/** @type {(kv: any) => KeyValue | null} */
+const decode = kv => kv ? { ...kv, key: fromBase64(kv.key), value: fromBase64(kv.value) } : null;
+
+/**
+ * Returns null if the key does not exist.
+ * @type {(key: Bytes, signal: AbortSignal, fields?: object) => Promise<KeyValue | null>}
+ */
+export async function readKey(key, signal, fields = {}) {
+  return decode((await call('kv/range', { key: toBase64(key), ...fields }, { signal })).kvs?.[0]);
+}
+
+/**
+ * Puts or deletes a key only if it has not changed. A put keeps the key's lease.
+ * @param {Bytes} key
+ * @param {KeyValue | null} shown The version that the user saw, or null if the key must not exist.
+ * @param {Bytes | null} value The new value, or null to delete the key.
+ * @returns {Promise<{succeeded: boolean, current: KeyValue | null}>} current is set only after a conflict.
+ */
+export async function writeKey(key, shown, value) {
+  const target = { key: toBase64(key) };
+  const operation = value === null
+    ? { request_delete_range: target }
+    : { request_put: { ...target, value: toBase64(value), ignore_lease: Boolean(shown?.lease) } };
+  try {
+    const response = await call('kv/txn', {
+      compare: [{ ...target, target: 'MOD', result: 'EQUAL', mod_revision: shown?.mod_revision ?? '0' }],
+      success: [operation],
+      failure: [{ request_range: target }],
+    }, { timeout: WRITE_TIMEOUT_MS });
+    return { succeeded: Boolean(response.succeeded), current: decode(response.responses[0].response_range?.kvs?.[0]) };
+  } finally {
+    keyEvents.dispatchEvent(new Event('change'));
+  }
+}

@@ -1,0 +1,75 @@
+// The entry point. It tracks the session and shows either the login form or the console.
+import { apiEvents, call, token } from './core/api.js';
+import { latestOnly, poll } from './core/poll.js';
+import { showLogin } from './shell/login.js';
+import { showShell } from './shell/shell.js';
+import { restoreTheme } from './shell/theme.js';
+import { detachDialog } from './ui/dialog.js';
+import { fill, h, patch } from './ui/dom.js';
+import { errorState, loading } from './ui/states.js';
+
+const SESSION_POLL_MS = 3000;
+
+const root = document.getElementById('app');
+const nextSignal = latestOnly();
+
+/**
+ * The dialog that was open when the session expired. The same user gets it back, so that an edit is not lost.
+ * @type {{user: string, restore: () => void} | null}
+ */
+let interrupted = null;
+
+/** @param {boolean} hasExpired */
+function requireLogin(hasExpired) {
+  nextSignal();
+  token.clear();
+  detachDialog();
+  fill(document.getElementById('toasts'));
+  showLogin(root, hasExpired, start);
+}
+
+function signOut() {
+  interrupted = null;
+  history.replaceState(null, '', '#/');
+  requireLogin(false);
+}
+
+function start() {
+  const signal = nextSignal();
+  const nextShellSignal = latestOnly(signal);
+  const identify = ({ auth_enabled, user, is_admin }) => JSON.stringify([auth_enabled, user, is_admin]);
+  let session;
+  let showState;
+
+  function expire() {
+    if (session) interrupted = { user: session.user, restore: detachDialog() };
+    requireLogin(Boolean(token.get()));
+  }
+
+  const showSplash = content => patch(root, h('main.login', null, h('h1.hidden-label', null, 'EtcdNet'), content));
+  fill(root);
+  showSplash(loading());
+  apiEvents.addEventListener('unauthenticated', expire, { signal });
+  poll(signal, SESSION_POLL_MS, async () => {
+    let latest;
+    try {
+      latest = await call('inspection/session', {}, { signal, needsLeader: false });
+    } catch (error) {
+      if (signal.aborted) return;
+      if (session) showState(session, error);
+      else showSplash(errorState(error, h('p.muted', null, 'Retrying…')));
+      return;
+    }
+    if (latest.auth_enabled && !latest.user) return expire();
+    if (!session || identify(latest) !== identify(session)) {
+      showState = showShell(root, nextShellSignal(), latest, signOut);
+      if (interrupted && interrupted.user === latest.user) interrupted.restore();
+      interrupted = null;
+    }
+    session = latest;
+    showState(session);
+  });
+}
+
+restoreTheme();
+start();

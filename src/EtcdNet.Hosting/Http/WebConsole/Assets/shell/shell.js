@@ -1,0 +1,82 @@
+// The frame around the views: navigation, the member's state and the current user.
+import { token } from '../core/api.js';
+import { latestOnly } from '../core/poll.js';
+import { currentRoute, href } from '../core/route.js';
+import { detachDialog } from '../ui/dialog.js';
+import { fill, h, patch } from '../ui/dom.js';
+import { icon } from '../ui/icons.js';
+import { empty, explain, notice } from '../ui/states.js';
+import { iconButton, pageHeader } from '../ui/widgets.js';
+import { PAGES } from './pages.js';
+import { themeButton } from './theme.js';
+
+/**
+ * @param {HTMLElement} root
+ * @param {AbortSignal} signal
+ * @param {any} session A SessionResponse.
+ * @param {() => void} signOut
+ * @returns {(session: any, error?: Error) => void} Shows the member's latest state.
+ */
+export function showShell(root, signal, session, signOut) {
+  const navigation = h('nav', { 'aria-label': 'Main' });
+  const member = h('div.member');
+  const banner = h('div.banner');
+  const view = h('div.view');
+  const focusView = () => view.querySelector('h1').focus({ preventScroll: true });
+  fill(root, h('div.shell', null,
+    h('header.sidebar', null,
+      h('button.button.skip', { type: 'button', onclick: focusView }, 'Skip to content'),
+      h('div.brand', null, h('img', { src: 'logo.svg', alt: '', width: 26, height: 26 }), 'EtcdNet'),
+      navigation,
+      member,
+      h('div.account', null,
+        h('span.account-name', null, session.auth_enabled ? session.user : 'Authentication is off'),
+        themeButton(),
+        session.auth_enabled && token.get() && iconButton('Sign out', 'exit', signOut))),
+    h('main', null, banner, view)));
+
+  const nextSignal = latestOnly(signal);
+  const isLocked = page => page.needsRoot && !session.is_admin;
+  let shown;
+  let update;
+  function route() {
+    const { name, params } = currentRoute();
+    const page = PAGES.find(candidate => candidate.name === name) ?? PAGES.find(candidate => !isLocked(candidate));
+    if (page.name !== name) history.replaceState(null, '', href(page.name));
+    if (page === shown && update) return update(params);
+    detachDialog();
+    document.title = `${page.title} · EtcdNet`;
+    patch(navigation, PAGES.map(item => h('a', { href: href(item.name), 'aria-current': item === page && 'page' },
+      icon(item.icon), h('span', null, item.title), isLocked(item) && icon('lock'))));
+    const viewSignal = nextSignal();
+    update = isLocked(page) ? showNeedsRoot(view, page, session) : page.show(view, viewSignal, params, session);
+    if (shown) focusView();
+    scrollTo(0, 0);
+    shown = page;
+  }
+  addEventListener('hashchange', route, { signal });
+  route();
+  return (latest, error) => showState(member, banner, latest, error);
+}
+
+function showNeedsRoot(view, page, session) {
+  fill(view, pageHeader(page.title, 'This view shows the whole cluster.'), h('div.card', null,
+    empty('lock', 'This view needs the root role',
+      `You are signed in as ${session.user}. Sign in as a user with the root role, or work with your own keys.`,
+      h('a.button', { href: href('keys') }, 'Browse keys'))));
+}
+
+function showState(member, banner, session, error) {
+  const [tone, state] = error ? ['error', 'Disconnected']
+    : session.has_leader ? ['ok', 'Connected'] : ['warning', 'No leader'];
+  patch(member, h(`span.dot.${tone}`), h('div', null,
+    h('strong', null, session.member_name, session.is_learner && ' (learner)'),
+    h('div.muted', null, [state, session.version].filter(Boolean).join(' · '))));
+  if (error) {
+    const { title, text } = explain(error);
+    patch(banner, notice('error', `${title}.`, `${text} The data shown may be stale. Retrying…`));
+  } else {
+    patch(banner, !session.has_leader && notice('warning', 'No leader.',
+      'An election is in progress, or this member cannot reach a majority. Keys cannot be read or written here.'));
+  }
+}

@@ -1,0 +1,65 @@
+// Modal dialogs.
+import { fill, h } from './dom.js';
+import { writeErrorNotice } from './states.js';
+import { button, toast } from './widgets.js';
+
+/** @import { Child } from './dom.js' */
+
+/** @type {(title: string, ...children: Child[]) => HTMLDialogElement} */
+export function openDialog(title, ...children) {
+  const dialog = h('dialog', { 'aria-label': title, onclose: () => dialog.remove() }, h('h2', null, title), children);
+  document.body.append(dialog);
+  dialog.showModal();
+  return dialog;
+}
+
+/**
+ * Removes the open dialog from the page.
+ * @returns {() => void} Shows the dialog again, with its contents.
+ */
+export function detachDialog() {
+  const dialog = document.querySelector('dialog[open]');
+  dialog?.remove();
+  return () => {
+    if (!dialog) return;
+    dialog.removeAttribute('open');
+    document.body.append(dialog);
+    dialog.showModal();
+  };
+}
+
+/**
+ * Runs a write for a dialog. The dialog closes on success and otherwise shows the problem.
+ * @param {HTMLDialogElement} dialog
+ * @param {HTMLElement} messages
+ * @param {() => Promise<HTMLElement | void>} write Returns a message if the write was not applied.
+ */
+export async function submitDialog(dialog, messages, write) {
+  if (dialog.ariaBusy === 'true') return;
+  const setBusy = isBusy => {
+    dialog.ariaBusy = String(isBusy);
+    // Closing the dialog would hide the outcome without canceling the write.
+    dialog.oncancel = () => !isBusy;
+    for (const control of dialog.querySelectorAll('button')) control.disabled = isBusy;
+  };
+  const focused = document.activeElement;
+  setBusy(true);
+  fill(messages);
+  const problem = await write().catch(writeErrorNotice);
+  setBusy(false);
+  if (!problem) return dialog.close();
+  fill(messages, problem);
+  if (dialog.isConnected) focused.focus();
+  else toast(problem.textContent);
+}
+
+/**
+ * Asks for confirmation of a destructive action.
+ * @type {(title: string, text: Child, action: string, write: () => Promise<HTMLElement | void>) => void}
+ */
+export function confirmAction(title, text, action, write) {
+  const messages = h('div');
+  const dialog = openDialog(title, h('p', null, text), messages, h('div.dialog-actions', null,
+    button('Cancel', () => dialog.close(), { autofocus: true }),
+    button(action, () => submitDialog(dialog, messages, write), { class: 'danger' })));
+}

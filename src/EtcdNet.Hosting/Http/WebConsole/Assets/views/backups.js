@@ -1,0 +1,51 @@
+// The Backups view: this member's scheduled backups.
+import { call } from '../core/api.js';
+import { age, dateTime, duration } from '../core/format.js';
+import { fill, h } from '../ui/dom.js';
+import { empty, live, notice } from '../ui/states.js';
+import { badge, card, command, muted, pageHeader, stat, table } from '../ui/widgets.js';
+
+const POLL_MS = 15_000;
+const TIMEOUT_MS = 30_000;
+
+function notConfigured() {
+  const flag = name => h('code', null, name);
+  return h('div.card', null, empty('backups', 'This member has no scheduled backups',
+    [
+      'Restart it with ', flag('--backup-interval'), ' and a destination: ', flag('--backup-dir'), ', ',
+      flag('--backup-s3-bucket'), ' or both. ', flag('--backup-retention'), ' sets how many backups are kept.',
+    ],
+    command('--backup-interval 1h --backup-dir /var/backups/etcdnet')));
+}
+
+function destination({ location, last_success, error, files = [] }) {
+  const state = error ? badge('Failing', 'error') : last_success ? badge('OK', 'ok') : badge('Waiting');
+  return card(location, [last_success && muted(`Last success ${age(last_success)}`), state],
+    error && notice('error', 'The last attempt failed:', error),
+    files.length
+      ? table(`Backups in ${location}`, ['File', 'Created', 'Age', '>Revision'], files.map(file => ({
+        key: file.name,
+        cells: [h('code', null, file.name), dateTime(file.time ?? 0), muted(age(file.time ?? 0)), file.revision ?? 0],
+      })))
+      : !error && empty('backups', 'No backups yet', 'The first backup appears here when it is complete.'));
+}
+
+function render({ interval_seconds, destinations = [] }) {
+  if (!interval_seconds) return notConfigured();
+  const latest = Math.max(0, ...destinations.map(({ last_success = 0 }) => Number(last_success)));
+  const failing = destinations.filter(({ error }) => error).length;
+  return [
+    h('div.stats', null,
+      stat('Last backup', latest ? age(latest) : 'None', latest > 0 && dateTime(latest)),
+      stat('Schedule', `Every ${duration(Number(interval_seconds))}`, 'Set by --backup-interval'),
+      stat('Destinations', destinations.length, failing ? `${failing} failing` : 'No failures')),
+    destinations.map(destination),
+  ];
+}
+
+/** @type {import('../shell/pages.js').View} */
+export function showBackups(root, signal) {
+  const load = () => call('inspection/backups', {}, { signal, needsLeader: false, timeout: TIMEOUT_MS });
+  const view = live(signal, POLL_MS, load, render);
+  fill(root, pageHeader('Backups', 'The scheduled backups of this member.'), view.element);
+}

@@ -1,0 +1,75 @@
+// Shows the members of the cluster and their alarms.
+import { call } from '../../core/api.js';
+import { age, count, hexId, percent, plural, size } from '../../core/format.js';
+import { confirmAction } from '../../ui/dialog.js';
+import { h } from '../../ui/dom.js';
+import { notice } from '../../ui/states.js';
+import { badge, bar, button, card, muted, stat, table, toast } from '../../ui/widgets.js';
+
+/** @import { Child } from '../../ui/dom.js' */
+
+const ROLE_TONES = { leader: 'info', unreachable: 'error', unstarted: 'warning', unknown: 'warning' };
+const ALARM_ADVICE = {
+  NOSPACE: 'The cluster accepts only reads and deletes. Compact and defragment first, or the alarm will return.',
+  CORRUPT: 'The data of this member differs from the others. Replace the member before you disarm the alarm.',
+};
+
+const nameOf = member => member.name || hexId(member.id);
+const quotaUsed = member => Number(member.quota_bytes) > 0 ? Number(member.size_bytes ?? 0) / member.quota_bytes : 0;
+
+/** @type {(members: any[], findings: any[]) => Child} */
+export function summary(members, findings) {
+  const [errors, warnings] = ['error', 'warning'].map(level => findings.filter(f => f.severity === level).length);
+  const [tone, health] = errors ? ['error', 'Unhealthy'] : warnings ? ['warning', 'Check warnings'] : ['ok', 'Healthy'];
+  const leader = members.find(member => member.role === 'leader');
+  const reachable = members.filter(member => ['leader', 'follower', 'learner'].includes(member.role));
+  const fullest = members.reduce((a, b) => quotaUsed(b) > quotaUsed(a) ? b : a, reachable[0] ?? {});
+  return h('div.stats', null,
+    stat('Status', [h(`span.dot.${tone}`), health], `${plural(errors, 'error')}, ${plural(warnings, 'warning')}`),
+    stat('Leader', leader ? nameOf(leader) : 'None', leader ? hexId(leader.id) : 'No member reports that it leads'),
+    stat('Members up', `${reachable.length} of ${members.length}`,
+      reachable.length === members.length ? 'All members respond' : `${members.length - reachable.length} down`),
+    stat('Database size', size(fullest.size_bytes),
+      quotaUsed(fullest) > 0 && `${percent(quotaUsed(fullest))} of the ${size(fullest.quota_bytes)} quota`));
+}
+
+/** @type {(members: any[], refresh: () => void) => Child} */
+export function alarms(members, refresh) {
+  const disarm = (member, alarm) => confirmAction(`Disarm the ${alarm} alarm?`,
+    `This clears the alarm of ${nameOf(member)} but does not remove its cause. ${ALARM_ADVICE[alarm] ?? ''}`, 'Disarm',
+    async () => {
+      await call('maintenance/alarm', { action: 'DEACTIVATE', memberID: member.id, alarm });
+      toast('The alarm was disarmed.');
+      refresh();
+    });
+  return members.map(member => member.alarms?.map(alarm =>
+    notice('error', `${alarm} alarm on ${nameOf(member)}.`, ALARM_ADVICE[alarm],
+      button('Disarm', () => disarm(member, alarm), { 'aria-label': `Disarm ${alarm} on ${nameOf(member)}` }))));
+}
+
+function quota(member) {
+  if (!member.size_bytes && member.error) return muted('–');
+  if (!(Number(member.quota_bytes) > 0)) return size(member.size_bytes);
+  const used = quotaUsed(member);
+  return h('div.gauge', null, h('span', null, size(member.size_bytes), muted(` of ${size(member.quota_bytes)}`)),
+    bar(used, used >= 0.95 ? 'error' : used >= 0.8 ? 'warning' : 'info'));
+}
+
+/** @type {(clusterId: string, members: any[]) => Child} */
+export function membersCard(clusterId, members) {
+  const columns = ['Member', 'Role', 'Client URLs', 'Version', '>Lag', 'Size', 'Alarms', 'Last backup'];
+  return card('Members', muted(['Cluster ', h('code', null, hexId(clusterId))]),
+    table('Members', columns, members.map(member => ({
+      key: member.id,
+      cells: [
+        [h('strong', null, nameOf(member)), h('div.detail.mono', null, hexId(member.id))],
+        [badge(member.role, ROLE_TONES[member.role]), member.error && h('div.detail.wrap', null, member.error)],
+        member.client_urls?.map(url => h('div.mono', null, url)),
+        member.version ?? muted('–'),
+        member.lag === undefined ? muted('–') : count(member.lag),
+        quota(member),
+        member.alarms?.map(alarm => badge(alarm, 'error')) ?? muted('None'),
+        member.last_backup ? age(member.last_backup) : muted(member.error ? '–' : 'None'),
+      ],
+    }))));
+}

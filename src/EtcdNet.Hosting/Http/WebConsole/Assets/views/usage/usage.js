@@ -1,0 +1,104 @@
+// The Usage view: keys and bytes by prefix. It loads on request only, because the member scans the whole prefix.
+import { call } from '../../core/api.js';
+import { formatKey, fromBase64, parseKey, toBase64 } from '../../core/bytes.js';
+import { count, percent, plural, size } from '../../core/format.js';
+import { href } from '../../core/route.js';
+import { breadcrumbs } from '../../ui/breadcrumbs.js';
+import { fill, h } from '../../ui/dom.js';
+import { empty, live } from '../../ui/states.js';
+import {
+  bar, button, card, clampPage, keyLink, muted, pageHeader, pager, segmented, shortKey, stat, table,
+} from '../../ui/widgets.js';
+import { treemap } from './treemap.js';
+
+const TIMEOUT_MS = 60_000;
+const PAGE_SIZE = 25;
+const DEPTH_MAX = 3;
+const MEASURES = {
+  Total: group => Number(group.live_bytes ?? 0) + Number(group.history_bytes ?? 0),
+  Live: group => Number(group.live_bytes ?? 0),
+  History: group => Number(group.history_bytes ?? 0),
+  Keys: group => Number(group.keys ?? 0),
+};
+
+/** Groups by more segments while everything is in one folder, such as /registry/, which would be a single tile. */
+async function loadUsage(prefix, signal) {
+  for (let depth = 1, length = prefix.length; ; depth++) {
+    const usage = await call('inspection/usage', { prefix: toBase64(prefix), depth }, { signal, timeout: TIMEOUT_MS });
+    const only = usage.groups?.length === 1 ? fromBase64(usage.groups[0].prefix) : '';
+    if (only.length <= length || depth === DEPTH_MAX) return usage;
+    length = only.length;
+  }
+}
+
+/** Lists the groups by weight. A folder links to its own usage, and the keys outside folders link to the browser. */
+function toItems({ groups = [], other = {} }, prefix, measure) {
+  const items = groups.map(group => {
+    const name = fromBase64(group.prefix);
+    const isFolder = name.length > prefix.length;
+    return {
+      group,
+      weight: measure(group),
+      label: isFolder ? shortKey(name.slice(prefix.lastIndexOf('/') + 1)) : '(keys at this level)',
+      link: isFolder ? href('usage', { prefix: formatKey(name) }) : href('keys', { prefix: formatKey(prefix) }),
+    };
+  }).sort((a, b) => b.weight - a.weight);
+  return MEASURES.Total(other) ? [...items, { group: other, weight: measure(other), label: 'Other prefixes' }] : items;
+}
+
+function groupTable(items, total) {
+  return table('Prefixes', ['Prefix', '>Keys', '>Live', '>History', 'Share'], items.map(item => ({
+    key: item.link ?? '',
+    cells: [
+      item.link ? h('a.key', { href: item.link }, item.label) : muted(item.label),
+      count(item.group.keys), size(item.group.live_bytes), size(item.group.history_bytes),
+      h('div.share', null, bar(item.weight / total), percent(item.weight / total || 0)),
+    ],
+  })));
+}
+
+function keyCard(title, keys = []) {
+  return card(title, null, table(title, ['Key', '>Size', '>Writes'], keys.map(({ key, bytes, writes }) =>
+    ({ key, cells: [keyLink(fromBase64(key)), size(bytes), count(writes)] }))));
+}
+
+/** @type {import('../../shell/pages.js').View} */
+export function showUsage(root, signal, params) {
+  const prefix = parseKey(params.get('prefix') ?? '');
+  const state = { measure: 'Total', page: 0 };
+  function update(changes) {
+    Object.assign(state, changes);
+    view.redraw();
+  }
+
+  function render(usage) {
+    const { total = {} } = usage;
+    if (!MEASURES.Total(total)) {
+      return h('div.card', null, empty('usage', 'Nothing is stored here', 'No key that you may read has this prefix.'));
+    }
+    const measure = MEASURES[state.measure];
+    const items = toItems(usage, prefix, measure);
+    const page = clampPage(state.page, PAGE_SIZE, items.length);
+    const format = state.measure === 'Keys' ? keys => plural(keys, 'key') : size;
+    return [
+      h('div.stats', null,
+        stat('Keys', count(total.keys), `At revision ${usage.revision}`),
+        stat('Live data', size(total.live_bytes), 'Current versions'),
+        stat('History', size(total.history_bytes), 'A compaction would remove this')),
+      card('By prefix', segmented('Size by', Object.keys(MEASURES), state.measure, name => update({ measure: name })),
+        treemap(items, format, Math.max(200, root.clientWidth)),
+        groupTable(items.slice(page * PAGE_SIZE, (page + 1) * PAGE_SIZE), measure(total)),
+        pager(page, PAGE_SIZE, items.length, target => update({ page: target }))),
+      h('div.columns', null, keyCard('Largest keys', usage.largest), keyCard('Most written keys', usage.most_written)),
+    ];
+  }
+
+  const view = live(signal, Infinity, () => loadUsage(prefix, signal), render);
+  addEventListener('resize', view.redraw, { signal });
+  fill(root,
+    pageHeader('Usage', 'What fills the store. Select a prefix to drill down.',
+      h('a.button', { href: href('keys', { prefix: formatKey(prefix) }) }, 'Browse keys'),
+      button('Refresh', view.refresh, { icon: 'refresh' })),
+    breadcrumbs(prefix, ancestor => href('usage', { prefix: formatKey(ancestor) })),
+    view.element);
+}
