@@ -56,6 +56,7 @@ internal sealed class Listeners : IAsyncDisposable
     {
         ILogger log = serverLog.Logger;
         var gate = new CallGate(metrics, member.Status) { CertificatesAreUsers = options.ClientTls.ClientCertAuth };
+        var clients = new ClientRegistry(gate.CertificatesAreUsers, TimeProvider.System);
         IReadOnlyList<GrpcMethod> methods = new RpcTable(gate).Build(member.Services);
         var http = new HttpEndpoints(
             new AccessControl(options.Cors, options.HostWhitelist), registry, metrics, new HealthProbe(member),
@@ -80,7 +81,9 @@ internal sealed class Listeners : IAsyncDisposable
             options, peerTls, member, http.VersionJson, registry, _v2?.PeerObserver, reporter.ReportAsync, log);
         var frameworkLog = new FrameworkLog(log);
         var slow = new SlowCalls(options.WarningApplyDuration, options.WarningUnaryRequestDuration, metrics.Consensus.SlowReads, log);
-        GrpcServerOptions client = ClientOptions(options, connections - (connections / 4), new CallObserver(methods, registry, metrics, options.ExtensiveMetrics, slow, tracing, log), frameworkLog);
+        var observer = new CallObserver(
+            methods, registry, metrics, options.ExtensiveMetrics, slow, clients, tracing, log);
+        GrpcServerOptions client = ClientOptions(options, connections - (connections / 4), observer, frameworkLog);
 
         _clients.Add(new GrpcHost(client, addresses.Clients, methods, http.HandleClientAsync));
         _peerListener = peerListener;

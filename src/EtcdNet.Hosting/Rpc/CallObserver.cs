@@ -14,14 +14,17 @@ internal sealed class CallObserver : IGrpcObserver
 {
     private readonly ServerMetrics _metrics;
     private readonly SlowCalls _slow;
+    private readonly ClientRegistry _clients;
     private readonly CallTracing? _tracing;
     private readonly ILogger _log;
 
     public CallObserver(
-        IReadOnlyList<GrpcMethod> methods, CollectorRegistry registry, ServerMetrics metrics, bool extensive, SlowCalls slow, CallTracing? tracing, ILogger log)
+        IReadOnlyList<GrpcMethod> methods, CollectorRegistry registry, ServerMetrics metrics, bool extensive,
+        SlowCalls slow, ClientRegistry clients, CallTracing? tracing, ILogger log)
     {
         _metrics = metrics;
         _slow = slow;
+        _clients = clients;
         _tracing = tracing;
         _log = log.ForContext<CallObserver>();
         var labels = methods.ToDictionary(method => method, method => new GrpcMethodLabels(method.Service, method.Name, TypeOf(method.Kind)));
@@ -33,7 +36,8 @@ internal sealed class CallObserver : IGrpcObserver
         {
             method.Tag = new MethodSeries(
                 series, labels[method], special.GetValueOrDefault(method.Path),
-                RequestDurations.For(method, metrics.Consensus.RequestDuration));
+                RequestDurations.For(method, metrics.Consensus.RequestDuration),
+                IsInspection: method.Service == RpcTable.InspectionServiceName);
         }
     }
 
@@ -57,8 +61,13 @@ internal sealed class CallObserver : IGrpcObserver
     public void CallStarted(GrpcCall call)
     {
         Of(call.Method).Started.Inc();
+        _clients.CallStarted(call);
         _tracing?.Begin(call);
     }
+
+    public void StreamMessagesRead(GrpcCall call, int count) => ConnectedClient.Of(call.Connection)?.Count(count);
+
+    public void ConnectionClosed(GrpcConnection connection) => _clients.Remove(connection);
 
     public void MessageReceived(GrpcMethod method, int bytes)
     {
@@ -85,6 +94,16 @@ internal sealed class CallObserver : IGrpcObserver
             CallTracing.End(call, code, message);
         }
         _slow.Note(call, code, message, elapsed);
+        if (call.Method.Kind != MethodType.Unary)
+            return;
+        if (series.IsInspection)
+        {
+            ConnectedClient.Of(call.Connection)?.Count(1);
+            return;
+        }
+        _clients.CountTimed(call.Connection, elapsed);
+        if (_slow.IsSlow(call, elapsed))
+            _clients.AddSlow(call.Method.Path, call.Peer, (call.State as GrpcCallContext)?.Request, code, elapsed);
     }
 
     public void HandlerFailed(GrpcMethod method, Exception error) =>
@@ -102,7 +121,7 @@ internal sealed class CallObserver : IGrpcObserver
 
     private sealed record MethodSeries(
         GrpcServerMetrics All, GrpcMethodLabels Labels, Action<GrpcStatusCode, TimeSpan>? Special,
-        RequestDurations? Durations)
+        RequestDurations? Durations, bool IsInspection)
     {
         public GrpcMethodMetrics Common => field ??= All[Labels];
     }

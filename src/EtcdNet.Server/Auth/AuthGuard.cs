@@ -195,11 +195,16 @@ public sealed class AuthGuard(AuthStore store, LeaseStore leases, ITokenProvider
             {
                 // An empty common name is an unknown user, as in etcd: no account can have that name.
                 string? name = call.CertificateUser;
+                if (name is not null)
+                    call.Authenticated(name);
                 return new AuthorizationResult(auth, name is null ? Caller.Anonymous : new Caller(name, auth.Revision));
             }
             Caller? caller = await tokens.IdentifyAsync(token, auth.Revision, call.Cancellation).ConfigureAwait(false);
-            if (ReferenceEquals(store.View, auth))
-                return new AuthorizationResult(auth, caller ?? throw EtcdError.InvalidAuthToken.ToException());
+            if (!ReferenceEquals(store.View, auth))
+                continue;
+            Caller verified = caller ?? throw EtcdError.InvalidAuthToken.ToException();
+            call.Authenticated(verified.Name);
+            return new AuthorizationResult(auth, verified);
         }
         throw EtcdError.AuthOldRevision.ToException();
     }
