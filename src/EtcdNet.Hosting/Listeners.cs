@@ -65,7 +65,7 @@ internal sealed class Listeners : IAsyncDisposable
         http.Add(new LogLevelEndpoint(serverLog.Level, member.Administration, log));
         if (options.EnableV2)
             http.Add(_v2 = new V2Endpoints(options, member, TimeProvider.System, log, _stopping.Token));
-        _peers = new PeerNetwork(options, peerTls, member, http.VersionJson, registry, _v2?.PeerObserver, log);
+        _peers = new PeerNetwork(options, peerTls, member, http.PeerVersionJson, registry, _v2?.PeerObserver, log);
         var frameworkLog = new FrameworkLog(log);
         var slow = new SlowCalls(options.WarningApplyDuration, options.WarningUnaryRequestDuration, metrics.Consensus.SlowReads, log);
         GrpcServerOptions client = ClientOptions(options, connections - (connections / 4), new CallObserver(methods, registry, metrics, options.ExtensiveMetrics, slow, tracing, log), frameworkLog);

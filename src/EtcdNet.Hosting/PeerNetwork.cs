@@ -4,8 +4,8 @@ using EtcdNet.Hosting.Configuration;
 using EtcdNet.Hosting.Configuration.Options;
 using EtcdNet.Peer.Endpoints;
 using EtcdNet.Peer.Transport;
-using EtcdNet.Peer.Wire;
 using EtcdNet.Server;
+using EtcdNet.Server.Consensus.Peers;
 using EtcdNet.Server.Consensus.Proposals;
 using Microsoft.AspNetCore.Http;
 using Prometheus;
@@ -21,8 +21,8 @@ internal sealed class PeerNetwork : IAsyncDisposable
     private readonly PeerEndpoints _endpoints;
 
     public PeerNetwork(
-        EtcdOptions options, Func<SslClientAuthenticationOptions> tls, RunningMember member, Func<string> versionJson,
-        CollectorRegistry registry, IPeerObserver? observer, ILogger log)
+        EtcdOptions options, Func<SslClientAuthenticationOptions> tls, RunningMember member,
+        Func<V2Support, string> versionJson, CollectorRegistry registry, IPeerObserver? observer, ILogger log)
     {
         ConsensusStatus self = member.Status.Current;
         _streams = options.Transport.CreateOutgoingSockets("peers");
@@ -42,7 +42,7 @@ internal sealed class PeerNetwork : IAsyncDisposable
         };
         _transport = new PeerTransport(settings, member.Receiver, registry, log);
         _endpoints = new PeerEndpoints(
-            member.Machine.Members, self.ClusterId, () => V2SupportJson.AddTo(versionJson(), member.V2.Support),
+            member.Machine.Members, self.ClusterId, () => versionJson(member.V2.Support),
             TimeProvider.System, _transport);
         member.Connect(_transport, new PeerClient(_transport));
     }

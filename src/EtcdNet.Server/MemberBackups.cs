@@ -2,7 +2,6 @@ using EtcdNet.Server.Backups;
 using EtcdNet.Server.Consensus.Proposals;
 using EtcdNet.Server.Options;
 using EtcdNet.Server.Persistence;
-using EtcdNet.Storage.Disk;
 using Serilog;
 
 namespace EtcdNet.Server;
@@ -39,14 +38,13 @@ internal sealed class MemberBackups : IDisposable
     {
         (_plan, _snapshots, _time, _log) = (options.Backups, snapshots, time, log.ForContext<MemberBackups>());
         _snapshotsAtShutdown = new DatabaseSnapshots(storage.Machine, RunInline, time, log);
-        IReadOnlyList<DiskReserve> reserves = StorageSizing.Reserves(options);
         Schedules = _plan is null ? [] : [.. _plan.Targets.Select(target => Schedule(_plan, target))];
 
         BackupSchedule Schedule(BackupPlan plan, IBackupTarget destination)
         {
             var owner = new BackupOwner(plan.Member, storage.ClusterId);
-            var target =
-                new CancellableTarget((destination as DirectoryTarget)?.Sparing(reserves) ?? destination, time);
+            var target = new CancellableTarget(
+                (destination as DirectoryTarget)?.Sparing(storage.Space.CurrentReserves) ?? destination, time);
             LogArchive? archive = plan.WithLog ? new LogArchive(owner, target, storage.Log, status, time, log) : null;
             return new BackupSchedule(plan, owner, target, archive, time, log);
         }

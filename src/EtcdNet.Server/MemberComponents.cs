@@ -87,7 +87,8 @@ internal sealed class MemberComponents : IDisposable
         var check = new ReconfigurationCheck(storage.MemberId, members, () => core.Client, time);
         _changes = new MembershipChanges(core, members, options.StrictReconfigurationCheck ? check : null, () => core.Client, options.Proposals, time);
         Leadership = new Leadership(core, members, options, time, log);
-        Versions = new ClusterVersionMonitor(members, core.State, core.Proposer, () => core.Client, time, log) { DowngradeInterval = options.DowngradeCheckInterval };
+        Versions = new ClusterVersionMonitor(members, core.State, core.Proposer, () => core.Client, time, log)
+            { DowngradeInterval = options.DowngradeCheckInterval, V2 = machine.V2 };
         _ownHash = new LocalKvHasher(machine, log);
         Corruption = new CorruptionCheck(machine, _ownHash, storage.MemberId, core.Reads, core.State, core.Proposer, () => core.Client, time, log);
         _autoCompactor = AutoCompactor.For(options, machine.Store, core.State, core.Proposer, time, log);

@@ -44,6 +44,7 @@ public static class MemberMetrics
             ReadStore(metrics.Mvcc, member);
             ReadWatches(metrics.Mvcc, member);
             ReadLeases(metrics.Lease, member);
+            metrics.V2Store.Read(member.Machine.V2);
             metrics.Disk.WalRetainedBytes.Set(member.WalRetention.RetainedBytes);
             metrics.Disk.WalHoldsDropped.IncTo(member.WalRetention.DroppedHolds);
             metrics.Memory.QuotaBytes.Set(Math.Max(0, member.Quota.Memory.Bytes));

@@ -39,13 +39,13 @@ internal sealed class SimV2Client(World world)
     public void Check(string name, StateMachine.StateMachine machine, SimMember leader)
     {
         var (store, expected) = (machine.V2.Store, leader.Machine.V2.Store);
-        if (store.Index != expected.Index || !store.Get("/1", true, true).Equals(expected.Get("/1", true, true)))
+        if (store.Index != expected.Index || !store.Get("/1", true).Equals(expected.Get("/1", true)))
             throw new SimulationFailure($"v2: {name} (index {store.Index}) differs from {leader} ({expected.Index})");
         foreach (Proposal proposal in _proposals)
         {
             if (proposal.Result?.Event?.Node is { } node
                 && node.Key.StartsWith(Queue, StringComparison.Ordinal)
-                && !node.Equals(store.Get(node.Key, false, false).Event?.Node))
+                && !node.Equals(store.Get(node.Key, false).Event?.Node))
                 throw new SimulationFailure($"v2: {name} has lost the acknowledged key {node.Key}");
         }
     }

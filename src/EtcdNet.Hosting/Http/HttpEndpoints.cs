@@ -2,6 +2,8 @@ using EtcdNet.Hosting.Common;
 using EtcdNet.Hosting.Configuration;
 using EtcdNet.Hosting.Http.Gateway;
 using EtcdNet.Hosting.Http.V2;
+using EtcdNet.Peer.Wire;
+using EtcdNet.Server.Consensus.Peers;
 using EtcdNet.Server.Metrics;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
@@ -113,13 +115,21 @@ public sealed class HttpEndpoints
         }
     }
 
-    /// <summary>Returns the body of /version, for both the client port and the peer port.</summary>
-    public string VersionJson()
+    /// <summary>Returns the body of /version for the peer port, which also reports the state of the v2 store.</summary>
+    public string PeerVersionJson(V2Support support) => JsonObject([.. VersionFields(), V2SupportJson.Format(support)]);
+
+    private static string JsonObject(string[] fields) => "{" + string.Join(',', fields) + "}";
+
+    private string[] VersionFields()
     {
         var known = versions();
-        return $"{{\"etcdserver\":{JsonText.Quote(known.Server)}," +
-            $"\"etcdcluster\":{JsonText.Quote(known.Cluster ?? "not_decided")}," +
-            $"\"storage\":{JsonText.Quote(known.Storage ?? "")},\"etcdnet\":{JsonText.Quote(Versions.EtcdNet)}}}";
+        return
+        [
+            $"\"etcdserver\":{JsonText.Quote(known.Server)}",
+            $"\"etcdcluster\":{JsonText.Quote(known.Cluster ?? "not_decided")}",
+            $"\"storage\":{JsonText.Quote(known.Storage ?? "")}",
+            $"\"etcdnet\":{JsonText.Quote(Versions.EtcdNet)}",
+        ];
     }
 
     private Task RejectV2Async(HttpContext context)
@@ -131,5 +141,5 @@ public sealed class HttpEndpoints
     }
 
     private void WriteVersion(HttpContext context) =>
-        HttpResponseWriter.Write(context, StatusCodes.Status200OK, "application/json", VersionJson());
+        HttpResponseWriter.Write(context, StatusCodes.Status200OK, "application/json", JsonObject(VersionFields()));
 }

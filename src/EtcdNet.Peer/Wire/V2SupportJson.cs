@@ -9,8 +9,8 @@ public static class V2SupportJson
 {
     private const string Field = "etcdnetV2";
 
-    /// <summary>Adds the <c>etcdnetV2</c> field to a JSON object that has at least one other field.</summary>
-    public static string AddTo(string json, V2Support support) => $"{json[..^1]},\"{Field}\":{(int)support}}}";
+    /// <summary>Returns the <c>etcdnetV2</c> field as a JSON name and value.</summary>
+    public static string Format(V2Support support) => $"\"{Field}\":{(int)support}";
 
     /// <summary>
     /// Reads the <c>etcdnetV2</c> field, or infers v2 support from the member's version if the field is missing.

@@ -17,7 +17,7 @@ public sealed class DirectoryTarget(string directory, Func<IDisk> newDisk) : IBa
     // Two directories are taken to share a file system if their free space differs by less than this.
     private const long SameVolumeToleranceBytes = 1 << 20;
 
-    private IReadOnlyList<DiskReserve> _reserves = [];
+    private Func<IReadOnlyList<DiskReserve>> _reserves = static () => [];
 
     /// <inheritdoc/>
     public string Location => directory;
@@ -82,7 +82,7 @@ public sealed class DirectoryTarget(string directory, Func<IDisk> newDisk) : IBa
     /// <summary>
     /// Returns a target for the same directory that leaves the member's disk reserves free if they share a file system.
     /// </summary>
-    internal DirectoryTarget Sparing(IReadOnlyList<DiskReserve> reserves) =>
+    internal DirectoryTarget Sparing(Func<IReadOnlyList<DiskReserve>> reserves) =>
         new(directory, newDisk) { _reserves = reserves };
 
     private static bool IsFull(DiskFailedException error) =>
@@ -96,7 +96,7 @@ public sealed class DirectoryTarget(string directory, Func<IDisk> newDisk) : IBa
         foreach (string unfinished in disk.List(directory).Where(file => IsUnfinished(file, name)))
             disk.Delete(Path.Combine(directory, unfinished));
         // Leave 125% of the member's disk reserve free, so that a backup does not bring the member close to NOSPACE.
-        long reserved = _reserves.Where(reserve => SharesVolume(disk, reserve.Directory))
+        long reserved = _reserves().Where(reserve => SharesVolume(disk, reserve.Directory))
             .Select(static reserve => reserve.Bytes + (reserve.Bytes / 4)).DefaultIfEmpty().Max();
         long free = disk.FreeBytes(directory);
         if (free - reserved >= bytes)

@@ -5,6 +5,7 @@ using EtcdNet.Server.Consensus.Proposals;
 using EtcdNet.Server.Versioning;
 using EtcdNet.StateMachine.Cluster;
 using EtcdNet.StateMachine.Errors;
+using EtcdNet.StateMachine.V2;
 using Serilog;
 
 namespace EtcdNet.Server.Membership;
@@ -37,6 +38,9 @@ internal sealed class ClusterVersionMonitor(
     /// </summary>
     public TimeSpan DowngradeInterval { get; init; } = TimeSpan.FromSeconds(5);
 
+    /// <summary>The v2 state. While it is in use, the leader reports members that cannot apply v2 requests.</summary>
+    public V2State? V2 { get; init; }
+
     /// <summary>Triggers a check without waiting for the next interval. Thread-safe.</summary>
     public void Wake()
     {
@@ -63,8 +67,11 @@ internal sealed class ClusterVersionMonitor(
         {
             await WaitAsync(cancellation).ConfigureAwait(false);
             ThrowIfTooOld();
-            if (status.Current.IsLeader)
-                await DecideAsync(cancellation).ConfigureAwait(false);
+            if (!status.Current.IsLeader)
+                continue;
+            await DecideAsync(cancellation).ConfigureAwait(false);
+            if (V2 is { IsUsed: true })
+                await Releases.ReportMembersWithoutV2Async(cancellation).ConfigureAwait(false);
         }
     }
 

@@ -21,6 +21,7 @@ internal sealed class PeerVersions(ulong self, MembershipStore members, Func<IPe
     private static readonly TimeSpan s_poll = TimeSpan.FromMilliseconds(20);
     private readonly ILogger _log = log.ForContext<PeerVersions>();
     private readonly ConcurrentDictionary<ulong, string> _reported = [];
+    private HashSet<ulong>? _reportedWithoutV2;
 
     /// <summary>
     /// Returns the minor version of each member, starting with this one. A member that does not respond yields null.
@@ -39,6 +40,29 @@ internal sealed class PeerVersions(ulong self, MembershipStore members, Func<IPe
                     + "3.6.11 or later", member.Id, release);
         }
         return Releases(answers);
+    }
+
+    /// <summary>
+    /// Logs one warning for each member that cannot apply v2 requests. Call it only if the v2 store is in use. Calls
+    /// must not overlap.
+    /// </summary>
+    public async Task ReportMembersWithoutV2Async(CancellationToken cancellation)
+    {
+        if (client() is not { } link)
+            return;
+        HashSet<ulong> reported = _reportedWithoutV2 ??= [];
+        foreach (Member member in members.Members)
+        {
+            if (member.Id == self || reported.Contains(member.Id))
+                continue;
+            if (await link.AskV2SupportAsync(member.Id, cancellation).ConfigureAwait(false) != V2Support.Unsupported)
+                continue;
+            reported.Add(member.Id);
+            _log.Warning(
+                "member {RemotePeerId:x} cannot apply v2 requests, but this cluster uses the v2 API; etcd 3.6 and "
+                + "later crash on v2 writes, and older EtcdNet releases ignore them: replace it with etcd 3.5 or an "
+                + "EtcdNet release with the v2 API", member.Id);
+        }
     }
 
     /// <summary>

@@ -3,7 +3,7 @@ using Prometheus;
 namespace EtcdNet.Server.Metrics;
 
 /// <summary>
-/// etcd metrics that EtcdNet does not measure: those of the v2 store, the gRPC proxy and the phases of a bbolt commit.
+/// etcd metrics that EtcdNet does not measure: those of the gRPC proxy and the phases of a bbolt commit.
 /// They are always zero and exist so that dashboards find the names.
 /// </summary>
 public static class PlaceholderMetrics
@@ -19,23 +19,7 @@ public static class PlaceholderMetrics
             "The latency distributions of commit.write called by bboltdb backend.", Buckets.Disk);
         factory.CreateHistogram("etcd_debugging_snap_save_marshalling_duration_seconds",
             "The marshalling cost distributions of save called by snapshot.", Buckets.Disk);
-        DefineStore(factory);
         DefineProxy(factory);
-    }
-
-    private static void DefineStore(IMetricFactory factory)
-    {
-        factory.CreateCounter("etcd_debugging_store_expires_total", "Total number of expired keys.");
-        Counter reads = factory.CreateCounter("etcd_debugging_store_reads_total",
-            "Total number of reads action by (get/getRecursive), local to this member.", ["action"]);
-        reads.WithLabels("get");
-        reads.WithLabels("getRecursive");
-        factory.CreateCounter("etcd_debugging_store_watch_requests_total", "Total number of incoming watch requests (new or reestablished).");
-        factory.CreateGauge("etcd_debugging_store_watchers", "Count of currently active watchers.");
-        Counter writes = factory.CreateCounter("etcd_debugging_store_writes_total",
-            "Total number of writes (e.g. set/compareAndDelete) seen by this member.", ["action"]);
-        writes.WithLabels("create");
-        writes.WithLabels("set");
     }
 
     private static void DefineProxy(IMetricFactory factory)

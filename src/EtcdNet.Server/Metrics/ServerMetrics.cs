@@ -42,6 +42,9 @@ public sealed class ServerMetrics(IMetricFactory factory)
     /// <summary>The time that watch streams take to send.</summary>
     internal WatchSendMetrics WatchSends { get; } = new(factory);
 
+    /// <summary>The v2 store.</summary>
+    internal V2StoreMetrics V2Store { get; } = new(factory);
+
     /// <summary>
     /// Counts a unary or streaming request under the label <paramref name="clientApiVersion"/>. A version counts as
     /// <c>unknown</c> if it is empty or too long, or if too many different versions have been seen.

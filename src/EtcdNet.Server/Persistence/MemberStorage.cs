@@ -113,7 +113,10 @@ internal sealed class MemberStorage : IStateStore, IDisposable
             RaftEntryLog entries = OpenLog(store, machine, options, log);
             var space = new DiskSpaceGuard(
                 disk, StorageSizing.Reserves(options), time, () =>
-                    store.Wal.WrittenBytes + store.Backend.AppendedBytes);
+                    store.Wal.WrittenBytes + store.Backend.AppendedBytes)
+            {
+                ExtraStoreBytes = () => StorageSizing.V2ReserveBytes(machine.V2),
+            };
             var storage = new MemberStorage(store, entries, machine, space, options, disk as FileDisk) { Tokens = disk is FileDisk ? OpenTokens(store, options, isNew, lastSign) : null };
             long keptBytes = EntryTrimmer.BytesMax(storage.Configuration, options.CatchUpBytes) / 2;
             entries.Trim(machine.AppliedIndex, ulong.MaxValue, keptBytes);

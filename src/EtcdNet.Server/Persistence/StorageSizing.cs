@@ -1,6 +1,7 @@
 using System.Numerics;
 using EtcdNet.Server.Capacity;
 using EtcdNet.Server.Options;
+using EtcdNet.StateMachine.V2;
 using EtcdNet.Storage;
 using EtcdNet.Storage.Disk;
 using EtcdNet.Storage.Faster;
@@ -56,6 +57,12 @@ internal static class StorageSizing
         return SeparateLog(options) is { } separate ? [store, new DiskReserve(separate, 3L * options.LogSegmentBytes)] : [store];
     }
 
+    /// <summary>
+    /// Returns the additional reserve for the v2 store. Every checkpoint holds a full copy of it, and freeing the space
+    /// of deleted data takes two checkpoints. Thread-safe.
+    /// </summary>
+    public static long V2ReserveBytes(V2State v2) => v2.IsUsed ? 2 * v2.Store.SizeWithHistoryInBytes : 0;
+
     /// <summary>Logs a warning if disk space, rather than the quota, will limit the store.</summary>
     public static void Report(MemberStorage storage, MemberOptions options, ILogger log)
     {
@@ -67,7 +74,7 @@ internal static class StorageSizing
         }
 
         long quota = StoreQuota.Effective(options.QuotaBytes);
-        DiskReserve reserve = Reserves(options)[0];
+        DiskReserve reserve = storage.Space.CurrentReserves()[0];
         long room = storage.Space.FreeBytes(reserve) - reserve.Bytes + storage.Backend.SizeInBytes;
         if (quota > room)
         {

@@ -33,7 +33,7 @@ internal sealed class V2Expirer(
                     V2Readiness.Incomplete(status.Current.MemberId).Message);
             wasKnown = isKnown;
             await Task.Delay(s_interval, time, cancellation).ConfigureAwait(false);
-            long now = (time.GetUtcNow() - DateTimeOffset.UnixEpoch).Ticks * TimeSpan.NanosecondsPerTick;
+            long now = time.GetUtcNow().UnixNanoseconds();
             ConsensusStatus current = status.Current;
             if (current.IsLeader && state.Store.NextExpiration is > 0 and var next && next <= now)
                 await TrySyncAsync(now, current.Term, cancellation).ConfigureAwait(false);

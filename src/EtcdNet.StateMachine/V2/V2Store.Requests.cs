@@ -40,6 +40,10 @@ public sealed partial class V2Store
 
     private V2Result Read(string requestedPath, bool recursive, StoreStatistics statistics)
     {
+        if (recursive)
+            _recursiveReads++;
+        else
+            _nonRecursiveReads++;
         V2Result? missing = Find(StorePath.Clean(requestedPath), out StoreNode node);
         statistics.Count(StoreOperation.Get, failed: missing is not null);
         if (missing is not null)

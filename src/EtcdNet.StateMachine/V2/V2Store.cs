@@ -22,6 +22,9 @@ public sealed partial class V2Store
     private NodeTree _tree;
     private EventHistory _history;
     private StoreStatistics _statistics;
+    private long _nonRecursiveReads;
+    private long _recursiveReads;
+    private long _watchRequests;
 
     /// <summary>Creates an empty store at index 0.</summary>
     public V2Store()
@@ -126,6 +129,15 @@ public sealed partial class V2Store
         }
     }
 
+    /// <summary>The number of non-recursive reads since this process started.</summary>
+    public long NonRecursiveReadTotal => Volatile.Read(ref _nonRecursiveReads);
+
+    /// <summary>The number of recursive reads since this process started.</summary>
+    public long RecursiveReadTotal => Volatile.Read(ref _recursiveReads);
+
+    /// <summary>The number of watch requests since this process started.</summary>
+    public long WatchRequestTotal => Volatile.Read(ref _watchRequests);
+
     /// <summary>Loads snapshot JSON that etcd or EtcdNet wrote. Empty input yields an empty store.</summary>
     /// <exception cref="InvalidDataException">The JSON is corrupt.</exception>
     public static V2Store Load(ReadOnlyMemory<byte> json)
@@ -186,7 +198,7 @@ public sealed partial class V2Store
 
     /// <summary>Reads a key or lists a directory.</summary>
     /// <remarks>Listings are always sorted, since their order is unspecified if a client does not ask for it.</remarks>
-    public V2Result Get(string path, bool recursive, bool sorted)
+    public V2Result Get(string path, bool recursive)
     {
         lock (_lock)
             return Read(path, recursive, _localReads);
@@ -198,6 +210,7 @@ public sealed partial class V2Store
         path = StorePath.Clean(path);
         lock (_lock)
         {
+            _watchRequests++;
             ulong since = sinceIndex == 0 ? NextIndex : sinceIndex;
             var watch = new V2Watch(this, path, stream, _history.LastIndex)
             {

@@ -32,6 +32,9 @@ public sealed class DiskSpaceGuard(IDisk disk, IReadOnlyList<DiskReserve> reserv
     private long _refreshedAt = long.MinValue;
     private long _writtenThen;
 
+    /// <summary>Returns an addition to the store's reserve that changes at run time. It must be thread-safe.</summary>
+    public Func<long>? ExtraStoreBytes { get; init; }
+
     /// <summary>
     /// Whether all reserves are intact. If not, requests that grow the data must be rejected, while deletes, compaction
     /// and reads continue.
@@ -67,10 +70,19 @@ public sealed class DiskSpaceGuard(IDisk disk, IReadOnlyList<DiskReserve> reserv
     }
 
     /// <summary>The number of bytes that must stay free in the store's directory.</summary>
-    public long StoreReserveBytes => reserves[0].Bytes;
+    public long StoreReserveBytes => reserves[0].Bytes + (ExtraStoreBytes?.Invoke() ?? 0);
 
     /// <summary>Whether half of the store's reserve is free right now, so that collection may move records.</summary>
-    public bool HasSpaceToCollect => HasBytes(reserves[0].Bytes / 2);
+    public bool HasSpaceToCollect => HasBytes(StoreReserveBytes / 2);
+
+    /// <summary>Returns the reserves with their current sizes. The store's reserve comes first.</summary>
+    public IReadOnlyList<DiskReserve> CurrentReserves()
+    {
+        var current = new DiskReserve[reserves.Count];
+        for (int i = 0; i < current.Length; i++)
+            current[i] = CurrentReserve(i);
+        return current;
+    }
 
     /// <summary>Returns the current free space on the file system of a reserve.</summary>
     public long FreeBytes(DiskReserve reserve) => disk.FreeBytes(reserve.Directory);
@@ -110,6 +122,9 @@ public sealed class DiskSpaceGuard(IDisk disk, IReadOnlyList<DiskReserve> reserv
         }
     }
 
+    private DiskReserve CurrentReserve(int index) =>
+        index == 0 ? reserves[0] with { Bytes = StoreReserveBytes } : reserves[index];
+
     private bool WouldBeTight(long bytesInFlight)
     {
         foreach (DiskShortage found in _found)
@@ -143,7 +158,10 @@ public sealed class DiskSpaceGuard(IDisk disk, IReadOnlyList<DiskReserve> reserv
     {
         (_refreshedAt, _writtenThen) = (time.GetTimestamp(), written?.Invoke() ?? 0);
         for (int i = 0; i < _found.Length; i++)
-            _found[i] = new DiskShortage(reserves[i].Directory, disk.FreeBytes(reserves[i].Directory), reserves[i].Bytes, disk.FreeFiles(reserves[i].Directory));
+        {
+            (string directory, long bytes) = CurrentReserve(i);
+            _found[i] = new DiskShortage(directory, disk.FreeBytes(directory), bytes, disk.FreeFiles(directory));
+        }
     }
 }
 

@@ -19,10 +19,15 @@ public sealed class LostStoreTests
     [InlineData(30)]
     public async Task It_is_fetched_from_the_others(int missed)
     {
-        await using ProcessCluster cluster = await ProcessCluster.OnLoopbackAsync(3, "--snapshot-count", "20", "--snapshot-catchup-entries", "5");
+        await using ProcessCluster cluster = await ProcessCluster.OnLoopbackAsync(
+            3, "--snapshot-count", "20", "--snapshot-catchup-entries", "5", "--enable-v2");
         ClusterMember leader = await cluster.LeaderAsync();
         ClusterMember member = cluster.Members.First(other => other != leader);
         using var client = new EtcdClient(leader.Server.ClientUrl);
+        using var http = new HttpClient();
+        using HttpResponseMessage created =
+            await http.PutAsync(new Uri(leader.Server.ClientUrl, "/v2/keys/k?value=kept"), null);
+        created.EnsureSuccessStatusCode();
         // Write enough that the first WAL segment is deleted.
         await PutAsync(client, 110, LargeValue);
         await Deadline.UntilAsync(() => Task.FromResult(!WalFiles(member).Any(static name => name.Contains("0000000000000000-", StringComparison.Ordinal))), TimeSpan.FromSeconds(60));
@@ -39,6 +44,8 @@ public sealed class LostStoreTests
         await Deadline.UntilAsync(async () => (await healed.StatusAsync()).Answer.Header.Revision == revision, TimeSpan.FromSeconds(30));
         Assert.Equal(id, (await healed.StatusAsync()).Answer.Header.MemberId);
         Assert.Equal((await client.HashKvAsync(revision)).Answer.Hash, (await healed.HashKvAsync(revision)).Answer.Hash);
+        string v2Key = await http.GetStringAsync(new Uri(member.Server.ClientUrl, "/v2/keys/k"));
+        Assert.Contains("\"value\":\"kept\"", v2Key, StringComparison.Ordinal);
         await member.Server.KillAsync();
         await member.Server.StartAsync();
         Assert.DoesNotContain("damaged", member.Server.LogSinceStart, StringComparison.Ordinal);

@@ -9,7 +9,7 @@ namespace EtcdNet.Conformance.Observing;
 public sealed class MovedMetricsTests(ITestOutputHelper output)
 {
     private const string Tree = "the store has no pages of a tree to rebalance and spill";
-    private const string FirstStore = "the v2 store reports its counters only in /v2/stats/store";
+    private const string FirstStore = "the script sends no v2 requests, and only etcd counts its membership data";
     private const string Proxy = "there is no gRPC proxy";
     private const string Moment = "shows a moment, which is over at the end of the script";
     private const string Busy = "depends on how busy the machine is";

@@ -132,7 +132,10 @@ public sealed class V2DataTests(ITestOutputHelper output) : IDisposable
         byte[] marker = await File.ReadAllBytesAsync(_etcd.At("data/member/format"));
         Assert.Equal(2, marker[^12]);
 
-        await EtcdNetCommand.SucceedAsync("export", "--data-dir", member.DataDirectory, _etcd.At("exported"));
+        string hints =
+            await EtcdNetCommand.SucceedAsync("export", "--data-dir", member.DataDirectory, _etcd.At("exported"));
+        Assert.Contains("only etcd 3.5 with --enable-v2 serves", hints, StringComparison.Ordinal);
+        Assert.Contains("etcd 3.6 refuses to start on it, and 3.7 drops it", hints, StringComparison.Ordinal);
         await EtcdNetCommand.SucceedAsync(
         [
             "snapshot", "restore", _etcd.At("saved.db"), "--data-dir", _etcd.At("restored"),

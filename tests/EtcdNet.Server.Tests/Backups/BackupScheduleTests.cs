@@ -179,7 +179,8 @@ public sealed class BackupScheduleTests : IDisposable
         long free, long freeForData, string? error)
     {
         _disk.FreeIn = directory => directory == Directory ? free : freeForData;
-        Start(target: new DirectoryTarget(Directory, () => _disk).Sparing([new DiskReserve("/data", 1 << 20)]));
+        Start(target: new DirectoryTarget(Directory, () => _disk)
+            .Sparing(static () => [new DiskReserve("/data", 1 << 20)]));
         await ResultsAsync(1);
         Assert.Equal(error is null, _results[0].Error is null);
         Assert.Contains(error ?? "", _results[0].Error ?? "", StringComparison.Ordinal);

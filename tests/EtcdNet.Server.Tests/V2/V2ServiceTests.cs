@@ -69,7 +69,7 @@ public sealed class V2ServiceTests
             () => DoAsync(world[2], new Request { Method = "GET", Path = "/1/a" }));
         Assert.Throws<V2RejectedException>(() => world[2].V2.Watch(new Request { Path = "/1/a" }));
         Assert.True((await SetAsync(world[1], "/1/b")).Index > index);
-        Assert.Equal(2, world[1].V2.Store.Get("/1", recursive: false, sorted: false).Event.Node.Nodes.Count);
+        Assert.Equal(2, world[1].V2.Store.Get("/1", recursive: false).Event.Node.Nodes.Count);
     }
 
     [Fact]
@@ -89,7 +89,7 @@ public sealed class V2ServiceTests
         world.Network.Heal();
         await world.UntilAsync(() => world.Network.RejectedSnapshots > 0, "a rejected snapshot");
 
-        Assert.Equal("v", away.V2.Store.Get("/1/a", recursive: false, sorted: false).Event.Node.Value);
+        Assert.Equal("v", away.V2.Store.Get("/1/a", recursive: false).Event.Node.Value);
     }
 
     [Fact]

@@ -53,7 +53,7 @@ public sealed class V2StoreJsonTests(ITestOutputHelper output)
             string nodes = saved.RootElement.GetProperty("Root").GetRawText();
             Assert.InRange(Encoding.UTF8.GetByteCount(nodes), 1, store.SizeInBytes);
         }
-        foreach (var node in store.Get("/1", false, false).Event.Node.Nodes)
+        foreach (var node in store.Get("/1", false).Event.Node.Nodes)
             store.DeleteTree(node.Key);
         store.DeleteTree("/1/_h");
         Assert.Equal((new V2Store().SizeInBytes, 0L), (store.SizeInBytes, store.NextExpiration));
@@ -114,7 +114,7 @@ public sealed class V2StoreJsonTests(ITestOutputHelper output)
         using (var json = new Utf8JsonWriter(buffer))
             store.Save(json, static membership => membership.WriteRawValue("{}"));
         V2Store loaded = V2Store.Load(buffer.WrittenMemory);
-        Assert.Equal("v", loaded.Get(path, false, false).Event.Node.Value);
+        Assert.Equal("v", loaded.Get(path, false).Event.Node.Value);
         loaded.DeleteTree("/1/d");
         Assert.False(loaded.HasData);
     }
@@ -123,7 +123,7 @@ public sealed class V2StoreJsonTests(ITestOutputHelper output)
     public void Local_reads_are_counted_but_not_saved()
     {
         var store = new V2Store();
-        store.Get("/1", false, false);
+        store.Get("/1", false);
         Assert.Equal(1ul, store.Counter("getsSuccess"));
         Assert.Equal(new V2Store().Save(), store.Save());
     }

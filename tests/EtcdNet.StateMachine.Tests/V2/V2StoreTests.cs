@@ -61,11 +61,11 @@ public sealed class V2StoreTests
     {
         foreach (string key in new[] { "/1/\U0001F600", "/1/\uFF21", "/1/_h", "/1/a/b", "/1/a/_h" })
             _store.Put(key);
-        V2Node flat = _store.Get("/1", false, true).Event.Node;
+        V2Node flat = _store.Get("/1", false).Event.Node;
         Assert.Equal("/1/a /1/\uFF21 /1/\U0001F600", string.Join(' ', flat.Nodes.Select(node => node.Key)));
         Assert.Empty(flat.Nodes[0].Nodes);
-        Assert.Equal("/1/a/b", Assert.Single(_store.Get("/1", true, true).Event.Node.Nodes[0].Nodes).Key);
-        Assert.Equal("v", _store.Get("/1/_h", false, false).Event.Node.Value);
+        Assert.Equal("/1/a/b", Assert.Single(_store.Get("/1", true).Event.Node.Nodes[0].Nodes).Key);
+        Assert.Equal("v", _store.Get("/1/_h", false).Event.Node.Value);
     }
 
     [Fact]

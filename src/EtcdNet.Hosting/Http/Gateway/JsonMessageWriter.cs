@@ -2,6 +2,7 @@ using System.Buffers;
 using System.Buffers.Text;
 using System.Globalization;
 using System.Text;
+using EtcdNet.Hosting.Common;
 using EtcdNet.Protocol.Wire;
 using Google.Protobuf;
 using Google.Protobuf.Reflection;
@@ -53,7 +54,7 @@ internal readonly ref struct JsonMessageWriter(PooledBuffer output, bool escapeH
         int plain = 0;
         for (int i = 0; i < text.Length; i++)
         {
-            if (Escape(text[i]) is not { } escaped)
+            if (JsonText.GoEscape(text[i], escapeHtml) is not { } escaped)
                 continue;
             Text(text.AsSpan(plain, i - plain));
             Text(escaped);
@@ -189,18 +190,4 @@ internal readonly ref struct JsonMessageWriter(PooledBuffer output, bool escapeH
         if (!text.IsEmpty)
             Encoding.UTF8.GetBytes(text, output);
     }
-
-    private string? Escape(char c) => c switch
-    {
-        '"' => "\\\"",
-        '\\' => @"\\",
-        '\b' => @"\b",
-        '\f' => @"\f",
-        '\n' => @"\n",
-        '\r' => @"\r",
-        '\t' => @"\t",
-        < ' ' => $"\\u{(int)c:x4}",
-        '<' or '>' or '&' or '\u2028' or '\u2029' when escapeHtml => $"\\u{(int)c:x4}",
-        _ => null,
-    };
 }

@@ -1,5 +1,7 @@
 using System.Buffers;
 using System.Text;
+using EtcdNet.Hosting.Common;
+using EtcdNet.Server.V2;
 
 namespace EtcdNet.Hosting.Http.V2;
 
@@ -11,8 +13,7 @@ internal static class GoJson
     private static readonly SearchValues<char> s_escaped = SearchValues.Create(
         string.Concat(Enumerable.Range(0, ' ').Select(static code => (char)code)) + "\"\\<>&\u2028\u2029");
 
-    public static long UnixNanoseconds(this DateTimeOffset time) =>
-        (time - DateTimeOffset.UnixEpoch).Ticks * TimeSpan.NanosecondsPerTick;
+    public static long UnixNanoseconds(this DateTimeOffset time) => V2Time.UnixNanoseconds(time);
 
     public static StringBuilder AppendQuoted(this StringBuilder json, ReadOnlySpan<char> text) =>
         json.Append('"').AppendEscaped(text).Append('"');
@@ -22,17 +23,7 @@ internal static class GoJson
     {
         for (int at = text.IndexOfAny(s_escaped); at >= 0; at = text.IndexOfAny(s_escaped))
         {
-            json.Append(text[..at]).Append(text[at] switch
-            {
-                '"' => "\\\"",
-                '\\' => @"\\",
-                '\b' => @"\b",
-                '\f' => @"\f",
-                '\n' => @"\n",
-                '\r' => @"\r",
-                '\t' => @"\t",
-                char other => $"\\u{(int)other:x4}",
-            });
+            json.Append(text[..at]).Append(JsonText.GoEscape(text[at], escapeHtml: true));
             text = text[(at + 1)..];
         }
         return json.Append(text);

@@ -19,9 +19,10 @@ internal sealed class ListingLimiter
     private const int SmallBytesMax = 64 << 10;
     private const int NodeBytes = 128;
 
-    private static readonly TimeSpan s_waitMax = TimeSpan.FromSeconds(10);
-
     private readonly SemaphoreSlim _slots = new(SlotCount);
+
+    /// <summary>How long a request waits for a slot.</summary>
+    public TimeSpan WaitMax { get; init; } = TimeSpan.FromSeconds(10);
 
     /// <summary>Returns whether a node is a listing that needs a slot.</summary>
     public static bool IsLarge(V2Node? node)
@@ -51,7 +52,7 @@ internal sealed class ListingLimiter
     /// <exception cref="V2RejectedException">No slot became free in time.</exception>
     public async Task EnterAsync(CancellationToken cancellation)
     {
-        if (!await _slots.WaitAsync(s_waitMax, cancellation).ConfigureAwait(false))
+        if (!await _slots.WaitAsync(WaitMax, cancellation).ConfigureAwait(false))
             throw new V2RejectedException(StatusCodes.Status429TooManyRequests, "too many concurrent v2 listings");
     }
 

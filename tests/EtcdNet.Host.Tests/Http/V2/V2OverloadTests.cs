@@ -3,6 +3,7 @@ using EtcdNet.Hosting.Http.V2;
 using EtcdNet.Hosting.Http.V2.Auth;
 using EtcdNet.Protocol;
 using EtcdNet.Protocol.Etcdnetpb;
+using EtcdNet.Server.V2;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.StateMachine.V2;
 using EtcdNet.Testing;
@@ -55,6 +56,21 @@ public sealed class V2OverloadTests
     {
         Assert.Equal(429, V2Rejections.Unchecked(EtcdError.RequestTooManyRequests.ToException()).HttpStatus);
         Assert.Equal(503, V2Rejections.Unchecked(new EtcdException(GrpcStatus.Unavailable, "stopped")).HttpStatus);
+    }
+
+    [Fact]
+    public async Task A_large_listing_gets_429_until_a_slot_is_free()
+    {
+        var limiter = new ListingLimiter { WaitMax = TimeSpan.Zero };
+        for (int i = 0; i < ListingLimiter.SlotCount; i++)
+            Assert.True(limiter.TryEnter());
+
+        var error = await Assert.ThrowsAsync<V2RejectedException>(() => limiter.EnterAsync(CancellationToken.None));
+        Assert.Equal(429, error.HttpStatus);
+
+        limiter.Exit();
+        await limiter.EnterAsync(CancellationToken.None);
+        Assert.False(limiter.TryEnter());
     }
 
     private sealed class StalledClient : IHttpRequestLifetimeFeature, IHttpResponseBodyFeature

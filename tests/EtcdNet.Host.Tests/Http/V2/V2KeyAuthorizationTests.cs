@@ -1,0 +1,114 @@
+using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
+using EtcdNet.Grpc;
+using EtcdNet.Hosting.Http.V2;
+using EtcdNet.Hosting.Http.V2.Auth;
+using EtcdNet.Server;
+using EtcdNet.Server.Options;
+using EtcdNet.Storage.Faster;
+using EtcdNet.Testing.Processes;
+using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.Http.Features;
+using Serilog.Core;
+using Request = EtcdNet.Protocol.Etcdserverpb.Request;
+
+namespace EtcdNet.Host.Tests.Http.V2;
+
+/// <summary>Tests the permission checks of /v2/keys for clients that present a certificate.</summary>
+public sealed class V2KeyAuthorizationTests
+{
+    [Fact]
+    public async Task A_verified_certificate_identifies_the_user_with_its_common_name()
+    {
+        using var directory = new TempDirectory();
+        await using RunningMember member = await StartAsync(directory);
+        using X509Certificate2 ann = Certificate("ann"), unknown = Certificate("bob");
+
+        Assert.Equal(200, await GetAsync(member, "/app/k", "", () => ann));
+        Assert.Equal(401, await GetAsync(member, "/other", "", () => ann));
+        Assert.Equal(401, await GetAsync(member, "/app/k", "", () => unknown));
+        Assert.Equal(401, await GetAsync(member, "/app/k", "", () => null));
+        Assert.Equal(401, await GetAsync(member, "/app/k", "", () => ann, clientCertAuth: false));
+    }
+
+    [Fact]
+    public async Task A_permission_that_is_revoked_during_a_quorum_read_denies_the_response()
+    {
+        const string Query = "?quorum=true&recursive=true";
+        using var directory = new TempDirectory();
+        await using RunningMember member = await StartAsync(directory);
+        using X509Certificate2 ann = Certificate("ann");
+
+        Assert.Equal(200, await GetAsync(member, "/app/k", Query, () => ann));
+        Assert.Equal(401, await GetAsync(member, "/app/k", Query, RevokeAfterSecondRead));
+        Assert.Equal(2, member.V2.Store.RecursiveReadTotal);
+
+        // Every permission check asks for the certificate. Only the reads of the key itself are recursive.
+        X509Certificate2 RevokeAfterSecondRead()
+        {
+            if (member.V2.Store.RecursiveReadTotal == 2)
+                member.V2.Store.Apply(new Request { Method = "DELETE", Path = V2AuthRecords.Roles + "app" });
+            return ann;
+        }
+    }
+
+    /// <summary>Starts a member with v2 authentication and a user who may read only /app/*.</summary>
+    private static async Task<RunningMember> StartAsync(TempDirectory directory)
+    {
+        var options = new MemberOptions
+        {
+            Name = "m",
+            DataDirectory = directory.At("data"),
+            PeerUrls = ["http://127.0.0.1:1"],
+            ClientUrls = [],
+            UnsafeNoSync = true,
+            LogSegmentBytes = 512 << 10,
+            Store = new FasterOptions { PageBits = 21, MemoryBits = 23, SegmentBits = 21 },
+        };
+        RunningMember member = RunningMember.Open(
+            options, static error => Assert.Fail(error.ToString()), TimeProvider.System, Logger.None);
+        await member.StartAsync(CancellationToken.None).WaitAsync(TimeSpan.FromSeconds(60));
+        await SetAsync("/1/app/k", "v");
+        await SetAsync(V2AuthRecords.Users + "ann", """{"user":"ann","password":"unused","roles":["app"]}""");
+        await SetAsync(V2AuthRecords.Roles + "app", """{"role":"app","permissions":{"kv":{"read":["/app/*"]}}}""");
+        await SetAsync(V2AuthRecords.Enabled, "true");
+        return member;
+
+        async Task SetAsync(string path, string value) =>
+            await member.V2.DoAsync(new Request { Method = "PUT", Path = path, Val = value }, CancellationToken.None);
+    }
+
+    /// <summary>Reads a key and returns the HTTP status.</summary>
+    private static async Task<int> GetAsync(
+        RunningMember member, string key, string query, Func<X509Certificate2?> certificate, bool clientCertAuth = true)
+    {
+        var context = new DefaultHttpContext();
+        context.Request.Method = "GET";
+        context.Request.QueryString = new QueryString(query);
+        context.Features.Set<ITlsConnectionFeature>(new TlsConnection(certificate));
+        var authorizer = new V2Authorizer(member.V2, clientCertAuth, bcryptCost: 4, Logger.None);
+        var keys = new KeysEndpoint(
+            member.V2, member.Status, authorizer, GrpcTransport.Kestrel, TimeProvider.System, CancellationToken.None);
+        await keys.HandleAsync(context, key);
+        return context.Response.StatusCode;
+    }
+
+    private static X509Certificate2 Certificate(string commonName)
+    {
+        using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
+        return new CertificateRequest($"CN={commonName}", key, HashAlgorithmName.SHA256)
+            .CreateSelfSigned(DateTimeOffset.UtcNow, DateTimeOffset.UtcNow.AddDays(1));
+    }
+
+    private sealed class TlsConnection(Func<X509Certificate2?> certificate) : ITlsConnectionFeature
+    {
+        public X509Certificate2? ClientCertificate
+        {
+            get => certificate();
+            set => throw new NotSupportedException();
+        }
+
+        public Task<X509Certificate2?> GetClientCertificateAsync(CancellationToken cancellationToken) =>
+            Task.FromResult(certificate());
+    }
+}
