@@ -27,7 +27,7 @@ public abstract class GrpcTransport
     /// <summary>
     /// The work queues of the current thread if it is one of the transport's socket threads; otherwise no queues.
     /// </summary>
-    internal virtual WorkQueues CurrentQueues => default;
+    public virtual WorkQueues CurrentQueues => default;
 
     /// <summary>Finds a transport by its name, in any letter case.</summary>
     public static GrpcTransport? Find(string name) =>

@@ -64,7 +64,8 @@ internal sealed class Listeners : IAsyncDisposable
         http.Add(new DebugVars(() => member.Status.Current));
         http.Add(new LogLevelEndpoint(serverLog.Level, member.Administration, log));
         if (options.EnableV2)
-            http.Add(_v2 = new V2Endpoints(options, member, TimeProvider.System, log, _stopping.Token));
+            http.Add(_v2 = new V2Endpoints(
+                options, member, new V2HttpMetrics(registry.Factory()), TimeProvider.System, log, _stopping.Token));
         _peers = new PeerNetwork(options, peerTls, member, http.PeerVersionJson, registry, _v2?.PeerObserver, log);
         var frameworkLog = new FrameworkLog(log);
         var slow = new SlowCalls(options.WarningApplyDuration, options.WarningUnaryRequestDuration, metrics.Consensus.SlowReads, log);

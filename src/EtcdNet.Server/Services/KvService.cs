@@ -238,6 +238,13 @@ public sealed class KvService
     /// </summary>
     private async ValueTask CheckBeforeProposingAsync(TxnRequest request, CallContext call)
     {
+        if (IsNestedPutWithoutSpace(request))
+        {
+            // Wait for a quorum, because this member may not have applied a recent disarm yet.
+            await _reads.WaitAsync(call.Cancellation).ConfigureAwait(false);
+            if (IsNestedPutWithoutSpace(request))
+                throw EtcdError.NoSpace.ToException();
+        }
         // If an alarm blocks this transaction, skip the revision check, because the alarm's error takes priority. Every
         // member rejects the transaction with that error when it applies it.
         bool isRefused = _alarms.HasCorrupt || (_alarms.HasNoSpace && RequestChecks.HasPut(request));
@@ -254,6 +261,14 @@ public sealed class KvService
         if (isLarge)
             _txns.CheckResponseSize(request);
     }
+
+    /// <summary>
+    /// Returns whether a NOSPACE alarm blocks a put in a nested transaction. Such a request must not reach the log,
+    /// because etcd releases before 3.5.33 and 3.6.14 would apply it and diverge from this member.
+    /// </summary>
+    private bool IsNestedPutWithoutSpace(TxnRequest request) =>
+        _alarms.HasNoSpace && !_alarms.HasCorrupt && request.Success.Concat(request.Failure)
+            .Any(static operation => operation.RequestTxn is { } nested && RequestChecks.HasPut(nested));
 
     /// <summary>
     /// Returns whether the local auth state permits a transaction. Callers must not reject a write on false,

@@ -3,8 +3,10 @@ using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Server.Consensus;
 using EtcdNet.Server.Consensus.Peers;
+using EtcdNet.Server.Consensus.Proposals;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.StateMachine.V2;
+using Google.Protobuf;
 
 namespace EtcdNet.Server.V2;
 
@@ -38,10 +40,20 @@ public sealed class V2Service
     /// <summary>Runs a request. A read is local unless it asks for a quorum.</summary>
     /// <exception cref="V2RejectedException">The request exceeds a limit, or the cluster is not ready.</exception>
     /// <exception cref="EtcdException">There is no leader, the request timed out, or the member stops.</exception>
-    public ValueTask<V2Result> DoAsync(Request request, CancellationToken cancellation) => request.Method switch
+    public ValueTask<V2Result> DoAsync(Request request, CancellationToken cancellation) =>
+        DoAsync(request, null, cancellation);
+
+    /// <summary>
+    /// Runs a request for a client whose writes are batched. Once such a write is proposed, it ignores
+    /// <paramref name="cancellation"/>, and its continuation may run on a socket thread and must be short.
+    /// </summary>
+    /// <exception cref="V2RejectedException">The request exceeds a limit, or the cluster is not ready.</exception>
+    /// <exception cref="EtcdException">There is no leader, the request timed out, or the member stops.</exception>
+    public ValueTask<V2Result> DoAsync(
+        Request request, IProposalClient? client, CancellationToken cancellation) => request.Method switch
     {
         "GET" or "HEAD" or "QGET" => GetAsync(request, cancellation),
-        "PUT" or "POST" or "DELETE" => WriteAsync(request, cancellation),
+        "PUT" or "POST" or "DELETE" => WriteAsync(request, client, cancellation),
         _ => throw new ArgumentException($"{request.Method} is not a method of the v2 API", nameof(request)),
     };
 
@@ -67,13 +79,14 @@ public sealed class V2Service
             await _readiness.EnsureAsync(cancellation).ConfigureAwait(false);
         if (request.Quorum || request.Method == "QGET")
             await _core.Reads.WaitAsync(cancellation).ConfigureAwait(false);
-        V2Result result = Store.Get(request.Path, request.Recursive, request.Sorted);
+        V2Result result = Store.Get(request.Path, request.Recursive);
         // Check after the read, because a snapshot may have replaced the store with one that missed v2 writes.
         ThrowIfUnknown();
         return result;
     }
 
-    private async ValueTask<V2Result> WriteAsync(Request request, CancellationToken cancellation)
+    private async ValueTask<V2Result> WriteAsync(
+        Request request, IProposalClient? client, CancellationToken cancellation)
     {
         // A v2 entry whose path is outside /1 and /2 would change the membership, or stop every member.
         if (request.Path is not (['/', '1' or '2'] or ['/', '1' or '2', '/', ..]))
@@ -90,7 +103,10 @@ public sealed class V2Service
             if (growth > 0)
                 CheckSpace(reserved, isAuth: request.Path[1] == '2');
             var entry = new InternalRaftRequest { V2 = request };
-            return await _core.Proposer.ProposeAsync(entry, cancellation).ConfigureAwait(false) as V2Result
+            ValueTask<IMessage> proposal = client is null
+                ? _core.Proposer.ProposeAsync(entry, cancellation)
+                : _core.Proposer.ProposeAsync(entry, client, CancellationToken.None);
+            return await proposal.ConfigureAwait(false) as V2Result
                 ?? throw V2Readiness.Incomplete(_core.State.MemberId);
         }
         finally

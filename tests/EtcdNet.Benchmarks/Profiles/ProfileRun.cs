@@ -14,7 +14,7 @@ internal static class ProfileRun
     [
         "put-10x10", "put-100x1", "txn-10x10", "range-10x10", "range-100x1", "range-1000-pairs", "range-tls", "cluster-put-all", "cluster-range-all",
         "lease-one-stream", "lease-new-streams", "watch-create", "events-one-key", "events-many-keys", "json-put", "json-range", "put-one", "large-put", "kubernetes",
-        "put-1000x1", "store-100000", "tool-put", "tool-range",
+        "put-1000x1", "store-100000", "tool-put", "tool-range", "v2-set", "v2-get",
     ];
 
     /// <summary>Runs the rows and writes the profile.</summary>

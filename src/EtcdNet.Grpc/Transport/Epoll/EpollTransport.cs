@@ -15,7 +15,7 @@ internal sealed class EpollTransport() : GrpcTransport("epoll")
 {
     public override bool IsSupported => OperatingSystem.IsLinux();
 
-    internal override WorkQueues CurrentQueues =>
+    public override WorkQueues CurrentQueues =>
         LoopQueues.Current is { } queues ? new WorkQueues(queues.Post, queues.PostLast) : default;
 
     public override IOutgoingSockets CreateOutgoingSockets(string threadName) => new OutgoingSockets(threadName);

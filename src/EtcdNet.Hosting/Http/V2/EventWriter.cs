@@ -1,5 +1,6 @@
 using System.Text;
 using EtcdNet.Protocol.Etcdnetpb;
+using EtcdNet.Server.V2;
 using Microsoft.AspNetCore.Http;
 
 namespace EtcdNet.Hosting.Http.V2;

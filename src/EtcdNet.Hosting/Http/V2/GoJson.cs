@@ -1,7 +1,6 @@
 using System.Buffers;
 using System.Text;
 using EtcdNet.Hosting.Common;
-using EtcdNet.Server.V2;
 
 namespace EtcdNet.Hosting.Http.V2;
 
@@ -12,8 +11,6 @@ internal static class GoJson
 
     private static readonly SearchValues<char> s_escaped = SearchValues.Create(
         string.Concat(Enumerable.Range(0, ' ').Select(static code => (char)code)) + "\"\\<>&\u2028\u2029");
-
-    public static long UnixNanoseconds(this DateTimeOffset time) => V2Time.UnixNanoseconds(time);
 
     public static StringBuilder AppendQuoted(this StringBuilder json, ReadOnlySpan<char> text) =>
         json.Append('"').AppendEscaped(text).Append('"');

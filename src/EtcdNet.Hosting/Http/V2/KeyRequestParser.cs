@@ -1,6 +1,7 @@
 using System.Globalization;
 using EtcdNet.Hosting.Common;
 using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Server.V2;
 using EtcdNet.StateMachine.V2;
 
 namespace EtcdNet.Hosting.Http.V2;

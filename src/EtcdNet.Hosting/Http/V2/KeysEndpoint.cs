@@ -1,3 +1,5 @@
+using System.Diagnostics;
+using EtcdNet.Grpc;
 using EtcdNet.Hosting.Http.V2.Auth;
 using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Protocol.Etcdserverpb;
@@ -13,10 +15,13 @@ namespace EtcdNet.Hosting.Http.V2;
 /// <param name="service">Executes the requests.</param>
 /// <param name="status">The source of the cluster ID and the Raft headers.</param>
 /// <param name="authorizer">Checks v2 permissions.</param>
+/// <param name="transport">The transport of the client port.</param>
+/// <param name="metrics">Counts the requests.</param>
 /// <param name="time">The clock for TTLs.</param>
 /// <param name="stopping">Ends waiting requests, which would otherwise delay the shutdown of the listener.</param>
 internal sealed class KeysEndpoint(
-    V2Service service, IConsensusStatus status, V2Authorizer authorizer, TimeProvider time, CancellationToken stopping)
+    V2Service service, IConsensusStatus status, V2Authorizer authorizer, GrpcTransport transport, TimeProvider time,
+    V2HttpMetrics metrics, CancellationToken stopping)
 {
     // The largest form body that Go's HTTP server parses.
     private const int FormBytesMax = 10 << 20;
@@ -34,6 +39,7 @@ internal sealed class KeysEndpoint(
         context.Response.Headers[V2Responses.ClusterIdHeader] = status.Current.ClusterId.ToString("x");
         try
         {
+            long started = Stopwatch.GetTimestamp();
             V2Form form = await V2Form.ReadAsync(context, _bodyBytesMax).ConfigureAwait(false);
             (Request request, bool omitsNodes) =
                 KeyRequestParser.Parse(context.Request.Method, key, form, time.GetUtcNow());
@@ -43,9 +49,11 @@ internal sealed class KeysEndpoint(
             else if (request.Wait && !request.Quorum)
                 await WaitAsync(context, key, request).ConfigureAwait(false);
             else if (request.Method is "GET" or "HEAD")
-                await ReadAsync(context, key, request, access).ConfigureAwait(false);
+                await metrics.MeasureAsync(context, request, started, ReadAsync(context, key, request, access))
+                    .ConfigureAwait(false);
             else
-                await WriteAsync(context, request, access, omitsNodes).ConfigureAwait(false);
+                await metrics.MeasureAsync(context, request, started, WriteAsync(context, request, access, omitsNodes))
+                    .ConfigureAwait(false);
         }
         catch (V2FormException error)
         {
@@ -108,7 +116,8 @@ internal sealed class KeysEndpoint(
     private async Task WriteAsync(HttpContext context, Request request, V2KeyAccess access, bool omitsNodes)
     {
         V2Result? result = access == V2KeyAccess.Granted
-            ? await service.DoAsync(request, context.RequestAborted).ConfigureAwait(false)
+            ? await service.DoAsync(request, new WaitingWriter(transport.CurrentQueues), context.RequestAborted)
+                .ConfigureAwait(false)
             : await WriteDirectoryAsync(request, context.RequestAborted).ConfigureAwait(false);
         if (result is not null && Permits(access, request, result.Event))
             await RespondAsync(context, result, omitsNodes).ConfigureAwait(false);

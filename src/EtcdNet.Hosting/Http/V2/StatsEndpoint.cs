@@ -3,6 +3,7 @@ using EtcdNet.Hosting.Common;
 using EtcdNet.Peer.Transport;
 using EtcdNet.Server;
 using EtcdNet.Server.Consensus.Proposals;
+using EtcdNet.Server.V2;
 using Microsoft.AspNetCore.Http;
 
 namespace EtcdNet.Hosting.Http.V2;

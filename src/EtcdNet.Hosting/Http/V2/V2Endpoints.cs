@@ -25,14 +25,15 @@ internal sealed class V2Endpoints
 
     /// <summary>Creates the endpoints. The token ends waiting requests when the listener shuts down.</summary>
     public V2Endpoints(
-        EtcdOptions options, RunningMember member, TimeProvider time, ILogger log, CancellationToken stopping)
+        EtcdOptions options, RunningMember member, V2HttpMetrics metrics, TimeProvider time, ILogger log,
+        CancellationToken stopping)
     {
         _member = member;
         _time = time;
         _log = log.ForContext<V2Endpoints>();
         bool certificates = options.ClientTls.ClientCertAuth;
         var authorizer = new V2Authorizer(member.V2, certificates, (int)options.BcryptCost, log);
-        _keys = new KeysEndpoint(member.V2, member.Status, authorizer, time, stopping);
+        _keys = new KeysEndpoint(member.V2, member.Status, authorizer, options.Transport, time, metrics, stopping);
         _members = new MembersEndpoint(member, authorizer, new AdminCredentials(member, certificates), _log);
         _stats = new StatsEndpoint(member, options.Name, time);
         _auth = new V2AuthEndpoints(member.V2, authorizer, () => member.Status.Current.ClusterId);

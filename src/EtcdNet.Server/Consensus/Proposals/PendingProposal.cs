@@ -22,7 +22,7 @@ internal sealed class PendingProposal : IValueTaskSource<IMessage>
     {
         (Id, Data, Deadline, IsClientDeadline, Client) = (id, data, deadline, isClientDeadline, client);
         Request = request;
-        if (Request is { Put: not null } or { Txn: not null } or { DeleteRange: not null })
+        if (Request is { Put: not null } or { Txn: not null } or { DeleteRange: not null } or { V2: not null })
             PostCompletion = client?.PostCompletion;
     }
 

@@ -4,6 +4,7 @@ using EtcdNet.Grpc;
 using EtcdNet.Hosting.Http.V2;
 using EtcdNet.Hosting.Http.V2.Auth;
 using EtcdNet.Server;
+using EtcdNet.Server.Metrics;
 using EtcdNet.Server.Options;
 using EtcdNet.Storage.Faster;
 using EtcdNet.Testing.Processes;
@@ -88,7 +89,8 @@ public sealed class V2KeyAuthorizationTests
         context.Features.Set<ITlsConnectionFeature>(new TlsConnection(certificate));
         var authorizer = new V2Authorizer(member.V2, clientCertAuth, bcryptCost: 4, Logger.None);
         var keys = new KeysEndpoint(
-            member.V2, member.Status, authorizer, GrpcTransport.Kestrel, TimeProvider.System, CancellationToken.None);
+            member.V2, member.Status, authorizer, GrpcTransport.Kestrel, TimeProvider.System,
+            new V2HttpMetrics(new Prometheus.CollectorRegistry().Factory()), CancellationToken.None);
         await keys.HandleAsync(context, key);
         return context.Response.StatusCode;
     }
