@@ -36,7 +36,7 @@ internal static class LocalClusterCommand
         int? port = call.Flags.Text("port") == "0" ? null : InRange(call.Flags, "port", 1, IPEndPoint.MaxPort - (2 * MembersMax));
         if (call.Flags.Text("data-dir").Length == 0)
             throw new ConfigurationException("--data-dir is empty", exitCode: 2);
-        bool hasConsole = MemberFlags.Read(call.Words).Bool("etcdnet-console");
+        bool hasConsole = OptionsReader.IsConsoleEnabled(MemberFlags.Read(call.Words));
         var folder = new LocalClusterFolder(call.Flags.Text("data-dir"));
         IReadOnlyList<LocalMember> members = Open(folder, count, port);
         using var signals = new ShutdownSignals();

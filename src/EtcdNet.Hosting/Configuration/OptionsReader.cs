@@ -39,10 +39,17 @@ public static class OptionsReader
             Transport = Transport(values.Text("etcdnet-transport")),
             EnableGrpcGateway = values.Bool("enable-grpc-gateway"),
             EnableV2 = values.Bool("enable-v2"),
-            EnableConsole = values.Bool("etcdnet-console"),
+            EnableConsole = IsConsoleEnabled(values),
             EnableGrpcReflection = values.Bool("etcdnet-grpc-reflection"),
         };
     }
+
+    /// <summary>
+    /// Whether the web console is served. Its API reads and writes keys over HTTP, so by default it is off if the JSON
+    /// gateway is.
+    /// </summary>
+    public static bool IsConsoleEnabled(FlagValues values) =>
+        values.Bool(values.IsGiven("etcdnet-console") ? "etcdnet-console" : "enable-grpc-gateway");
 
     private static GrpcTransport Transport(string name) => GrpcTransport.Find(name) is { IsSupported: true } transport
         ? transport

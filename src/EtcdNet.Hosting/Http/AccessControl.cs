@@ -1,19 +1,31 @@
 using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.Http.Features;
 
 namespace EtcdNet.Hosting.Http;
 
-/// <summary>Adds CORS headers, and checks the Host header of plaintext requests to prevent DNS rebinding.</summary>
+/// <summary>
+/// Adds CORS headers, checks the Host header of plaintext requests to prevent DNS rebinding, and prevents other sites
+/// from using a browser's client certificate.
+/// </summary>
 public sealed class AccessControl(IReadOnlySet<string> origins, IReadOnlySet<string> hosts)
 {
     private const string Any = "*";
 
     /// <summary>
-    /// Sets the CORS headers. Returns true if the request is fully handled: an OPTIONS request or a rejected host.
+    /// Sets the CORS headers. Returns true if the request is fully handled: an OPTIONS request or a rejected one.
     /// </summary>
     public bool TryRespond(HttpContext context)
     {
         if (TryRejectHost(context)) return true;
         var origin = context.Request.Headers.Origin.ToString();
+        if (origin.Length > 0 && IsForeignUseOfCertificate(context, origin))
+        {
+            HttpResponseWriter.Text(
+                context, StatusCodes.Status403Forbidden,
+                "A web page from another origin cannot use a client certificate. To allow it, add the page's origin "
+                + "to --cors; * is not sufficient.\n");
+            return true;
+        }
         if (origins.Contains(Any)) AddHeaders(context, Any);
         else if (origin.Length > 0 && origins.Contains(origin)) AddHeaders(context, origin);
         if (!HttpMethods.IsOptions(context.Request.Method)) return false;
@@ -35,6 +47,18 @@ public sealed class AccessControl(IReadOnlySet<string> origins, IReadOnlySet<str
         context, StatusCodes.Status421MisdirectedRequest,
         $"The host name \"{context.Request.Host.Host}\" is not accepted here. Use TLS, or add the name to "
         + "--host-whitelist.\n");
+
+    // A browser presents its client certificate for any page, and it sends forms and opens WebSockets without a CORS
+    // preflight. Other clients are exempt, because WebSocket libraries send arbitrary origins.
+    private bool IsForeignUseOfCertificate(HttpContext context, string origin)
+    {
+        IHeaderDictionary headers = context.Request.Headers;
+        bool isBrowser = headers.ContainsKey("Sec-Fetch-Site")
+            || headers.UserAgent.ToString().StartsWith("Mozilla/", StringComparison.Ordinal);
+        if (!isBrowser || context.Features.Get<ITlsConnectionFeature>()?.ClientCertificate is null) return false;
+        bool isListed = origin != Any && origins.Contains(origin);
+        return !isListed && !origin.Equals("https://" + headers.Host.ToString(), StringComparison.OrdinalIgnoreCase);
+    }
 
     private static void AddHeaders(HttpContext context, string origin)
     {

@@ -21,7 +21,7 @@ public sealed partial class V2Store
         {
             if (r.Method == "POST")
                 path = StorePath.Clean($"{path}/{NextIndex:d20}");
-            return r.Method switch
+            V2Result result = r.Method switch
             {
                 "PUT" or "POST" when StorePath.IsBelow(path, StorePath.Membership) => WriteMembership(path),
                 "POST" => Count(StoreOperation.Create, Create(path, r)),
@@ -35,6 +35,8 @@ public sealed partial class V2Store
                 "SYNC" => Expire(r.Time),
                 _ => InternalError("etcdserver: unknown method"),
             };
+            PublishSize();
+            return result;
         }
     }
 

@@ -22,6 +22,7 @@ public sealed partial class V2Store
     private NodeTree _tree;
     private EventHistory _history;
     private StoreStatistics _statistics;
+    private long _sizeWithHistory;
     private long _nonRecursiveReads;
     private long _recursiveReads;
     private long _watchRequests;
@@ -37,6 +38,7 @@ public sealed partial class V2Store
         _tree = tree;
         _history = history;
         _statistics = statistics;
+        PublishSize();
     }
 
     /// <summary>Whether the TTL of a directory can be updated. etcd 3.4 allows that; 3.5 fails the request.</summary>
@@ -63,14 +65,8 @@ public sealed partial class V2Store
     }
 
     /// <summary>An upper bound of the size of the nodes and the event history in JSON.</summary>
-    public long SizeWithHistoryInBytes
-    {
-        get
-        {
-            lock (_lock)
-                return _tree.SizeInBytes + _history.SizeInBytes;
-        }
-    }
+    /// <remarks>Lock-free, so that the WAL writer's disk space check does not wait for a save or a listing.</remarks>
+    public long SizeWithHistoryInBytes => Volatile.Read(ref _sizeWithHistory);
 
     /// <summary>The earliest expiration time in Unix nanoseconds, or 0 if no node expires.</summary>
     public long NextExpiration
@@ -172,6 +168,7 @@ public sealed partial class V2Store
             _tree = other._tree;
             _history = other._history;
             _statistics = other._statistics;
+            PublishSize();
             _watches.CloseAll();
         }
     }
@@ -183,7 +180,10 @@ public sealed partial class V2Store
     public void CountMembershipWrites(uint count)
     {
         lock (_lock)
+        {
             _history.AddMembershipWrites(count);
+            PublishSize();
+        }
     }
 
     /// <summary>Sets the index and clears the history. Closes all watches, which refer to the previous index.</summary>
@@ -192,6 +192,7 @@ public sealed partial class V2Store
         lock (_lock)
         {
             _history = new EventHistory(index);
+            PublishSize();
             _watches.CloseAll();
         }
     }
@@ -282,4 +283,7 @@ public sealed partial class V2Store
         lock (_lock)
             _watches.Close(watch);
     }
+
+    // Must follow every change to the tree or the history, before the lock is released.
+    private void PublishSize() => Volatile.Write(ref _sizeWithHistory, _tree.SizeInBytes + _history.SizeInBytes);
 }

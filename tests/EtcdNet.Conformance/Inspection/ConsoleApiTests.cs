@@ -49,7 +49,7 @@ public sealed class ConsoleApiTests
     public async Task The_api_works_without_the_gateway_but_only_for_its_own_origin()
     {
         await using var server = await ServerProcess.StartAsync(
-            ServerTarget.EtcdNet, null, "--enable-grpc-gateway=false", "--cors=*");
+            ServerTarget.EtcdNet, null, "--enable-grpc-gateway=false", "--etcdnet-console", "--cors=*");
         using HttpClient http = Connect(server);
         Assert.Equal(HttpStatusCode.OK, (await PostAsync(http, "kv/range", null)).Status);
         foreach (string path in (string[])["kv/put", "auth/disable", "maintenance/snapshot"])

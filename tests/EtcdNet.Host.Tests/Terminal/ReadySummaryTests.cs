@@ -22,6 +22,16 @@ public sealed class ReadySummaryTests
     }
 
     [Fact]
+    public void With_separate_http_urls_the_console_is_shown_there()
+    {
+        string text = ReadySummary.Text(Starter.Run(
+            "--listen-client-urls=http://127.0.0.1:4001", "--advertise-client-urls=http://127.0.0.1:4001",
+            "--listen-client-http-urls=http://0.0.0.0:4002").Options);
+        Assert.Contains("  http://127.0.0.1:4002/console/\n", text, StringComparison.Ordinal);
+        Assert.Contains("--endpoints http://127.0.0.1:4001\n", text, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public void A_disabled_console_is_not_shown() => Assert.DoesNotContain(
         "Web console", ReadySummary.Text(Starter.Run("--etcdnet-console=false").Options), StringComparison.Ordinal);
 }

@@ -26,7 +26,8 @@ public static partial class FlagTable
             "Estimated memory for keys, revisions and leases, in bytes, at which the NOSPACE alarm is raised "
             + "(0: derived from the memory limit of the process; negative: unlimited).") { Versions = "EtcdNet" },
         new("etcdnet-console", FlagKind.Bool, "true", FlagGroup.Member, FlagStatus.Built,
-            "Serve the web console at /console on the client URLs.") { Versions = "EtcdNet" },
+            "Serve the web console at /console on the client URLs. "
+            + "The default is false with --enable-grpc-gateway=false.") { Versions = "EtcdNet" },
         new("etcdnet-grpc-reflection", FlagKind.Bool, "false", FlagGroup.Member, FlagStatus.Built,
             "Enable gRPC reflection, for tools such as grpcurl.") { Versions = "EtcdNet" },
         new("etcdnet-transport", FlagKind.Choice, GrpcTransport.Fastest.Name, FlagGroup.Member, FlagStatus.Built,

@@ -53,7 +53,7 @@ public static partial class FlagTable
         new("tls-max-version", FlagKind.Text, "", FlagGroup.Security, FlagStatus.Built,
             "Maximum TLS version: TLS1.2 or TLS1.3; the latest if empty."),
         new("cors", FlagKind.List, "*", FlagGroup.Security, FlagStatus.Built,
-            "Allowed CORS origins (* or empty: all)."),
+            "Allowed CORS origins (* or empty: all). A page that uses a client certificate must be listed by name."),
         new("host-whitelist", FlagKind.List, "*", FlagGroup.Security, FlagStatus.Built,
             "Host names accepted in requests without TLS (* or empty: all)."),
         new("auth-token", FlagKind.Text, "simple", FlagGroup.Auth, FlagStatus.Built,
