@@ -4,6 +4,7 @@ using EtcdNet.Hosting.Configuration;
 using EtcdNet.Hosting.Configuration.Options;
 using EtcdNet.Peer.Endpoints;
 using EtcdNet.Peer.Transport;
+using EtcdNet.Peer.Wire;
 using EtcdNet.Server;
 using EtcdNet.Server.Consensus.Peers;
 using EtcdNet.Server.Consensus.Proposals;
