@@ -37,13 +37,15 @@ internal sealed class Fleet : IAsyncDisposable
 
     /// <summary>
     /// Starts the members and waits for a leader. <c>transport</c> selects EtcdNet's transport; null means the default.
+    /// <c>launcher</c> is a command prefix for every member.
     /// </summary>
-    public static async Task<Fleet> StartAsync(ServerTarget target, Row row, string? transport = null)
+    public static async Task<Fleet> StartAsync(
+        ServerTarget target, Row row, string? transport = null, string[]? launcher = null)
     {
         var fleet = new Fleet(target, row, transport);
         try
         {
-            await fleet.StartAsync(row.Members);
+            await fleet.StartAsync(row.Members, launcher ?? []);
         }
         catch
         {
@@ -121,9 +123,10 @@ internal sealed class Fleet : IAsyncDisposable
         }
     }
 
-    private async Task StartAsync(int count)
+    private async Task StartAsync(int count, string[] launcher)
     {
-        ServerPlace[] places = [.. Enumerable.Range(0, count).Select(static number => ServerPlace.OnLoopback($"m{number}"))];
+        ServerPlace[] places = [.. Enumerable.Range(0, count)
+            .Select(number => ServerPlace.OnLoopback($"m{number}") with { Launcher = launcher })];
         string all = string.Join(',', places.Select(static place => place.InitialCluster));
         Uri? secured = _authority is null ? null : new Uri($"https://127.0.0.1:{FreePorts.Take(1)[0]}");
         _members = [.. places.Select(place => ServerProcess.Create(Target, place with { InitialCluster = all }, null, Arguments(place, secured)))];

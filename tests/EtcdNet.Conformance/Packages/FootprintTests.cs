@@ -5,6 +5,7 @@ namespace EtcdNet.Conformance.Packages;
 /// <summary>Checks the size and memory use of the native executable.</summary>
 public sealed class FootprintTests
 {
+    /// <summary>If this fails, first regenerate the method order as described in docs/performance.md.</summary>
     [Fact]
     public async Task An_idle_member_takes_at_most_half_as_much_again_as_etcd()
     {
