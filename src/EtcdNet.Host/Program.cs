@@ -15,6 +15,7 @@ foreach (DictionaryEntry variable in Environment.GetEnvironmentVariables())
     environment[(string)variable.Key] = (string?)variable.Value ?? "";
 
 HomeDirectory.EnsureKnown();
+args = CommandRunner.WithCommandFirst(args);
 bool isCommand = CommandRunner.IsCommand(args);
 if (!isCommand || args[0] == LocalClusterCommand.Definition.Name)
 {

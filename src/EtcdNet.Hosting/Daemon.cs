@@ -41,7 +41,7 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
     /// <summary>The cause of a nonzero exit code.</summary>
     public Exception? Failure { get; private set; }
 
-    /// <summary>Called once, after the member has logged that it is ready.</summary>
+    /// <summary>Called once, after the member has reported that it is ready. It must return promptly.</summary>
     public Action? Ready { get; init; }
 
     /// <summary>Stops a running member abruptly, as <c>kill -9</c> would.</summary>
@@ -153,9 +153,7 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
                 listeners.MarkReady();
                 if (!early)
                     await listeners.StartClientsAsync().ConfigureAwait(false);
-                AnnounceReady(owner);
-                owner.Serving(member);
-                owner.Notify(SystemdNotifier.Ready);
+                AnnounceReady(owner, member);
                 first = await FirstAsync(WaitAsync(owner.Token), removed, _fatal.Task).ConfigureAwait(false);
             }
             hasFailed = first == _fatal.Task || !await LeaveAsync(member, first == removed, owner).ConfigureAwait(false);
@@ -333,7 +331,7 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
             _log.With(("address", url.Text)).Information("serving peer traffic");
     }
 
-    private void AnnounceReady(IMemberHost owner)
+    private void AnnounceReady(IMemberHost owner, RunningMember member)
     {
         if (!owner.OutlivesMember)
             StartupGarbage.Release();
@@ -343,6 +341,8 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
             _log.ForContext("address", url.Text)
                 .Information(url.IsTls ? "serving client traffic securely" : "serving client traffic insecurely; this is strongly discouraged!");
         }
+        owner.Serving(member);
+        owner.Notify(SystemdNotifier.Ready);
         Ready?.Invoke();
     }
 }

@@ -63,4 +63,7 @@ internal sealed record CommandTerminal(
 
     /// <summary>Standard output for bytes that may not be text; null if there is only <see cref="Output"/>.</summary>
     public Stream? RawOutput { get; init; }
+
+    /// <summary>Returns the undecoded command line; null if it is unavailable.</summary>
+    public Func<byte[]?> ReadRawCommandLine { get; init; } = ArgumentEncoding.ReadRawCommandLine;
 }

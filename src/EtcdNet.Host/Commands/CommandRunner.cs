@@ -26,6 +26,32 @@ internal static class CommandRunner
     public static bool IsCommand(IReadOnlyList<string> arguments) =>
         arguments is [{ Length: > 0 } first, ..] && !first.StartsWith('-');
 
+    /// <summary>
+    /// Moves client flags that precede a command, as etcdctl allows, to after the command's name. Arguments that start
+    /// with a server flag are returned unchanged.
+    /// </summary>
+    public static string[] WithCommandFirst(string[] arguments)
+    {
+        int count = 0;
+        while (count < arguments.Length && arguments[count].StartsWith('-'))
+        {
+            string[] parts = arguments[count].TrimStart('-').Split('=', 2);
+            if (FindClientFlag(parts[0]) is not { } flag)
+                return arguments;
+            count += parts.Length == 2 || flag.IsSwitch ? 1 : 2;
+        }
+        if (count == 0 || count >= arguments.Length || arguments[count].Length == 0)
+            return arguments;
+        string[] rest = arguments[count..];
+        Command? named = CommandTable.All
+            .FirstOrDefault(command => Matches(command, rest) == command.Name.Split(' ').Length);
+        // Without a complete command name, only help or an error is printed, and the flags do not matter.
+        if (named is null)
+            return rest;
+        int nameLength = Matches(named, rest);
+        return [.. rest[..nameLength], .. arguments[..count], .. rest[nameLength..]];
+    }
+
     /// <summary>Runs the command and returns the exit code.</summary>
     public static async Task<int> RunAsync(IReadOnlyList<string> arguments, CommandTerminal terminal)
     {
@@ -55,6 +81,14 @@ internal static class CommandRunner
             await terminal.Error.WriteLineAsync($"Run 'etcdnet {command.Name} --help' for usage.").ConfigureAwait(false);
             return 2;
         }
+    }
+
+    private static Flag? FindClientFlag(string name)
+    {
+        if (FlagTable.ByName.ContainsKey(name))
+            return null;
+        string longName = Command.Letters.GetValueOrDefault(name) ?? name;
+        return Array.Find(ClientCommand.Flags(), flag => flag.Name == longName);
     }
 
     private static bool IsExpected(Exception error) =>

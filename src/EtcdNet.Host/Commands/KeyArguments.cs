@@ -17,9 +17,9 @@ internal static class KeyArguments
     /// <summary>Returns the selected range. The end is empty for a single key.</summary>
     public static (ByteString Key, ByteString End) Range(CommandCall call)
     {
-        ByteString key = ByteString.CopyFromUtf8(call.Words[0]);
+        ByteString key = ArgumentEncoding.BytesOf(call, 0);
         if (!call.Flags.Bool(Prefix.Name))
-            return (key, call.Words.Count > 1 ? ByteString.CopyFromUtf8(call.Words[1]) : ByteString.Empty);
+            return (key, ArgumentEncoding.BytesOf(call, 1));
         if (call.Words.Count > 1)
             throw new ConfigurationException("--prefix cannot be combined with RANGE_END", exitCode: 2);
         if (key.IsEmpty)

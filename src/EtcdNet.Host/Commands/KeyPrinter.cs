@@ -108,7 +108,8 @@ internal sealed class KeyPrinter(CommandCall call)
             (_format == "json" ? json : simple)(output);
         }
         ReadOnlySpan<byte> bytes = output.GetBuffer().AsSpan(0, (int)output.Length);
-        if (call.Terminal.RawOutput is { } raw)
+        // A terminal gets text, because its encoding may not be UTF-8.
+        if (call.Terminal is { RawOutput: { } raw, OutputStream.IsTerminal: false })
             raw.Write(bytes);
         else
             call.Terminal.Output.Write(Encoding.UTF8.GetString(bytes));

@@ -26,7 +26,8 @@ internal static class PutCommand
     {
         var request = new PutRequest
         {
-            Key = ByteString.CopyFromUtf8(call.Words[0]),
+            Key = ArgumentEncoding.BytesOf(call, 0),
+            Value = ArgumentEncoding.BytesOf(call, 1),
             Lease = ParseLease(call.Flags.Text("lease")),
         };
         ClientOptions options = ClientCommand.ReadWithoutPrompt(call, Definition.Flags);
@@ -37,7 +38,8 @@ internal static class PutCommand
                 exitCode: 2);
         }
         options = ClientCommand.WithPassword(options, call);
-        request.Value = call.Words.Count > 1 ? ByteString.CopyFromUtf8(call.Words[1]) : ReadValue(call.Terminal);
+        if (call.Words.Count == 1)
+            request.Value = ReadValue(call.Terminal);
         new KeyPrinter(call).Print(await new KeyValueClient(options).PutAsync(request).ConfigureAwait(false));
         return 0;
     }

@@ -1,3 +1,4 @@
+using EtcdNet.Host.Terminal;
 using EtcdNet.Hosting.Configuration.Flags;
 using EtcdNet.Hosting.Observability;
 using EtcdNet.Server.Migration;
@@ -24,7 +25,7 @@ internal static class RecoverCommand
         (string data, string? log) = StoppedMemberFlags.Read(call.Flags);
         using QuorumLossRecovery member = QuorumLossRecovery.Open(data, log);
         CommandTerminal terminal = call.Terminal;
-        Describe(member, terminal.Output);
+        Describe(member, terminal.OutputStream);
         if (member.IsAlone)
         {
             terminal.Output.WriteLine(
@@ -43,13 +44,16 @@ internal static class RecoverCommand
         return Task.FromResult(0);
     }
 
-    private static void Describe(QuorumLossRecovery member, TextWriter output)
+    private static void Describe(QuorumLossRecovery member, TerminalStream output)
     {
-        output.WriteLine($"Member {member.MemberId:x} of cluster {member.ClusterId:x}");
-        output.WriteLine($"  last entry  {member.LastEntry.Index} of term {member.LastEntry.Term}");
-        output.WriteLine($"  revision    {member.Revision}, with {member.Keys} keys");
+        output.WriteDataLine($"Member {member.MemberId:x} of cluster {member.ClusterId:x}");
+        output.WriteDataLine($"  last entry  {member.LastEntry.Index} of term {member.LastEntry.Term}");
+        output.WriteDataLine($"  revision    {member.Revision}, with {member.Keys} keys");
         foreach (Member known in member.Members)
-            output.WriteLine($"  member      {known.Id:x} {known.Name} {string.Join(',', known.PeerUrls)}{(known.IsLearner ? " (learner)" : "")}{(known.Id == member.MemberId ? " (this one)" : "")}");
+        {
+            string notes = (known.IsLearner ? " (learner)" : "") + (known.Id == member.MemberId ? " (this one)" : "");
+            output.WriteDataLine($"  member      {known.Id:x} {known.Name} {string.Join(',', known.PeerUrls)}{notes}");
+        }
     }
 
     private static void Warn(QuorumLossRecovery member, TextWriter output)

@@ -1,6 +1,7 @@
 using EtcdNet.Host.Terminal;
 using EtcdNet.Hosting.Client;
 using EtcdNet.Hosting.Common;
+using EtcdNet.Hosting.Configuration.Flags;
 using EtcdNet.Hosting.Configuration.Options;
 using EtcdNet.Hosting.Logging;
 using EtcdNet.Hosting.Observability;
@@ -15,12 +16,17 @@ internal static class SaveCommand
 {
     public static Command Definition { get; } = new("snapshot save", "FILE", """
         Saves a snapshot of a running member to a file.
-        Flags can also be set as environment variables: ETCDCTL_ENDPOINTS and so on. With authentication enabled, the user needs the root role.
+        Flags except --write-out can also be set as environment variables: ETCDCTL_ENDPOINTS and so on.
+        With authentication enabled, the user needs the root role.
         """,
-        ClientFlags.With(
+    [
+        .. ClientFlags.With(
             endpoints: "Client URL or host:port of the member.",
             user: "NAME or NAME:PASSWORD; prompts for a missing password.",
-            commandTimeout: "Timeout of the command; applies to the transfer itself only if given."), RunAsync);
+            commandTimeout: "Timeout of the command; applies to the transfer itself only if given."),
+        Command.Flag("write-out", FlagKind.Choice, "simple", "Output format: simple or json; table is like simple.")
+            with { Choices = ["simple", "table", "json"] },
+    ], RunAsync);
 
     private static async Task<int> RunAsync(CommandCall call)
     {
@@ -35,7 +41,9 @@ internal static class SaveCommand
         DateTime? deadline = call.Flags.IsGiven("command-timeout") ? DateTime.UtcNow + options.RequestTimeout : null;
         var download = new SnapshotDownload(endpoint, options, log) { Progress = progress };
         await download.SaveAsync(call.Words[0], deadline).ConfigureAwait(false);
-        await call.Terminal.Output.WriteLineAsync($"Snapshot saved at {call.Words[0]}").ConfigureAwait(false);
+        call.Terminal.OutputStream.WriteDataLine(ClientCommand.WantsJson(call)
+            ? $"{{\"path\":{JsonText.Quote(call.Words[0])},\"size\":{new FileInfo(call.Words[0]).Length}}}"
+            : $"Snapshot saved at {call.Words[0]}");
         NextStep.Write(
             call.Terminal.ErrorStream,
             $"copy it to another machine, and check it there: etcdnet snapshot verify {NextStep.Quote(call.Words[0])}");

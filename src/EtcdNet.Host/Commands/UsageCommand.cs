@@ -31,7 +31,7 @@ internal static class UsageCommand
     {
         var request = new UsageRequest
         {
-            Prefix = ByteString.CopyFromUtf8(call.Words is [var prefix] ? prefix : ""),
+            Prefix = ArgumentEncoding.BytesOf(call, 0),
             Depth = ReadNumber(call, "depth", UsageAccumulator.DepthMax),
             Top = ReadNumber(call, "top", UsageAccumulator.TopMax),
         };

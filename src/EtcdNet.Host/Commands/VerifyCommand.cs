@@ -30,13 +30,13 @@ internal static class VerifyCommand
         {
             display.Dispose();
             foreach (string problem in problems)
-                call.Terminal.Error.WriteLine($"{path}: {problem}");
+                call.Terminal.ErrorStream.WriteDataLine($"{path}: {problem}");
             NextStep.Write(call.Terminal.ErrorStream, "use another backup, or save one with 'etcdnet snapshot save'.");
             return Task.FromResult(1);
         }
         SnapshotStatus status = SnapshotStatus.Of(file.BeginPass("finding the revision"));
         progress.End();
-        call.Terminal.Output.WriteLine(
+        call.Terminal.OutputStream.WriteDataLine(
             $"{path} is valid: revision {status.Revision}, {ByteSizeFormatter.Of(status.TotalSize)}");
         string arguments = NextStep.Quote(path) + (file.HasChecksum ? "" : " --skip-hash-check");
         NextStep.Write(

@@ -1,5 +1,4 @@
 using EtcdNet.Hosting.Configuration.Options;
-using EtcdNet.Hosting.Platform;
 using EtcdNet.Server.Options;
 using EtcdNet.Storage.Progress;
 
@@ -26,11 +25,15 @@ internal sealed class ImportProgress(EtcdOptions options, IReadOnlyDictionary<st
     {
         if (Console.IsOutputRedirected)
             return new TerminalStream(TextWriter.Null);
-        var writer = new StreamWriter(StandardStream.OpenOutput()) { AutoFlush = true };
+        var plain = new TerminalStream(BackgroundWriter.OpenOutput(), IsTerminal: true) { IsDumb = true };
         // Detection can send an escape sequence to the terminal, so it is skipped if the log goes there.
-        return options.LogOutputs.Any(IsTerminal)
-            ? new TerminalStream(writer, IsTerminal: true) { IsDumb = true }
-            : TerminalStream.Detect(writer, isRedirected: false, environment);
+        if (options.LogOutputs.Any(IsTerminal))
+            return plain;
+        // That write blocks if the terminal is stopped.
+        Task<TerminalStream> detection =
+            Task.Run(() => TerminalStream.Detect(plain.Writer, isRedirected: false, environment));
+        _ = Task.WaitAny([detection], BackgroundWriter.TerminalTimeout);
+        return detection.IsCompletedSuccessfully ? detection.Result : plain;
     }
 
     private static bool IsTerminal(string logOutput) => logOutput is "default" or "stderr"

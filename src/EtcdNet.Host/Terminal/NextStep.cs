@@ -6,8 +6,15 @@ internal static class NextStep
     /// <summary>Writes the advice if the stream is a terminal.</summary>
     public static void Write(TerminalStream stream, string advice)
     {
-        if (stream.IsTerminal)
-            stream.WriteLine(new Cell("Next: ", Tone.Good), advice);
+        try
+        {
+            if (stream.IsTerminal)
+                stream.WriteLine(new Cell("Next: ", Tone.Good), advice);
+        }
+        catch (Exception error) when (TerminalStream.IsWriteFailure(error))
+        {
+            // A closed terminal must not change the result of the operation.
+        }
     }
 
     /// <summary>Quotes an argument if necessary, so that a suggested command can be pasted into a shell.</summary>

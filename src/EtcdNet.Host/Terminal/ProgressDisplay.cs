@@ -7,7 +7,7 @@ namespace EtcdNet.Host.Terminal;
 
 /// <summary>
 /// Shows a <see cref="ProgressMeter"/> on a terminal: a bar for the current phase, and a line for each finished one. A
-/// dumb terminal gets only complete lines, and a pipe or file gets nothing.
+/// dumb terminal gets only complete lines, and a pipe or file gets nothing. A failed write disables the display.
 /// </summary>
 /// <remarks>
 /// Spectre's live display is not used, because it wraps log lines and hides the cursor. Here each update is one write
@@ -29,6 +29,7 @@ internal sealed class ProgressDisplay : IDisposable
     private ProgressPhase? _phase;
     private long _phaseStarted;
     private bool _isDrawn;
+    private bool _hasFailed;
 
     public ProgressDisplay(TerminalStream stream, ProgressMeter progress, TimeProvider time)
     {
@@ -39,7 +40,7 @@ internal sealed class ProgressDisplay : IDisposable
             return;
         progress.PhaseChanged += OnPhaseChanged;
         TimeSpan interval = TimeSpan.FromMilliseconds(stream.IsDumb ? 2000 : 100);
-        _timer = time.CreateTimer(_ => Refresh(), null, interval, interval);
+        _timer = time.CreateTimer(_ => Update(Refresh), null, interval, interval);
     }
 
     /// <summary>Returns a writer for complete lines, such as log lines, which appear unchanged above the bar.</summary>
@@ -50,42 +51,55 @@ internal sealed class ProgressDisplay : IDisposable
     {
         _progress.PhaseChanged -= OnPhaseChanged;
         _timer?.Dispose();
-        lock (_gate)
+        Update(() =>
         {
             _phase = null;
             Erase();
-        }
+            if (_stream.IsTerminal)
+                _stream.Writer.Flush();
+        });
     }
 
-    private void OnPhaseChanged()
+    /// <summary>Runs an action that writes to the terminal, unless an earlier write has failed.</summary>
+    private void Update(Action write)
     {
         lock (_gate)
         {
-            Erase();
-            if (_phase is { } ended)
-                WriteLine(ended, ProgressText.Finished(ended, _time.GetElapsedTime(_phaseStarted)));
-            _phase = _progress.Current;
-            _phaseStarted = _time.GetTimestamp();
-            if (!_stream.IsDumb)
-                Refresh();
+            try
+            {
+                if (!_hasFailed)
+                    write();
+            }
+            catch (Exception error) when (TerminalStream.IsWriteFailure(error))
+            {
+                _hasFailed = true;
+            }
         }
     }
+
+    private void OnPhaseChanged() => Update(() =>
+    {
+        Erase();
+        if (_phase is { } ended)
+            WriteLine(ended, ProgressText.Finished(ended, _time.GetElapsedTime(_phaseStarted)));
+        _phase = _progress.Current;
+        _phaseStarted = _time.GetTimestamp();
+        if (!_stream.IsDumb)
+            Refresh();
+    });
 
     private void Refresh()
     {
-        lock (_gate)
+        if (_phase is not { } phase)
+            return;
+        string details = ProgressText.Running(phase, _time.GetElapsedTime(_phaseStarted));
+        if (_stream.IsDumb)
         {
-            if (_phase is not { } phase)
-                return;
-            string details = ProgressText.Running(phase, _time.GetElapsedTime(_phaseStarted));
-            if (_stream.IsDumb)
-            {
-                WriteLine(phase, details);
-                return;
-            }
-            _stream.Writer.Write($"\r{Render(phase, details)}{EraseToEnd}");
-            _isDrawn = true;
+            WriteLine(phase, details);
+            return;
         }
+        _stream.Writer.Write($"\r{Render(phase, details)}{EraseToEnd}");
+        _isDrawn = true;
     }
 
     private void WriteLine(ProgressPhase phase, string details) =>
@@ -127,13 +141,10 @@ internal sealed class ProgressDisplay : IDisposable
 
         public override void Write(char value) => Write(value.ToString());
 
-        public override void Write(string? value)
+        public override void Write(string? value) => display.Update(() =>
         {
-            lock (display._gate)
-            {
-                display.Erase();
-                display._stream.Writer.Write(value);
-            }
-        }
+            display.Erase();
+            display._stream.Writer.Write(value);
+        });
     }
 }

@@ -2,7 +2,6 @@ using System.Net;
 using System.Text;
 using EtcdNet.Hosting.Configuration;
 using EtcdNet.Hosting.Configuration.Options;
-using EtcdNet.Hosting.Platform;
 
 namespace EtcdNet.Host.Terminal;
 
@@ -16,16 +15,10 @@ internal static class ReadySummary
     {
         if (Console.IsOutputRedirected || options.LogOutputs.Any(IsStandardOutput))
             return;
-        try
-        {
-            // A terminal does not interleave a single write with the log lines of other threads.
-            using Stream output = StandardStream.OpenOutput();
-            output.Write(Encoding.UTF8.GetBytes(Text(options)));
-        }
-        catch (IOException)
-        {
-            // A closed terminal must not stop the server.
-        }
+        // A terminal does not interleave a single write with the log lines of other threads.
+        using BackgroundWriter output = BackgroundWriter.OpenOutput();
+        output.Write(Text(options));
+        output.Flush();
     }
 
     /// <summary>Returns the summary.</summary>

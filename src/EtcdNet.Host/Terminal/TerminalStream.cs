@@ -1,4 +1,5 @@
 using System.Text;
+using EtcdNet.Hosting.Platform;
 using Spectre.Console;
 
 namespace EtcdNet.Host.Terminal;
@@ -23,10 +24,17 @@ internal sealed record TerminalStream(
     {
         if (isRedirected)
             return new TerminalStream(writer);
-        bool isDumb = environment.GetValueOrDefault("TERM") == "dumb";
+        bool isDumb = environment.GetValueOrDefault("TERM") == "dumb"
+            || (OperatingSystem.IsWindows() && !WindowsConsole.SupportsAnsi());
         bool hasColor = !isDumb && string.IsNullOrEmpty(environment.GetValueOrDefault("NO_COLOR"));
         return new TerminalStream(writer, IsTerminal: true, WindowWidth(), hasColor) { IsDumb = isDumb };
     }
+
+    /// <summary>Whether an exception means that a stream, such as a closed terminal, cannot be written.</summary>
+    public static bool IsWriteFailure(Exception error) => error is IOException or UnauthorizedAccessException;
+
+    /// <summary>Writes a line that is escaped on a terminal and unchanged in a pipe or file.</summary>
+    public void WriteDataLine(string line) => Writer.WriteLine(IsTerminal ? TerminalText.Escape(line) : line);
 
     /// <summary>Writes the escaped parts, without separators, as one line.</summary>
     public void WriteLine(params Cell[] parts)

@@ -5,7 +5,7 @@ namespace EtcdNet.Hosting.Platform;
 
 /// <summary>
 /// Standard output or error, unbuffered. On Linux it bypasses <see cref="Console"/>, whose first write sends an escape
-/// sequence to a terminal and which does not report a closed pipe.
+/// sequence to a terminal and which does not report a closed pipe. On Windows it does so for redirected output.
 /// </summary>
 internal sealed partial class StandardStream : Stream
 {
@@ -37,7 +37,16 @@ internal sealed partial class StandardStream : Stream
     }
 
     /// <summary>Opens standard output. Disposing the stream leaves the process's own descriptor open.</summary>
-    public static Stream OpenOutput() => OperatingSystem.IsLinux() ? Open(1) : Console.OpenStandardOutput();
+    public static Stream OpenOutput()
+    {
+        if (OperatingSystem.IsLinux())
+            return Open(1);
+        if (!OperatingSystem.IsWindows() || !Console.IsOutputRedirected)
+            return Console.OpenStandardOutput();
+        // Console returns the null stream if the process has no writable standard output.
+        using Stream console = Console.OpenStandardOutput();
+        return console == Null ? Null : new StandardStream(WindowsConsole.OpenOutput());
+    }
 
     /// <summary>Opens standard error. Disposing the stream leaves the process's own descriptor open.</summary>
     public static Stream OpenError() => OperatingSystem.IsLinux() ? Open(2) : Console.OpenStandardError();
@@ -46,6 +55,11 @@ internal sealed partial class StandardStream : Stream
 
     public override void Write(ReadOnlySpan<byte> buffer)
     {
+        if (OperatingSystem.IsWindows())
+        {
+            IsBroken |= !WindowsConsole.TryWrite(_handle, buffer);
+            return;
+        }
         while (!buffer.IsEmpty)
         {
             nint written = WriteSome(_handle, buffer, (nuint)buffer.Length);

@@ -1,3 +1,4 @@
+using System.Text.Json;
 using EtcdNet.Conformance.Maintenance;
 using EtcdNet.Conformance.Tls;
 using EtcdNet.Protocol.Etcdserverpb;
@@ -36,6 +37,12 @@ public sealed class SaveTests : IDisposable
         Assert.True(saved.ExitCode == 0, saved.Error);
         Assert.Equal([file], Directory.GetFiles(_directory.Path));
         await EtcdNetCommand.SucceedAsync("snapshot", "verify", file);
+        saved = await EtcdNetCommand.RunAsync(
+            "--endpoints", server.Endpoint, "--user=root:secret", "-w", "json", "snapshot", "save", file);
+        Assert.True(saved.ExitCode == 0, saved.Error);
+        using JsonDocument json = JsonDocument.Parse(saved.Output);
+        Assert.Equal(file, json.RootElement.GetProperty("path").GetString());
+        Assert.Equal(new FileInfo(file).Length, json.RootElement.GetProperty("size").GetInt64());
     }
 
     [Theory]

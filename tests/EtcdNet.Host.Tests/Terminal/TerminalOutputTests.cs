@@ -62,6 +62,16 @@ public sealed class TerminalOutputTests
         Assert.Contains("[red]", text.ToString(), StringComparison.Ordinal);
     }
 
+    [Theory]
+    [InlineData(true, @"a\x1b[2J")]
+    [InlineData(false, "a\e[2J")]
+    public void Data_lines_are_escaped_only_on_a_terminal(bool isTerminal, string expected)
+    {
+        using var text = new StringWriter();
+        new TerminalStream(text, isTerminal).WriteDataLine("a\e[2J");
+        Assert.Equal(expected + Environment.NewLine, text.ToString());
+    }
+
     [Fact]
     public void Only_the_tone_adds_escape_sequences()
     {

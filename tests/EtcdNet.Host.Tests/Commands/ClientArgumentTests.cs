@@ -1,0 +1,70 @@
+using EtcdNet.Host.Commands;
+using EtcdNet.Host.Terminal;
+using EtcdNet.Hosting.Configuration.Flags;
+using EtcdNet.Protocol.Etcdserverpb;
+
+namespace EtcdNet.Host.Tests.Commands;
+
+/// <summary>Tests the order and encoding of the arguments of client commands, and the encoding of output.</summary>
+public sealed class ClientArgumentTests
+{
+    [Theory]
+    [InlineData("--endpoints=a status", "status --endpoints=a")]
+    [InlineData("--user get -w json put -- -k v", "put --user get -w json -- -k v")]
+    [InlineData("--insecure-transport snapshot save f", "snapshot save --insecure-transport f")]
+    [InlineData("--endpoints a member list", "member list")]
+    [InlineData("--endpoints status", "--endpoints status")]
+    [InlineData("--endpoints", "--endpoints")]
+    [InlineData("--help status", "--help status")]
+    [InlineData("--endpoints=a --name b status", "--endpoints=a --name b status")]
+    [InlineData("get k --endpoints=a", "get k --endpoints=a")]
+    public void Client_flags_can_precede_the_command(string given, string expected) =>
+        Assert.Equal(expected, string.Join(' ', CommandRunner.WithCommandFirst(given.Split(' '))));
+
+    [Fact]
+    public void A_server_command_line_is_unchanged() => Assert.All(FlagTable.All, static flag =>
+    {
+        string[] arguments = [$"--{flag.Name}", "status", "get"];
+        Assert.Same(arguments, CommandRunner.WithCommandFirst(arguments));
+    });
+
+    [Theory]
+    [InlineData("put", "caf\uFFFD", "v")]
+    [InlineData("put", "k", "caf\uFFFD")]
+    [InlineData("get", "a", "caf\uFFFD")]
+    [InlineData("del", "caf\uFFFD", "--prefix")]
+    [InlineData("watch", "caf\uFFFD")]
+    [InlineData("usage", "caf\uFFFD")]
+    public async Task Invalid_UTF8_is_rejected(params string[] arguments)
+    {
+        using var text = new StringWriter();
+        CommandTerminal terminal = TerminalOf(text) with { ReadRawCommandLine = static () => [0x63, 0xe9, 0] };
+        // The empty list of endpoints prevents a connection if the argument is accepted.
+        Assert.Equal(2, await CommandRunner.RunAsync([.. arguments, "--endpoints="], terminal));
+        Assert.Contains("not valid UTF-8", text.ToString(), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void A_genuine_replacement_character_is_accepted()
+    {
+        byte[] raw = "\uFFFD"u8.ToArray();
+        CommandTerminal terminal = TerminalOf(TextWriter.Null) with { ReadRawCommandLine = () => raw };
+        var call = new CommandCall(["\uFFFD"], new FlagValues(), terminal);
+        Assert.Equal(raw, ArgumentEncoding.BytesOf(call, 0).ToByteArray());
+    }
+
+    [Fact]
+    public void A_terminal_gets_text_instead_of_bytes()
+    {
+        using var text = new StringWriter();
+        using var raw = new MemoryStream();
+        CommandTerminal terminal =
+            TerminalOf(text) with { RawOutput = raw, OutputStream = new TerminalStream(text, IsTerminal: true) };
+        var call = new CommandCall([], new FlagValues(PutCommand.Definition.FlagsByName), terminal);
+        new KeyPrinter(call).Print(new PutResponse());
+        Assert.Equal(("OK\n", 0L), (text.ToString(), raw.Length));
+    }
+
+    private static CommandTerminal TerminalOf(TextWriter text) =>
+        new(new Dictionary<string, string>(), TextReader.Null, text, text);
+}
