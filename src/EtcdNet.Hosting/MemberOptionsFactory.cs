@@ -40,6 +40,7 @@ internal static class MemberOptionsFactory
             DefragmentAtStartMegabytes = options.BootstrapDefragThresholdMegabytes,
             QuotaBytes = options.QuotaBackendBytes,
             MemoryQuotaBytes = options.MemoryQuotaBytes,
+            AutoRecovery = options.AutoRecovery,
             LeaseCheckpoints = options.FeatureGates.Enabled["LeaseCheckpoint"],
             Backups = BackupTargets.Plan(options.Name, options.Backups, log),
             AutoCompactionPeriod = options.AutoCompaction.Period,

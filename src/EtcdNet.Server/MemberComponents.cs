@@ -1,4 +1,5 @@
 using EtcdNet.Server.Auth;
+using EtcdNet.Server.AutoRecovery;
 using EtcdNet.Server.Backups;
 using EtcdNet.Server.Capacity;
 using EtcdNet.Server.Compaction;
@@ -61,6 +62,7 @@ internal sealed class MemberComponents : IDisposable
         var size = new StoreQuota(machine, options.QuotaBytes);
         var memory = new MemoryQuota(() => machine.Store.Footprint, options.MemoryQuotaBytes, log);
         memory.WarnWhenNearlyFull();
+        Headroom = new Headroom(size, memory, storage.Space);
         Quota = new QuotaGuard(size, memory, storage.Space, () => core.Pending.Bytes, alarm.Raise, time)
         {
             // Once the NOSPACE alarm is raised, writes are rejected anyway, so they must not wait for a compaction.
@@ -88,6 +90,8 @@ internal sealed class MemberComponents : IDisposable
         _leaseRouter = new LeaseRouter(Leases, core.Reads, core.State, () => core.Client, time, leaseOptions);
         var check = new ReconfigurationCheck(storage.MemberId, members, () => core.Client, time);
         _changes = new MembershipChanges(core, members, options.StrictReconfigurationCheck ? check : null, () => core.Client, options.Proposals, time);
+        if (options.AutoRecovery is { } recovery)
+            EnableAutoRecovery(recovery, new RecoveryCluster(core, machine, _changes, Headroom), time, log);
         Leadership = new Leadership(core, members, options, time, log);
         Versions = new ClusterVersionMonitor(members, core.State, core.Proposer, () => core.Client, time, log)
             { DowngradeInterval = options.DowngradeCheckInterval, V2 = machine.V2 };
@@ -107,6 +111,14 @@ internal sealed class MemberComponents : IDisposable
     public HeaderSource Headers { get; }
 
     public QuotaGuard Quota { get; }
+
+    public Headroom Headroom { get; }
+
+    /// <summary>Promotes learners; null if that is off.</summary>
+    public AutoPromoter? Promoter { get; private set; }
+
+    /// <summary>Clears the NOSPACE alarm; null if that is off.</summary>
+    public AutoDisarmer? Disarmer { get; private set; }
 
     public WalRetentionGuard WalRetention { get; }
 
@@ -167,6 +179,15 @@ internal sealed class MemberComponents : IDisposable
     {
         if (!WalRetention.Reclaim())
             Quota.CheckGrowth(unappliedBytes);
+    }
+
+    private void EnableAutoRecovery(
+        AutoRecoveryOptions options, RecoveryCluster cluster, TimeProvider time, ILogger log)
+    {
+        if (options.PromoteAfter is { } healthyFor)
+            Promoter = new AutoPromoter(cluster, healthyFor, options.PermanentLearners, time, log);
+        if (options.DisarmAfter is { } freeFor)
+            Disarmer = new AutoDisarmer(cluster, freeFor, time, log);
     }
 
     private MemberServices MakeServices(

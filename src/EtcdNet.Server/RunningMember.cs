@@ -1,5 +1,6 @@
 using EtcdNet.Raft;
 using EtcdNet.Server.Auth;
+using EtcdNet.Server.AutoRecovery;
 using EtcdNet.Server.Backups;
 using EtcdNet.Server.Compaction;
 using EtcdNet.Server.Consensus;
@@ -156,6 +157,10 @@ public sealed class RunningMember : IAsyncDisposable, ICoreOwner
 
     internal QuotaGuard Quota => _parts.Quota;
 
+    internal AutoPromoter? Promoter => _parts.Promoter;
+
+    internal AutoDisarmer? Disarmer => _parts.Disarmer;
+
     internal WalRetentionGuard WalRetention => _parts.WalRetention;
 
     internal AuthGuard Guard => _parts.Guard;
@@ -203,6 +208,9 @@ public sealed class RunningMember : IAsyncDisposable, ICoreOwner
 
     /// <inheritdoc cref="AuthGuard.IdentifyAsync"/>
     public ValueTask<StateMachine.Auth.Caller> IdentifyAsync(Calls.CallContext call) => Guard.IdentifyAsync(call);
+
+    /// <inheritdoc cref="Capacity.Headroom.DescribeShortage"/>
+    public string DescribeSpaceShortage() => _parts.Headroom.DescribeShortage();
 
     /// <summary>Connects the member to its peers. Call before <see cref="StartAsync"/>.</summary>
     /// <param name="transport">Sends Raft messages.</param>
@@ -270,6 +278,10 @@ public sealed class RunningMember : IAsyncDisposable, ICoreOwner
         Func<CancellationToken, Task>[] jobs =
             [versions.RunAsync, corruption.RunAsync, defragmentation.RunAsync, _parts.Backups.RunAsync,
                 v2Expirer.RunAsync];
+        if (Promoter is { } promoter)
+            jobs = [.. jobs, promoter.RunAsync];
+        if (Disarmer is { } disarmer)
+            jobs = [.. jobs, disarmer.RunAsync];
         _monitored = Task.WhenAll(jobs.Select(MonitorAsync));
     }
 

@@ -38,6 +38,7 @@ public static class OptionsReader
             SelfSignedCertValidity = values.Integer("self-signed-cert-validity"),
             Transport = Transport(values.Text("etcdnet-transport")),
             EnableGrpcGateway = values.Bool("enable-grpc-gateway"),
+            AutoRecovery = AutoRecoveryReader.Read(values),
             EnableV2 = values.Bool("enable-v2"),
             EnableConsole = IsConsoleEnabled(values),
             EnableGrpcReflection = values.Bool("etcdnet-grpc-reflection"),

@@ -11,6 +11,7 @@ internal static class Doctor
         List<DoctorFinding> findings = [];
         Run("quorum", QuorumChecks.Quorum(report));
         Run("fault-tolerance", QuorumChecks.FaultTolerance(report));
+        Run("learners", RecoveryChecks.Learners(report));
         Run("alarms", StoreChecks.Alarms(report));
         Run("peer-latency", TimingChecks.PeerLatency(report));
         Run("fsync-latency", TimingChecks.FsyncLatency(report));

@@ -15,6 +15,10 @@ internal static class MetricNames
     public const string StartTime = "process_start_time_seconds";
     public const string MemoryQuota = "etcdnet_memory_quota_bytes";
     public const string MemoryUsed = "etcdnet_memory_quota_used_bytes";
+    public const string AutoPromoteWait = "etcdnet_auto_promote_wait_seconds";
+    public const string AutoPromoteBlocked = "etcdnet_auto_promote_blocked";
+    public const string AutoDisarmWait = "etcdnet_auto_disarm_wait_seconds";
+    public const string AutoDisarmBlocked = "etcdnet_auto_disarm_blocked";
     public const string CertificateExpiry = "etcdnet_certificate_expiry_timestamp_seconds";
     public const string BackupInterval = "etcdnet_backup_interval_seconds";
     public const string BackupTime = "etcdnet_backup_last_success_timestamp_seconds";

@@ -31,7 +31,7 @@ internal static class StoreChecks
             findings.Add(Finding.Problem(Finding.Error, $"The NOSPACE alarm is active for {full}.",
                 "The cluster rejects puts and new leases until the alarm is cleared.",
                 "Raise the limit that the member's log names, or delete keys, compact and defragment. Then clear the "
-                + $"alarm. {LosesHistory}", Reclaim(report) + disarm));
+                + $"alarm. {RecoveryChecks.DisarmOutlook(report)} {LosesHistory}", Reclaim(report) + disarm));
         }
         if (findings.Count > 0)
             return findings;

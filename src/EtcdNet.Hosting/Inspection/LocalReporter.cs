@@ -27,6 +27,9 @@ internal sealed class LocalReporter(EtcdOptions options, RunningMember member, C
             && options.ListenClientUrls.Concat(options.ListenClientHttpUrls).All(static url => url.IsTls);
         return new PeerReport(
             member.Services.Maintenance.LocalStatus(), Encoding.UTF8.GetString(metrics.WrittenSpan), Versions.EtcdNet,
-            requiresCertificate);
+            requiresCertificate)
+        {
+            SpaceShortage = member.DescribeSpaceShortage(),
+        };
     }
 }

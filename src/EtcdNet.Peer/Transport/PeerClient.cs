@@ -23,6 +23,7 @@ namespace EtcdNet.Peer.Transport;
 public sealed class PeerClient(PeerTransport transport) : IPeerClient
 {
     private static readonly MediaTypeHeaderValue Protobuf = new("application/protobuf");
+    private static readonly TimeSpan ConditionTimeout = TimeSpan.FromSeconds(2);
 
     /// <inheritdoc/>
     public DateTimeOffset? ActiveSince(ulong member) => transport.ActiveSince(member);
@@ -43,6 +44,18 @@ public sealed class PeerClient(PeerTransport transport) : IPeerClient
     public ValueTask<MemberHash?> AskHashAsync(ulong member, long revision, CancellationToken cancellation) => transport.FindMember(member) is { } peer
         ? PeerJsonRequest.AskAsync(peer.Link, "/members/hashkv", HashKvJson.Question(revision), peer.Link.Options.HashTimeout, json => HashKvJson.ReadAnswer(json, revision), cancellation)
         : new((MemberHash?)null);
+
+    /// <inheritdoc/>
+    public async Task<MemberCondition> AskConditionAsync(ulong member, CancellationToken cancellation)
+    {
+        PeerObservation seen = await new PeerReportClient(transport)
+            .ObserveAsync(member, ConditionTimeout, cancellation).ConfigureAwait(false);
+        return new MemberCondition(seen.IsReachable, seen.Error)
+        {
+            AppliedIndex = seen.Report?.Status.RaftAppliedIndex,
+            SpaceShortage = seen.Report?.SpaceShortage,
+        };
+    }
 
     /// <inheritdoc/>
     public async ValueTask<long> RenewLeaseAsync(ulong leader, long id, CancellationToken cancellation)

@@ -4,7 +4,7 @@ using Google.Protobuf;
 
 namespace EtcdNet.Peer.Wire;
 
-/// <summary>What a member reports about itself to a peer that assembles an overview. It contains no keys.</summary>
+/// <summary>What a member reports about itself to a peer. It contains no keys.</summary>
 /// <param name="Status">The member's status.</param>
 /// <param name="Metrics">Selected metric families, in the Prometheus text format.</param>
 /// <param name="Version">The EtcdNet version.</param>
@@ -17,6 +17,9 @@ public sealed record PeerReport(StatusResponse Status, string Metrics, string Ve
     /// <summary>The route on the peer port.</summary>
     internal const string Path = "/etcdnet/report";
 
+    /// <inheritdoc cref="Server.Consensus.Peers.MemberCondition.SpaceShortage"/>
+    public string? SpaceShortage { get; init; }
+
     /// <summary>Parses a report. Returns null if it is malformed. Unknown fields are ignored.</summary>
     internal static PeerReport? Parse(byte[] body)
     {
@@ -27,7 +30,10 @@ public sealed record PeerReport(StatusResponse Status, string Metrics, string Ve
             StatusResponse status = StatusResponse.Parser.ParseFrom(json.GetProperty("status").GetBytesFromBase64());
             return status.Header is null ? null : new PeerReport(
                 status, json.GetProperty("metrics").GetString() ?? "", json.GetProperty("etcdnet").GetString() ?? "",
-                json.GetProperty("requiresClientCertificate").GetBoolean());
+                json.GetProperty("requiresClientCertificate").GetBoolean())
+            {
+                SpaceShortage = json.TryGetProperty("spaceShortage", out JsonElement space) ? space.GetString() : null,
+            };
         }
         catch (Exception error) when (error is JsonException or KeyNotFoundException or InvalidOperationException
             or FormatException or InvalidProtocolBufferException)
@@ -43,6 +49,7 @@ public sealed record PeerReport(StatusResponse Status, string Metrics, string Ve
         json.WriteString("metrics", Metrics);
         json.WriteString("etcdnet", Version);
         json.WriteBoolean("requiresClientCertificate", RequiresClientCertificate);
+        json.WriteString("spaceShortage", SpaceShortage);
         json.WriteEndObject();
     }
 }

@@ -114,12 +114,23 @@ internal sealed class MembershipChanges(
 
     /// <summary>Promotes a learner without forwarding the request.</summary>
     /// <exception cref="EtcdException">NotLeader, and what <see cref="PromoteAsync"/> throws.</exception>
-    public async ValueTask<IReadOnlyList<Member>> PromoteHereAsync(ulong id, CancellationToken cancellation)
+    public ValueTask<IReadOnlyList<Member>> PromoteHereAsync(ulong id, CancellationToken cancellation) =>
+        PromoteAsLeaderAsync(id, 0, cancellation);
+
+    /// <summary>Promotes a learner only if this member leads in the given term. Term 0 accepts any term.</summary>
+    /// <exception cref="EtcdException">NotLeader, and what <see cref="PromoteAsync"/> throws.</exception>
+    public async ValueTask<IReadOnlyList<Member>> PromoteAsLeaderAsync(
+        ulong id, ulong term, CancellationToken cancellation)
     {
         await ThrowUnlessReadyAsync(id, cancellation).ConfigureAwait(false);
         check?.ThrowUnlessPromotable(id);
-        var member = new Member { Id = id };
-        await ProposeAsync(ConfChangeType.AddNode, id, MemberJson.WriteContext(member, isPromote: true), cancellation).ConfigureAwait(false);
+        var change = new ConfChange
+        {
+            Type = ConfChangeType.AddNode,
+            NodeId = id,
+            Context = MemberJson.WriteContext(new Member { Id = id }, isPromote: true),
+        };
+        await core.Proposer.ProposeConfChangeAsync(change, term, cancellation).ConfigureAwait(false);
         return members.Members;
     }
 

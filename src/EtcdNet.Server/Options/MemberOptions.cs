@@ -129,6 +129,9 @@ public sealed record MemberOptions
     /// </summary>
     public long MemoryQuotaBytes { get; init; }
 
+    /// <summary>Automatic promotion and disarming; null if both are off.</summary>
+    public AutoRecoveryOptions? AutoRecovery { get; init; }
+
     /// <summary>Limit of the managed heap: 75 % of a container's limit, or the machine's memory.</summary>
     public long HeapLimitBytes { get; init; } = GC.GetGCMemoryInfo().TotalAvailableMemoryBytes;
 

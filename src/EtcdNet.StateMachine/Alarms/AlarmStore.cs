@@ -6,12 +6,16 @@ namespace EtcdNet.StateMachine.Alarms;
 public sealed class AlarmStore
 {
     private (AlarmType Alarm, ulong Member)[] _active = [];
+    private long _noSpaceClearCount;
 
     /// <summary>True if any member has raised the NOSPACE alarm.</summary>
     public bool HasNoSpace => Has(AlarmType.Nospace);
 
     /// <summary>True if any member has raised the CORRUPT alarm.</summary>
     public bool HasCorrupt => Has(AlarmType.Corrupt);
+
+    /// <summary>How often this process has cleared the last NOSPACE alarm. It is not replicated.</summary>
+    public long NoSpaceClearCount => Volatile.Read(ref _noSpaceClearCount);
 
     /// <summary>
     /// Returns the active alarms of a type (all types for <see cref="AlarmType.None"/>), sorted by type and member.
@@ -33,6 +37,8 @@ public sealed class AlarmStore
         bool was = _active.Contains((alarm, member));
         if (was)
             Volatile.Write(ref _active, [.. _active.Where(entry => entry != (alarm, member))]);
+        if (was && alarm == AlarmType.Nospace && !HasNoSpace)
+            Volatile.Write(ref _noSpaceClearCount, _noSpaceClearCount + 1);
         return was;
     }
 

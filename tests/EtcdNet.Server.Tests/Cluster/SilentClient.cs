@@ -18,6 +18,9 @@ internal abstract class SilentClient : IPeerClient
 
     public virtual ValueTask<MemberHash?> AskHashAsync(ulong member, long revision, CancellationToken cancellation) => new((MemberHash?)null);
 
+    public virtual Task<MemberCondition> AskConditionAsync(ulong member, CancellationToken cancellation) =>
+        Task.FromResult(new MemberCondition(false, "no response"));
+
     public virtual ValueTask<long> RenewLeaseAsync(ulong leader, long id, CancellationToken cancellation) => throw EtcdError.NotLeader.ToException();
 
     public virtual ValueTask<LeaseTimeToLiveResponse?> LeaseTimeToLiveAsync(ulong leader, LeaseTimeToLiveRequest request, CancellationToken cancellation) =>

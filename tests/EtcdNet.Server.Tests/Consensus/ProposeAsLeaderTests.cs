@@ -42,6 +42,25 @@ public sealed class ProposeAsLeaderTests
     }
 
     [Fact]
+    public async Task A_configuration_change_is_appended_only_in_the_term_that_decided_it()
+    {
+        byte[] change = ConfChangeCodec.Encode(new ConfChange { Type = ConfChangeType.AddLearnerNode, NodeId = 4 });
+        _member.Lead();
+        ulong last = _member.Loop.Node.LastIndex;
+        _ = Wait(1).Preserve();
+        _member.Loop.ProposeConfChangeAsLeader(1, EntryType.ConfChange, change, term: 3);
+        _member.Settle();
+        Assert.Equal(last + 1, _member.Loop.Node.LastIndex);
+
+        ValueTask<IMessage> late = Wait(2);
+        _member.Loop.ProposeConfChangeAsLeader(2, EntryType.ConfChange, change, term: 3);
+        _member.HearOfLeader3(term: 4);
+        _member.Settle();
+        await AssertNotLeaderAsync(late);
+        Assert.Empty(Forwarded());
+    }
+
+    [Fact]
     public async Task Without_a_leader_the_answer_does_not_wait_for_one()
     {
         ValueTask<IMessage> decided = Wait(1);

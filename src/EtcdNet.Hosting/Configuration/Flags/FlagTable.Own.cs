@@ -37,6 +37,17 @@ public static partial class FlagTable
             Choices = [.. GrpcTransport.All.Select(static transport => transport.Name)],
             IgnoresCase = true, EmptyIsDefault = true, Versions = "EtcdNet",
         },
+        new("etcdnet-auto-promote", FlagKind.Bool, "false", FlagGroup.Clustering, FlagStatus.Built,
+            "As the leader, promote learners that have caught up and stayed healthy.") { Versions = "EtcdNet" },
+        new("etcdnet-auto-promote-after", FlagKind.Duration, "30s", FlagGroup.Clustering, FlagStatus.Built,
+            "How long a learner must stay healthy before it is promoted; 1s to 24h.") { Versions = "EtcdNet" },
+        new("etcdnet-auto-promote-exclude", FlagKind.List, "", FlagGroup.Clustering, FlagStatus.Built,
+            "Names of learners that are never promoted automatically.") { Versions = "EtcdNet" },
+        new("etcdnet-auto-disarm", FlagKind.Bool, "false", FlagGroup.Member, FlagStatus.Built,
+            "As the leader, clear the NOSPACE alarm once all members have free space again.") { Versions = "EtcdNet" },
+        new("etcdnet-auto-disarm-after", FlagKind.Duration, "1m", FlagGroup.Member, FlagStatus.Built,
+            "How long all members must have free space before the alarm is cleared; 1s to 24h.")
+            { Versions = "EtcdNet" },
         new("etcdnet-infer-peer-urls", FlagKind.Bool, "false", FlagGroup.Clustering, FlagStatus.Built,
             "Without --initial-advertise-peer-urls, advertise the URLs that --initial-cluster lists for this member.")
             { Versions = "EtcdNet" },

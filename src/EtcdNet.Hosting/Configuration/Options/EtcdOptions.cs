@@ -169,6 +169,9 @@ public sealed record EtcdOptions
     /// </summary>
     public long MemoryQuotaBytes { get; init; }
 
+    /// <summary>Automatic promotion and disarming; null if both are off.</summary>
+    public Server.Options.AutoRecoveryOptions? AutoRecovery { get; init; }
+
     /// <summary>What automatic compaction keeps.</summary>
     public required CompactionRetention AutoCompaction { get; init; }
 

@@ -122,6 +122,10 @@ public sealed class RaftLoop
     /// <summary>Queues the proposal of a configuration change, in encoded form. False when the loop has stopped.</summary>
     internal bool ProposeConfChange(ulong id, EntryType type, ReadOnlyMemory<byte> change) => _inbox.Post(RaftInput.ConfChange(id, type, change));
 
+    /// <summary>Queues a configuration change that fails with NotLeader unless this member leads in the term.</summary>
+    internal bool ProposeConfChangeAsLeader(ulong id, EntryType type, ReadOnlyMemory<byte> change, ulong term) =>
+        Post(_ => _proposals.AddConfChange(id, type, change, term));
+
     /// <summary>Asks the leader, which may be this member, to transfer leadership. Does nothing if it cannot.</summary>
     internal bool TransferLeader(ulong to) => _inbox.Post(RaftInput.Transfer(to));
 

@@ -26,6 +26,9 @@ public interface IPeerClient
     /// </summary>
     ValueTask<MemberHash?> AskHashAsync(ulong member, long revision, CancellationToken cancellation);
 
+    /// <summary>Returns a member's progress and free space. Failures are described in the result.</summary>
+    Task<MemberCondition> AskConditionAsync(ulong member, CancellationToken cancellation);
+
     /// <summary>Asks the leader to renew a lease.</summary>
     /// <returns>The full TTL in seconds, or 0 if the leader does not know the lease.</returns>
     /// <exception cref="StateMachine.Errors.EtcdException">

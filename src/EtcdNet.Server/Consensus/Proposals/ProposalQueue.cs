@@ -55,6 +55,13 @@ internal sealed class ProposalQueue(RaftNode node, PendingProposals pending)
     /// <summary>Adds a configuration change. The ID is 0 if no client is waiting for it.</summary>
     public void AddConfChange(ulong id, EntryType type, ReadOnlyMemory<byte> change) => _confChanges.Add((id, type, change));
 
+    /// <summary>Adds a configuration change that is proposed only if this member leads in the given term.</summary>
+    public void AddConfChange(ulong id, EntryType type, ReadOnlyMemory<byte> change, ulong term)
+    {
+        _requiredTerms.Add(id, term);
+        AddConfChange(id, type, change);
+    }
+
     /// <summary>Keeps the requests queued until a leader can accept them.</summary>
     /// <param name="dropAbandoned">True to drop requests whose clients have stopped waiting.</param>
     public void Hold(bool dropAbandoned)
@@ -100,14 +107,18 @@ internal sealed class ProposalQueue(RaftNode node, PendingProposals pending)
     /// </summary>
     private void RejectOutdated(ulong led)
     {
-        RemoveWhere(id =>
+        RemoveWhere(Reject);
+        if (_confChanges.Count != 0)
+            _confChanges.RemoveAll(change => Reject(change.Id));
+        _requiredTerms.Clear();
+
+        bool Reject(ulong id)
         {
             if (!_requiredTerms.TryGetValue(id, out ulong term) || term == led)
                 return false;
             pending.Remove(id)?.Fail(EtcdError.NotLeader.ToException());
             return true;
-        });
-        _requiredTerms.Clear();
+        }
     }
 
     /// <summary>Drops proposals whose clients stopped waiting while there was no leader.</summary>

@@ -129,13 +129,23 @@ internal sealed class Proposer : IProposer, IDisposable
     /// <exception cref="StateMachine.Errors.EtcdException">
     /// The state machine rejected the change, or any error of <see cref="ProposeAsync"/>.
     /// </exception>
-    public ValueTask<IMessage> ProposeConfChangeAsync(ConfChange change, CancellationToken cancellation)
+    public ValueTask<IMessage> ProposeConfChangeAsync(ConfChange change, CancellationToken cancellation) =>
+        ProposeConfChangeAsync(change, 0, cancellation);
+
+    /// <summary>
+    /// Proposes a single-member change. Unless the term is 0, the change is never forwarded, and fails with NotLeader
+    /// if this member does not lead in that term.
+    /// </summary>
+    public ValueTask<IMessage> ProposeConfChangeAsync(ConfChange change, ulong term, CancellationToken cancellation)
     {
         ulong id = _ids.Next();
         byte[] data = ConfChangeCodec.Encode(change with { Id = id });
         PendingProposal pending = _pending.Add(id, null, data, _time.GetTimestamp() + _timeoutTicks);
         ValueTask<IMessage> outcome = pending.Task;
-        if (!_loop.ProposeConfChange(id, EntryType.ConfChange, data))
+        bool isQueued = term == 0
+            ? _loop.ProposeConfChange(id, EntryType.ConfChange, data)
+            : _loop.ProposeConfChangeAsLeader(id, EntryType.ConfChange, data, term);
+        if (!isQueued)
             _pending.Remove(id)?.Fail(EtcdError.Stopped.ToException());
         return cancellation.CanBeCanceled ? WithCancellation(id, outcome, cancellation) : outcome;
     }
