@@ -112,6 +112,11 @@ public sealed class GrpcCall : IServiceProvidersFeature, IServiceProvider
     /// </summary>
     public GrpcOutput Output => _output ?? throw new InvalidOperationException($"{Method.Path} returns its response");
 
+    /// <summary>Whether the handler has called <see cref="Reject"/>.</summary>
+    public bool IsRejected => _context is not null && _rejection is not null;
+
+    internal Status? Rejection => _rejection;
+
     IServiceProvider IServiceProvidersFeature.RequestServices
     {
         get => this;
@@ -142,6 +147,12 @@ public sealed class GrpcCall : IServiceProvidersFeature, IServiceProvider
         ThrowIfEnded();
         return _headers.TryGetValue(name, out var value) && value.Count > 0 ? value[0] : null;
     }
+
+    /// <summary>
+    /// Fails the call of a <see cref="GrpcMethod.LargeUnary"/> method without the cost of an exception. The handler
+    /// must then return null.
+    /// </summary>
+    public void Reject(GrpcStatusCode code, string message) => _rejection = new Status((StatusCode)code, message);
 
     /// <summary>Reports messages of the request stream to the observer.</summary>
     internal void MessagesRead(int count) => _host.Observer?.StreamMessagesRead(this, count);

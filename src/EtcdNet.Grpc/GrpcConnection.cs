@@ -1,4 +1,6 @@
 using System.Net;
+using System.Security.Cryptography.X509Certificates;
+using Microsoft.AspNetCore.Http.Features;
 
 namespace EtcdNet.Grpc;
 
@@ -14,6 +16,11 @@ public abstract class GrpcConnection(EndPoint? remote)
 
     /// <summary>When the connection was established, after any TLS handshake.</summary>
     public DateTimeOffset OpenedAt { get; init; }
+
+    /// <summary>The client's TLS certificate, or null (no TLS, or none sent).</summary>
+    public X509Certificate2? ClientCertificate => Tls?.ClientCertificate;
+
+    internal ITlsConnectionFeature? Tls { get; init; }
 
     /// <summary>
     /// The User-Agent header of the first request, truncated. Null before that request, and empty if it had none.

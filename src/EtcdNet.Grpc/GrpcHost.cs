@@ -11,6 +11,7 @@ using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Hosting.Server;
 using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.Http.Features;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
 using Microsoft.Extensions.DependencyInjection;
@@ -239,6 +240,7 @@ public sealed class GrpcHost : IAsyncDisposable
     {
         var state = new ConnectionState(endpoint, connection.RemoteEndPoint)
         {
+            Tls = connection.Features.Get<ITlsConnectionFeature>(),
             OpenedAt = _options.TimeProvider.GetUtcNow(),
         };
         connection.Features.Set(state);

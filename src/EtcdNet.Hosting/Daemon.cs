@@ -6,6 +6,7 @@ using EtcdNet.Hosting.Configuration.Options;
 using EtcdNet.Hosting.Logging;
 using EtcdNet.Hosting.Observability;
 using EtcdNet.Hosting.Platform;
+using EtcdNet.Hosting.Policies;
 using EtcdNet.Hosting.Tls;
 using EtcdNet.Peer.Bootstrap;
 using EtcdNet.Server;
@@ -167,6 +168,7 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
 
     private Task<MemberOptions> BootstrapAsync(MemberTls tls, CancellationToken cancellation)
     {
+        MemberPolicy.Validate(options);
         var token = TokenKeys.Watch(options.AuthToken, TimeProvider.System, serverLog.Logger);
         var bootstrap = new Bootstrap(options with { AuthToken = token }, serverLog.Logger, tls.ForPeer)
         {

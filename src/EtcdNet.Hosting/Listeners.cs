@@ -10,6 +10,7 @@ using EtcdNet.Hosting.Inspection;
 using EtcdNet.Hosting.Logging;
 using EtcdNet.Hosting.Observability;
 using EtcdNet.Hosting.Platform;
+using EtcdNet.Hosting.Policies;
 using EtcdNet.Hosting.Rpc;
 using EtcdNet.Server;
 using EtcdNet.Server.Metrics;
@@ -36,6 +37,7 @@ internal sealed class Listeners : IAsyncDisposable
     private readonly PeerNetwork _peers;
     private readonly PeerListener _peerListener;
     private readonly V2Endpoints? _v2;
+    private readonly MemberPolicy? _policy;
     private readonly Lazy<InspectionService> _inspection;
     private readonly CancellationTokenSource _stopping = new();
 
@@ -55,7 +57,12 @@ internal sealed class Listeners : IAsyncDisposable
         CollectorRegistry registry, ServerMetrics metrics, CallTracing? tracing, ServerLog serverLog)
     {
         ILogger log = serverLog.Logger;
-        var gate = new CallGate(metrics, member.Status) { CertificatesAreUsers = options.ClientTls.ClientCertAuth };
+        _policy = MemberPolicy.Start(options, member, registry, log);
+        var gate = new CallGate(metrics, member.Status)
+        {
+            CertificatesAreUsers = options.ClientTls.ClientCertAuth,
+            Limits = _policy is null ? null : new LimitGate(_policy.Clients, options.ClientTls.ClientCertAuth),
+        };
         var clients = new ClientRegistry(gate.CertificatesAreUsers, TimeProvider.System);
         IReadOnlyList<GrpcMethod> methods = new RpcTable(gate).Build(member.Services);
         var http = new HttpEndpoints(
@@ -127,6 +134,7 @@ internal sealed class Listeners : IAsyncDisposable
 
     public async ValueTask DisposeAsync()
     {
+        _policy?.Dispose();
         await _stopping.CancelAsync().ConfigureAwait(false);
         foreach (GrpcHost host in _clients)
             await host.DisposeAsync().ConfigureAwait(false);

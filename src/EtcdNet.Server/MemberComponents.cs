@@ -13,6 +13,7 @@ using EtcdNet.Server.Locks;
 using EtcdNet.Server.Membership;
 using EtcdNet.Server.Options;
 using EtcdNet.Server.Persistence;
+using EtcdNet.Server.Policies;
 using EtcdNet.Server.Services;
 using EtcdNet.Server.Watch;
 using EtcdNet.StateMachine.Auth;
@@ -35,6 +36,7 @@ internal sealed class MemberComponents : IDisposable
     private readonly MembershipChanges _changes;
     private readonly LocalKvHasher _ownHash;
     private readonly AutoCompactor? _autoCompactor;
+    private PolicyEnforcer? _policy;
     private bool _isStopped;
 
     /// <param name="options">The member's settings.</param>
@@ -147,6 +149,17 @@ internal sealed class MemberComponents : IDisposable
 
     public MemberServices Services { get; }
 
+    /// <summary>Creates the components that enforce a policy file.</summary>
+    public PolicyEnforcer EnablePolicy(
+        StateMachine.StateMachine machine, MemberCore core, Action<string, string> rejected, TimeProvider time,
+        ILogger log)
+    {
+        var quotas = new QuotaTracker(machine, core.Applier.Run, time, log);
+        Services.Kv.PrefixQuotas = new QuotaProposer(
+            quotas, new QuotaLedger(rejected), Guard, machine.Leases, core.Proposer, core.Reads, time);
+        return _policy = new PolicyEnforcer(new ClientLimiter(machine, _tokens, rejected, time), quotas);
+    }
+
     /// <summary>Stops the background components. Call before the consensus threads stop.</summary>
     public void Stop()
     {
@@ -154,6 +167,7 @@ internal sealed class MemberComponents : IDisposable
             return;
         _isStopped = true;
         Keys.Dispose();
+        _policy?.Stop();
         _autoCompactor?.Dispose();
         WalRetention.Dispose();
         Leases.Dispose();

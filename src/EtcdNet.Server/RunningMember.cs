@@ -15,6 +15,7 @@ using EtcdNet.Server.Leases;
 using EtcdNet.Server.Membership;
 using EtcdNet.Server.Options;
 using EtcdNet.Server.Persistence;
+using EtcdNet.Server.Policies;
 using EtcdNet.Server.Services;
 using EtcdNet.Server.V2;
 using EtcdNet.Server.Watch;
@@ -208,6 +209,12 @@ public sealed class RunningMember : IAsyncDisposable, ICoreOwner
 
     /// <inheritdoc cref="AuthGuard.IdentifyAsync"/>
     public ValueTask<StateMachine.Auth.Caller> IdentifyAsync(Calls.CallContext call) => Guard.IdentifyAsync(call);
+
+    /// <summary>Prepares the member to enforce a policy. Call it at most once, before clients are served.</summary>
+    /// <param name="rejected">Receives the limit and the policy entry of each rejection.</param>
+    /// <param name="time">The clock of the rate limits; null for the system clock.</param>
+    public PolicyEnforcer EnablePolicy(Action<string, string> rejected, TimeProvider? time = null) =>
+        _parts.EnablePolicy(Machine, _core, rejected, time ?? TimeProvider.System, _log);
 
     /// <inheritdoc cref="Capacity.Headroom.DescribeShortage"/>
     public string DescribeSpaceShortage() => _parts.Headroom.DescribeShortage();

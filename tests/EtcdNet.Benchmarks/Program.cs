@@ -26,6 +26,9 @@ switch (args is [var word, ..] ? word : "rows")
     case "logins":
         await LoginStorm.RunAsync(args[1..]);
         return 0;
+    case "flood":
+        await FloodRun.RunAsync();
+        return 0;
     case "maintenance":
         await MaintenanceComparison.RunAsync(args[1..]);
         return 0;
@@ -43,7 +46,7 @@ switch (args is [var word, ..] ? word : "rows")
     default:
         Console.Error.WriteLine(
             $"usage: [{RowsOptions.Usage} | costs [ROW...] | start | scale [KEYS [etcdnet]] | growth [OVERWRITES [KEYS]] | logins [SECONDS [etcd]] | maintenance [KEYS [etcdnet]] | " +
-            "usage [KEYS] | profile FILE | order FILE | raft | " +
+            "flood | usage [KEYS] | profile FILE | order FILE | raft | " +
             $"limits [all|{LimitsComparison.Words} [ROUNDS [etcdnet]]]]");
         return 2;
 }

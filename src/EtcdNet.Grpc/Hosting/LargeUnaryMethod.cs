@@ -29,6 +29,8 @@ internal sealed class LargeUnaryMethod<TRequest, TResponse>(
             call.Answer = response;
             if (response is not null)
                 await call.Output.AddAsync(response).ConfigureAwait(false);
+            else if (call.Rejection is { } rejection)
+                context.Status = rejection;
             else if (!call.Output.HasMessage || call.IsTorn)
                 throw new InvalidOperationException($"the handler of {Path} returned no response");
         }

@@ -2,6 +2,7 @@ using EtcdNet.Hosting.Common;
 using EtcdNet.Hosting.Configuration.Options;
 using EtcdNet.Hosting.Logging;
 using EtcdNet.Hosting.Platform;
+using EtcdNet.Hosting.Policies;
 using EtcdNet.Hosting.Tls;
 using EtcdNet.Storage;
 using EtcdNet.Storage.Disk;
@@ -23,6 +24,7 @@ internal static class StartupChecks
             .. Try(() => CheckJournal(options)),
             .. Try(() => MemberTls.Load(withoutAuto, TimeProvider.System, log)),
             .. Try(() => TokenKeys.Watch(options.AuthToken, TimeProvider.System, log)),
+            .. Try(() => MemberPolicy.Validate(options)),
             .. Try(() => CheckDirectories(options)),
             .. Try(() => CheckMembers(options)),
         ];

@@ -42,6 +42,7 @@ public static class OptionsReader
             EnableV2 = values.Bool("enable-v2"),
             EnableConsole = IsConsoleEnabled(values),
             EnableGrpcReflection = values.Bool("etcdnet-grpc-reflection"),
+            PolicyFile = values.Text("etcdnet-policy-file"),
         };
     }
 

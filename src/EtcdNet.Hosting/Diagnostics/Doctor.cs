@@ -19,6 +19,7 @@ internal static class Doctor
         Run("leader-changes", TimingChecks.LeaderChanges(report));
         Run("certificate-expiry", SecurityChecks.Certificates(report));
         Run("quota", StoreChecks.Quota(report));
+        Run("limits", PolicyCheck.Limits(report));
         Run("compaction", StoreChecks.Compaction(report));
         Run("slow-watchers", StoreChecks.SlowWatchers(report));
         Run("version-skew", AgreementChecks.Versions(report));

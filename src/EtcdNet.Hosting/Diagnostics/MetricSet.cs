@@ -20,7 +20,7 @@ internal sealed class MetricSet
     }
 
     /// <summary>Whether the diagnostics read a metric family. <see cref="Parse"/> drops all others.</summary>
-    public static bool IsUsed(string familyName) => familyName
+    public static bool IsUsed(string familyName) => PolicyCheck.Uses(familyName) || familyName
         is MetricNames.ServerId or MetricNames.HasLeader or MetricNames.LeaderChanges or MetricNames.Quota
         or MetricNames.ActivePeers or MetricNames.RoundTrip or MetricNames.Fsync or MetricNames.CompactRevision
         or MetricNames.SlowWatchers or MetricNames.StartTime or MetricNames.MemoryQuota or MetricNames.MemoryUsed

@@ -31,7 +31,5 @@ internal static class InspectionMethods
         Func<TRequest, CallContext, ValueTask<TResponse>> handler)
         where TRequest : class, IMessage<TRequest>, new()
         where TResponse : class, IMessage<TResponse>, new() =>
-        GrpcMethod.Unary<TRequest, TResponse>(
-            $"/{RpcTable.InspectionServiceName}/{name}", parser,
-            (request, call) => handler(request, gate.Enter(call, request)));
+        gate.Unary($"/{RpcTable.InspectionServiceName}/{name}", parser, handler);
 }

@@ -21,6 +21,22 @@ internal sealed class CallGate(ServerMetrics metrics, IConsensusStatus status)
     /// <summary>Whether client certificates are verified and identify users (<c>--client-cert-auth</c>).</summary>
     public bool CertificatesAreUsers { get; init; }
 
+    /// <summary>Enforces the client limits; null without a policy file.</summary>
+    public LimitGate? Limits { get; init; }
+
+    /// <summary>Creates a unary method that runs these checks and the client limits before its handler.</summary>
+    public GrpcMethod Unary<TRequest, TResponse>(
+        string path, MessageParser<TRequest> parser, Func<TRequest, CallContext, ValueTask<TResponse>> handler,
+        GrpcMessageReader<TRequest>? reader = null)
+        where TRequest : class, IMessage<TRequest>, new()
+        where TResponse : class, IMessage<TResponse>, new() =>
+        Limits is { } limits
+            ? GrpcMethod.LargeUnary<TRequest, TResponse>(
+                path, parser,
+                (request, call) => limits.UnaryAsync(request, call, Enter(call, request), handler), reader)
+            : GrpcMethod.Unary<TRequest, TResponse>(
+                path, parser, (request, call) => handler(request, Enter(call, request)), reader);
+
     /// <summary>
     /// Counts a unary call by client version. Rejects it if this learner cannot serve it, or if it requires a leader
     /// and there is none.

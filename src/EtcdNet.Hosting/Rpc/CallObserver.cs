@@ -93,6 +93,12 @@ internal sealed class CallObserver : IGrpcObserver
                 RequestSpans.Add(span, context, elapsed);
             CallTracing.End(call, code, message);
         }
+        // Rejections by a limit are delayed on purpose, and must not flood the log as slow requests.
+        if (call.IsRejected)
+        {
+            ConnectedClient.Of(call.Connection)?.Count(1);
+            return;
+        }
         _slow.Note(call, code, message, elapsed);
         if (call.Method.Kind != MethodType.Unary)
             return;

@@ -29,7 +29,8 @@ internal sealed class RpcTable(CallGate gate)
     /// <summary>Binds the methods to the services of one member.</summary>
     public IReadOnlyList<GrpcMethod> Build(MemberServices services) =>
     [
-        GrpcMethod.LargeUnary<RangeRequest, RangeResponse>("/etcdserverpb.KV/Range", RangeRequest.Parser, (request, call) => RangeAsync(services.Kv, request, call), ReaderOf<RangeRequest>()),
+        GrpcMethod.LargeUnary<RangeRequest, RangeResponse>(
+            "/etcdserverpb.KV/Range", RangeRequest.Parser, RangeHandler(services.Kv), ReaderOf<RangeRequest>()),
         ServerStreaming("/etcdserverpb.KV/RangeStream", RangeRequest.Parser, (RangeRequest request, IResponseStream<RangeStreamResponse> responses, CallContext call) =>
             services.Kv.RangeStreamAsync(request, responses, call)),
         Unary("/etcdserverpb.KV/Put", PutRequest.Parser, services.Kv.PutAsync, LargePutParser.TryRead),
@@ -89,9 +90,18 @@ internal sealed class RpcTable(CallGate gate)
             services.Health.WatchAsync(request, responses, call)),
     ];
 
-    private ValueTask<RangeResponse?> RangeAsync(KvService kv, RangeRequest request, GrpcCall call)
+    private Func<RangeRequest, GrpcCall, ValueTask<RangeResponse?>> RangeHandler(KvService kv)
     {
-        ValueTask<(RangeResponse?, IEncodedResponse?)> answering = kv.RespondToRangeAsync(request, gate.Enter(call, request));
+        if (gate.Limits is not { } limits)
+            return (request, call) => RangeAsync(kv, request, call, gate.Enter(call, request));
+        return (request, call) => limits.UnaryAsync<RangeRequest, RangeResponse?>(
+            request, call, gate.Enter(call, request), (range, context) => RangeAsync(kv, range, call, context));
+    }
+
+    private static ValueTask<RangeResponse?> RangeAsync(
+        KvService kv, RangeRequest request, GrpcCall call, CallContext context)
+    {
+        ValueTask<(RangeResponse?, IEncodedResponse?)> answering = kv.RespondToRangeAsync(request, context);
         if (!answering.IsCompletedSuccessfully)
             return AnswerAsync(answering, call);
         (RangeResponse? Message, IEncodedResponse? Encoded) answer = answering.Result;
@@ -121,15 +131,17 @@ internal sealed class RpcTable(CallGate gate)
         GrpcMessageReader<TRequest>? reader = null)
         where TRequest : class, IMessage<TRequest>, new()
         where TResponse : class, IMessage<TResponse>, new() =>
-        GrpcMethod.Unary<TRequest, TResponse>(
-            path, parser, (request, call) => handler(request, gate.Enter(call, request)), ReaderOf(reader));
+        gate.Unary(path, parser, handler, ReaderOf(reader));
 
     private GrpcMethod ServerStreaming<TRequest, TResponse>(
         string path, MessageParser<TRequest> parser, Func<TRequest, IResponseStream<TResponse>, CallContext, Task> handler)
         where TRequest : class, IMessage<TRequest>, new()
         where TResponse : class, IMessage<TResponse>, new() =>
         GrpcMethod.ServerStreaming<TRequest, TResponse>(
-            path, parser, (request, call) => handler(request, new ResponseStream<TResponse>(call.Output), gate.EnterStream(call, path)), ReaderOf<TRequest>());
+            path, parser,
+            (request, call) => StreamAsync<TResponse>(
+                request, call, path, (responses, context) => handler(request, responses, context)),
+            ReaderOf<TRequest>());
 
     private GrpcMethod Duplex<TRequest, TResponse>(
         string path, MessageParser<TRequest> parser,
@@ -138,7 +150,20 @@ internal sealed class RpcTable(CallGate gate)
         where TResponse : class, IMessage<TResponse>, new() =>
         GrpcMethod.Duplex<TRequest, TResponse>(
             path, parser,
-            (requests, call) => handler(new RequestStream<TRequest>(requests), new ResponseStream<TResponse>(call.Output), gate.EnterStream(call, path)), ReaderOf<TRequest>());
+            (requests, call) => StreamAsync<TResponse>(
+                request: null, call, path,
+                (responses, context) => handler(new RequestStream<TRequest>(requests), responses, context)),
+            ReaderOf<TRequest>());
+
+    private Task StreamAsync<TResponse>(
+        IMessage? request, GrpcCall call, string path, Func<IResponseStream<TResponse>, CallContext, Task> handler)
+        where TResponse : class, IMessage<TResponse>
+    {
+        CallContext context = gate.EnterStream(call, path);
+        return gate.Limits is { } limits
+            ? limits.StreamAsync(request, call, context, handler)
+            : handler(new ResponseStream<TResponse>(call.Output), context);
+    }
 
     /// <summary>Creates a reader that accepts the same messages as etcd and drops unknown fields.</summary>
     private static GrpcMessageReader<T> ReaderOf<T>(GrpcMessageReader<T>? first = null)

@@ -64,6 +64,9 @@ public class CallContext : IProposalClient
     /// <inheritdoc/>
     public void Applied(long startedAt, TimeSpan took) => (ApplyStartedAt, ApplyTook) = (startedAt, took);
 
+    /// <summary>The client's budget; null without a policy file, and for calls that no limit applies to.</summary>
+    public IClientBudget? Budget { get; set; }
+
     /// <summary>Address of the client, for log lines.</summary>
     public virtual string Remote { get; init; } = "";
 

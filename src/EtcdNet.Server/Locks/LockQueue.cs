@@ -4,6 +4,7 @@ using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Mvccpb;
 using EtcdNet.Server.Auth;
 using EtcdNet.Server.Calls;
+using EtcdNet.Server.Policies;
 using EtcdNet.Server.Services;
 using EtcdNet.StateMachine.Errors;
 using Google.Protobuf;
@@ -137,10 +138,13 @@ internal sealed class LockQueue(KvService kv, WatchService watch, LeaseService l
     /// <summary>
     /// Converts an error of an underlying service to the code Unknown, as etcd does because it implements locks with
     /// its client library. Transient errors (no leader, timeout, stopped) keep their code so that clients retry, and so
-    /// does DeadlineExceeded.
+    /// do DeadlineExceeded and the errors of the policy file's limits.
     /// </summary>
     public static EtcdException ForCaller(EtcdException error) =>
-        error.Code is GrpcStatus.Unavailable or GrpcStatus.Unknown or GrpcStatus.DeadlineExceeded ? error : new EtcdException(GrpcStatus.Unknown, error.Message);
+        error.Code is GrpcStatus.Unavailable or GrpcStatus.Unknown or GrpcStatus.DeadlineExceeded
+        || LimitErrors.IsLimit(error)
+            ? error
+            : new EtcdException(GrpcStatus.Unknown, error.Message);
 
     /// <summary>
     /// Cleans up after a call that was cancelled while it was still creating or looking up its queue entry. An entry

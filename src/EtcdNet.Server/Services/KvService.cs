@@ -4,6 +4,7 @@ using EtcdNet.Server.Auth;
 using EtcdNet.Server.Calls;
 using EtcdNet.Server.Compaction;
 using EtcdNet.Server.Consensus.Proposals;
+using EtcdNet.Server.Policies;
 using EtcdNet.StateMachine.Alarms;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.StateMachine.Mvcc;
@@ -67,6 +68,9 @@ public sealed class KvService
         _txnOpsMax = txnOpsMax;
         _time = time;
     }
+
+    /// <summary>Enforces the prefix quotas; null without a policy file. Set before clients are served.</summary>
+    internal QuotaProposer? PrefixQuotas { get; set; }
 
     /// <summary>Reads one key or a range.</summary>
     /// <exception cref="EtcdException">
@@ -153,8 +157,7 @@ public sealed class KvService
     {
         RequestChecks.Check(request);
         await _quota.CheckPutAsync(request, call).ConfigureAwait(false);
-        var response = (PutResponse)await _guard
-            .ProposeAsync(_proposer, new InternalRaftRequest { Put = request }, call, NotCancelled)
+        var response = (PutResponse)await ProposeWriteAsync(new InternalRaftRequest { Put = request }, call)
             .ConfigureAwait(false);
         _headers.Complete(response.Header);
         return response;
@@ -208,8 +211,8 @@ public sealed class KvService
         {
             await _quota.CheckTxnAsync(request, call).ConfigureAwait(false);
             await CheckBeforeProposingAsync(request, call).ConfigureAwait(false);
-            response = (TxnResponse)await _guard
-                .ProposeAsync(_proposer, new InternalRaftRequest { Txn = request }, call, NotCancelled).ConfigureAwait(false);
+            response = (TxnResponse)await ProposeWriteAsync(new InternalRaftRequest { Txn = request }, call)
+                .ConfigureAwait(false);
         }
         _headers.Complete(response.Header);
         return response;
@@ -229,6 +232,11 @@ public sealed class KvService
         _headers.Complete(response.Header);
         return response;
     }
+
+    private ValueTask<IMessage> ProposeWriteAsync(InternalRaftRequest request, CallContext call) =>
+        PrefixQuotas is { } quotas
+            ? quotas.ProposeAsync(request, call)
+            : _guard.ProposeAsync(_proposer, request, call, NotCancelled);
 
     /// <summary>
     /// Checks a transaction's response size and read revisions before it is proposed, because afterwards it cannot

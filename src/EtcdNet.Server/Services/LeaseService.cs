@@ -42,7 +42,28 @@ public sealed class LeaseService(
     /// <exception cref="EtcdException">
     /// LeaseExist, LeaseTTLTooLarge, NoSpace, or any error of <c>IProposer.ProposeAsync</c>.
     /// </exception>
-    public async ValueTask<LeaseGrantResponse> LeaseGrantAsync(LeaseGrantRequest request, CallContext context)
+    public ValueTask<LeaseGrantResponse> LeaseGrantAsync(LeaseGrantRequest request, CallContext context) =>
+        context.Budget is { } budget ? GrantWithinAsync(budget, request, context) : GrantAsync(request, context);
+
+    private async ValueTask<LeaseGrantResponse> GrantWithinAsync(
+        IClientBudget budget, LeaseGrantRequest request, CallContext context)
+    {
+        budget.ReserveLease();
+        long id = 0;
+        try
+        {
+            // Ignore cancellation, or a client could obtain uncounted leases by cancelling its calls.
+            LeaseGrantResponse granted = await GrantAsync(request, context.Detach());
+            id = granted.ID;
+            return granted;
+        }
+        finally
+        {
+            budget.SettleLease(id);
+        }
+    }
+
+    private async ValueTask<LeaseGrantResponse> GrantAsync(LeaseGrantRequest request, CallContext context)
     {
         await CheckQuota(context);
         while (true)

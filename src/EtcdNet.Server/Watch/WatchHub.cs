@@ -477,6 +477,7 @@ public sealed partial class WatchHub : IWatchSink
         else
             _unsynced--;
         watcher.State = WatcherState.Closed;
+        watcher.Stream.Budget?.RemoveWatch();
         _watchers--;
     }
 

@@ -86,6 +86,9 @@ internal sealed class WatchSession(
                     Cancel(request.CancelRequest.WatchId);
                     break;
                 case WatchRequest.RequestUnionOneofCase.ProgressRequest:
+                    // A progress request has no error response, so one that exceeds a limit is only delayed.
+                    if (context.Budget is { } budget && budget.TryAdmit(0) is not null)
+                        await budget.PaceRejectionAsync(0, timeLeft: null);
                     hub.Progress(_stream, Progress);
                     break;
                 case WatchRequest.RequestUnionOneofCase.None:
@@ -97,7 +100,10 @@ internal sealed class WatchSession(
     private async ValueTask CreateAsync(WatchCreateRequest request)
     {
         WatcherParameters wanted = Read(request);
-        if (await TryCreateAsync(wanted) is { } refusal)
+        string? refusal = context.Budget is { } budget
+            ? await TryCreateWithinAsync(budget, wanted, request.CalculateSize())
+            : await TryCreateAsync(wanted);
+        if (refusal is not null)
         {
             WatchResponse answer = NewResponse(NoWatcher, hub.CurrentRevision);
             answer.Created = true;
@@ -108,6 +114,29 @@ internal sealed class WatchSession(
         else if (wanted.ProgressNotify)
         {
             StartProgressTimer();
+        }
+    }
+
+    /// <summary>Like <see cref="TryCreateAsync"/>, and counts the watcher until the hub retires it.</summary>
+    private async ValueTask<string?> TryCreateWithinAsync(IClientBudget budget, WatcherParameters wanted, int size)
+    {
+        if ((budget.TryAdmit(size) ?? budget.TryAddWatch()) is { } exceeded)
+        {
+            await budget.PaceRejectionAsync(size, timeLeft: null);
+            return $"rpc error: code = {exceeded.Code} desc = {exceeded.Message}";
+        }
+        _stream.Budget = budget;
+        bool isCreated = false;
+        try
+        {
+            string? refusal = await TryCreateAsync(wanted);
+            isCreated = refusal is null;
+            return refusal;
+        }
+        finally
+        {
+            if (!isCreated)
+                budget.RemoveWatch();
         }
     }
 

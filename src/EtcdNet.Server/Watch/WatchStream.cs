@@ -1,4 +1,5 @@
 using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Server.Calls;
 using EtcdNet.Server.Threading;
 using EtcdNet.StateMachine.Errors;
 
@@ -19,6 +20,9 @@ internal sealed class WatchStream(WatchOptions options)
     private long _bytes;
     private int _events;
     private int _controls;
+
+    /// <summary>The budget that counts the stream's watchers, or null.</summary>
+    public IClientBudget? Budget { get; set; }
 
     /// <summary>Watchers by id. Guarded by the hub's lock.</summary>
     public Dictionary<long, HubWatcher> Watchers { get; } = [];

@@ -19,6 +19,9 @@ public sealed class LeaseStore(long minTtl)
     /// <summary>Optional observer of grants, revocations and checkpoints. It is called on the applier thread.</summary>
     public ILeaseObserver? Observer { get; set; }
 
+    /// <summary>Called with the ID of each lease that has ended, but not of one that a snapshot retains.</summary>
+    public Action<long>? Removed { get; set; }
+
     /// <summary>Number of leases.</summary>
     public int Count
     {
@@ -133,6 +136,7 @@ public sealed class LeaseStore(long minTtl)
                 _leaseOfKey.Remove(key);
         }
         Observer?.OnRevoked(id);
+        Removed?.Invoke(id);
     }
 
     /// <summary>
@@ -169,7 +173,11 @@ public sealed class LeaseStore(long minTtl)
             }
         }
         foreach (long id in gone)
+        {
             Observer?.OnRevoked(id);
+            if (Removed is { } removed && !Contains(id))
+                removed(id);
+        }
         foreach (Lease lease in adopted)
             Observer?.OnGranted(lease);
     }

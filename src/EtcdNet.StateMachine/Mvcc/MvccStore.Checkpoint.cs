@@ -115,5 +115,6 @@ public sealed partial class MvccStore
         _scheduled.Clear();
         Interlocked.Increment(ref _adoptions);
         Changed();
+        SizeObserver?.OnReplaced();
     }
 }

@@ -23,6 +23,9 @@ public sealed partial class MvccStore
     /// <summary>Optional receiver of each revision's events, called after the revision is published.</summary>
     public IWatchSink? WatchSink { get; set; }
 
+    /// <summary>Optional receiver of the changes to key sizes, called before they are published.</summary>
+    internal IKeySizeObserver? SizeObserver { get; set; }
+
     /// <summary>The revision of the last transaction, even if it is not yet published.</summary>
     internal long WorkingRevision { get; private set; } = 1;
 

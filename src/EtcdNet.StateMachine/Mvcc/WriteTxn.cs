@@ -70,6 +70,7 @@ internal sealed class WriteTxn(MvccStore store, IBackend backend)
         version = version with { Size = WriteRecord(version, fields) };
         bool isNew = item is null;
         item = Append(item, key, version, exists);
+        store.SizeObserver?.OnChanged(item, last, version.Size);
         if (lease != 0)
             store.Leases.Attach(lease, item.Key);
         else if (exists && last.HasLease)
@@ -132,6 +133,7 @@ internal sealed class WriteTxn(MvccStore store, IBackend backend)
         var version = new KeyVersion(_begin + 1, _changes, 0, 0, false);
         WriteRecord(version, new RecordFields { Key = entry.Item.Key });
         entry.Item.Append(version);
+        store.SizeObserver?.OnChanged(entry.Item, entry.Version, size: 0);
         store.Index.ChangeLiveness(entry.Item.Key, -1, version.Main);
         store.QueueForPruning(entry.Item);
         if (entry.Version.HasLease)

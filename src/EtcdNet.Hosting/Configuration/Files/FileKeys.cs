@@ -24,6 +24,9 @@ internal sealed class FileKeys
     /// </summary>
     public IEnumerable<FileKey> EffectiveKeys => Names.SelectMany(static spellings => spellings);
 
+    /// <summary>All keys, including those with a null value and those that differ only in case.</summary>
+    public IEnumerable<FileKey> All => bySpelling.Values;
+
     /// <summary>The explicit keys that are overridden, each with the key that overrides it.</summary>
     public IEnumerable<(FileKey Key, FileKey By)> Replaced =>
         replaced.Concat(Names.SelectMany(static spellings => spellings.SkipLast(1).Select(key => (Key: key, By: spellings.Last()))))

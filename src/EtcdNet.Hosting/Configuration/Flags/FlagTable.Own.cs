@@ -25,6 +25,9 @@ public static partial class FlagTable
         new("etcdnet-memory-quota-bytes", FlagKind.Int, "0", FlagGroup.Member, FlagStatus.Built,
             "Estimated memory for keys, revisions and leases, in bytes, at which the NOSPACE alarm is raised "
             + "(0: derived from the memory limit of the process; negative: unlimited).") { Versions = "EtcdNet" },
+        new("etcdnet-policy-file", FlagKind.Text, "", FlagGroup.Member, FlagStatus.Built,
+            "Path to a YAML file with limits per client and quotas per key prefix. It is reloaded when it changes.")
+            { Versions = "EtcdNet" },
         new("etcdnet-console", FlagKind.Bool, "true", FlagGroup.Member, FlagStatus.Built,
             "Serve the web console at /console on the client URLs. "
             + "The default is false with --enable-grpc-gateway=false.") { Versions = "EtcdNet" },

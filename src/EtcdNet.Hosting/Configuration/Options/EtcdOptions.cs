@@ -243,6 +243,9 @@ public sealed record EtcdOptions
     /// <summary>Whether to serve gRPC reflection.</summary>
     public bool EnableGrpcReflection { get; init; }
 
+    /// <summary>The path of the file with client limits and prefix quotas; empty for none.</summary>
+    public string PolicyFile { get; init; } = "";
+
     /// <summary>The allowed CORS origins; contains <c>*</c> to allow all.</summary>
     public required IReadOnlySet<string> Cors { get; init; }
 

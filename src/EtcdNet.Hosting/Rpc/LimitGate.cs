@@ -1,0 +1,112 @@
+using EtcdNet.Grpc;
+using EtcdNet.Hosting.Tls;
+using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Protocol.Health;
+using EtcdNet.Protocol.V3electionpb;
+using EtcdNet.Protocol.V3lockpb;
+using EtcdNet.Server.Calls;
+using EtcdNet.Server.Policies;
+using EtcdNet.StateMachine.Errors;
+using Google.Protobuf;
+
+namespace EtcdNet.Hosting.Rpc;
+
+/// <summary>Charges calls to the budget of their client, and rejects those that exceed it.</summary>
+/// <param name="limiter">The budgets.</param>
+/// <param name="verifiesCertificates">Whether client certificates are verified.</param>
+internal sealed class LimitGate(ClientLimiter limiter, bool verifiesCertificates)
+{
+    /// <summary>
+    /// Runs the handler of a <see cref="GrpcMethod.LargeUnary"/> method, which can be rejected without an exception.
+    /// </summary>
+    public async ValueTask<TResponse?> UnaryAsync<TRequest, TResponse>(
+        TRequest request, GrpcCall call, CallContext context, Func<TRequest, CallContext, ValueTask<TResponse>> handler)
+        where TRequest : class, IMessage
+        where TResponse : class?
+    {
+        if (ExemptRequests.Contains(request))
+            return await handler(request, context).ConfigureAwait(false);
+        ClientBudget budget = await EnterAsync(call, context).ConfigureAwait(false);
+        int size = request.CalculateSize();
+        bool watches = request is LockRequest or CampaignRequest;
+        EtcdError? error = budget.TryAdmit(size) ?? (watches ? budget.TryAddWatch() : null);
+        bool holdsWatch = watches && error is null;
+        TResponse? response = null;
+        try
+        {
+            if (error is null)
+            {
+                response = await handler(request, context).ConfigureAwait(false);
+                return response;
+            }
+        }
+        catch (EtcdException exceeded) when (LimitErrors.IsLimit(exceeded))
+        {
+            error = new EtcdError(exceeded.Code, exceeded.Message);
+        }
+        finally
+        {
+            if (holdsWatch)
+                budget.RemoveWatch();
+            budget.Charge(response is IMessage message ? message.CalculateSize() : call.ResponseBytes);
+            budget.Leave();
+        }
+        await budget.PaceRejectionAsync(size, context.TimeLeft).ConfigureAwait(false);
+        call.Reject((GrpcStatusCode)error!.Code, error.Message);
+        return null;
+    }
+
+    /// <summary>Runs the handler of a streaming method, and limits the rate of its responses.</summary>
+    /// <param name="request">The request of a server stream; null for a bidirectional stream.</param>
+    /// <param name="call">The call.</param>
+    /// <param name="context">The context for the handler.</param>
+    /// <param name="handler">Serves the stream.</param>
+    public async Task StreamAsync<TResponse>(
+        IMessage? request, GrpcCall call, CallContext context,
+        Func<IResponseStream<TResponse>, CallContext, Task> handler)
+        where TResponse : class, IMessage<TResponse>
+    {
+        var responses = new ResponseStream<TResponse>(call.Output);
+        if (request is HealthCheckRequest || typeof(TResponse) == typeof(LeaseKeepAliveResponse))
+        {
+            await handler(responses, context).ConfigureAwait(false);
+            return;
+        }
+        ClientBudget budget = await EnterAsync(call, context).ConfigureAwait(false);
+        bool holdsWatch = false;
+        try
+        {
+            // A watch stream has no initial request. Its watches are admitted one by one.
+            if (request is not null)
+            {
+                int size = request.CalculateSize();
+                bool observes = request is LeaderRequest;
+                if ((budget.TryAdmit(size) ?? (observes ? budget.TryAddWatch() : null)) is { } error)
+                {
+                    await budget.PaceRejectionAsync(size, context.TimeLeft).ConfigureAwait(false);
+                    throw error.ToException();
+                }
+                holdsWatch = observes;
+            }
+            await handler(new ThrottledStream<TResponse>(responses, budget), context).ConfigureAwait(false);
+        }
+        finally
+        {
+            if (holdsWatch)
+                budget.RemoveWatch();
+            budget.Leave();
+        }
+    }
+
+    private async ValueTask<ClientBudget> EnterAsync(GrpcCall call, CallContext context)
+    {
+        // Unlike authentication, limits also use the certificate of a call that came through a gateway. Otherwise a
+        // client could avoid its limits by using one.
+        string? name = verifiesCertificates && call.Connection?.ClientCertificate is { } certificate
+            ? CertificateNames.CommonName(certificate)
+            : null;
+        ClientBudget budget = await limiter.EnterAsync(context, name).ConfigureAwait(false);
+        context.Budget = budget;
+        return budget;
+    }
+}

@@ -1,0 +1,126 @@
+using EtcdNet.Protocol;
+using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Server.Calls;
+using EtcdNet.Server.Policies;
+using EtcdNet.Server.Tests.Auth;
+using EtcdNet.Server.Tests.Cluster;
+using EtcdNet.StateMachine.Errors;
+using EtcdNet.Testing;
+
+namespace EtcdNet.Server.Tests.Policies;
+
+/// <summary>Tests the budgets of clients on a member with authentication, using a manual clock.</summary>
+public sealed class ClientLimiterTests : IAsyncLifetime
+{
+    private readonly ManualTimeProvider _time = new();
+    private readonly List<string> _rejections = [];
+    private ClusterWorld _world = null!;
+    private PolicyEnforcer _enforcer = null!;
+
+    public async Task InitializeAsync()
+    {
+        _world = await AuthClusterTests.StartAsync(1);
+        _enforcer = _world[1].EnablePolicy((limit, entry) => _rejections.Add($"{limit} {entry}"), _time);
+    }
+
+    public async Task DisposeAsync() => await _world.DisposeAsync();
+
+    [Fact]
+    public async Task Requests_and_bytes_follow_their_rates()
+    {
+        await ApplyAsync(new ClientLimits { RequestsPerSecond = 2, Burst = 3, BytesPerSecond = 1000 });
+        ClientBudget budget = await EnterAsync("alice");
+        Assert.Equal(3, Admitted(budget));
+        Assert.Equal(
+            new EtcdError(
+                GrpcStatus.ResourceExhausted, "etcdnet: limit exceeded: requests-per-second is 2 for client \"alice\""),
+            budget.TryAdmit(0));
+        _time.Advance(TimeSpan.FromSeconds(1));
+        Assert.Equal(2, Admitted(budget));
+        _time.Advance(TimeSpan.FromHours(1));
+        Assert.Null(budget.TryAdmit(2000));
+        budget.Charge(1000);
+        Assert.Equal(TimeSpan.FromSeconds(2), budget.ByteDebt);
+        Assert.Equal(0, Admitted(budget));
+        Assert.Equal("bytes-per-second default", _rejections[^1]);
+        _time.Advance(TimeSpan.FromSeconds(3));
+        Assert.Equal(3, Admitted(budget));
+    }
+
+    [Fact]
+    public async Task An_unverified_caller_uses_neither_a_named_nor_the_anonymous_budget()
+    {
+        var one = new ClientLimits { RequestsPerSecond = 1, Burst = 1 };
+        await _enforcer.ApplyAsync(new Policy { Default = one, Anonymous = one });
+        ClientBudget forged = await _enforcer.Clients.EnterAsync(new CallContext { Token = "bob" }, "bob");
+        Assert.Equal(1, Admitted(forged));
+        Assert.Equal(EtcdError.InvalidAuthToken, forged.TryAdmit(0));
+        var login = new CallContext { Token = await AuthClusterTests.TokenAsync(_world[1], "bob") };
+        Assert.Equal(1, Admitted(await _enforcer.Clients.EnterAsync(login, "proxy")));
+        Assert.Equal(0, Admitted(await EnterAsync("bob")));
+        Assert.Equal(1, Admitted(await EnterAsync("proxy")));
+        Assert.Equal(1, Admitted(await EnterAsync(null)));
+    }
+
+    [Fact]
+    public async Task A_reload_keeps_the_count_of_watches_and_leases()
+    {
+        ClientBudget budget = await EnterAsync("bob");
+        var bob = new CallContext { CertificateUser = "bob", Budget = budget };
+        var grant = new LeaseGrantRequest { TTL = 600 };
+        long lease = (await _world[1].Services.Lease.LeaseGrantAsync(grant, bob)).ID;
+        Assert.Null(budget.TryAddWatch());
+
+        await ApplyAsync(new ClientLimits { Watches = 1, Leases = 1 });
+        Assert.NotNull(budget.TryAddWatch());
+        EtcdException error = await Assert.ThrowsAsync<EtcdException>(
+            async () => await _world[1].Services.Lease.LeaseGrantAsync(grant, bob));
+        Assert.True(LimitErrors.IsLimit(error));
+
+        budget.RemoveWatch();
+        Assert.Null(budget.TryAddWatch());
+        await _world[1].Services.Lease.LeaseRevokeAsync(new LeaseRevokeRequest { ID = lease }, bob);
+        Assert.NotEqual(0, (await _world[1].Services.Lease.LeaseGrantAsync(grant, bob)).ID);
+    }
+
+    [Fact]
+    public async Task The_number_of_budgets_is_bounded_and_idle_ones_are_dropped()
+    {
+        ClientBudget watching = await EnterAsync("watcher");
+        Assert.Null(watching.TryAddWatch());
+        watching.Leave();
+        for (int i = 0; i < ClientLimiter.BudgetsMax + 10; i++)
+            (await EnterAsync($"client-{i}")).Leave();
+        Assert.Equal(ClientLimiter.BudgetsMax, _enforcer.Clients.BudgetCount);
+        _time.Advance(TimeSpan.FromMinutes(1));
+        await EnterAsync("new");
+        Assert.Equal(2, _enforcer.Clients.BudgetCount);
+        Assert.Same(watching, await EnterAsync("watcher"));
+    }
+
+    [Fact]
+    public async Task Only_repeated_rejections_are_delayed()
+    {
+        ClientBudget budget = await EnterAsync("alice");
+        Assert.True(budget.PaceRejectionAsync(0, null).IsCompleted);
+        Task[] delayed = [.. Enumerable.Range(0, 1000).Select(_ => budget.PaceRejectionAsync(0, null))];
+        Assert.DoesNotContain(delayed, static task => task.IsCompleted);
+        Assert.True(budget.PaceRejectionAsync(1 << 30, null).IsCompleted);
+        Assert.True((await EnterAsync("bob")).PaceRejectionAsync(0, null).IsCompleted);
+        _time.Advance(TimeSpan.FromSeconds(RejectionPacer.DelaySecondsMax));
+        await Task.WhenAll(delayed).WaitAsync(Deadline.Limit);
+    }
+
+    private static int Admitted(ClientBudget budget)
+    {
+        int count = 0;
+        while (count < 100 && budget.TryAdmit(0) is null)
+            count++;
+        return count;
+    }
+
+    private Task ApplyAsync(ClientLimits limits) => _enforcer.ApplyAsync(new Policy { Default = limits });
+
+    private async Task<ClientBudget> EnterAsync(string? name) =>
+        await _enforcer.Clients.EnterAsync(new CallContext(), name);
+}
