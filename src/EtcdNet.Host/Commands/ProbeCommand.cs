@@ -22,17 +22,21 @@ internal static class ProbeCommand
             ClusterReport report = await measure(options).ConfigureAwait(false);
             foreach (string unused in report.UnusedEndpoints)
                 call.Terminal.ErrorStream.WriteLine(new Cell("Warning: ", Tone.Warning), $"ignoring {unused}");
-            return report with
-            {
-                ConnectionFlags = ConnectionFlags(options, call),
-                HasEndpointsVariable = HasVariable(call, "endpoints"),
-            };
+            return WithConnection(report, options, call);
         }
         catch (ConfigurationException error)
         {
             throw new ConfigurationException(error.Message, exitCode: 2);
         }
     }
+
+    /// <summary>Adds to a report what suggested commands need to connect.</summary>
+    public static ClusterReport WithConnection(ClusterReport report, ClientOptions options, CommandCall call) =>
+        report with
+        {
+            ConnectionFlags = ConnectionFlags(options, call),
+            HasEndpointsVariable = HasVariable(call, "endpoints"),
+        };
 
     /// <summary>Returns the flags that suggested commands need. They never include the password.</summary>
     private static List<string> ConnectionFlags(ClientOptions options, CommandCall call)

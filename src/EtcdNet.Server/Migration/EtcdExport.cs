@@ -32,18 +32,42 @@ public static class EtcdExport
         }
         using StoppedMember member = StoppedMember.Open(dataDirectory, logDirectory, FileDisk.Create(), progress);
         using NewDataDirectory made = NewDataDirectory.Begin(FileDisk.Create, target, null, isForEtcd: true);
+        ExportedMember exported = Write(member, Path.Combine(made.Staging, "member"), progress);
+        made.Complete();
+        return exported;
+    }
+
+    /// <summary>Replaces the member with its export, so that etcd can start on the same directories.</summary>
+    /// <param name="location">The member's directories.</param>
+    /// <param name="progress">Receives the progress; may be null.</param>
+    /// <exception cref="DataDirectoryException">
+    /// The export failed. <see cref="ExportSwap.Resolve"/> cleans up after any failure.
+    /// </exception>
+    public static void RunInPlace(MemberLocation location, ProgressMeter? progress = null)
+    {
+        var disk = FileDisk.Create();
+        location.RejectUnconvertible(disk);
+        using (StoppedMember member = StoppedMember.Open(location.Root, location.Log, FileDisk.Create(), progress))
+        {
+            Write(member, ExportSwap.Begin(disk, location), progress);
+            ExportSwap.Commit(disk, location);
+        }
+        ExportSwap.Resolve(disk, location);
+    }
+
+    private static ExportedMember Write(StoppedMember member, string directory, ProgressMeter? progress)
+    {
         member.ApplyUpTo(member.Committed, progress);
         RejectJointChanges(member);
         using PinnedState state = member.Machine.Pin();
         if (state.V2 is { Unknown: true, Used: true })
         {
             throw new DataDirectoryException(
-                $"the member in {dataDirectory} has missed v2 writes, so its export would lack v2 data: export "
-                + "another member, or remove this one from the cluster and add it again with an empty data directory");
+                $"the member in {member.Files.Directory.Root} has missed v2 writes, so its export would lack v2 data: "
+                + "export another member, or remove this one from the cluster and add it again with an empty data "
+                + "directory");
         }
-        EtcdDataDirectoryWriter.Make(
-            FileDisk.Create(), Path.Combine(made.Staging, "member"), state, LogOf(member, state), progress);
-        made.Complete();
+        EtcdDataDirectoryWriter.Make(FileDisk.Create(), directory, state, LogOf(member, state), progress);
         return new ExportedMember(
             member.Id, member.Files.Wal.Metadata.ClusterId, member.Machine.Store.CurrentRevision, state.ClusterVersion,
             state.Members.Count, HasV2Data: state.V2 is { HasData: true });

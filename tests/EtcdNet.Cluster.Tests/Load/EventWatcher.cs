@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.Net.Security;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Testing.Clients;
 using EtcdNet.Testing.Histories;
@@ -36,10 +37,11 @@ internal sealed class EventWatcher(string name, int firstTurn, Endpoints endpoin
     /// Reads all events in a revision range from one member. The range must not be compacted and must end with a
     /// register event.
     /// </summary>
-    public static async Task<List<StoreEvent>> ReadAsync(Uri member, long first, long last)
+    public static async Task<List<StoreEvent>> ReadAsync(
+        Uri member, long first, long last, SslClientAuthenticationOptions? tls = null)
     {
         var all = new List<StoreEvent>();
-        using var client = new EtcdClient(member);
+        using var client = new EtcdClient(member, tls);
         using var stream = client.Watch();
         stream.Send(Request(first));
         while (all.Count == 0 || all[^1].Revision < last)
@@ -87,7 +89,7 @@ internal sealed class EventWatcher(string name, int firstTurn, Endpoints endpoin
 
     private async Task FollowAsync(Uri member)
     {
-        using var client = new EtcdClient(member);
+        using var client = new EtcdClient(member, endpoints.Tls);
         using var stream = client.Watch();
         stream.Send(Request(Events.Last + 1));
         while (!_stop.IsCancellationRequested && await stream.ReadAsync(_silence) is { } answer)

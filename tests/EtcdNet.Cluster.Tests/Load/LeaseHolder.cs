@@ -138,7 +138,7 @@ internal sealed class LeaseHolder(int number, int seed, Endpoints endpoints) : I
 
     private async Task<long?> RenewAsync(long lease)
     {
-        using var client = new EtcdClient(endpoints.Choose(_turn));
+        using EtcdClient client = endpoints.Connect(_turn);
         using var stream = client.KeepAlive();
         try
         {
@@ -156,7 +156,7 @@ internal sealed class LeaseHolder(int number, int seed, Endpoints endpoints) : I
     private async Task<T?> CallAsync<T>(string path, IMessage request)
         where T : class, IMessage<T>, new()
     {
-        using var client = new EtcdClient(endpoints.Choose(_turn));
+        using EtcdClient client = endpoints.Connect(_turn);
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(_stop.Token);
         limit.CancelAfter(_callLimit);
         try

@@ -44,7 +44,7 @@ internal sealed class RegisterClient(string name, int seed, Endpoints endpoints,
         // Switch members periodically to spread the load.
         if (++_calls % 100 == 0)
             MoveOn();
-        _client ??= new EtcdClient(endpoints.Choose(_turn));
+        _client ??= endpoints.Connect(_turn);
         (string key, int slot) = registers.Choose(_random);
         int kind = _random.Next(100);
         long value = kind < 45 ? 0 : Registers.NextValue();

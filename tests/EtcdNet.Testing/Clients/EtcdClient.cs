@@ -1,13 +1,14 @@
+using System.Net.Security;
 using EtcdNet.Protocol.Etcdserverpb;
 using Google.Protobuf;
 
 namespace EtcdNet.Testing.Clients;
 
 /// <summary>A typed client for the etcd RPCs that the tests use. Thread-safe.</summary>
-public sealed class EtcdClient(Uri server) : IDisposable
+public sealed class EtcdClient(Uri server, SslClientAuthenticationOptions? tls = null) : IDisposable
 {
     /// <summary>The underlying client, for raw calls.</summary>
-    public GrpcTestClient Grpc { get; } = new(server);
+    public GrpcTestClient Grpc { get; } = new(server, tls);
 
     /// <summary>KV/Range.</summary>
     public Task<GrpcReply<RangeResponse>> RangeAsync(RangeRequest request, CancellationToken cancellation = default) =>

@@ -1,0 +1,124 @@
+using System.Net.Security;
+using System.Security.Cryptography.X509Certificates;
+using EtcdNet.Cluster.Tests.Load;
+using EtcdNet.Protocol;
+using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Testing.Certificates;
+using EtcdNet.Testing.Clients;
+using EtcdNet.Testing.Processes;
+using Google.Protobuf;
+
+namespace EtcdNet.Cluster.Tests.Migration;
+
+/// <summary>
+/// Three scripted members with mutual TLS and authentication. The test's clients are root by their certificate, while
+/// <c>etcdnet migrate</c> needs root's password.
+/// </summary>
+internal sealed class SecureCluster : IAsyncDisposable
+{
+    private static readonly TimeSpan s_limit = TimeSpan.FromSeconds(60);
+    private readonly TestCertificates _authority = new();
+    private readonly X509Certificate2 _root;
+
+    public SecureCluster()
+    {
+        (string certificate, string key) = _authority.Issue("operator");
+        string[] flags = ["--cacert", _authority.Authority, "--cert", certificate, "--key", key];
+        Members = [new("m0", false, flags), new("m1", true, flags), new("m2", false, flags)];
+        (certificate, key) = _authority.Issue("root");
+        _root = X509Certificate2.CreateFromPemFile(certificate, key);
+        Endpoints = new Endpoints(Members.Select(static member => new Uri(member.ClientUrl)))
+        {
+            Tls = new SslClientAuthenticationOptions
+            {
+                ClientCertificateContext = SslStreamCertificateContext.Create(_root, null, offline: true),
+                CertificateChainPolicy = new X509ChainPolicy
+                {
+                    TrustMode = X509ChainTrustMode.CustomRootTrust,
+                    CustomTrustStore = { _authority.Certificate },
+                    RevocationMode = X509RevocationMode.NoCheck,
+                },
+            },
+        };
+    }
+
+    /// <summary>The members. The second one has a separate WAL directory.</summary>
+    public ScriptedMember[] Members { get; }
+
+    public Endpoints Endpoints { get; }
+
+    /// <summary>Starts etcd on all members and enables authentication.</summary>
+    public async Task StartAsync()
+    {
+        (string certificate, string key) = _authority.Issue("server");
+        string[] flags =
+        [
+            "--initial-cluster", string.Join(',', Members.Select(static member => $"{member.Name}={member.PeerUrl}")),
+            "--cert-file", certificate, "--key-file", key, "--trusted-ca-file", _authority.Authority,
+            "--peer-cert-file", certificate, "--peer-key-file", key, "--peer-trusted-ca-file", _authority.Authority,
+            "--client-cert-auth", "--peer-client-cert-auth", "--bcrypt-cost", "4", "--heartbeat-interval", "50",
+        ];
+        foreach (ScriptedMember member in Members)
+            await member.StartEtcdAsync(flags);
+        for (int i = 0; i < Members.Length; i++)
+            await StatusAsync(i);
+        await CallAsync<AuthUserAddResponse>(
+            0, "Auth/UserAdd", new AuthUserAddRequest { Name = "root", Password = "the-password" });
+        await CallAsync<AuthUserGrantRoleResponse>(
+            0, "Auth/UserGrantRole", new AuthUserGrantRoleRequest { User = "root", Role = "root" });
+        await CallAsync<AuthEnableResponse>(0, "Auth/AuthEnable", new AuthEnableRequest());
+    }
+
+    /// <summary>Waits until a member responds, and returns its status.</summary>
+    public Task<StatusResponse> StatusAsync(int member) =>
+        CallAsync<StatusResponse>(member, "Maintenance/Status", new StatusRequest());
+
+    /// <summary>Transfers leadership to a member.</summary>
+    public async Task LeadAsync(int member)
+    {
+        ulong id = (await StatusAsync(member)).Header.MemberId;
+        int turn = 0;
+        await Deadline.UntilAsync(
+            async () =>
+            {
+                using EtcdClient client = Endpoints.Connect(turn++);
+                await client.Grpc.CallAsync<MoveLeaderResponse>(
+                    "/etcdserverpb.Maintenance/MoveLeader", new MoveLeaderRequest { TargetID = id });
+                return (await StatusAsync(member)).Leader == id;
+            },
+            s_limit);
+    }
+
+    /// <summary>Repeats a call, such as <c>KV/Put</c>, on one member until it succeeds.</summary>
+    public async Task<T> CallAsync<T>(int member, string method, IMessage request)
+        where T : class, IMessage<T>, new()
+    {
+        GrpcReply<T>? reply = null;
+        await Deadline.UntilAsync(
+            async () =>
+            {
+                using EtcdClient client = Endpoints.Connect(member);
+                try
+                {
+                    reply = await client.Grpc.CallAsync<T>($"/etcdserverpb.{method}", request);
+                    return reply.Status != GrpcStatus.Unavailable;
+                }
+                catch (Exception error) when (CallFailure.IsBroken(error))
+                {
+                    return false;
+                }
+            },
+            s_limit,
+            $"{method} on m{member}");
+        return reply!.Answer;
+    }
+
+    /// <inheritdoc/>
+    public async ValueTask DisposeAsync()
+    {
+        foreach (ScriptedMember member in Members)
+            await member.DisposeAsync();
+        _root.Dispose();
+        _authority.Dispose();
+    }
+}

@@ -1,0 +1,30 @@
+using EtcdNet.Host.Migration;
+using EtcdNet.Testing;
+
+namespace EtcdNet.Host.Tests.Migration;
+
+/// <summary>Tests the encoding of the journal.</summary>
+public sealed class MigrationJournalTests
+{
+    [Fact]
+    public void A_journal_survives_encoding_and_a_truncated_one_is_rejected()
+    {
+        var random = new Random(TestSeed.Next());
+        for (int round = 0; round < 100; round++)
+        {
+            var journal = new MigrationJournal(ulong.MaxValue - (ulong)round, (ulong)random.Next(), Text(), Text())
+            {
+                Backup = Text(),
+                EtcdRelease = Text(),
+                Endpoints = [Text(), Text()],
+            };
+            byte[] bytes = journal.Encode();
+            MigrationJournal read = MigrationJournal.Decode(bytes);
+            Assert.Equal(journal.Endpoints, read.Endpoints);
+            Assert.Equal(journal, read with { Endpoints = journal.Endpoints });
+            Assert.Throws<InvalidDataException>(() => MigrationJournal.Decode(bytes[..random.Next(bytes.Length)]));
+        }
+
+        string Text() => new(random.GetItems("ab\"\\\n{},é".AsSpan(), random.Next(8)));
+    }
+}
