@@ -28,7 +28,7 @@ public static class MemberMetrics
         member.Snapshots.Sent = metrics.Disk.BackendSnapshot.Observe;
         foreach (Backups.BackupSchedule backups in member.Backups)
             metrics.Backups.Observe(backups);
-        AutoRecoveryMetrics.Bind(registry, member.Promoter, member.Disarmer);
+        AutoRecoveryMetrics.Bind(registry, metrics.Consensus, member.Promoter, member.Disarmer);
         // Checkpoints are reported as etcd's snapshots. Snapshots received from the leader have separate series.
         member.Checkpointed = result =>
         {

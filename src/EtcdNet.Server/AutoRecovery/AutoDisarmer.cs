@@ -17,7 +17,7 @@ internal sealed class AutoDisarmer(IRecoveryCluster cluster, TimeSpan period, Ti
     private readonly DisarmBackoff _backoff = new(period, time);
     // The blockers that were logged for this alarm, so that each appears once. The empty string means no blocker.
     private readonly HashSet<string> _logged = [];
-    private string _membership = "";
+    private string _state = "";
     private long? _freeSince;
     private ulong _term;
     private ulong _lastCommitIndex;
@@ -43,25 +43,32 @@ internal sealed class AutoDisarmer(IRecoveryCluster cluster, TimeSpan period, Ti
             return;
         }
 
-        string membership = DescribeMembership();
+        string state = DescribeState();
         Blocker?[] found = await Task
             .WhenAll(cluster.Members.Select(member => FindBlockerAsync(member.Id, goal, cancellation)))
             .ConfigureAwait(false);
         cancellation.ThrowIfCancellationRequested();
         Blockers = [.. found.OfType<Blocker>()];
-        // A member that was added has not been observed for the whole period.
-        if (Blockers.Length > 0 || membership != _membership)
+        // A new member has not been observed for the whole period, and a new alarm shows that space was short between
+        // two checks.
+        if (Blockers.Length > 0 || state != _state)
             _freeSince = null;
-        _membership = membership;
+        _state = state;
         LogChanges();
         if (Blockers.Length > 0)
             return;
         _freeSince ??= Time.GetTimestamp();
-        if (Time.GetElapsedTime(_freeSince.Value) >= Wait && membership == DescribeMembership())
+        if (Time.GetElapsedTime(_freeSince.Value) >= Wait && state == DescribeState())
             await DisarmAsync(alarms, cancellation).ConfigureAwait(false);
     }
 
-    private string DescribeMembership() => string.Join(',', cluster.Members.Select(static member => $"{member.Id:x}"));
+    /// <summary>Returns a string that changes whenever the members or the NOSPACE alarms change.</summary>
+    private string DescribeState()
+    {
+        string members = string.Join(',', cluster.Members.Select(static member => $"{member.Id:x}"));
+        string alarms = string.Join(',', cluster.Alarms(AlarmType.Nospace).Select(static each => $"{each.MemberID:x}"));
+        return $"{members} {alarms} {cluster.NoSpaceClearCount}";
+    }
 
     private async Task<Blocker?> FindBlockerAsync(ulong id, ulong goal, CancellationToken cancellation)
     {

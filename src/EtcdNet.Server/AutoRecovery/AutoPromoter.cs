@@ -1,3 +1,4 @@
+using EtcdNet.Protocol;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Server.Consensus.Peers;
 using EtcdNet.Server.Consensus.Proposals;
@@ -20,6 +21,10 @@ internal sealed class AutoPromoter(
     private List<Candidate> _candidates = [];
     private ulong _term;
     private ulong _lastCommitIndex;
+    private long _lastRevision;
+
+    /// <summary>Called with the outcome of each attempted promotion. Set it before the job runs.</summary>
+    public Action<GrpcStatus>? Attempted { get; set; }
 
     /// <inheritdoc/>
     public override async Task CheckAsync(CancellationToken cancellation)
@@ -27,6 +32,8 @@ internal sealed class AutoPromoter(
         ConsensusStatus status = cluster.Status;
         ulong goal = _lastCommitIndex;
         _lastCommitIndex = status.CommitIndex;
+        long revision = _lastRevision;
+        _lastRevision = cluster.Revision;
         if (!status.IsLeader || status.Term != _term)
         {
             _term = status.IsLeader ? status.Term : 0;
@@ -35,7 +42,6 @@ internal sealed class AutoPromoter(
             return;
         }
         _candidates = [.. cluster.Members.Where(static member => member.IsLearner).Select(Track)];
-        long revision = cluster.Revision;
         try
         {
             await Task.WhenAll(_candidates.Select(candidate => ObserveAsync(candidate, goal, cancellation)))
@@ -46,6 +52,7 @@ internal sealed class AutoPromoter(
         catch (EtcdException error) when (!cancellation.IsCancellationRequested)
         {
             _log.Warning("failed to promote a learner automatically; the wait restarts: {Reason:l}", error.Message);
+            Attempted?.Invoke(error.Code);
             RestartAll();
         }
         Blockers = [.. _candidates.Select(static candidate => candidate.Blocker).OfType<Blocker>()];
@@ -134,7 +141,10 @@ internal sealed class AutoPromoter(
         {
             blocker = new Blocker(candidate.Id, Blocker.Behind, $"it did not confirm revision {revision}");
         }
-        // An alarm may have been raised while the learner was being asked.
+        // The requests of this check may have taken seconds. Promoting a learner that has failed since its response
+        // can cost the cluster its quorum.
+        if (cluster.ActiveSince(candidate.Id) is not { } connected || connected != candidate.ConnectedSince)
+            blocker ??= new Blocker(candidate.Id, Blocker.Unreachable, "its connection was interrupted");
         blocker ??= FindAlarm(candidate.Id);
         if (blocker is not null)
         {
@@ -143,6 +153,7 @@ internal sealed class AutoPromoter(
         }
         await cluster.PromoteAsync(candidate.Id, _term, cancellation).ConfigureAwait(false);
         CountCompleted();
+        Attempted?.Invoke(GrpcStatus.OK);
         _log.Information("promoted learner {RemotePeerId:x} automatically", candidate.Id);
         // The new configuration must also be stable for a period before it changes again.
         RestartAll();

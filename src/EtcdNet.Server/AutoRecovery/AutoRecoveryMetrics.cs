@@ -1,3 +1,4 @@
+using EtcdNet.Protocol;
 using EtcdNet.Server.Metrics;
 using Prometheus;
 
@@ -6,10 +7,18 @@ namespace EtcdNet.Server.AutoRecovery;
 /// <summary>Publishes the metrics of the recovery jobs that are enabled.</summary>
 internal static class AutoRecoveryMetrics
 {
-    public static void Bind(CollectorRegistry registry, AutoPromoter? promoter, AutoDisarmer? disarmer)
+    public static void Bind(
+        CollectorRegistry registry, ConsensusMetrics consensus, AutoPromoter? promoter, AutoDisarmer? disarmer)
     {
         if (promoter is not null)
         {
+            promoter.Attempted = code =>
+            {
+                if (code == GrpcStatus.OK)
+                    consensus.LearnerPromotions.Inc();
+                else
+                    consensus.LearnerPromotionFailures.WithLabels(code.ToString()).Inc();
+            };
             registry.GaugeFrom(
                 "etcdnet_auto_promote_wait_seconds", "How long a learner must stay healthy before it is promoted.",
                 () => promoter.Wait.TotalSeconds);

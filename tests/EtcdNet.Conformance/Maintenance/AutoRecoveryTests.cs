@@ -58,6 +58,7 @@ public sealed class AutoRecoveryTests
         Scrape[] scrapes = await Task.WhenAll(group.Select(static member => Scrape.OfAsync(member.ClientUrl)));
         Assert.Equal(1d, scrapes.Sum(static scrape => scrape.Sum("etcdnet_auto_disarms_total")));
         Assert.Equal(1d, scrapes.Sum(static scrape => scrape.Sum("etcdnet_auto_promotions_total")));
+        Assert.Equal(1d, scrapes.Sum(static scrape => scrape.Sum("etcd_server_learner_promote_successes")));
     }
 
     [Fact]

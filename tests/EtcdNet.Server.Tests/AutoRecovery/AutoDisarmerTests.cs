@@ -65,6 +65,29 @@ public sealed class AutoDisarmerTests
     }
 
     [Fact]
+    public async Task The_alarm_of_another_member_restarts_the_wait()
+    {
+        await _cluster.RunAsync(_disarmer, Period);
+        _cluster.Raise(3, AlarmType.Nospace);
+        Assert.Equal(Period + 1, await _cluster.SecondsUntilActionAsync(_disarmer));
+        Assert.Empty(_cluster.Active);
+    }
+
+    [Fact]
+    public async Task An_alarm_that_is_raised_during_the_last_check_prevents_the_disarm()
+    {
+        await _cluster.RunAsync(_disarmer, Period + 1);
+        _cluster.WhileAsking = () =>
+        {
+            _cluster.WhileAsking = null;
+            _cluster.Raise(3, AlarmType.Nospace);
+        };
+        await _cluster.RunAsync(_disarmer, 1);
+        Assert.Equal(2, _cluster.Active.Count);
+        Assert.Equal(0, _disarmer.Completed);
+    }
+
+    [Fact]
     public async Task The_wait_doubles_while_the_alarm_returns_and_resets_after_a_quiet_hour()
     {
         foreach (int wait in (int[])[60, 120, 240, 480, 960, 1920, 3600, 3600])

@@ -1,3 +1,4 @@
+using EtcdNet.Protocol;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Server.AutoRecovery;
 using EtcdNet.Server.Consensus.Peers;
@@ -74,6 +75,34 @@ public sealed class AutoPromoterTests
     }
 
     [Fact]
+    public async Task A_learner_without_reports_may_trail_by_the_writes_since_the_previous_check()
+    {
+        _cluster.AddLearner(4, "m4");
+        _cluster.Conditions[4] = new MemberCondition(true, "etcd does not report its state");
+        await _cluster.RunAsync(_promoter, Period + 1);
+        _cluster.Revision += 10;
+        Assert.Equal(1, await _cluster.SecondsUntilActionAsync(_promoter));
+    }
+
+    [Fact]
+    public async Task A_learner_that_disconnects_during_the_last_check_is_not_promoted()
+    {
+        _cluster.AddLearner(4, "m4");
+        _cluster.Conditions[4] = new MemberCondition(true, "etcd does not report its state");
+        await _cluster.RunAsync(_promoter, Period + 1);
+        // The first request is for the condition, and the second for the revision.
+        int requests = 0;
+        _cluster.WhileAsking = () =>
+        {
+            if (++requests == 2)
+                _cluster.ConnectedSince = null;
+        };
+        await _cluster.RunAsync(_promoter, 1);
+        Assert.Empty(_cluster.Promoted);
+        Assert.Equal("unreachable", Assert.Single(_promoter.Blockers).Reason);
+    }
+
+    [Fact]
     public async Task A_follower_sends_no_requests()
     {
         _cluster.AddLearner(4, "m4");
@@ -86,10 +115,13 @@ public sealed class AutoPromoterTests
     public async Task A_rejected_promotion_is_retried_after_another_period()
     {
         _cluster.AddLearner(4, "m4");
+        List<GrpcStatus> outcomes = [];
+        _promoter.Attempted = outcomes.Add;
         _cluster.Failure = EtcdError.MemberNotEnoughStarted;
         await _cluster.RunAsync(_promoter, Period + 2);
         _cluster.Failure = null;
         Assert.Equal(Period + 1, await _cluster.SecondsUntilActionAsync(_promoter));
+        Assert.Equal("FailedPrecondition OK", string.Join(' ', outcomes));
     }
 
     [Fact]

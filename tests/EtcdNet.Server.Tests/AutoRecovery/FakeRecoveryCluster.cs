@@ -35,6 +35,9 @@ internal sealed class FakeRecoveryCluster : IRecoveryCluster
 
     public int Requests { get; private set; }
 
+    /// <summary>Runs while a member is being asked for its condition or its revision.</summary>
+    public Action? WhileAsking { get; set; }
+
     public EtcdError? Failure { get; set; }
 
     public List<ulong> Promoted { get; } = [];
@@ -43,7 +46,7 @@ internal sealed class FakeRecoveryCluster : IRecoveryCluster
 
     public IReadOnlyList<Member> Members => MemberList;
 
-    public long Revision => 100;
+    public long Revision { get; set; } = 100;
 
     public long NoSpaceClearCount { get; private set; }
 
@@ -89,10 +92,15 @@ internal sealed class FakeRecoveryCluster : IRecoveryCluster
     public Task<MemberCondition> AskConditionAsync(ulong member, CancellationToken cancellation)
     {
         Requests++;
+        WhileAsking?.Invoke();
         return Task.FromResult(Conditions.GetValueOrDefault(member) ?? Healthy);
     }
 
-    public Task<long> AskRevisionAsync(ulong member, CancellationToken cancellation) => Task.FromResult(PeerRevision);
+    public Task<long> AskRevisionAsync(ulong member, CancellationToken cancellation)
+    {
+        WhileAsking?.Invoke();
+        return Task.FromResult(PeerRevision);
+    }
 
     public Task PromoteAsync(ulong member, ulong term, CancellationToken cancellation)
     {
