@@ -16,9 +16,10 @@ internal static class CommandTable
         ]),
         new("Backup and recovery",
         [
-            SaveCommand.Definition, SnapshotStatusCommand.Definition, VerifyCommand.Definition,
-            RestoreCommand.Definition, ExportCommand.Definition, RecoverCommand.Definition,
+            SaveCommand.Definition, SnapshotListCommand.Definition, SnapshotStatusCommand.Definition,
+            VerifyCommand.Definition, RestoreCommand.Definition, ExportCommand.Definition, RecoverCommand.Definition,
         ]),
+        new("Migration", [MigrateCommands.Plan, MigrateCommands.Run]),
         new("Setup",
         [
             ConfigCheckCommand.Definition, LocalClusterCommand.Definition, VersionCommand.Definition,

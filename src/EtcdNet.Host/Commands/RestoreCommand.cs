@@ -4,6 +4,7 @@ using EtcdNet.Hosting.Configuration;
 using EtcdNet.Hosting.Configuration.Flags;
 using EtcdNet.Hosting.Logging;
 using EtcdNet.Hosting.Observability;
+using EtcdNet.Server.Backups;
 using EtcdNet.Server.Migration;
 using EtcdNet.Storage.Progress;
 using Serilog;
@@ -22,6 +23,8 @@ internal static class RestoreCommand
         of that member. Then start them with the same --data-dir and --name.
         Never restore a single member of a running cluster; remove it and add it again instead.
         FILE may be compressed with gzip or zip; - reads standard input.
+        FILE may also be a directory or s3://BUCKET/PREFIX with scheduled backups. The command then selects the files
+        for --to-revision, --to-time or the latest state, and prints the flags to use for the other members.
         """,
     [
         Command.Flag("data-dir", FlagKind.Text, "",
@@ -33,6 +36,7 @@ internal static class RestoreCommand
         Command.Flag("initial-advertise-peer-urls", FlagKind.Urls, "http://localhost:2380", "Peer URLs advertised to the other members."),
         Command.Flag("skip-hash-check", FlagKind.Bool, "false", "Skip the SHA-256 check; needed for a database copied from an etcd data directory (member/snap/db)."),
         Command.Flag("to-revision", FlagKind.UInt, "0", "Replay the log files beside the backup (*.log, from --backup-log) up to this revision."),
+        .. LocationRestore.Flags,
         Command.Flag("bump-revision", FlagKind.UInt, "0", "How much to increase the latest revision, so that clients notice the restore even if they have seen later revisions than the snapshot's."),
         Command.Flag("mark-compacted", FlagKind.Bool, "false", "Mark all revisions up to the increased one as compacted; required with --bump-revision, and only valid with it."),
     ], Run);
@@ -46,22 +50,28 @@ internal static class RestoreCommand
             && Array.Find(s_dataDirVariables, name => call.Terminal.Environment.GetValueOrDefault(name) is [_, ..])
                 is { } variable)
             throw new ConfigurationException($"--data-dir is required because {variable} is set", exitCode: 2);
+        RestoreTarget? target = LocationRestore.ReadTarget(call);
         var progress = new ProgressMeter();
         using var display = new ProgressDisplay(call.Terminal.ErrorStream, progress, TimeProvider.System);
         using var serverLog = ServerLog.ToWriter(display.CreateLineWriter(), LogEventLevel.Information);
         RestorePlan plan = await ReadAsync(call.Words[0], call.Flags, serverLog.Logger).ConfigureAwait(false);
         ILogger log = serverLog.Logger.ForContext(typeof(SnapshotRestore)).With(("path", plan.File), ("data-dir", plan.DataDirectory), ("wal-dir", plan.LogDirectory ?? ""));
         log.Information("restoring snapshot");
-        RestoredMember member = SnapshotRestore.Run(plan with { Progress = progress });
+        plan = plan with { Progress = progress };
+        using IBackupTarget? location = target is null ? null : BackupLocation.Open(call, log);
+        RestoredState? state = location is null ? null : DestinationRestore.Run(plan, location, target!, log);
+        RestoredMember member = state?.Member ?? SnapshotRestore.Run(plan);
         progress.End();
         log.With(("cluster-id", $"{member.ClusterId:x}"), ("local-member-id", $"{member.MemberId:x}"), ("revision", member.Revision)).Information("restored snapshot");
-        NextStep.Write(call.Terminal.ErrorStream, Advice(plan));
+        if (state is not null)
+            LocationRestore.Report(call.Terminal.Output, target!, state);
+        NextStep.Write(call.Terminal.ErrorStream, Advice(plan, state is null ? "file" : "state"));
         return 0;
     }
 
-    private static string Advice(RestorePlan plan)
+    private static string Advice(RestorePlan plan, string source)
     {
-        string others = plan.Cluster.Count > 1 ? "restore the same file for every other member, then " : "";
+        string others = plan.Cluster.Count > 1 ? $"restore the same {source} for every other member, then " : "";
         string wal = plan.LogDirectory is { } directory ? $" --wal-dir {NextStep.Quote(directory)}" : "";
         return $"{others}start this member, adding its URL flags: "
             + $"etcdnet --name {NextStep.Quote(plan.Name)} --data-dir {NextStep.Quote(plan.DataDirectory)}{wal}";

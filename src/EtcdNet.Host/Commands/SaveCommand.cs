@@ -5,6 +5,7 @@ using EtcdNet.Hosting.Configuration.Flags;
 using EtcdNet.Hosting.Configuration.Options;
 using EtcdNet.Hosting.Logging;
 using EtcdNet.Hosting.Observability;
+using EtcdNet.Hosting.Platform;
 using EtcdNet.Storage.Progress;
 using Serilog;
 using Serilog.Events;
@@ -16,7 +17,8 @@ internal static class SaveCommand
 {
     public static Command Definition { get; } = new("snapshot save", "FILE", """
         Saves a snapshot of a running member to a file.
-        Flags except --write-out can also be set as environment variables: ETCDCTL_ENDPOINTS and so on.
+        With - as FILE, it writes only the snapshot to standard output, for example for age or gpg.
+        Flags except --compress and --write-out can also be set as environment variables: ETCDCTL_ENDPOINTS and so on.
         With authentication enabled, the user needs the root role.
         """,
     [
@@ -24,12 +26,14 @@ internal static class SaveCommand
             endpoints: "Client URL or host:port of the member.",
             user: "NAME or NAME:PASSWORD; prompts for a missing password.",
             commandTimeout: "Timeout of the command; applies to the transfer itself only if given."),
+        Command.Flag("compress", FlagKind.Bool, "false", "Compress the snapshot with gzip."),
         Command.Flag("write-out", FlagKind.Choice, "simple", "Output format: simple or json; table is like simple.")
             with { Choices = ["simple", "table", "json"] },
     ], RunAsync);
 
     private static async Task<int> RunAsync(CommandCall call)
     {
+        Stream? pipe = call.Words[0] == "-" ? StandardOutput(call.Terminal) : null;
         var progress = new ProgressMeter();
         using var display = new ProgressDisplay(call.Terminal.ErrorStream, progress, TimeProvider.System);
         using var serverLog = ServerLog.ToWriter(display.CreateLineWriter(), LogEventLevel.Information);
@@ -39,7 +43,17 @@ internal static class SaveCommand
             throw new ConfigurationException($"snapshot must be requested to one selected node, not multiple [{string.Join(' ', options.Endpoints)}]", exitCode: 2);
         options = ClientCommand.WithPassword(options, call);
         DateTime? deadline = call.Flags.IsGiven("command-timeout") ? DateTime.UtcNow + options.RequestTimeout : null;
-        var download = new SnapshotDownload(endpoint, options, log) { Progress = progress };
+        var download = new SnapshotDownload(endpoint, options, log)
+        {
+            Progress = progress,
+            Compress = call.Flags.Bool("compress"),
+        };
+        if (pipe is not null)
+        {
+            await download.StreamAsync(bytes => Write(pipe, bytes.Span), deadline).ConfigureAwait(false);
+            progress.End();
+            return 0;
+        }
         await download.SaveAsync(call.Words[0], deadline).ConfigureAwait(false);
         call.Terminal.OutputStream.WriteDataLine(ClientCommand.WantsJson(call)
             ? $"{{\"path\":{JsonText.Quote(call.Words[0])},\"size\":{new FileInfo(call.Words[0]).Length}}}"
@@ -48,5 +62,21 @@ internal static class SaveCommand
             call.Terminal.ErrorStream,
             $"copy it to another machine, and check it there: etcdnet snapshot verify {NextStep.Quote(call.Words[0])}");
         return 0;
+    }
+
+    private static Stream StandardOutput(CommandTerminal terminal)
+    {
+        if (terminal.OutputStream.IsTerminal)
+            throw new IOException("standard output is a terminal; redirect it, or name a file");
+        return terminal.RawOutput is { } output && output != Stream.Null
+            ? output
+            : throw new IOException("standard output is closed");
+    }
+
+    private static void Write(Stream output, ReadOnlySpan<byte> bytes)
+    {
+        output.Write(bytes);
+        if (output is StandardStream { IsBroken: true })
+            throw new IOException("standard output was closed before the snapshot was complete");
     }
 }

@@ -18,6 +18,9 @@ internal static class BackupTargets
             targets.Add(new DirectoryTarget(Path.GetFullPath(options.Directory), FileDisk.Create));
         if (options.S3 is { } bucket)
             targets.Add(new S3Target(bucket, log));
-        return new BackupPlan(member, options.Interval, options.Retention, targets, options.WithLog);
+        return new BackupPlan(member, options.Interval, options.Retention, targets, options.WithLog)
+        {
+            Compress = options.Compress,
+        };
     }
 }

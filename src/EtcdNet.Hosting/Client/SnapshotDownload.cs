@@ -5,6 +5,7 @@ using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Storage.Bolt;
 using EtcdNet.Storage.Disk;
 using EtcdNet.Storage.Progress;
+using Google.Protobuf;
 using Grpc.Core;
 using Serilog;
 
@@ -27,6 +28,21 @@ internal sealed class SnapshotDownload(EtcdUrl endpoint, ClientOptions options, 
     /// <summary>Receives the progress; may be null.</summary>
     public ProgressMeter? Progress { get; init; }
 
+    /// <summary>Whether to compress the snapshot with gzip.</summary>
+    public bool Compress { get; init; }
+
+    /// <summary>Streams the snapshot. If this fails, the output is incomplete and cannot be restored.</summary>
+    /// <param name="write">Writes to the output.</param>
+    /// <param name="deadline">The deadline of the transfer; null for none.</param>
+    /// <exception cref="IOException">The call or the output failed.</exception>
+    /// <exception cref="InvalidDataException">The checksum does not match.</exception>
+    public async Task StreamAsync(Action<ReadOnlyMemory<byte>> write, DateTime? deadline)
+    {
+        using var writer = new VerifiedSnapshotWriter(write, Compress);
+        await FetchAsync(writer.Append, deadline).ConfigureAwait(false);
+        writer.Complete();
+    }
+
     /// <summary>Saves the snapshot. An existing file is replaced only on success.</summary>
     /// <param name="path">The destination file.</param>
     /// <param name="deadline">The deadline of the transfer; null for none.</param>
@@ -44,12 +60,14 @@ internal sealed class SnapshotDownload(EtcdUrl endpoint, ClientOptions options, 
             using (file)
             {
                 log.With(("path", path + UnfinishedSuffix)).Information("created temporary db file");
-                await FetchAsync(file, deadline).ConfigureAwait(false);
+                await WriteAsync(file, deadline).ConfigureAwait(false);
                 Progress?.Begin("syncing the file");
                 file.Sync();
             }
-            using (SnapshotFile saved = SnapshotFile.Open(part))
+            // A compressed snapshot was verified while it was written.
+            if (!Compress)
             {
+                using SnapshotFile saved = SnapshotFile.Open(part);
                 saved.Progress = Progress;
                 saved.VerifyChecksum();
             }
@@ -67,7 +85,19 @@ internal sealed class SnapshotDownload(EtcdUrl endpoint, ClientOptions options, 
         }
     }
 
-    private async Task FetchAsync(IDiskFile file, DateTime? deadline)
+    private Task WriteAsync(IDiskFile file, DateTime? deadline)
+    {
+        long offset = 0;
+        return Compress ? StreamAsync(Append, deadline) : FetchAsync(chunk => Append(chunk.Memory), deadline);
+
+        void Append(ReadOnlyMemory<byte> bytes)
+        {
+            file.Write(offset, bytes.Span);
+            offset += bytes.Length;
+        }
+    }
+
+    private async Task FetchAsync(Action<ByteString> write, DateTime? deadline)
     {
         long started = Stopwatch.GetTimestamp();
         (long bytes, string version) = (0, "");
@@ -83,7 +113,7 @@ internal sealed class SnapshotDownload(EtcdUrl endpoint, ClientOptions options, 
                 // The remaining bytes do not include the checksum that follows the database.
                 if (bytes == 0)
                     Progress?.Begin("downloading", piece.Blob.Length + (long)piece.RemainingBytes + ChecksumBytes);
-                file.Write(bytes, piece.Blob.Span);
+                write(piece.Blob);
                 bytes += piece.Blob.Length;
                 Progress?.Report(bytes);
                 if (piece.Version.Length > 0)

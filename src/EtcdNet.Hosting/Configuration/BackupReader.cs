@@ -18,6 +18,7 @@ internal static class BackupReader
         Interval = values.Duration("backup-interval"),
         Retention = Retention(values.Text("backup-retention")),
         WithLog = values.Bool("backup-log"),
+        Compress = values.Text("backup-compression") == "gzip",
         Directory = values.Text("backup-dir"),
         S3 = Bucket(values),
     };
@@ -53,16 +54,28 @@ internal static class BackupReader
 
     private static S3Options? Bucket(FlagValues values)
     {
-        string place = values.Text("backup-s3-bucket");
+        string encryption = values.Text("backup-s3-sse"), key = values.Text("backup-s3-sse-kms-key-id");
+        if (key.Length > 0 && encryption != "aws:kms")
+            throw new ConfigurationException("--backup-s3-sse-kms-key-id requires --backup-s3-sse aws:kms");
+        S3Options? bucket =
+            Bucket(values.Text("backup-s3-bucket"), values.Text("backup-s3-endpoint"), values.Text("backup-s3-region"));
+        if (bucket is null && encryption.Length > 0)
+            throw new ConfigurationException("--backup-s3-sse requires --backup-s3-bucket");
+        return bucket is null ? null : bucket with { Encryption = encryption, KmsKeyId = key };
+    }
+
+    /// <summary>Parses BUCKET/PREFIX, with or without <c>s3://</c>. Returns null if it is empty.</summary>
+    /// <exception cref="ConfigurationException">The endpoint is invalid.</exception>
+    public static S3Options? Bucket(string place, string endpoint, string region)
+    {
         if (place.StartsWith("s3://", StringComparison.OrdinalIgnoreCase))
             place = place["s3://".Length..];
         if (place.Length == 0)
             return null;
-        string endpoint = values.Text("backup-s3-endpoint");
         if (endpoint.Length > 0 && !(Uri.TryCreate(endpoint, UriKind.Absolute, out Uri? url) && url.Scheme is "http" or "https"))
             throw new ConfigurationException($"--backup-s3-endpoint must be a URL like https://minio.example.com:9000 (set to \"{endpoint}\")");
         string[] parts = place.Split('/', 2);
         string prefix = parts.Length < 2 ? "" : parts[1].TrimEnd('/');
-        return new S3Options(parts[0], prefix.Length == 0 ? "" : prefix + "/", endpoint, values.Text("backup-s3-region"));
+        return new S3Options(parts[0], prefix.Length == 0 ? "" : prefix + "/", endpoint, region);
     }
 }

@@ -14,6 +14,9 @@ namespace EtcdNet.Server.Backups;
 /// <param name="After">The sequence number of the newest backup that had started when the file was written.</param>
 public sealed partial record ArchiveFileName(BackupName Chain, ulong First, ulong Last, DateTimeOffset Time, long After)
 {
+    /// <summary>A time, on the member's clock, before which all entries in the file were applied.</summary>
+    public DateTimeOffset WrittenBy => Time.AddSeconds(1);
+
     /// <summary>Parses a file name. Returns null if the file is not an archived log file.</summary>
     public static ArchiveFileName? Parse(string fileName)
     {
@@ -34,7 +37,7 @@ public sealed partial record ArchiveFileName(BackupName Chain, ulong First, ulon
     public static IReadOnlyList<ArchiveFileName> Behind(BackupName backup, IEnumerable<string> files)
     {
         ArchiveFileName[] pieces = [.. new BackupOwner(backup.Member, backup.Cluster).SegmentsIn(files).Where(piece => piece.Chain.Sequence <= backup.Sequence)];
-        ArchiveFileName? chosen = pieces.LastOrDefault(piece => piece.Chain == backup)
+        ArchiveFileName? chosen = pieces.LastOrDefault(piece => piece.Chain == backup.AsChain())
             ?? pieces.LastOrDefault(piece => piece.IsOf(backup, index: 0) && piece.Chain.Time <= backup.Time)
             ?? pieces.LastOrDefault();
         return [.. pieces.Where(piece => piece.Chain == chosen!.Chain)];

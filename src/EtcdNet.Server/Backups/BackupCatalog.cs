@@ -171,14 +171,14 @@ internal sealed class BackupCatalog(BackupOwner owner, IBackupTarget target, Tim
         {
             if (backup != LastSaved && IsUnknownToLog(backup))
                 throw new IOException($"the archived log cannot continue {backup}, which an earlier listing lacked");
-            long bytes = await BackupVerifier.VerifyAsync(target, backup.ToString(), default, cancellation)
-                .ConfigureAwait(false);
+            (long stored, long bytes) = await BackupVerifier
+                .VerifyAsync(target, backup.ToString(), default, cancellation).ConfigureAwait(false);
             // A backup is a database, whose size is a multiple of 512 bytes, followed by a SHA-256. The size check
             // rejects other files that end in a valid checksum.
             if (bytes % 512 != SHA256.HashSizeInBytes)
                 throw new IOException($"{backup} was read back with {bytes} bytes, which is not the size of a backup");
             _backups[backup] = State.Verified;
-            return bytes;
+            return stored;
         }
         catch (Exception error) when (!cancellation.IsCancellationRequested)
         {

@@ -49,14 +49,17 @@ public sealed class BackupListing
         };
         try
         {
-            IReadOnlyList<BackupName> backups = schedule.Owner.BackupsIn(
-                await ListAsync(index).WaitAsync(ListTimeout, _time, cancellation).ConfigureAwait(false));
+            IReadOnlyList<string> files =
+                await ListAsync(index).WaitAsync(ListTimeout, _time, cancellation).ConfigureAwait(false);
+            IReadOnlyList<BackupName> backups = schedule.Owner.BackupsIn(files);
+            AddRanges(destination, schedule.Owner, files);
             for (int i = backups.Count - 1; i >= 0 && destination.Files.Count < FilesMax; i--)
             {
                 BackupName backup = backups[i];
                 destination.Files.Add(new BackupFile
                 {
                     Name = backup.ToString(), Time = backup.Time.ToUnixTimeSeconds(), Revision = backup.Revision,
+                    Compressed = backup.IsCompressed,
                 });
             }
         }
@@ -69,6 +72,18 @@ public sealed class BackupListing
                 destination.Error = reason;
         }
         return destination;
+    }
+
+    private static void AddRanges(BackupDestination destination, BackupOwner owner, IReadOnlyList<string> files)
+    {
+        string prefix = BackupName.Clean(owner.Member) + "_", cluster = $"{owner.Cluster:x}";
+        string[] own = [.. files.Where(file => file.StartsWith(prefix, StringComparison.Ordinal))];
+        foreach (BackupRange range in BackupRanges.In(own).Reverse())
+        {
+            range.Backups.Clear();
+            if (range.ClusterId == cluster && range.LogFiles > 0 && destination.Ranges.Count < FilesMax)
+                destination.Ranges.Add(range);
+        }
     }
 
     private Task<IReadOnlyList<string>> ListAsync(int index)

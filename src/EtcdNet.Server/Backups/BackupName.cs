@@ -3,7 +3,7 @@ using System.Text.RegularExpressions;
 
 namespace EtcdNet.Server.Backups;
 
-/// <summary>The file name of a backup: <c>MEMBER_20261220T031500Z_CLUSTER-SEQUENCE_REVISION.db</c>.</summary>
+/// <summary>The file name of a backup: <c>MEMBER_20261220T031500Z_CLUSTER-SEQUENCE_REVISION.db[.gz]</c>.</summary>
 /// <param name="Member">The member name, with characters that are unsafe in file names replaced.</param>
 /// <param name="Time">The start time, in whole seconds. Clocks can change, so it does not define the order.</param>
 /// <param name="Cluster">The cluster ID.</param>
@@ -12,10 +12,19 @@ namespace EtcdNet.Server.Backups;
 public sealed partial record BackupName(string Member, DateTimeOffset Time, ulong Cluster, long Sequence, long Revision)
 {
     private const string TimeFormat = "yyyyMMdd'T'HHmmss'Z'";
+    private const string GzipSuffix = ".gz";
+
+    /// <summary>Whether the file is compressed with gzip.</summary>
+    public bool IsCompressed { get; init; }
+
+    /// <summary>The longest that a backup's state is captured after its <see cref="Time"/>.</summary>
+    internal static TimeSpan CaptureDelayMax => TimeSpan.FromMinutes(1);
 
     /// <summary>Parses a file name. Returns null if the file is not a backup.</summary>
     public static BackupName? Parse(string fileName)
     {
+        if (fileName.EndsWith(".db" + GzipSuffix, StringComparison.Ordinal))
+            return Parse(fileName[..^GzipSuffix.Length]) is { } plain ? plain with { IsCompressed = true } : null;
         Match match = Pattern().Match(fileName);
         return match.Success && TryParseTime(match.Groups["time"].ValueSpan, out DateTimeOffset time)
             && TryParseNumber(match.Groups["sequence"], out long sequence) && TryParseNumber(match.Groups["revision"], out long revision)
@@ -30,7 +39,12 @@ public sealed partial record BackupName(string Member, DateTimeOffset Time, ulon
     public static BackupName? OfFile(string fileName) => Parse(fileName) ?? ArchiveFileName.Parse(fileName)?.Chain;
 
     /// <summary>Formats the file name.</summary>
-    public override string ToString() => string.Create(CultureInfo.InvariantCulture, $"{Member}_{Format(Time)}_{Cluster:x}-{Sequence}_{Revision}.db");
+    public override string ToString() => string.Create(
+        CultureInfo.InvariantCulture,
+        $"{Member}_{Format(Time)}_{Cluster:x}-{Sequence}_{Revision}.db{(IsCompressed ? GzipSuffix : "")}");
+
+    /// <summary>Returns the name by which log files refer to the backup. It does not depend on compression.</summary>
+    internal BackupName AsChain() => IsCompressed ? this with { IsCompressed = false } : this;
 
     /// <summary>Returns whether the backup belongs to a member with the given name.</summary>
     internal bool IsOf(string member) => Member == Clean(member);

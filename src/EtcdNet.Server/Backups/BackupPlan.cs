@@ -10,6 +10,9 @@ public sealed record BackupPlan(
     string Member, TimeSpan Interval, BackupRetention Retention, IReadOnlyList<IBackupTarget> Targets,
     bool WithLog = false)
 {
+    /// <summary>Whether new backups are compressed with gzip. Log files never are.</summary>
+    public bool Compress { get; init; }
+
     /// <summary>How often the log is archived. Writes of this period can be lost if only the backups survive.</summary>
     internal TimeSpan LogInterval { get; init; } = TimeSpan.FromSeconds(10);
 

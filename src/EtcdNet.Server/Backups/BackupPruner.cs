@@ -19,6 +19,8 @@ internal sealed class BackupPruner(
     // failures, because a destination that forbids all deletions may have many files.
     private const int FailuresMax = 10;
 
+    private readonly HashSet<BackupName> _foreign = [];
+
     /// <summary>Prunes after a backup was saved and verified.</summary>
     public async Task AfterSuccessAsync(BackupName saved, CancellationToken cancellation)
     {
@@ -76,6 +78,8 @@ internal sealed class BackupPruner(
         {
             try
             {
+                if (file is BackupName backup && await IsForeignAsync(backup, cancellation).ConfigureAwait(false))
+                    continue;
                 await target.DeleteAsync($"{file}", cancellation).ConfigureAwait(false);
                 deleted++;
                 if (file is BackupName)
@@ -88,6 +92,22 @@ internal sealed class BackupPruner(
             }
         }
         return deleted;
+    }
+
+    /// <summary>Returns whether an operator compressed the backup, probably to keep it beyond its retention.</summary>
+    private async Task<bool> IsForeignAsync(BackupName backup, CancellationToken cancellation)
+    {
+        const int HeadBytes = 64;
+        if (!backup.IsCompressed || _foreign.Contains(backup))
+            return backup.IsCompressed;
+        var file = new ChunkStream(target, backup.ToString(), cancellation);
+        await using (file.ConfigureAwait(false))
+        {
+            byte[] head = new byte[HeadBytes];
+            int read = await file.ReadAtLeastAsync(head, HeadBytes, throwOnEndOfStream: false, cancellation)
+                .ConfigureAwait(false);
+            return GzipEncoder.IsForeign(head.AsSpan(0, read)) && _foreign.Add(backup);
+        }
     }
 
     private IEnumerable<ArchiveFileName> UnneededLogFiles()

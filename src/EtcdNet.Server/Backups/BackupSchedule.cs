@@ -13,6 +13,7 @@ internal sealed class BackupSchedule
     private static readonly Task s_never = new TaskCompletionSource().Task;
 
     private readonly TimeSpan _interval;
+    private readonly bool _compress;
     private readonly BackupOwner _owner;
     private readonly TimeProvider _time;
     private readonly ILogger _log;
@@ -31,6 +32,7 @@ internal sealed class BackupSchedule
         BackupPlan plan, BackupOwner owner, IBackupTarget target, LogArchive? archive, TimeProvider time, ILogger log)
     {
         (_interval, _owner, Target, Archive, _time) = (plan.Interval, owner, target, archive, time);
+        _compress = plan.Compress;
         _log = log.ForContext<BackupSchedule>().ForContext("target", target.Location);
         _catalog = new BackupCatalog(owner, target, time, _log);
         _pruner = new BackupPruner(plan.Retention, owner, target, _catalog, archive, time, _log);
@@ -193,9 +195,9 @@ internal sealed class BackupSchedule
         {
             await snapshots.SendAsync(state =>
             {
-                name = _owner.NewName(began, state.History.Revision, sequence);
+                name = NewName(began, state.History.Revision, sequence);
                 Archive?.Begin(name, new Raft.EntryId(state.AppliedTerm, state.AppliedIndex));
-                return writer = new BackupWriter(Target, name.ToString());
+                return writer = new BackupWriter(Target, name);
             }, cancellation).ConfigureAwait(false);
             if (Archive is not null)
                 await Archive.TryWriteFirstFileAsync(cancellation).ConfigureAwait(false);
@@ -219,6 +221,17 @@ internal sealed class BackupSchedule
             .ForContext("took", took).Information("saved and verified a backup");
         Finished(new BackupResult(Target, _time.GetUtcNow(), name.Revision, writer.Bytes, took, Error: null));
         return name;
+    }
+
+    /// <summary>
+    /// Names a backup whose state was just pinned. If pinning was slow, the time is advanced, because a restore to a
+    /// time relies on <see cref="BackupName.CaptureDelayMax"/>. One second is lost when the time is rounded down.
+    /// </summary>
+    private BackupName NewName(DateTimeOffset began, long revision, long sequence)
+    {
+        DateTimeOffset earliest = _time.GetUtcNow().AddSeconds(1) - BackupName.CaptureDelayMax;
+        return _owner.NewName(began > earliest ? began : earliest, revision, sequence)
+            with { IsCompressed = _compress };
     }
 
     private async Task CommitAsync(BackupName name, BackupWriter writer, CancellationToken cancellation)

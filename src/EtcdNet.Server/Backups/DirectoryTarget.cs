@@ -95,15 +95,25 @@ public sealed class DirectoryTarget(string directory, Func<IDisk> newDisk) : IBa
         // Remove partial files that a killed process left.
         foreach (string unfinished in disk.List(directory).Where(file => IsUnfinished(file, name)))
             disk.Delete(Path.Combine(directory, unfinished));
+        // The size of a compressed backup is unknown, so its space is checked while it grows.
+        bool isCompressed = BackupName.Parse(name) is { IsCompressed: true };
+        if (!isCompressed)
+            RequireSpace(disk, bytes, "bytes");
+        Action<long>? beforeWrite = isCompressed ? more => RequireSpace(disk, more, "more bytes") : null;
+        return new PartFile(disk, newDisk, Path.Combine(directory, name), beforeWrite);
+    }
+
+    private void RequireSpace(IDisk disk, long bytes, string unit)
+    {
         // Leave 125% of the member's disk reserve free, so that a backup does not bring the member close to NOSPACE.
         long reserved = _reserves().Where(reserve => SharesVolume(disk, reserve.Directory))
             .Select(static reserve => reserve.Bytes + (reserve.Bytes / 4)).DefaultIfEmpty().Max();
         long free = disk.FreeBytes(directory);
         if (free - reserved >= bytes)
-            return new PartFile(disk, newDisk, Path.Combine(directory, name));
+            return;
         string shared = reserved == 0 ? "" : $", {reserved} of them reserved for the member's data on the same volume";
         throw new DestinationFullException(
-            $"not enough space in {directory}: the file needs {bytes} bytes and {free} are free{shared}; "
+            $"not enough space in {directory}: the file needs {bytes} {unit} and {free} are free{shared}; "
             + "add space or lower --backup-retention");
     }
 
@@ -124,11 +134,13 @@ public sealed class DirectoryTarget(string directory, Func<IDisk> newDisk) : IBa
     /// files may still be in use.
     /// </summary>
     private static bool IsUnfinished(string file, string name) =>
-        file.EndsWith(Path.GetExtension(name) + UnfinishedSuffix, StringComparison.Ordinal)
+        file.EndsWith(UnfinishedSuffix, StringComparison.Ordinal)
+        && (BackupName.Parse(file[..^UnfinishedSuffix.Length]) is null) == (BackupName.Parse(name) is null)
         && BackupName.OfFile(file[..^UnfinishedSuffix.Length]) is { } unfinished && BackupName.OfFile(name) is { } next
         && unfinished.Member == next.Member && unfinished.Cluster == next.Cluster;
 
-    private sealed class PartFile(IDisk disk, Func<IDisk> newDisk, string path) : IBackupFile
+    private sealed class PartFile(IDisk disk, Func<IDisk> newDisk, string path, Action<long>? requireSpace)
+        : IBackupFile
     {
         // Sync often, so that WAL fsyncs on the same disk never wait long.
         private const long BytesPerSync = 8 << 20;
@@ -136,10 +148,17 @@ public sealed class DirectoryTarget(string directory, Func<IDisk> newDisk) : IBa
         private readonly IDiskFile _file = disk.Open(path + UnfinishedSuffix, DiskOpenMode.Create);
         private long _length;
         private long _synced;
+        private long _allowed;
         private bool _isComplete;
 
         public Task WriteAsync(ReadOnlyMemory<byte> bytes, CancellationToken cancellation) => Run(() =>
         {
+            if (requireSpace is not null && _length + bytes.Length > _allowed)
+            {
+                long step = Math.Max(bytes.Length, PieceBytes);
+                requireSpace(step);
+                _allowed = _length + step;
+            }
             _file.Write(_length, bytes.Span);
             _length += bytes.Length;
             if (_length - _synced >= BytesPerSync)

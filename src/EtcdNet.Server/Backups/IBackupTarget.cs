@@ -15,7 +15,8 @@ public interface IBackupTarget : IDisposable
     Task<IReadOnlyList<string>> ListAsync(CancellationToken cancellation);
 
     /// <summary>
-    /// Creates a file of the given size. The file is not visible under its name until it is complete.
+    /// Creates a file of the given size. The file is not visible under its name until it is complete. For a compressed
+    /// backup, <c>bytes</c> is the size before compression.
     /// </summary>
     Task<IBackupFile> CreateAsync(string name, long bytes, CancellationToken cancellation);
 

@@ -145,7 +145,7 @@ internal sealed class LogArchive : IDisposable
             NotBefore(backup.Time);
             EndChainIfEntriesAreGone();
             if (_isResumed && _chain is null)
-                MoveTo(ArchiveChain.StartAt(backup, last));
+                MoveTo(ArchiveChain.StartAt(backup.AsChain(), last));
         }
     }
 

@@ -15,29 +15,41 @@ namespace EtcdNet.Server.Backups;
 /// <param name="progress">Receives the size of each replayed entry; may be null.</param>
 internal sealed class LogReplay(StateMachine.StateMachine machine, ProgressMeter? progress = null)
 {
-    /// <summary>Advances the state of a backup to a later revision.</summary>
-    /// <param name="file">The backup, with its original name and in the same directory as its log files.</param>
+    /// <summary>Loads the state of a backup, lets <c>advance</c> apply entries to it, and returns the result.</summary>
     /// <param name="state">The backup's state other than the keys.</param>
     /// <param name="newest">The latest revision of the backup's keys.</param>
     /// <param name="backend">Holds the backup's keys and receives the replayed writes.</param>
-    /// <param name="revision">The target revision.</param>
     /// <param name="leaseTtlMin">
     /// The minimum lease TTL. etcd and earlier releases log the requested TTL instead of the granted one.
     /// </param>
     /// <param name="progress">Receives the progress; may be null.</param>
+    /// <param name="advance">Replays the log.</param>
+    public static (EtcdState State, long Newest) Run(
+        EtcdState state, long newest, FasterBackend backend, long leaseTtlMin, ProgressMeter? progress,
+        Action<StateMachine.StateMachine> advance)
+    {
+        var machine = new StateMachine.StateMachine(backend, leaseTtlMin, maxLearners: int.MaxValue);
+        var records = new MeteredRecords(backend, backend.AppendedBytes, progress);
+        machine.Import(state.ToImage(newest, state.Index, state.Term), records);
+        progress?.Begin("replaying the archive");
+        advance(machine);
+        StateImage image = machine.Capture();
+        SmallState small = SmallState.Parser.ParseFrom(image.SmallState.Span);
+        var result = new EtcdState(
+            image.AppliedIndex, image.AppliedTerm, state.StorageVersion, image.FinishedCompactRevision, small);
+        return (result, image.Revision);
+    }
+
+    /// <summary>Advances the state of a backup file to a later revision.</summary>
+    /// <param name="file">The backup, with its original name and in the same directory as its log files.</param>
+    /// <param name="revision">The target revision.</param>
     /// <exception cref="InvalidDataException">The log does not reach from the backup to the revision.</exception>
-    public static (EtcdState State, long Newest) ReplayTo(
-        string file, EtcdState state, long newest, FasterBackend backend, long revision, long leaseTtlMin,
-        ProgressMeter? progress = null)
+    public void ReplayTo(string file, long revision)
     {
         BackupName backup = BackupName.Parse(Path.GetFileName(file))
             ?? throw new InvalidDataException(
                 "--to-revision requires a backup with its original name (MEMBER_TIME_CLUSTER-NUMBER_REVISION.db) "
                 + $"and its *.log files in the same directory; got {Path.GetFileName(file)}");
-        var machine = new StateMachine.StateMachine(backend, leaseTtlMin, maxLearners: int.MaxValue);
-        var records = new MeteredRecords(backend, backend.AppendedBytes, progress);
-        machine.Import(state.ToImage(newest, state.Index, state.Term), records);
-        progress?.Begin("replaying the archive");
         if (machine.Store.CurrentRevision > revision)
         {
             throw new InvalidDataException(
@@ -45,15 +57,12 @@ internal sealed class LogReplay(StateMachine.StateMachine machine, ProgressMeter
                 + $"revision {revision}");
         }
         if (machine.Store.CurrentRevision < revision
-            && !new LogReplay(machine, progress)
-                .TryReach(revision, EntriesAfter(file, backup, machine.ConsistentIndex)))
+            && !TryReach(revision, EntriesAfter(file, backup, machine.ConsistentIndex)))
         {
             throw new InvalidDataException(
                 $"the archived log ends at revision {machine.Store.CurrentRevision}, "
                 + $"before revision {revision}");
         }
-        StateImage image = machine.Capture();
-        return (new EtcdState(image.AppliedIndex, image.AppliedTerm, state.StorageVersion, image.FinishedCompactRevision, SmallState.Parser.ParseFrom(image.SmallState.Span)), image.Revision);
     }
 
     /// <summary>The archived entries that continue a backup, read lazily from the files in its directory.</summary>
@@ -67,7 +76,7 @@ internal sealed class LogReplay(StateMachine.StateMachine machine, ProgressMeter
         string[] files = [.. Directory.EnumerateFiles(directory, "*.log").Select(static log => Path.GetFileName(log))];
         IReadOnlyList<ArchiveFileName> pieces = ArchiveFileName.Behind(backup, files);
         RejectForeignLog(backup, index, pieces, files);
-        return Read(directory, pieces, index);
+        return Read(pieces, index, piece => ReadFile(Path.Combine(directory, piece.ToString())));
     }
 
     /// <summary>
@@ -130,11 +139,24 @@ internal sealed class LogReplay(StateMachine.StateMachine machine, ProgressMeter
         }
     }
 
+    private static IReadOnlyList<Entry> ReadFile(string path)
+    {
+        try
+        {
+            return LogArchiveSegment.Read(File.ReadAllBytes(path));
+        }
+        catch (InvalidDataException error)
+        {
+            throw new InvalidDataException($"{path}: {error.Message}", error);
+        }
+    }
+
     /// <summary>
     /// Reads the files that can have entries from an index on. Files overlap after an interrupted write, so a damaged
     /// file is an error only if no other file has its entries.
     /// </summary>
-    private static IEnumerable<Entry> Read(string directory, IReadOnlyList<ArchiveFileName> pieces, ulong index)
+    public static IEnumerable<Entry> Read(
+        IReadOnlyList<ArchiveFileName> pieces, ulong index, Func<ArchiveFileName, IReadOnlyList<Entry>> readFile)
     {
         (ulong Last, InvalidDataException? Error) damaged = default;
         ulong last = index;
@@ -143,17 +165,16 @@ internal sealed class LogReplay(StateMachine.StateMachine machine, ProgressMeter
         {
             if (piece.First > last + 1 && damaged.Last > last)
                 break;
-            string path = Path.Combine(directory, piece.ToString());
             IReadOnlyList<Entry> entries = [];
             try
             {
-                entries = LogArchiveSegment.Read(File.ReadAllBytes(path));
+                entries = readFile(piece);
                 last = Math.Max(last, piece.Last);
             }
             catch (InvalidDataException error)
             {
                 if (piece.Last > damaged.Last)
-                    damaged = (piece.Last, new InvalidDataException($"{path}: {error.Message}", error));
+                    damaged = (piece.Last, error);
             }
             foreach (Entry entry in entries)
                 yield return entry;

@@ -36,6 +36,18 @@ public static class SnapshotRestore
         // Put temporary files on the data directory's volume, which must have space for the data anyway. /tmp is often
         // small or read-only.
         using SnapshotFile file = SnapshotInput.Open(plan.File, NearestExisting(plan.DataDirectory), plan.Progress);
+        if (plan.ToRevision <= 0)
+            return Run(plan, file, advance: null);
+        // The archived log files are found by the name that the backup had before it was compressed.
+        string backup = Path.GetExtension(plan.File) is ".gz" or ".zip"
+            ? Path.ChangeExtension(plan.File, null)
+            : plan.File;
+        return Run(plan, file, machine => new LogReplay(machine, plan.Progress).ReplayTo(backup, plan.ToRevision));
+    }
+
+    /// <summary>Restores an open snapshot. <c>advance</c>, if given, replays log entries on its state.</summary>
+    internal static RestoredMember Run(RestorePlan plan, SnapshotFile file, Action<StateMachine.StateMachine>? advance)
+    {
         // Open the database first, so that a truncated file is reported as truncated and not as missing its checksum.
         _ = file.OpenDatabase();
         if (!plan.SkipHashCheck && file.IsPlainDatabase)
@@ -59,12 +71,15 @@ public static class SnapshotRestore
             Wal = new WalOptions { SegmentBytes = options.LogSegmentBytes },
             Progress = plan.Progress,
         };
-        StateImage image = Make(made, files, identity, backend => Fill(backend, file, plan, members, last, options.LeaseTtlMin), members[0].Id);
+        StateImage image = Make(
+            made, files, identity, backend => Fill(backend, file, plan, members, last, options.LeaseTtlMin, advance),
+            members[0].Id);
         made.Complete();
         return new RestoredMember(identity.MemberId, identity.ClusterId, image.Revision, image.RecordCount);
     }
 
-    private static string NearestExisting(string path)
+    /// <summary>Returns the path if it is a directory, or else its nearest existing ancestor.</summary>
+    internal static string NearestExisting(string path)
     {
         string directory = Path.GetFullPath(path);
         while (!Directory.Exists(directory))
@@ -86,21 +101,16 @@ public static class SnapshotRestore
         }
     }
 
-    private static StateImage Fill(FasterBackend backend, SnapshotFile file, RestorePlan plan, Member[] members, EntryId last, long leaseTtlMin)
+    private static StateImage Fill(
+        FasterBackend backend, SnapshotFile file, RestorePlan plan, Member[] members, EntryId last, long leaseTtlMin,
+        Action<StateMachine.StateMachine>? advance)
     {
         var reader = new EtcdDatabaseReader(file.BeginPass("copying the keys"));
         EtcdState state = reader.ReadBackupState();
         state.RejectNewerSchema();
         long newest = reader.CopyKeys(backend);
-        if (plan.ToRevision > 0)
-        {
-            // The archived log files are found by the name that the backup had before it was compressed.
-            string backup = Path.GetExtension(plan.File) is ".gz" or ".zip"
-                ? Path.ChangeExtension(plan.File, null)
-                : plan.File;
-            (state, newest) =
-                LogReplay.ReplayTo(backup, state, newest, backend, plan.ToRevision, leaseTtlMin, plan.Progress);
-        }
+        if (advance is not null)
+            (state, newest) = LogReplay.Run(state, newest, backend, leaseTtlMin, plan.Progress, advance);
         ResetMembership(state.Small, members);
         if (state.Small.V2 is not { Unknown: false })
             state.Small.V2 = V2Backup.Empty();

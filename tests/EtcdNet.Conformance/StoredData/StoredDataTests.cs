@@ -124,6 +124,20 @@ public sealed class StoredDataTests
             "snapshot", "restore", file, "--to-revision", revision, "--data-dir", directory.At("restored"));
     }
 
+    [Fact]
+    public async Task A_backup_directory_of_a_released_version_can_be_listed_and_restored()
+    {
+        if (!ServerTarget.UnderTest.IsEtcdNet)
+            return;
+        using var directory = new TempDirectory();
+        await UnpackAsync("backups-a089ec9", directory.Path);
+        string list = await Commands.EtcdNetCommand.SucceedAsync("snapshot", "list", directory.At("backups"));
+        Assert.Matches(@"cdf818194e3a8c32 +1 +old +1-10\+ +2026-12-26T18:18:50Z +2026-12-26T18:19:00Z +2 +2\n$", list);
+        string output = await Commands.EtcdNetCommand.SucceedAsync(
+            "snapshot", "restore", directory.At("backups"), "--data-dir", directory.At("restored"));
+        Assert.Contains("--to-revision 13 --to-index 16", output, StringComparison.Ordinal);
+    }
+
     private static async Task UnpackAsync(string fixture, string target)
     {
         await using var file = File.OpenRead(Path.Combine(Folder, fixture + ".tgz"));

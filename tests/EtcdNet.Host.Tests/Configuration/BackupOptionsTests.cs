@@ -24,6 +24,8 @@ public sealed class BackupOptionsTests
     [InlineData("--backup-interval must be at least 1s (set to 5ms)", "--backup-interval", "5ms", "--backup-dir", "b")]
     [InlineData("--backup-retention must be a number of backups or a duration like 168h (set to \\\"a week\\\")", "--backup-retention", "a week")]
     [InlineData("--backup-s3-endpoint must be a URL like https://minio.example.com:9000 (set to \\\"minio:9000\\\")", "--backup-s3-bucket", "b", "--backup-s3-endpoint", "minio:9000")]
+    [InlineData("--backup-s3-sse requires --backup-s3-bucket", "--backup-s3-sse", "AES256")]
+    [InlineData("--backup-s3-sse-kms-key-id requires --backup-s3-sse aws:kms", "--backup-s3-sse-kms-key-id", "k")]
     public void What_cannot_work_is_refused(string message, params string[] args)
     {
         Starter start = Run(args);

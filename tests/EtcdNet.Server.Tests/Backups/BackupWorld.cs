@@ -37,6 +37,9 @@ internal sealed class BackupWorld : IAsyncDisposable
 
     public bool WithLog { get; init; }
 
+    /// <summary>Applies from the next start.</summary>
+    public bool Compress { get; set; }
+
     public ManualTimeProvider Time { get; init; } = new();
 
     public StateMachine.StateMachine Machine { get; } = new(new MemoryBackend(), minLeaseTtl: 2);
@@ -72,7 +75,7 @@ internal sealed class BackupWorld : IAsyncDisposable
                 Copied = _ => CopiedRevision = Revision,
             };
         }
-        var plan = new BackupPlan("m", Hour, Retention, [Target], WithLog);
+        var plan = new BackupPlan("m", Hour, Retention, [Target], WithLog) { Compress = Compress };
         var schedule = new BackupSchedule(plan, Owner, Target, Archive, Time, Log.Logger)
         {
             Finished = Results.Enqueue,

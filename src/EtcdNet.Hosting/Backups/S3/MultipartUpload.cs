@@ -34,7 +34,7 @@ internal sealed class MultipartUpload : IBackupFile
         _buffer = ArrayPool<byte>.Shared.Rent(_partBytes);
     }
 
-    /// <summary>Starts the upload of a file of the given size.</summary>
+    /// <summary>Starts the upload of a file of at most about the given size.</summary>
     public static async Task<MultipartUpload> StartAsync(
         S3Connection connection, StaleUploads stale, string key, long bytes, CancellationToken cancellation)
     {
@@ -43,7 +43,7 @@ internal sealed class MultipartUpload : IBackupFile
         {
             InitiateMultipartUploadResponse started = await connection.RunAsync(
                 "write",
-                (client, token) => client.InitiateMultipartUploadAsync(connection.Bucket, key, token),
+                (client, token) => client.InitiateMultipartUploadAsync(connection.NewUploadRequest(key), token),
                 cancellation).ConfigureAwait(false);
             return string.IsNullOrEmpty(started.UploadId)
                 ? throw connection.Failure("write", new IOException("the store does not support multipart uploads"))

@@ -1,6 +1,7 @@
 using Amazon;
 using Amazon.Runtime;
 using Amazon.S3;
+using Amazon.S3.Model;
 using EtcdNet.Hosting.Configuration.Options;
 using EtcdNet.Server.Backups;
 
@@ -62,6 +63,17 @@ internal sealed class S3Connection(S3Options options, AwsCredentialSource creden
         if (config.MaxErrorRetry < 0)
             config.MaxErrorRetry = DefaultRetries;
         return config;
+    }
+
+    /// <summary>Builds the request that starts an upload. Its encryption settings apply to all parts.</summary>
+    public InitiateMultipartUploadRequest NewUploadRequest(string key)
+    {
+        var request = new InitiateMultipartUploadRequest { BucketName = Bucket, Key = key };
+        if (options.Encryption.Length > 0)
+            request.ServerSideEncryptionMethod = ServerSideEncryptionMethod.FindValue(options.Encryption);
+        if (options.KmsKeyId.Length > 0)
+            request.ServerSideEncryptionKeyManagementServiceKeyId = options.KmsKeyId;
+        return request;
     }
 
     /// <summary>Sends a request.</summary>

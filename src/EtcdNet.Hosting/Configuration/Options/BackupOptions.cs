@@ -14,6 +14,9 @@ public sealed record BackupOptions
     /// <summary>Whether the WAL is also copied to the backup destinations (the log archive).</summary>
     public bool WithLog { get; init; }
 
+    /// <summary>Whether backups are compressed with gzip.</summary>
+    public bool Compress { get; init; }
+
     /// <summary>The backup directory; empty for none.</summary>
     public string Directory { get; init; } = "";
 
@@ -26,4 +29,11 @@ public sealed record BackupOptions
 /// <param name="Prefix">The prefix of all keys; may be empty.</param>
 /// <param name="Endpoint">The URL of the store; empty for Amazon S3.</param>
 /// <param name="Region">The region; empty to take it from the environment or the AWS profile.</param>
-public sealed record S3Options(string Bucket, string Prefix, string Endpoint, string Region);
+public sealed record S3Options(string Bucket, string Prefix, string Endpoint, string Region)
+{
+    /// <summary>The server-side encryption to request, AES256 or aws:kms; empty for the bucket's default.</summary>
+    public string Encryption { get; init; } = "";
+
+    /// <summary>The KMS key for aws:kms; empty for the default key.</summary>
+    public string KmsKeyId { get; init; } = "";
+}

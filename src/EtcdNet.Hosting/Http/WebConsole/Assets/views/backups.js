@@ -7,6 +7,7 @@ import { badge, card, command, muted, pageHeader, stat, table } from '../ui/widg
 
 const POLL_MS = 15_000;
 const TIMEOUT_MS = 30_000;
+const RANGES_MAX = 5;
 
 function notConfigured() {
   const flag = name => h('code', null, name);
@@ -18,14 +19,24 @@ function notConfigured() {
     command('--backup-interval 1h --backup-dir /var/backups/etcdnet')));
 }
 
-function destination({ location, last_success, error, files = [] }) {
+/** Describes a period that the archived log can restore, and the gap after it. */
+function range({ first_revision = 0, first_time = 0, last_time = 0, gap }) {
+  const text = `Restorable from ${dateTime(first_time)} (revision ${first_revision}) to ${dateTime(last_time)}.`;
+  return notice(gap ? 'warning' : 'info', text, gap ? `A gap follows: ${gap}.` : '');
+}
+
+function destination({ location, last_success, error, files = [], ranges = [] }) {
   const state = error ? badge('Failing', 'error') : last_success ? badge('OK', 'ok') : badge('Waiting');
   return card(location, [last_success && muted(`Last success ${age(last_success)}`), state],
     error && notice('error', 'The last attempt failed:', error),
+    ranges.slice(0, RANGES_MAX).map(range),
     files.length
       ? table(`Backups in ${location}`, ['File', 'Created', 'Age', '>Revision'], files.map(file => ({
         key: file.name,
-        cells: [h('code', null, file.name), dateTime(file.time ?? 0), muted(age(file.time ?? 0)), file.revision ?? 0],
+        cells: [
+          h('span', null, h('code', null, file.name), file.compressed && [' ', badge('gzip')]),
+          dateTime(file.time ?? 0), muted(age(file.time ?? 0)), file.revision ?? 0,
+        ],
       })))
       : !error && empty('backups', 'No backups yet', 'The first backup appears here when it is complete.'));
 }

@@ -1,0 +1,50 @@
+using EtcdNet.Hosting.Backups;
+using EtcdNet.Hosting.Common;
+using EtcdNet.Hosting.Configuration;
+using EtcdNet.Hosting.Configuration.Flags;
+using EtcdNet.Server.Backups;
+using EtcdNet.Storage.Disk;
+using Serilog;
+
+namespace EtcdNet.Host.Commands;
+
+/// <summary>Opens the backup destination that a command names: a directory or <c>s3://BUCKET/PREFIX</c>.</summary>
+internal static class BackupLocation
+{
+    /// <summary>The S3 flags, which have the same names and variables as the server's.</summary>
+    public static Flag[] Flags =>
+    [
+        Command.Flag("backup-s3-endpoint", FlagKind.Text, "",
+            "URL of an S3-compatible store. If empty: ETCD_BACKUP_S3_ENDPOINT, or Amazon S3."),
+        Command.Flag("backup-s3-region", FlagKind.Text, "",
+            "Region of the bucket. If empty: ETCD_BACKUP_S3_REGION, or the region of the AWS variables or profile."),
+    ];
+
+    /// <summary>Whether an argument names a destination instead of a file.</summary>
+    public static bool IsLocation(string argument) =>
+        IsS3(argument) || (argument != "-" && Directory.Exists(argument));
+
+    /// <summary>Opens the destination in the command's first argument.</summary>
+    /// <exception cref="ConfigurationException">The bucket or the endpoint is invalid.</exception>
+    /// <exception cref="IOException">The directory does not exist.</exception>
+    public static IBackupTarget Open(CommandCall call, ILogger log)
+    {
+        string location = call.Words[0];
+        if (!IsS3(location))
+        {
+            return Directory.Exists(location)
+                ? new DirectoryTarget(Path.GetFullPath(location), FileDisk.Create)
+                : throw new IOException($"{location} is neither a directory nor a URL like s3://BUCKET/PREFIX");
+        }
+        string endpoint = Setting(call, "backup-s3-endpoint", "ETCD_BACKUP_S3_ENDPOINT");
+        string region = Setting(call, "backup-s3-region", "ETCD_BACKUP_S3_REGION");
+        return BackupReader.Bucket(location, endpoint, region) is { Bucket.Length: > 0 } bucket
+            ? new S3Target(bucket, log)
+            : throw new ConfigurationException($"{location} names no bucket; use s3://BUCKET/PREFIX", exitCode: 2);
+    }
+
+    private static bool IsS3(string argument) => argument.StartsWith("s3://", StringComparison.OrdinalIgnoreCase);
+
+    private static string Setting(CommandCall call, string flag, string variable) =>
+        call.Flags.IsGiven(flag) ? call.Flags.Text(flag) : call.Terminal.Environment.GetValueOrDefault(variable) ?? "";
+}

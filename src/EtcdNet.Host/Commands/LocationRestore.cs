@@ -1,0 +1,93 @@
+using System.Globalization;
+using EtcdNet.Hosting.Common;
+using EtcdNet.Hosting.Configuration.Flags;
+using EtcdNet.Server.Backups;
+using EtcdNet.Server.Migration;
+
+namespace EtcdNet.Host.Commands;
+
+/// <summary>The flags and the output of <c>snapshot restore</c> with a directory or a bucket.</summary>
+internal static class LocationRestore
+{
+    /// <summary>The flags that apply only to a location.</summary>
+    public static Flag[] Flags =>
+    [
+        Command.Flag("to-time", FlagKind.Text, "",
+            "Restore the last state archived before this time, such as 2026-12-20T03:15:00Z or \"15m ago\"."),
+        Command.Flag("to-index", FlagKind.UInt, "0",
+            "With --to-revision: the last log entry to apply, as printed by the restore of the first member."),
+        Command.Flag("cluster-id", FlagKind.Text, "", "Use only the backups of this cluster (see snapshot list)."),
+        Command.Flag("history", FlagKind.UInt, "0", "Use only this history of a cluster that was restored before."),
+        Command.Flag("member", FlagKind.Text, "", "Use only the backups of the member with this name."),
+        .. BackupLocation.Flags,
+    ];
+
+    /// <summary>Reads the target. Returns null if the command names a file.</summary>
+    /// <exception cref="ConfigurationException">The flags are invalid or conflict.</exception>
+    public static RestoreTarget? ReadTarget(CommandCall call)
+    {
+        FlagValues flags = call.Flags;
+        if (!BackupLocation.IsLocation(call.Words[0]))
+        {
+            if (Array.Find(Flags, flag => flags.IsGiven(flag.Name)) is { } given)
+                throw Invalid($"--{given.Name} requires a directory or s3://BUCKET/PREFIX, not {call.Words[0]}");
+            return null;
+        }
+        long revision = flags.Integer("to-revision"), index = flags.Integer("to-index");
+        // An empty shell variable must not turn a point-in-time restore into a restore of the latest state.
+        if (flags.IsGiven("to-revision") && revision <= 0)
+            throw Invalid("--to-revision must be at least 1; omit it to restore the latest state");
+        if (revision > 0 && flags.IsGiven("to-time"))
+            throw Invalid("--to-revision and --to-time cannot be combined");
+        if (index > 0 && revision == 0)
+            throw Invalid("--to-index requires --to-revision");
+        if (flags.Bool("skip-hash-check"))
+            throw Invalid("--skip-hash-check requires a file; backups in a directory or bucket are always verified");
+        return new RestoreTarget
+        {
+            Revision = revision,
+            Index = (ulong)index,
+            Time = flags.IsGiven("to-time") ? RestoreTime.Parse(flags.Text("to-time"), DateTimeOffset.UtcNow) : null,
+            Cluster = ParseCluster(flags.Text("cluster-id")),
+            History = (int)Math.Min(flags.Integer("history"), int.MaxValue),
+            Member = flags.Text("member"),
+        };
+    }
+
+    /// <summary>Prints what was restored, and the flags that give the other members exactly the same state.</summary>
+    public static void Report(TextWriter output, RestoreTarget target, RestoredState state)
+    {
+        RestoreSource source = state.Source;
+        output.WriteLine($"Restored revision {state.Revision} from {source.Backup}.");
+        if (target.Revision == 0)
+        {
+            DateTimeOffset saved = source.Log.Count > 0 && source.Log[^1].Time > source.Backup.Time
+                ? source.Log[^1].Time
+                : source.Backup.Time;
+            output.WriteLine($"This state was saved at {RestoreTarget.Format(saved)} by the clock of "
+                + $"{source.Backup.Member}.");
+            if (target.Time is { } time)
+            {
+                output.WriteLine($"Precision: no write after {RestoreTarget.Format(time)} is included. Writes of the "
+                    + $"{Math.Ceiling((time - saved).TotalSeconds)}s before it may be missing, or more if the member "
+                    + "or its archive was lagging.");
+            }
+            if (state.HasSkippedFiles)
+                output.WriteLine("Warning: damaged or missing files were skipped, and may have had later writes.");
+        }
+        output.WriteLine($"Restore the other members with: --cluster-id {state.History.Cluster:x} "
+            + $"--history {state.History.Number} --to-revision {state.Revision} --to-index {state.Index}");
+    }
+
+    private static ulong ParseCluster(string text)
+    {
+        if (text.Length == 0)
+            return 0;
+        bool isValid = ulong.TryParse(text, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out ulong id);
+        return isValid && id > 0
+            ? id
+            : throw Invalid($"--cluster-id must be a hexadecimal ID as snapshot list shows it (set to \"{text}\")");
+    }
+
+    private static ConfigurationException Invalid(string message) => new(message, exitCode: 2);
+}

@@ -1,0 +1,123 @@
+namespace EtcdNet.Server.Backups;
+
+/// <summary>
+/// The backups of a cluster between two bootstraps. A restored cluster can keep its ID and reuse revisions for other
+/// writes, so files of different histories must never replace each other.
+/// </summary>
+/// <param name="Cluster">The cluster ID.</param>
+/// <param name="Number">Numbers the histories of the cluster at one location, oldest first and starting at 1.</param>
+/// <param name="Sources">The backups of all members, oldest first. Never empty.</param>
+public sealed record BackupHistory(ulong Cluster, int Number, IReadOnlyList<RestoreSource> Sources)
+{
+    // How far a member may be behind the others, including the offset of its clock, without appearing to be restored.
+    private static readonly TimeSpan s_lagMax = TimeSpan.FromMinutes(1);
+
+    /// <summary>The earliest time that can be restored.</summary>
+    public DateTimeOffset Start => Sources.Min(static source => source.CapturedBy);
+
+    /// <summary>The latest time that can be restored.</summary>
+    public DateTimeOffset End => Sources.Max(static source => source.End);
+
+    /// <summary>Finds the histories in a listing, from the file names only. Other files are ignored.</summary>
+    public static IReadOnlyList<BackupHistory> In(IReadOnlyList<string> files)
+    {
+        ILookup<BackupOwner, ArchiveFileName[]> chains = files.Select(ArchiveFileName.Parse).OfType<ArchiveFileName>()
+            .GroupBy(static file => file.Chain)
+            .ToLookup(static chain => OwnerOf(chain.Key), static chain => Sorted(chain));
+        List<BackupName> backups = [.. files.Select(BackupName.Parse).OfType<BackupName>()];
+        backups.Sort(Compare);
+        List<RestoreSource> sources =
+            [.. backups.GroupBy(OwnerOf).SelectMany(owned => SourcesOf([.. owned], [.. chains[owned.Key]]))];
+        sources.Sort(static (one, other) => Compare(one.Backup, other.Backup));
+        return [.. sources.GroupBy(static source => $"{source.Backup.Cluster:x}").SelectMany(Split)];
+    }
+
+    private static BackupOwner OwnerOf(BackupName backup) => new(backup.Member, backup.Cluster);
+
+    // Sequence numbers are not comparable between members, and a release that cannot see compressed backups reuses
+    // their numbers. The time therefore comes first.
+    private static int Compare(BackupName one, BackupName other)
+    {
+        if (one.Time != other.Time)
+            return one.Time.CompareTo(other.Time);
+        return one.Sequence != other.Sequence
+            ? one.Sequence.CompareTo(other.Sequence)
+            : string.CompareOrdinal(one.ToString(), other.ToString());
+    }
+
+    private static ArchiveFileName[] Sorted(IEnumerable<ArchiveFileName> chain)
+    {
+        ArchiveFileName[] files = [.. chain];
+        Array.Sort(files, static (one, other) => one.Last != other.Last
+            ? one.Last.CompareTo(other.Last)
+            : string.CompareOrdinal(one.ToString(), other.ToString()));
+        return files;
+    }
+
+    /// <summary>Pairs each backup of one member with its chain.</summary>
+    private static IEnumerable<RestoreSource> SourcesOf(BackupName[] backups, ArchiveFileName[][] chains)
+    {
+        for (int i = 0; i < backups.Length; i++)
+        {
+            BackupName backup = backups[i], start = backup.AsChain();
+            DateTimeOffset captured = backup.Time + BackupName.CaptureDelayMax;
+            // A member saves one backup at a time, and starts a chain only after it has captured the state.
+            if (i + 1 < backups.Length && backups[i + 1].Sequence > backup.Sequence)
+                captured = Earlier(captured, backups[i + 1].Time.AddSeconds(1));
+            if (Array.Find(chains, chain => chain[0].Chain == start) is { } own)
+            {
+                yield return new RestoreSource(backup, own, Earlier(captured, own[0].WrittenBy));
+                continue;
+            }
+            // If several chains were being written, clusters with the same ID shared the destination, and the names do
+            // not show which chain belongs to the backup.
+            ArchiveFileName[][] active = Array.FindAll(chains, chain =>
+                chain[0].Chain.Sequence <= backup.Sequence && chain[0].Chain.Time <= backup.Time
+                && chain[^1].IsOf(backup, index: 0));
+            yield return new RestoreSource(backup, active.Length == 1 ? active[0] : [], captured);
+        }
+    }
+
+    private static DateTimeOffset Earlier(DateTimeOffset one, DateTimeOffset other) => one < other ? one : other;
+
+    /// <summary>Starts a new history wherever the revision or the log index of a cluster decreases.</summary>
+    private static IEnumerable<BackupHistory> Split(IEnumerable<RestoreSource> sources)
+    {
+        var histories = new List<List<RestoreSource>>();
+        var members = new Dictionary<string, MemberPosition>();
+        foreach (RestoreSource source in sources)
+        {
+            MemberPosition? previous = members.GetValueOrDefault(source.Backup.Member);
+            List<RestoreSource> history;
+            if (previous is not null && source.Chain is not null && source.Chain == previous.Chain)
+            {
+                history = previous.History;
+            }
+            else
+            {
+                if (histories.Count == 0 || IsBehind(source, previous, histories[^1]))
+                    histories.Add([]);
+                history = histories[^1];
+            }
+            history.Add(source);
+            MemberPosition? kept = previous?.History == history ? previous : null;
+            members[source.Backup.Member] = new MemberPosition(
+                history, source.Backup.Revision, source.Chain ?? kept?.Chain,
+                Math.Max(source.LastIndex, kept?.Index ?? 0));
+        }
+        return histories.Select(static (history, i) => new BackupHistory(history[0].Backup.Cluster, i + 1, history));
+    }
+
+    private static bool IsBehind(RestoreSource source, MemberPosition? previous, List<RestoreSource> history)
+    {
+        ArchiveFileName? first = source.Log.Count > 0 ? source.Log[0] : null;
+        if (previous is not null && previous.History == history)
+            return source.Backup.Revision < previous.Revision || first?.Last < previous.Index;
+        return history.Exists(other =>
+            (other.CapturedBy + s_lagMax <= source.Backup.Time && other.Backup.Revision > source.Backup.Revision)
+            || (first is not null && first.Chain == source.Backup.AsChain()
+                && other.Log.Any(file => file.WrittenBy + s_lagMax <= first.Time && file.Last > first.Last)));
+    }
+
+    private sealed record MemberPosition(List<RestoreSource> History, long Revision, BackupName? Chain, ulong Index);
+}

@@ -1,0 +1,71 @@
+using EtcdNet.Protocol.Etcdnetpb;
+
+namespace EtcdNet.Server.Backups;
+
+/// <summary>Describes which revisions and times the files of a destination can restore, judging by name.</summary>
+public static class BackupRanges
+{
+    /// <summary>Returns the ranges by cluster, history and member, and oldest first for each member.</summary>
+    public static IReadOnlyList<BackupRange> In(IReadOnlyList<string> files)
+    {
+        var ranges = new List<BackupRange>();
+        foreach (BackupHistory history in BackupHistory.In(files))
+        {
+            foreach (IGrouping<string, RestoreSource> member in history.Sources
+                .GroupBy(static source => source.Backup.Member)
+                .OrderBy(static member => member.Key, StringComparer.Ordinal))
+            {
+                AddMember(ranges, history, member);
+            }
+        }
+        return ranges;
+    }
+
+    private static void AddMember(List<BackupRange> ranges, BackupHistory history, IEnumerable<RestoreSource> sources)
+    {
+        BackupRange? range = null;
+        ArchiveFileName? last = null;
+        foreach (RestoreSource source in sources)
+        {
+            BackupName backup = source.Backup;
+            bool isSameChain = last is not null && last.Chain == source.Chain;
+            if (range is null || !(isSameChain && last!.After >= backup.Sequence))
+            {
+                if (range is { Gap.Length: 0 } && !isSameChain && source.Chain is not null)
+                    range.Gap = $"the log was not archived until {backup}";
+                range = new BackupRange
+                {
+                    ClusterId = $"{history.Cluster:x}",
+                    History = history.Number,
+                    Member = backup.Member,
+                    FirstRevision = backup.Revision,
+                    FirstTime = source.CapturedBy.ToUnixTimeSeconds(),
+                };
+                ranges.Add(range);
+                last = FollowLog(source, range);
+            }
+            range.Backups.Add(backup.ToString());
+            range.LastBackupRevision = backup.Revision;
+            range.LastTime = Math.Max(range.FirstTime, last?.WrittenBy.ToUnixTimeSeconds() ?? 0);
+        }
+    }
+
+    /// <summary>Follows the log of a backup to the first missing file, and returns the file before it.</summary>
+    private static ArchiveFileName? FollowLog(RestoreSource source, BackupRange range)
+    {
+        ArchiveFileName? last = null;
+        foreach (ArchiveFileName file in source.Log)
+        {
+            if (file.After < source.Backup.Sequence)
+                continue;
+            if (last is not null && file.First > last.Last + 1)
+            {
+                range.Gap = $"log entries {last.Last + 1} to {file.First - 1} are missing";
+                break;
+            }
+            range.LogFiles++;
+            last = file;
+        }
+        return last;
+    }
+}

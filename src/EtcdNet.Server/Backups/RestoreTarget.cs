@@ -1,0 +1,87 @@
+using System.Globalization;
+
+namespace EtcdNet.Server.Backups;
+
+/// <summary>The state to restore from a backup destination. The default is the latest state.</summary>
+public sealed record RestoreTarget
+{
+    /// <summary>The revision, or 0.</summary>
+    public long Revision { get; init; }
+
+    /// <summary>
+    /// The last log entry to apply, or 0. It requires <see cref="Revision"/>, and distinguishes states that have the
+    /// same revision but different leases, users or roles.
+    /// </summary>
+    public ulong Index { get; init; }
+
+    /// <summary>The time after which no write may be restored, or null.</summary>
+    public DateTimeOffset? Time { get; init; }
+
+    /// <summary>The cluster whose files to use, or 0 for any.</summary>
+    public ulong Cluster { get; init; }
+
+    /// <summary>The <see cref="BackupHistory.Number"/> to use, or 0 for any.</summary>
+    public int History { get; init; }
+
+    /// <summary>The member whose files to use, or empty for any.</summary>
+    public string Member { get; init; } = "";
+
+    /// <summary>Formats a time as RFC 3339 in UTC, in whole seconds.</summary>
+    public static string Format(DateTimeOffset time) =>
+        time.UtcDateTime.ToString("yyyy-MM-dd'T'HH:mm:ss'Z'", CultureInfo.InvariantCulture);
+
+    /// <summary>Returns the only history that can contain the target, reduced to the selected member.</summary>
+    /// <exception cref="InvalidDataException">No history or several histories match.</exception>
+    internal BackupHistory SelectFrom(IReadOnlyList<BackupHistory> all)
+    {
+        if (all.Count == 0)
+            throw new InvalidDataException("there are no backups named MEMBER_TIME_CLUSTER-NUMBER_REVISION.db[.gz]");
+        BackupHistory[] selected =
+        [
+            .. all.Where(history => Cluster == 0 || history.Cluster == Cluster)
+                .Where(history => History == 0 || history.Number == History)
+                .Select(history => history with { Sources = [.. history.Sources.Where(IsOfMember)] })
+                .Where(static history => history.Sources.Count > 0),
+        ];
+        if (selected.Length == 0)
+            throw Failure("no backup matches --cluster-id, --history and --member", all);
+        if (Array.Exists(selected, history => history.Cluster != selected[0].Cluster))
+            throw Failure("there are backups of several clusters; select one", selected);
+        BackupHistory[] matching = Array.FindAll(selected, MayBeIn);
+        if (matching.Length > 1)
+            throw Failure("the cluster was restored or recreated, and its histories differ; select one", matching);
+        return matching.Length == 1 ? matching[0] : throw Failure(DescribeMiss(selected), selected);
+    }
+
+    /// <summary>Returns whether the names allow a backup and its log to reach <see cref="Revision"/>.</summary>
+    internal bool MayBeReachedFrom(RestoreSource source) =>
+        source.Backup.Revision == Revision
+        || (source.Backup.Revision < Revision && source.Log.Count > 0 && source.LastIndex >= Index);
+
+    private static InvalidDataException Failure(string reason, IEnumerable<BackupHistory> histories) =>
+        new($"{reason}:" + string.Concat(histories.Select(Describe)));
+
+    private static string Describe(BackupHistory history)
+    {
+        string members = string.Join(", ", history.Sources.Select(static source => source.Backup.Member).Distinct());
+        return $"\n  --cluster-id {history.Cluster:x} --history {history.Number}: {Format(history.Start)} to "
+            + $"{Format(history.End)}, from revision {history.Sources[0].Backup.Revision}, members {members}";
+    }
+
+    private bool IsOfMember(RestoreSource source) => Member.Length == 0 || source.Backup.IsOf(Member);
+
+    private bool MayBeIn(BackupHistory history) => Time is { } time
+        ? time >= history.Start && time <= history.End
+        : Revision == 0 || history.Sources.Any(MayBeReachedFrom);
+
+    private string DescribeMiss(BackupHistory[] histories)
+    {
+        if (Time is not { } time)
+            return $"no backup has revision {Revision}, and no earlier backup has a log that can reach it";
+        if (Array.TrueForAll(histories, history => time < history.Start))
+            return $"{Format(time)} is before the earliest time that can be restored";
+        return Array.TrueForAll(histories, history => time > history.End)
+            ? $"{Format(time)} is after the last backup or log file; omit --to-time to restore the latest state"
+            : $"{Format(time)} is between two histories of the cluster";
+    }
+}
