@@ -93,8 +93,8 @@ internal sealed class CallObserver : IGrpcObserver
                 RequestSpans.Add(span, context, elapsed);
             CallTracing.End(call, code, message);
         }
-        // Rejections by a limit are delayed on purpose, and must not flood the log as slow requests.
-        if (call.IsRejected)
+        // Calls that a limit delays on purpose must not flood the log as slow requests.
+        if (call.IsRejected || call.State is GrpcCallContext { IsDelayed: true })
         {
             ConnectedClient.Of(call.Connection)?.Count(1);
             return;

@@ -19,6 +19,9 @@ internal sealed class GrpcCallContext(GrpcCall call, bool certificatesAreUsers) 
     /// <summary>The request of a unary call.</summary>
     public IMessage? Request { get; init; }
 
+    /// <summary>Whether a client limit has delayed the response.</summary>
+    public bool IsDelayed { get; set; }
+
     public override CancellationToken Cancellation => call.Cancellation;
 
     public override TimeSpan? TimeLeft => call.TimeLeft;

@@ -24,9 +24,12 @@ internal sealed class LimitGate(ClientLimiter limiter, bool verifiesCertificates
         where TRequest : class, IMessage
         where TResponse : class?
     {
-        if (ExemptRequests.Contains(request))
+        if (ExemptRequests.IsUnlimited(request))
             return await handler(request, context).ConfigureAwait(false);
         ClientBudget budget = await EnterAsync(call, context).ConfigureAwait(false);
+        // A deletion that can read loses its exemption with the allowance. Otherwise it would serve unlimited reads.
+        if (ExemptRequests.IsDeletion(request) && (!ExemptRequests.MayRead(request) || budget.AllowsEmptyDeletion))
+            return await DeleteAsync(request, context, budget, handler).ConfigureAwait(false);
         int size = request.CalculateSize();
         bool watches = request is LockRequest or CampaignRequest;
         EtcdError? error = budget.TryAdmit(size) ?? (watches ? budget.TryAddWatch() : null);
@@ -95,6 +98,44 @@ internal sealed class LimitGate(ClientLimiter limiter, bool verifiesCertificates
             if (holdsWatch)
                 budget.RemoveWatch();
             budget.Leave();
+        }
+    }
+
+    /// <summary>
+    /// Runs a deletion without rejecting it. A deletion that frees nothing still costs a Raft entry, so its response is
+    /// delayed if the client sends too many.
+    /// </summary>
+    private static async ValueTask<TResponse> DeleteAsync<TRequest, TResponse>(
+        TRequest request, CallContext context, ClientBudget budget,
+        Func<TRequest, CallContext, ValueTask<TResponse>> handler)
+        where TRequest : class, IMessage
+        where TResponse : class?
+    {
+        long size = request.CalculateSize();
+        IMessage? result = null;
+        try
+        {
+            TResponse response = await handler(request, context).ConfigureAwait(false);
+            result = response as IMessage;
+            return response;
+        }
+        finally
+        {
+            Task delay = Task.CompletedTask;
+            if (!ExemptRequests.HasFreed(result))
+            {
+                size += result?.CalculateSize() ?? 0;
+                bool isAllowed = budget.AllowsEmptyDeletion;
+                // Only reads go into debt. The debt of requests that are never rejected would grow without bound.
+                if (isAllowed || ExemptRequests.MayRead(request))
+                    budget.ChargeEmptyDeletion(size);
+                if (!isAllowed)
+                    delay = budget.PaceRejectionAsync(size, context.TimeLeft);
+            }
+            budget.Leave();
+            if (!delay.IsCompleted && context is GrpcCallContext delayed)
+                delayed.IsDelayed = true;
+            await delay.ConfigureAwait(false);
         }
     }
 

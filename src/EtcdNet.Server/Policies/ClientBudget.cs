@@ -14,6 +14,10 @@ public sealed class ClientBudget : IClientBudget
     private readonly string _subject;
     private readonly TokenBucket _requests = new();
     private readonly TokenBucket _bytes = new();
+
+    // Deletions that free nothing have their own allowance, so that other requests cannot starve a retried deletion.
+    private readonly TokenBucket _emptyDeletions = new();
+    private readonly TokenBucket _emptyDeletionBytes = new();
     private ClientLimits _limits = new();
     private string _entry = Policy.DefaultEntry;
     private long _refilledAt;
@@ -44,6 +48,19 @@ public sealed class ClientBudget : IClientBudget
         }
     }
 
+    /// <summary>Whether the allowance for deletions that free nothing is not yet used up.</summary>
+    public bool AllowsEmptyDeletion
+    {
+        get
+        {
+            lock (_gate)
+            {
+                Refill();
+                return _emptyDeletions.Balance >= 1 && _emptyDeletionBytes.Balance > 0;
+            }
+        }
+    }
+
     /// <summary>Whether the budget equals a new one, so that it can be dropped.</summary>
     internal bool IsIdle
     {
@@ -53,7 +70,7 @@ public sealed class ClientBudget : IClientBudget
             {
                 Refill();
                 return Volatile.Read(ref _calls) == 0 && _watches == 0 && _leases == 0
-                    && _requests.IsFull && _bytes.IsFull;
+                    && _requests.IsFull && _bytes.IsFull && _emptyDeletions.IsFull && _emptyDeletionBytes.IsFull;
             }
         }
     }
@@ -82,6 +99,17 @@ public sealed class ClientBudget : IClientBudget
         {
             Refill();
             _bytes.Take(bytes);
+        }
+    }
+
+    /// <summary>Charges a deletion that freed nothing, with the bytes of its request and response.</summary>
+    public void ChargeEmptyDeletion(long bytes)
+    {
+        lock (_gate)
+        {
+            Refill();
+            _emptyDeletions.Take(1);
+            _emptyDeletionBytes.Take(bytes);
         }
     }
 
@@ -165,6 +193,8 @@ public sealed class ClientBudget : IClientBudget
             (_entry, _limits) = (entry, limits);
             _requests.Configure(limits.RequestsPerSecond, limits.Burst);
             _bytes.Configure(limits.BytesPerSecond, limits.BytesPerSecond);
+            _emptyDeletions.Configure(limits.RequestsPerSecond, limits.Burst);
+            _emptyDeletionBytes.Configure(limits.BytesPerSecond, limits.BytesPerSecond);
         }
     }
 
@@ -181,6 +211,8 @@ public sealed class ClientBudget : IClientBudget
         _refilledAt = now;
         _requests.Refill(seconds);
         _bytes.Refill(seconds);
+        _emptyDeletions.Refill(seconds);
+        _emptyDeletionBytes.Refill(seconds);
         _rejectionBacklogSeconds = Math.Max(0, _rejectionBacklogSeconds - seconds);
     }
 }

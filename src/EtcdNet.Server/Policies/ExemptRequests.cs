@@ -7,43 +7,47 @@ using Google.Protobuf.Collections;
 
 namespace EtcdNet.Server.Policies;
 
-/// <summary>
-/// Selects the requests that no limit rejects or counts: those that free resources, health checks, and logins, whose
-/// caller is not yet verified.
-/// </summary>
+/// <summary>Classifies the requests that the client limits must not starve.</summary>
 public static class ExemptRequests
 {
-    /// <summary>Returns whether a request is exempt.</summary>
-    public static bool Contains(IMessage request) => request switch
+    /// <summary>Returns whether a request is a health check, or a login, whose caller is not yet verified.</summary>
+    public static bool IsUnlimited(IMessage request) => request switch
     {
         // "etcdctl endpoint health" reads this key.
         RangeRequest range => range.RangeEnd.IsEmpty && range.Key.Span.SequenceEqual("health"u8),
-        TxnRequest txn => IsDeletion(txn),
-        _ => request is DeleteRangeRequest or CompactionRequest or LeaseRevokeRequest or UnlockRequest or ResignRequest
-            or HealthCheckRequest or HealthListRequest or StatusRequest or AlarmRequest or MemberListRequest
+        _ => request is HealthCheckRequest or HealthListRequest or StatusRequest or AlarmRequest or MemberListRequest
             or AuthenticateRequest,
     };
 
-    // Reads of single keys are allowed, because Kubernetes reads the key if the condition of a deletion fails.
-    private static bool IsDeletion(TxnRequest txn)
-    {
-        bool deletes = false;
-        return OnlyDeletes(txn.Success, ref deletes) && OnlyDeletes(txn.Failure, ref deletes) && deletes;
-    }
+    /// <summary>Returns whether the purpose of a request is to free resources.</summary>
+    public static bool IsDeletion(IMessage request) => request is TxnRequest txn
+        ? IsConditionalDeletion(txn)
+        : request is DeleteRangeRequest or CompactionRequest or LeaseRevokeRequest or UnlockRequest or ResignRequest;
 
-    private static bool OnlyDeletes(RepeatedField<RequestOp> branch, ref bool deletes)
+    /// <summary>Returns whether a deletion reads a key instead if its condition selects the other branch.</summary>
+    public static bool MayRead(IMessage deletion) =>
+        deletion is TxnRequest txn && (ReadsOneKey(txn.Success) || ReadsOneKey(txn.Failure));
+
+    /// <summary>Returns whether a deletion freed anything, given its response, or null if it failed.</summary>
+    public static bool HasFreed(IMessage? response) => response switch
     {
-        foreach (RequestOp operation in branch)
-        {
-            if (operation.RequestPut is not null || operation.RequestRange is { RangeEnd.IsEmpty: false })
-                return false;
-            if (operation.RequestTxn is { } nested
-                && !(OnlyDeletes(nested.Success, ref deletes) && OnlyDeletes(nested.Failure, ref deletes)))
-            {
-                return false;
-            }
-            deletes |= operation.RequestDeleteRange is not null;
-        }
-        return true;
-    }
+        DeleteRangeResponse delete => delete.Deleted > 0,
+        TxnResponse txn => txn.Responses.Any(static result => result.ResponseDeleteRange is { Deleted: > 0 }),
+        _ => response is not null,
+    };
+
+    // One branch may read a key, because Kubernetes does so if the condition of a deletion fails.
+    private static bool IsConditionalDeletion(TxnRequest txn) =>
+        txn.Compare.All(static compare => compare.RangeEnd.IsEmpty)
+        && (Deletes(txn.Success) || Deletes(txn.Failure))
+        && IsAllowed(txn.Success) && IsAllowed(txn.Failure);
+
+    private static bool IsAllowed(RepeatedField<RequestOp> branch) =>
+        branch.Count == 0 || Deletes(branch) || ReadsOneKey(branch);
+
+    private static bool Deletes(RepeatedField<RequestOp> branch) =>
+        branch.Count > 0 && branch.All(static operation => operation.RequestDeleteRange is not null);
+
+    private static bool ReadsOneKey(RepeatedField<RequestOp> branch) =>
+        branch.Count == 1 && branch[0].RequestRange is { RangeEnd.IsEmpty: true };
 }

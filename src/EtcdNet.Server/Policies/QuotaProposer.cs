@@ -30,9 +30,10 @@ internal sealed class QuotaProposer(
     {
         if (!state.Usage.IsCounted)
             await state.Settled.ConfigureAwait(false);
-        // An unauthorized write takes the usual path, so that it reserves nothing and fails with the usual error.
-        if (!state.Usage.IsCounted || (guard.IsOn && !await IsPermittedAsync(request, call).ConfigureAwait(false)))
+        if (!state.Usage.IsCounted)
             return await guard.ProposeAsync(proposer, request, call, CancellationToken.None).ConfigureAwait(false);
+        if (guard.IsOn)
+            await AuthorizeAsync(request, call).ConfigureAwait(false);
         QuotaLedger.Share[] shares = ledger.Reserve(request, affected, state.Quotas, state.Usage);
         bool isOutcomeUnknown = false;
         try
@@ -59,7 +60,11 @@ internal sealed class QuotaProposer(
         ledger.Release(shares);
     }
 
-    private async ValueTask<bool> IsPermittedAsync(InternalRaftRequest request, CallContext call)
+    /// <summary>
+    /// Rejects an unauthorized write before it can reserve space or reveal a quota. It must not be proposed unchecked
+    /// instead, because it may be authorized by the time it is applied.
+    /// </summary>
+    private async ValueTask AuthorizeAsync(InternalRaftRequest request, CallContext call)
     {
         for (bool isCurrent = false; ; isCurrent = true)
         {
@@ -67,15 +72,13 @@ internal sealed class QuotaProposer(
             {
                 (AuthView auth, Caller caller) = await guard.AdmitAsync(call).ConfigureAwait(false);
                 RequestPermissions.Check(auth, caller, leases, request);
-                return true;
+                return;
             }
-            catch (EtcdException error) when (error.Code != GrpcStatus.Unavailable)
+            catch (EtcdException error) when (!isCurrent && error.Code == GrpcStatus.PermissionDenied)
             {
-                if (isCurrent || error.Code != GrpcStatus.PermissionDenied)
-                    return false;
+                // This member may not have applied a recent grant yet.
+                await reads.WaitAsync(call.Cancellation).ConfigureAwait(false);
             }
-            // This member may not have applied a recent grant yet.
-            await reads.WaitAsync(call.Cancellation).ConfigureAwait(false);
         }
     }
 }

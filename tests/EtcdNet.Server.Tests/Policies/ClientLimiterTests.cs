@@ -48,6 +48,19 @@ public sealed class ClientLimiterTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Deletions_that_free_nothing_have_their_own_allowance()
+    {
+        await ApplyAsync(new ClientLimits { RequestsPerSecond = 1, Burst = 1 });
+        ClientBudget budget = await EnterAsync("alice");
+        Assert.Equal(1, Admitted(budget));
+        Assert.True(budget.AllowsEmptyDeletion);
+        budget.ChargeEmptyDeletion(0);
+        Assert.False(budget.AllowsEmptyDeletion);
+        _time.Advance(TimeSpan.FromSeconds(1));
+        Assert.True(budget.AllowsEmptyDeletion);
+    }
+
+    [Fact]
     public async Task An_unverified_caller_uses_neither_a_named_nor_the_anonymous_budget()
     {
         var one = new ClientLimits { RequestsPerSecond = 1, Burst = 1 };

@@ -65,6 +65,8 @@ public sealed class PrefixQuotaTests : IAsyncLifetime
         await ApplyAsync(new PrefixQuota("", Keys: 0));
         var bob = new CallContext { CertificateUser = "bob" };
         Assert.Equal(EtcdError.PermissionDenied.Message, await PutAsync("secret", bob));
+        // The write was not proposed, so a grant that is applied before it cannot let it bypass the quota.
+        Assert.Equal(0, bob.ApplyStartedAt);
         Assert.Equal(EtcdError.UserEmpty.Message, await PutAsync("secret", new CallContext()));
         Assert.Contains("quota-keys", await PutAsync("b1", bob));
     }
@@ -75,10 +77,18 @@ public sealed class PrefixQuotaTests : IAsyncLifetime
         var get = new RequestOp { RequestRange = new RangeRequest { Key = Bytes("a") } };
         var scan = new RequestOp { RequestRange = new RangeRequest { Key = Bytes("a"), RangeEnd = Bytes("b") } };
         var put = new RequestOp { RequestTxn = new TxnRequest { Failure = { Put("a", 1) } } };
-        Assert.True(ExemptRequests.Contains(new TxnRequest { Success = { Delete("a") }, Failure = { get } }));
-        Assert.False(ExemptRequests.Contains(new TxnRequest { Success = { get } }));
-        Assert.False(ExemptRequests.Contains(new TxnRequest { Success = { Delete("a"), scan } }));
-        Assert.False(ExemptRequests.Contains(new TxnRequest { Success = { Delete("a") }, Failure = { put } }));
+        var rangeCompare = new Compare { Key = Bytes("a"), RangeEnd = Bytes("b") };
+        Assert.True(ExemptRequests.IsDeletion(new TxnRequest { Success = { Delete("a") }, Failure = { get } }));
+        TxnRequest[] limited =
+        [
+            new() { Success = { get } },
+            new() { Success = { Delete("a"), get } },
+            new() { Success = { Delete("a") }, Failure = { scan } },
+            new() { Success = { Delete("a") }, Failure = { get, get } },
+            new() { Success = { Delete("a") }, Failure = { put } },
+            new() { Compare = { rangeCompare }, Success = { Delete("a") } },
+        ];
+        Assert.All(limited, static txn => Assert.False(ExemptRequests.IsDeletion(txn)));
     }
 
     private static ByteString Bytes(string text) => ByteString.CopyFromUtf8(text);
