@@ -46,7 +46,7 @@ internal static class AutoRecoveryMetrics
 
     private static void BindBlockers(CollectorRegistry registry, string name, string help, RecoveryJob job)
     {
-        Gauge gauge = registry.Factory().CreateGauge(name, help, "member", "reason");
+        Gauge gauge = registry.Factory().CreateGauge(name, help, ["member", "reason"]);
         registry.AddBeforeCollectCallback(() =>
         {
             Blocker[] blockers = job.Blockers;
