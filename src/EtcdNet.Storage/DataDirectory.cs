@@ -70,7 +70,8 @@ public sealed class DataDirectory : IDisposable
     public static bool HasMember(IDisk disk, string path)
     {
         string marker = Path.Combine(Path.GetFullPath(path), "member", MarkerName);
-        return (disk.FileExists(marker) && DataDirectoryMarker.Read(disk, marker) == DataDirectoryMarker.State.Ready) || DataDirectorySwap.IsDue(disk, path);
+        return (disk.FileExists(marker) && DataDirectoryMarker.Read(disk, marker) == DataDirectoryMarker.State.Ready)
+            || DataDirectorySwap.IsDue(disk, path) || ExportSwap.IsCommitted(disk, Path.GetFullPath(path));
     }
 
     /// <summary>
@@ -189,6 +190,13 @@ public sealed class DataDirectory : IDisposable
 
     internal static void RejectForeignEntries(IDisk disk, string root)
     {
+        // The general message would invite deleting a directory that may hold the member's current data.
+        if (ExportSwap.IsCommitted(disk, root))
+        {
+            throw new DataDirectoryException(
+                $"data directory {root} holds an unfinished conversion to etcd; do not delete anything, and repeat "
+                + "etcdnet migrate run");
+        }
         // A restore or export that was killed after it created the member leaves an empty staging directory, which is
         // allowed.
         bool hasMember = disk.DirectoryExists(Path.Combine(root, "member"));

@@ -101,8 +101,9 @@ public sealed class ExportSwapTests
             Assert.Equal("old"u8.ToArray(), disk.Bytes(Path.Combine(directory.Wal, "segment")));
             return true;
         }
-        catch (DataDirectoryException)
+        catch (DataDirectoryException error)
         {
+            Assert.Matches("repeat etcdnet migrate run|data directory of etcd", error.Message);
             return false;
         }
     }

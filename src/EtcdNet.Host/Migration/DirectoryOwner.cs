@@ -9,12 +9,15 @@ namespace EtcdNet.Host.Migration;
 internal sealed partial class DirectoryOwner
 {
     private const int CurrentDirectory = -100;
+    private const int DoNotFollowLink = 0x100;
     private const uint WantsUserAndGroup = 0x18;
 
     // The size of struct statx and the positions of stx_uid and stx_gid, in 32-bit words, on all architectures.
     private const int StatusWords = 64;
     private const int UserWord = 5;
     private const int GroupWord = 6;
+
+    private static readonly string[] s_serverDirectories = ["member", "fixtures"];
 
     private readonly uint _user;
     private readonly uint _group;
@@ -29,6 +32,14 @@ internal sealed partial class DirectoryOwner
         uint* status = stackalloc uint[StatusWords];
         Check(GetStatus(CurrentDirectory, directory, 0, WantsUserAndGroup, status), $"read the owner of {directory}");
         (_user, _group) = (status[UserWord], status[GroupWord]);
+        // A volume's top directory often belongs to root, while the server's user owns what it created there.
+        // Only fixtures exists throughout a conversion.
+        foreach (string name in s_serverDirectories)
+        {
+            string path = Path.Combine(directory, name);
+            if (_user == 0 && GetStatus(CurrentDirectory, path, DoNotFollowLink, WantsUserAndGroup, status) == 0)
+                (_user, _group) = (status[UserWord], status[GroupWord]);
+        }
     }
 
     /// <summary>Runs an action with the owner's identity, which applies to the whole process meanwhile.</summary>

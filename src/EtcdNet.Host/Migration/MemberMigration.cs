@@ -16,8 +16,14 @@ namespace EtcdNet.Host.Migration;
 internal sealed class MemberMigration
 {
     private const string StopStep = "stop";
+    private const string StartStep = "start";
     private const string CatchUpStep = "catch-up";
     private const string CompareStep = "compare";
+    private const string OtherDataInUse = "the member responds, but does not use --data-dir";
+
+    private const string OutdatedCopyAdvice =
+        "--data-dir may now be an outdated copy, so never start the member on it. Keep the member on the directory "
+        + "that it uses, or remove it from the cluster and add it again with an empty data directory.";
 
     private readonly MigrationGoal _goal;
     private readonly IMigrationHost _host;
@@ -27,6 +33,7 @@ internal sealed class MemberMigration
     private readonly ClusterGuard _guard;
     private MigrationJournal _journal;
     private bool _isRollingBack;
+    private bool _hasRunOnOtherData;
 
     private MemberMigration(
         MigrationGoal goal, IMigrationHost host, IMigrationCluster cluster, Poller poller, Action<string> print)
@@ -48,14 +55,13 @@ internal sealed class MemberMigration
     {
         host.ResolveConversions();
         var migration = new MemberMigration(goal, host, cluster, poller, print);
-        if (!migration.IsUnfinished && host.ReadFormat() == goal.Target)
-        {
-            print($"The member's data already belongs to {goal.Target}; nothing to do.");
-            return;
-        }
         try
         {
-            await migration.MigrateAsync().ConfigureAwait(false);
+            // A finished migration also releases the lock, which a run that was killed at its very end still holds.
+            if (!migration.IsUnfinished && host.ReadFormat() == goal.Target)
+                print($"The member's data already belongs to {goal.Target}; nothing to do.");
+            else
+                await migration.MigrateAsync().ConfigureAwait(false);
         }
         finally
         {
@@ -90,6 +96,9 @@ internal sealed class MemberMigration
     {
         _print($"Resuming the migration to {_journal.Target}, which reached the step {_journal.Step}.");
         _cluster.AddEndpoints(_journal.Endpoints);
+        // A copy of a data directory includes its journal.
+        if (await RunsOnOtherDataAsync().ConfigureAwait(false))
+            throw new MigrationException($"{OtherDataInUse}\n{OutdatedCopyAdvice}");
         ClusterReport report = await _guard.ObserveAsync().ConfigureAwait(false);
         // A member that serves with its previous program needs new checks and a new backup.
         if (_guard.Local(report)?.Status is not null && _host.IsInUse() && _host.ReadFormat() == _goal.Source)
@@ -141,7 +150,7 @@ internal sealed class MemberMigration
             _host.ConvertTo(program);
         }
         bool isRunning = _host.IsInUse();
-        Begin("start", isRunning ? $"waiting for {program} to respond" : $"starting {program}");
+        Begin(StartStep, isRunning ? $"waiting for {program} to respond" : $"starting {program}");
         if (!isRunning && await _host.StartAsync(program).ConfigureAwait(false) is { } failure)
             throw new MigrationException(failure);
         await _poller.UntilAsync(() => WhyNotServingAsync(program)).ConfigureAwait(false);
@@ -185,11 +194,29 @@ internal sealed class MemberMigration
             return $"{program} does not respond: {local?.Error ?? "the cluster is unavailable"}";
         // The locks are probed only now, because probing could make a starting server fail to take them.
         if (!_host.IsInUse())
-            throw new MigrationException("the member responds, but does not use --data-dir");
+        {
+            return await RunsOnOtherDataAsync().ConfigureAwait(false)
+                ? throw new MigrationException(OtherDataInUse)
+                : $"{program} has exited";
+        }
         // etcd cannot open EtcdNet's files, and EtcdNet imports etcd's, so the format identifies the program.
         return _host.ReadFormat() is var running && running == program
             ? null
             : throw new MigrationException($"{running} was started instead of {program}");
+    }
+
+    /// <summary>
+    /// Returns whether the member was seen responding from another directory, where it may have acknowledged writes.
+    /// The locks are probed before and after the observation, because the member may be starting or exiting.
+    /// </summary>
+    private async Task<bool> RunsOnOtherDataAsync()
+    {
+        if (!_hasRunOnOtherData && !_host.IsInUse())
+        {
+            ClusterReport report = await _guard.ObserveAsync().ConfigureAwait(false);
+            _hasRunOnOtherData = _guard.Local(report)?.Status is not null && !_host.IsInUse();
+        }
+        return _hasRunOnOtherData;
     }
 
     /// <summary>Rolls back if that is safe, and returns a description of the member's state.</summary>
@@ -199,6 +226,9 @@ internal sealed class MemberMigration
             return "The member was not stopped, and its data is unchanged.";
         try
         {
+            bool wasStarted = _journal.Step is StartStep or CatchUpStep or CompareStep;
+            if (wasStarted && await RunsOnOtherDataAsync().ConfigureAwait(false))
+                return $"Not rolled back. {OutdatedCopyAdvice}";
             // Converting the data again would not repair it, and would interrupt a member that is serving.
             if (_journal.Step is CatchUpStep or CompareStep && _host.IsInUse() && _host.ReadFormat() == _goal.Target)
                 return $"The member runs {_goal.Target}, but is not verified. Repeat the command to verify it.";
@@ -211,6 +241,8 @@ internal sealed class MemberMigration
         }
         catch (Exception error) when (MigrationException.IsFailure(error))
         {
+            if (_hasRunOnOtherData)
+                return $"The rollback did not finish: {OtherDataInUse}\n{OutdatedCopyAdvice}";
             return $"The rollback did not finish: {MigrationException.Describe(error)}\nThe member may be down. Fix "
                 + $"the cause and repeat the command, or use --to {_goal.Source}. Do not restore older files.";
         }

@@ -3,6 +3,7 @@ using EtcdNet.Hosting.Common;
 using EtcdNet.StateMachine;
 using EtcdNet.Storage;
 using EtcdNet.Storage.Disk;
+using EtcdNet.Storage.Faster;
 using EtcdNet.Storage.WriteAhead;
 using Grpc.Core;
 
@@ -15,7 +16,7 @@ internal sealed class MigrationException(string message, Exception? inner = null
     public static bool IsFailure(Exception error) => error
         is MigrationException or RpcException or ConfigurationException or DataDirectoryException or IOException
         or InvalidDataException or UnauthorizedAccessException or WalCorruptedException or StateCorruptedException
-        or BackendCorruptedException;
+        or BackendCorruptedException or RecordMissingException or StoreCorruptedException;
 
     /// <summary>Returns the operator's description of a failure.</summary>
     public static string Describe(Exception error) => error switch

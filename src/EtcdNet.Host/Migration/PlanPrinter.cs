@@ -64,5 +64,9 @@ internal sealed class PlanPrinter(ClusterReport report, MigrationPlan plan, stri
     private string StepJson(MemberReport member) =>
         $"{{\"member\":{JsonText.Quote(member.Name())},\"command\":{JsonText.Quote(CommandFor(member))}}}";
 
-    private string CommandFor(MemberReport member) => ShellCommand.Etcdnet(report, arguments, member);
+    /// <summary>A learner's command also names a voter, because learners do not serve logins or member lists.</summary>
+    private string CommandFor(MemberReport member) => member.Member.IsLearner
+        && report.Members.FirstOrDefault(static m => !m.Member.IsLearner && m.Responds()) is { } voter
+            ? ShellCommand.Etcdnet(report, arguments, member, voter)
+            : ShellCommand.Etcdnet(report, arguments, member);
 }

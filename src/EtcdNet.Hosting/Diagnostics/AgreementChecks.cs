@@ -17,6 +17,13 @@ internal static class AgreementChecks
         }
         string versions = string.Join("; ", known.GroupBy(MemberFacts.Version)
             .Select(static group => $"{group.Key} on {Wording.Names(group)}"));
+        if (known.Any(MemberFacts.IsEtcdNet) && known.Any(static m => IsProductKnown(m) && !m.IsEtcdNet()))
+        {
+            return [Finding.Problem(Finding.Warning, $"The members run different versions: {versions}.",
+                "Mixing etcd and EtcdNet is meant for migrations. Only EtcdNet members have EtcdNet's features.",
+                "Migrate the remaining members one at a time. Add --to etcd to return to etcd.",
+                ShellCommand.Etcdnet(report, "migrate plan"))];
+        }
         return [Finding.Problem(Finding.Warning, $"The members run different versions: {versions}.",
             "Mixed versions are meant for rolling upgrades. The cluster has only the features of its oldest member.",
             "Save a snapshot, then upgrade the remaining members one at a time.",

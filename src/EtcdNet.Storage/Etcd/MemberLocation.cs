@@ -32,7 +32,7 @@ public sealed class MemberLocation
     private string EtcdLog => Log ?? Path.Combine(Member, "wal");
 
     /// <summary>Returns whether the data directory holds a member, or a conversion that was interrupted.</summary>
-    public bool HasMember(IDisk disk) => ExportSwap.IsCommitted(disk, Root) || DataDirectory.HasMember(disk, Root);
+    public bool HasMember(IDisk disk) => DataDirectory.HasMember(disk, Root);
 
     /// <summary>Returns whether the data is in etcd's format.</summary>
     public bool IsEtcd(IDisk disk) => DataDirectorySwap.IsDue(disk, Root);

@@ -104,8 +104,16 @@ public sealed class LiveMigrationTests(ITestOutputHelper output)
         CommandResult plan = await member.PlanAsync();
         Assert.True(plan.ExitCode == 0, plan.Output + plan.Error);
         AssertFailed(await member.MigrateAsync(Ours, "--backup-dir", member.At("none")), "none", "was not stopped");
-        await member.InjectAsync("before-stop", "exit 4");
-        AssertFailed(await member.MigrateAsync(Ours), "exited with 4", "Rolled back");
+
+        // The cluster is healthy while the stop command waits, so only the lock keeps a second host out.
+        await member.InjectAsync("before-stop", "touch held; while [ -e held ]; do sleep 0.05; done; exit 4");
+        string held = member.At("held");
+        Task<CommandResult> holding = member.MigrateAsync(Ours);
+        await Deadline.UntilAsync(() => Task.FromResult(File.Exists(held) || holding.IsCompleted), s_limit);
+        CommandResult competing = await cluster.Members[1].MigrateAsync(Ours, "--timeout", "300ms");
+        File.Delete(held);
+        AssertFailed(await holding, "exited with 4", "Rolled back");
+        AssertFailed(competing, "another host", "was not stopped");
         await FinishAsync(cluster, 0, Ours);
 
         // The start command fails only after EtcdNet has acknowledged writes, which the rollback must keep.

@@ -35,6 +35,13 @@ public sealed class DefaultDataDirectoryTests : IDisposable
     }
 
     [Fact]
+    public void A_directory_is_used_while_a_conversion_has_moved_its_member_away()
+    {
+        Create("a.etcd/switching-to-etcd/member/snap/db");
+        Assert.Equal(Name + ".etcd", Starter.Run("--name", Name).Options.DataDir);
+    }
+
+    [Fact]
     public async Task If_both_hold_a_member_the_warning_names_both()
     {
         Create("a.etcd/member/snap/db", "a.etcdnet/member/snap/db");

@@ -170,6 +170,8 @@ public sealed class DoctorRuleTests(ITestOutputHelper output)
     {
         MemberReport etcd = Up(2) with { EtcdNetVersion = null };
         Assert.Equal("warning", Of(Up(1), etcd).Check("version-skew").Severity);
+        Assert.StartsWith(
+            "etcdnet migrate plan", Of(Up(1), etcd).Check("version-skew").Command, StringComparison.Ordinal);
         Assert.Equal("ok", Of(Up(1), etcd with { Metrics = null }).Check("version-skew").Severity);
     }
 

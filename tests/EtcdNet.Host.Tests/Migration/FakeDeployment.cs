@@ -7,7 +7,7 @@ using EtcdNet.Testing;
 namespace EtcdNet.Host.Tests.Migration;
 
 /// <summary>
-/// A host and its three-member cluster. It numbers all operations, can fail or interrupt any of them, and asserts the
+/// A host and its three-voter cluster. It numbers all operations, can fail or interrupt any of them, and asserts the
 /// safety rules whenever the member is stopped, converted or started.
 /// </summary>
 internal sealed class FakeDeployment(string initial) : IMigrationHost, IMigrationCluster
@@ -19,6 +19,8 @@ internal sealed class FakeDeployment(string initial) : IMigrationHost, IMigratio
     private ulong _index = 100;
     private bool _hasLock;
     private bool _isConversionOpen;
+
+    private ulong Leader => IsLearner ? 2 : _leader;
 
     /// <summary>The format of the data.</summary>
     public string Format { get; set; } = initial;
@@ -56,6 +58,11 @@ internal sealed class FakeDeployment(string initial) : IMigrationHost, IMigratio
 
     public bool IgnoresStop { get; set; }
 
+    /// <summary>Whether the running program uses another data directory.</summary>
+    public bool UsesOtherData { get; set; }
+
+    public bool IsLearner { get; init; }
+
     public bool Lags { get; set; }
 
     public uint LocalHash { get; set; }
@@ -88,7 +95,7 @@ internal sealed class FakeDeployment(string initial) : IMigrationHost, IMigratio
 
     public WalMetadata ReadIdentity() => Do(static () => new WalMetadata(LocalId, 7));
 
-    public bool IsInUse() => Do(() => Running is not null);
+    public bool IsInUse() => Do(() => Running is not null && !UsesOtherData);
 
     public void RejectUnconvertible() => Do(static () => true);
 
@@ -114,7 +121,7 @@ internal sealed class FakeDeployment(string initial) : IMigrationHost, IMigratio
         if (Running is null)
             return;
         Assert.Equal(Running, program);
-        Assert.True(_hasLock && !IsPeerDown && _leader != LocalId, "the cluster cannot spare the member");
+        Assert.True(_hasLock && !IsPeerDown && Leader != LocalId, "the cluster cannot spare the member");
         if (!IgnoresStop)
             Running = null;
     });
@@ -136,8 +143,14 @@ internal sealed class FakeDeployment(string initial) : IMigrationHost, IMigratio
             Assert.StartsWith("http://127.0.0.1:", url, StringComparison.Ordinal);
     }
 
-    public Task<ClusterReport> ObserveAsync() => Task.FromResult(Do(() => new ClusterReport(
-        default, ClusterId, [Report(LocalId, Running), Report(2, "etcd"), Report(3, IsPeerDown ? null : "etcd")])));
+    public Task<ClusterReport> ObserveAsync() => Task.FromResult(Do(() =>
+    {
+        List<MemberReport> members =
+            [Report(LocalId, Running), Report(2, "etcd"), Report(3, IsPeerDown ? null : "etcd")];
+        if (IsLearner)
+            members.Add(Report(4, "etcd"));
+        return new ClusterReport(default, ClusterId, members);
+    }));
 
     public Task<bool> HasV2DataAsync(ClusterReport report) => Task.FromResult(Do(static () => false));
 
@@ -155,6 +168,7 @@ internal sealed class FakeDeployment(string initial) : IMigrationHost, IMigratio
 
     public Task<string> BackUpAsync(MemberReport source)
     {
+        Assert.False(source.Member.IsLearner);
         Change("back up", static () => { });
         return Task.FromResult("backup.db");
     }
@@ -170,7 +184,7 @@ internal sealed class FakeDeployment(string initial) : IMigrationHost, IMigratio
 
     private MemberReport Report(ulong id, string? running)
     {
-        var report = new MemberReport(new Member { ID = id, Name = $"m{id}" });
+        var report = new MemberReport(new Member { ID = id, Name = $"m{id}", IsLearner = IsLearner && id == LocalId });
         return running is null ? report with { Error = "connection refused" } : report with
         {
             Endpoint = $"http://127.0.0.1:{id}",
@@ -180,7 +194,7 @@ internal sealed class FakeDeployment(string initial) : IMigrationHost, IMigratio
                 Header = new ResponseHeader { Revision = 9 },
                 Version = "3.5.30",
                 StorageVersion = ClusterVersion,
-                Leader = _leader,
+                Leader = Leader,
                 RaftIndex = _index,
                 RaftAppliedIndex = id == LocalId && Lags ? 1 : _index,
             },

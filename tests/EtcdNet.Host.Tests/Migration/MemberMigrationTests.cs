@@ -138,6 +138,26 @@ public sealed class MemberMigrationTests
     }
 
     [Fact]
+    public async Task A_learner_is_migrated_without_a_leader_change_or_a_hash()
+    {
+        var host = new FakeDeployment(Etcd) { IsLearner = true, LocalHash = 5 };
+        await AssertFinishesAsync(host, Ours);
+        Assert.DoesNotContain("move leader", host.Changes);
+    }
+
+    [Fact]
+    public async Task A_member_that_was_started_on_other_data_is_not_returned_to_the_outdated_data()
+    {
+        var host = new FakeDeployment(Etcd);
+        host.Changed = change => host.UsesOtherData |= change == "start etcdnet";
+        Assert.Contains("Not rolled back", await host.RunAsync(Ours), StringComparison.Ordinal);
+        Assert.Contains("outdated copy", await host.RunAsync(Ours), StringComparison.Ordinal);
+        Assert.Contains("outdated copy", await host.RunAsync(Etcd), StringComparison.Ordinal);
+        Assert.DoesNotContain("stop etcdnet", host.Changes);
+        Assert.Equal("start etcdnet", host.Changes[^1]);
+    }
+
+    [Fact]
     public async Task A_directory_that_no_server_uses_is_rejected()
     {
         var host = new FakeDeployment(Etcd) { Running = null };

@@ -83,6 +83,18 @@ public sealed class MigrationPlanTests
         Assert.Equal("downgrade", json.RootElement.GetProperty("blockers")[0].GetProperty("check").GetString());
     }
 
+    [Fact]
+    public void The_command_of_a_learner_also_names_a_voter()
+    {
+        ClusterReport report = Report("3.5.30 3.5.30 3.5.30 3.5.30");
+        report.Members[3].Member.IsLearner = true;
+        var plan = new MigrationPlan(report, new MigrationGoal("etcdnet"), hasV2Data: false);
+        using var table = new StringWriter();
+        new PlanPrinter(report, plan, "migrate run").WriteTable(new TerminalStream(table));
+        Assert.Contains(
+            "--endpoints http://127.0.0.1:4,http://127.0.0.1:1", table.ToString(), StringComparison.Ordinal);
+    }
+
     private static ClusterReport Report(string members) =>
         new(default, 7, [.. members.Split(' ').Select(static (text, i) => Describe((ulong)i + 1, text))]);
 
