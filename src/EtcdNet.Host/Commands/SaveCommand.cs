@@ -26,7 +26,7 @@ internal static class SaveCommand
             endpoints: "Client URL or host:port of the member.",
             user: "NAME or NAME:PASSWORD; prompts for a missing password.",
             commandTimeout: "Timeout of the command; applies to the transfer itself only if given."),
-        Command.Flag("compress", FlagKind.Bool, "false", "Compress the snapshot with gzip."),
+        Command.Flag("compress", FlagKind.Bool, "false", "Compress the snapshot with gzip; a .gz name does not."),
         Command.Flag("write-out", FlagKind.Choice, "simple", "Output format: simple or json; table is like simple.")
             with { Choices = ["simple", "table", "json"] },
     ], RunAsync);
@@ -48,6 +48,8 @@ internal static class SaveCommand
             Progress = progress,
             Compress = call.Flags.Bool("compress"),
         };
+        if (!download.Compress && call.Words[0].EndsWith(".gz", StringComparison.OrdinalIgnoreCase))
+            log.Warning("the file name ends in .gz, but the snapshot is not compressed without --compress");
         if (pipe is not null)
         {
             await download.StreamAsync(bytes => Write(pipe, bytes.Span), deadline).ConfigureAwait(false);

@@ -25,6 +25,7 @@ internal static class Doctor
         Run("version-skew", AgreementChecks.Versions(report));
         Run("hash", AgreementChecks.Hashes(report));
         Run("backup-age", BackupCheck.Age(report));
+        Run("backup-log", ArchivedLogCheck.Continuity(report));
         Run("open-access", SecurityChecks.OpenAccess(report));
         string[] order = [Finding.Error, Finding.Warning, Finding.Info, Finding.Skipped, Finding.Ok];
         return [.. order.SelectMany(severity => findings.Where(finding => finding.Severity == severity))];

@@ -24,4 +24,6 @@ internal static class MetricNames
     public const string BackupTime = "etcdnet_backup_last_success_timestamp_seconds";
     public const string BackupDuration = "etcdnet_backup_last_duration_seconds";
     public const string BackupFailures = "etcdnet_backup_failures_total";
+    public const string BackupLogTime = "etcdnet_backup_log_timestamp_seconds";
+    public const string BackupLogGapTime = "etcdnet_backup_log_last_gap_timestamp_seconds";
 }

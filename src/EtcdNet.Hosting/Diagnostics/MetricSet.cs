@@ -27,7 +27,8 @@ internal sealed class MetricSet
         or MetricNames.AutoPromoteWait or MetricNames.AutoPromoteBlocked
         or MetricNames.AutoDisarmWait or MetricNames.AutoDisarmBlocked
         or MetricNames.CertificateExpiry or MetricNames.BackupInterval or MetricNames.BackupTime
-        or MetricNames.BackupDuration or MetricNames.BackupFailures;
+        or MetricNames.BackupDuration or MetricNames.BackupFailures
+        or MetricNames.BackupLogTime or MetricNames.BackupLogGapTime;
 
     /// <summary>Parses the Prometheus text format. Malformed lines and non-finite values are ignored.</summary>
     public static MetricSet Parse(string prometheusText)

@@ -113,10 +113,13 @@ public sealed record BackupHistory(ulong Cluster, int Number, IReadOnlyList<Rest
         ArchiveFileName? first = source.Log.Count > 0 ? source.Log[0] : null;
         if (previous is not null && previous.History == history)
             return source.Backup.Revision < previous.Revision || first?.Last < previous.Index;
+        // The first file of a chain ends at the index of the backup that started it. For later backups, which may be
+        // all that retention has left, the end of the chain is an upper bound.
+        ulong indexMax = first?.Chain == source.Backup.AsChain() ? source.Log[0].Last : source.LastIndex;
         return history.Exists(other =>
             (other.CapturedBy + s_lagMax <= source.Backup.Time && other.Backup.Revision > source.Backup.Revision)
-            || (first is not null && first.Chain == source.Backup.AsChain()
-                && other.Log.Any(file => file.WrittenBy + s_lagMax <= first.Time && file.Last > first.Last)));
+            || (first is not null
+                && other.Log.Any(file => file.WrittenBy + s_lagMax <= source.Backup.Time && file.Last > indexMax)));
     }
 
     private sealed record MemberPosition(List<RestoreSource> History, long Revision, BackupName? Chain, ulong Index);

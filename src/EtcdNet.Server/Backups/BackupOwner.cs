@@ -10,9 +10,17 @@ public sealed record BackupOwner(string Member, ulong Cluster)
     public BackupName NewName(DateTimeOffset now, long revision, long sequence) =>
         new(BackupName.Clean(Member), BackupName.WholeSeconds(now), Cluster, sequence, revision);
 
-    /// <summary>Returns this member's backups in a listing, oldest first.</summary>
-    public IReadOnlyList<BackupName> BackupsIn(IEnumerable<string> files) =>
-        [.. files.Select(BackupName.Parse).OfType<BackupName>().Where(Owns).OrderBy(static backup => backup.Sequence)];
+    /// <summary>
+    /// Returns this member's backups in a listing, oldest first. A compressed copy of a listed backup is omitted, so
+    /// that the backup does not count twice toward the retention.
+    /// </summary>
+    public IReadOnlyList<BackupName> BackupsIn(IEnumerable<string> files)
+    {
+        List<BackupName> owned = [.. files.Select(BackupName.Parse).OfType<BackupName>().Where(Owns)];
+        HashSet<BackupName> listed = [.. owned];
+        owned.RemoveAll(backup => backup.IsCompressed && listed.Contains(backup.AsChain()));
+        return [.. owned.OrderBy(static backup => backup.Sequence)];
+    }
 
     /// <summary>Returns this member's archived log files in a listing, ordered by chain and then by index.</summary>
     public IReadOnlyList<ArchiveFileName> SegmentsIn(IEnumerable<string> files) =>

@@ -151,6 +151,11 @@ public sealed class LocationRestoreTests : IDisposable
             ]);
         Assert.True(piped.ExitCode == 0, piped.Error);
         await RunAsync("snapshot", "verify", _directory.At("piped.db"));
+
+        CommandResult plain = await EtcdNetCommand.RunAsync(
+            "snapshot", "save", _directory.At("plain.db.gz"), "--endpoints", server.Endpoint);
+        Assert.Contains("not compressed without --compress", plain.Error, StringComparison.Ordinal);
+        Assert.Equal(32, new FileInfo(_directory.At("plain.db.gz")).Length % 512);
     }
 
     private async Task<string> RestoreAsync(long revision, string location, params string[] flags)

@@ -13,7 +13,7 @@ public sealed class ManualTests
 {
     [Theory]
     [InlineData("snapshot", "etcdnet", "snap")]
-    [InlineData("save status verify restore", "etcdnet", "snapshot", "")]
+    [InlineData("save list status verify restore", "etcdnet", "snapshot", "")]
     [InlineData("simple json table fields", "etcdnet", "snapshot", "status", "f", "-w", "")]
     [InlineData("json", "etcdnet", "health", "--write-out", "=", "j")]
     [InlineData("--members", "etcdnet", "local-cluster", "--mem")]

@@ -204,6 +204,22 @@ public sealed class DoctorRuleTests(ITestOutputHelper output)
     }
 
     [Theory]
+    [InlineData(9000, 300, null, "ok")]
+    [InlineData(9000, 301, null, "warning")]
+    [InlineData(9000, 5, 3599, "warning")]
+    [InlineData(9000, 5, 3600, "ok")]
+    [InlineData(300, null, null, "ok")]
+    [InlineData(301, null, null, "warning")]
+    public void The_archived_log_must_be_current_and_without_a_recent_gap(
+        int uptime, int? age, int? gapAge, string severity)
+    {
+        string metrics = $"{MetricNames.StartTime} {Now - uptime}\n"
+            + $"{MetricNames.BackupLogTime}{{target=\"s3\"}} {(Now - age) ?? 0}\n"
+            + $"{MetricNames.BackupLogGapTime}{{target=\"s3\"}} {(Now - gapAge) ?? 0}\n";
+        Assert.Equal(severity, Of(Up(1), Up(2, metrics)).Check("backup-log").Severity);
+    }
+
+    [Theory]
     [InlineData(true, false, "ok")]
     [InlineData(false, true, "ok")]
     [InlineData(false, false, "warning")]
@@ -225,7 +241,7 @@ public sealed class DoctorRuleTests(ITestOutputHelper output)
             ClusterReport report = Of([.. Enumerable.Range(1, random.Next(1, 6)).Select(n => RandomMember(n, random))]);
             report = report with { HasQuorum = RandomFlag(random), IsAuthEnabled = RandomFlag(random) };
             IReadOnlyList<DoctorFinding> findings = Doctor.Examine(report);
-            Assert.Equal(17, findings.DistinctBy(static finding => finding.Check).Count());
+            Assert.Equal(18, findings.DistinctBy(static finding => finding.Check).Count());
             Assert.All(findings, static finding => Assert.NotEmpty(finding.Measured));
             Assert.All(findings.Where(static finding => finding.Severity is not ("ok" or "skipped")), static finding =>
                 Assert.True(finding is { Why.Length: > 0, Fix.Length: > 0, Command.Length: > 0 }, finding.Check));
@@ -241,7 +257,7 @@ public sealed class DoctorRuleTests(ITestOutputHelper output)
         [
             MetricNames.LeaderChanges, MetricNames.StartTime, MetricNames.SlowWatchers, MetricNames.CertificateExpiry,
             MetricNames.BackupInterval, MetricNames.BackupFailures, MetricNames.MemoryUsed, MetricNames.MemoryQuota,
-            MetricNames.CompactRevision, MetricNames.HasLeader,
+            MetricNames.CompactRevision, MetricNames.HasLeader, MetricNames.BackupLogTime,
         ];
         string metrics = string.Concat(random.GetItems(names, 6).Select(name => $"{name} {random.Next(-1, 9)}\n"));
         MemberReport member = random.Next(5) switch

@@ -57,11 +57,29 @@ public sealed class CompressedBackupTests
         await using var world = new BackupWorld { Retention = new BackupRetention(1, default) };
         await world.StartAsync();
         string name = $"{world.Target.Backups[0]}";
-        using var packed = new MemoryStream();
-        await using (var gzip = new GZipStream(packed, CompressionLevel.Fastest, leaveOpen: true))
-            await gzip.WriteAsync(world.Target.Files[name]);
-        world.Target.Files[name + ".gz"] = packed.ToArray();
+        AddCompressedCopy(world, name);
         await world.RunHoursAsync(3);
         Assert.Equal([name + ".gz"], world.Target.Backups[..^1].Select(static backup => $"{backup}"));
+    }
+
+    [Fact]
+    public async Task A_compressed_copy_of_a_backup_does_not_count_toward_the_retention()
+    {
+        await using var world = new BackupWorld { Retention = new BackupRetention(3, default) };
+        await world.StartAsync();
+        await world.RunHoursAsync(1);
+        string oldest = $"{world.Target.Backups[0]}";
+        AddCompressedCopy(world, $"{world.Target.Backups[1]}");
+        await world.RunHoursAsync(1);
+        Assert.Equal((3, 4), (world.Successes, world.Target.Files.Count));
+        Assert.Equal(oldest, $"{world.Target.Backups[0]}");
+    }
+
+    private static void AddCompressedCopy(BackupWorld world, string name)
+    {
+        using var packed = new MemoryStream();
+        using (var gzip = new GZipStream(packed, CompressionLevel.Fastest, leaveOpen: true))
+            gzip.Write(world.Target.Files[name]);
+        world.Target.Files[name + ".gz"] = packed.ToArray();
     }
 }

@@ -61,6 +61,15 @@ public sealed class RestorePlannerTests
     }
 
     [Fact]
+    public void A_restored_cluster_with_other_member_names_stays_separate_after_its_first_backup_expires()
+    {
+        BackupName old = Backup("x", 0, 1, 50), expired = Backup("a", 500, 1, 50), later = Backup("a", 4000, 2, 60);
+        IReadOnlyList<BackupHistory> histories = BackupHistory.In(
+            [$"{old}", Log(old, 90, 999, 10, 1), $"{later}", Log(expired, 20, 30, 4010, 2)]);
+        Assert.Equal([old, later], histories.Select(static history => Assert.Single(history.Sources).Backup));
+    }
+
+    [Fact]
     public void Several_clusters_need_a_selection()
     {
         BackupName backup = Backup("a", 0, 1, 5);
