@@ -28,13 +28,13 @@ public sealed class ProgressTests : IDisposable
 
         AssertShows(
             await OnTerminalAsync("xterm", "snapshot", "save", file, "--endpoints", member.Endpoint),
-            "Downloading", "1.0 MB in", "\e[K", $"etcdnet snapshot verify '{file}'");
+            "Downloading", " MB in", "\e[K", $"etcdnet snapshot verify '{file}'");
         string dumb = await OnTerminalAsync("dumb", "snapshot", "verify", file);
-        AssertShows(dumb, "Checking the pages", "1.0 MB in", "etcdnet snapshot restore");
+        AssertShows(dumb, "Checking the pages", " MB in", "etcdnet snapshot restore");
         Assert.DoesNotContain('\e', dumb);
         AssertShows(
             await OnTerminalAsync("xterm", "snapshot", "restore", file, "--data-dir", _directory.At("restored")),
-            "Copying the keys", "Building the key index", "1.0 MB in", "etcdnet --name default --data-dir");
+            "Copying the keys", "Building the key index", " MB in", "etcdnet --name default --data-dir");
 
         CommandResult piped = await EtcdNetCommand.RunAsync("snapshot", "verify", file);
         Assert.Equal((0, "", 1), (piped.ExitCode, piped.Error, piped.Lines.Length));

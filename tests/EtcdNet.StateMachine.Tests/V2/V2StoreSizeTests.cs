@@ -29,7 +29,7 @@ public sealed class V2StoreSizeTests
     [Fact]
     public void The_size_follows_writes_and_replacements()
     {
-        const int ValueBytes = 100_000;
+        const int ValueBytes = 500_000;
         var store = new V2Store();
         store.Put("/1/a", new string('v', ValueBytes));
         Assert.True(store.SizeWithHistoryInBytes > store.SizeInBytes + ValueBytes);
