@@ -35,7 +35,7 @@ internal static class StatusCommand
                 member.HasLag ? $"{member.Lag}" : None,
                 SizeOf(member),
                 member.Alarms.Count > 0 ? new Cell(string.Join(',', member.Alarms), Tone.Error) : new Cell(None),
-                member.LastBackup > 0 ? $"{Wording.Duration(now.ToUnixTimeSeconds() - member.LastBackup)} ago" : None);
+                BackupOf(member, now));
         }
         table.Write(output);
         MemberSummary[] failed = [.. members.Where(static member => member.Error.Length > 0)];
@@ -71,6 +71,11 @@ internal static class StatusCommand
         { ClientUrls.Count: > 0 } => member.ClientUrls[0],
         _ => None,
     };
+
+    // The time has a resolution of one second, and the member's clock may be ahead.
+    private static string BackupOf(MemberSummary member, DateTimeOffset now) => member.LastBackup > 0
+        ? $"{Wording.Duration(Math.Max(now.ToUnixTimeSeconds() - member.LastBackup, 1))} ago"
+        : None;
 
     private static Tone ToneOf(string role) => role switch
     {

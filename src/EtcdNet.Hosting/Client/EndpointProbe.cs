@@ -188,6 +188,7 @@ internal sealed class EndpointProbe : IDisposable
             Error = Error,
             Endpoint = Responds ? Url.Text : null,
             EtcdNetVersion = http?.EtcdNetVersion,
+            EtcdVersion = Responds ? http?.EtcdVersion : null,
             Metrics = http?.Metrics,
             Clock = Responds ? http?.Clock : null,
             Certificates = _certificate is null ? [] : [_certificate],

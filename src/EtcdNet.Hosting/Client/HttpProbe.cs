@@ -15,6 +15,9 @@ internal sealed class HttpProbe
     /// <summary>The EtcdNet version; null for etcd, or if it is unavailable.</summary>
     public string? EtcdNetVersion { get; private set; }
 
+    /// <summary>The etcd version; null if it is unavailable.</summary>
+    public string? EtcdVersion { get; private set; }
+
     /// <summary>The endpoint's clock minus the local clock; null if it is unavailable.</summary>
     public ClockOffset? Clock { get; private set; }
 
@@ -54,7 +57,7 @@ internal sealed class HttpProbe
             // The second request measures the clock more precisely, because the connection is already open.
             await GetAsync(http, "/version", cancellation).ConfigureAwait(false);
             if (await GetAsync(http, "/version", cancellation).ConfigureAwait(false) is { } version)
-                EtcdNetVersion = ParseVersion(version);
+                (EtcdNetVersion, EtcdVersion) = (ReadField(version, "etcdnet"), ReadField(version, "etcdserver"));
             if (await GetAsync(http, "/metrics", cancellation).ConfigureAwait(false) is { } text
                 && MetricSet.Parse(text) is var metrics && metrics.Value(MetricNames.HasLeader) is not null)
             {
@@ -67,12 +70,12 @@ internal sealed class HttpProbe
         }
     }
 
-    private static string? ParseVersion(string text)
+    private static string? ReadField(string text, string name)
     {
         try
         {
             using var json = JsonDocument.Parse(text);
-            return json.RootElement.TryGetProperty("etcdnet", out JsonElement version) ? version.GetString() : null;
+            return json.RootElement.TryGetProperty(name, out JsonElement value) ? value.GetString() : null;
         }
         catch (Exception error) when (error is JsonException or InvalidOperationException)
         {

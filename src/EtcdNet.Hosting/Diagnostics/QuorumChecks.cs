@@ -98,14 +98,13 @@ internal static class QuorumChecks
             _ => $"The cluster tolerates only {Wording.Count(spare, "more failure")}.",
         };
         string severity = spare > 0 || member.Member.IsLearner ? Finding.Warning : Finding.Error;
-        if (spare < 0)
-        {
-            return Finding.Problem(severity, measured, why, "Start the member on its host.",
-                ShellCommand.Start(report.Members.First(MemberFacts.Responds)));
-        }
-        return Finding.Problem(severity, measured, why,
-            "Start the member. Only if it is permanently lost, remove it and add a replacement. A removed member "
-            + "cannot rejoin with its data.", ShellCommand.Etcdctl(report, $"member remove {member.HexId()}"));
+        // A removal cannot be undone and needs a quorum, so it is never the command to copy.
+        string replace = spare < 0
+            ? ""
+            : $" Only if it is permanently lost, run 'etcdctl member remove {member.HexId()}' and add a replacement. "
+                + "A removed member cannot rejoin with its data.";
+        return Finding.Problem(severity, measured, why, "Start the member on its host." + replace,
+            ShellCommand.Start(report.Members.First(MemberFacts.Responds)));
     }
 
     private static DoctorFinding Size(int voters, ClusterReport report)

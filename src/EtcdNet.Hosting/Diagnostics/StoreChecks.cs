@@ -21,8 +21,8 @@ internal static class StoreChecks
         {
             findings.Add(Finding.Problem(Finding.Error, $"The CORRUPT alarm is active for {corrupt}.",
                 "A member's data differs from that of the others, so the cluster rejects writes.",
-                "Replace the corrupted member, which discards its data. Only then clear the alarm.",
-                ShellCommand.Etcdctl(report, "alarm disarm")));
+                "Compare the hashes, and replace the member that differs, which discards its data. Only then run "
+                + "'etcdctl alarm disarm'.", ShellCommand.Etcdctl(report, "endpoint hashkv --cluster -w table")));
         }
         if (Raisers(report, AlarmType.Nospace) is { Length: > 0 } full)
         {
@@ -54,6 +54,9 @@ internal static class StoreChecks
         }
         if (findings.Count > 0)
             return findings;
+        // The memory quota alone does not show that the store has space.
+        if (report.Members.All(static member => member.Status is null))
+            return [Finding.MissingStatus(report)];
         return [highest < 0 ? Finding.Missing(report, "its size and quota") : Finding.Pass(fullest)];
 
         void Measure(MemberReport member, double used, double quota, string kind, string flag)

@@ -32,9 +32,13 @@ internal static class TimingChecks
                 // The series of a removed member remains until a restart.
                 if (link.Value < RoundTripsMin || (peer is null && report.MemberListError is null))
                     continue;
+                double? sum = member.Metrics!.Value(MetricNames.RoundTrip + "_sum", "To", id);
+                // etcd records zeros for a peer that has not responded to a probe.
+                if (sum == 0)
+                    continue;
                 (double above, double total) =
                     member.Metrics!.CountAbove(MetricNames.RoundTrip, RoundTripLimit, "To", id);
-                double mean = (member.Metrics!.Value(MetricNames.RoundTrip + "_sum", "To", id) ?? 0) / total;
+                double mean = (sum ?? 0) / total;
                 (links, worst) = (links + 1, Math.Max(worst, mean));
                 if (above * 2 > total)
                     slow.Add($"{member.Name()} to {peer?.Name() ?? id} (mean {Wording.Duration(mean)})");

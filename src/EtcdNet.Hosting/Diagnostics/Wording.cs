@@ -30,9 +30,9 @@ internal static class Wording
     /// <summary>Formats a number with a regular noun, such as "1 member" or "3 members".</summary>
     public static string Count(double number, string noun) => $"{number:N0} {noun}{(number == 1 ? "" : "s")}";
 
-    /// <summary>Joins the names of members.</summary>
+    /// <summary>Joins the names of members in alphabetical order.</summary>
     public static string Names(IEnumerable<MemberReport> members) =>
-        string.Join(", ", members.Select(MemberFacts.Name));
+        string.Join(", ", members.Select(MemberFacts.Name).Order(StringComparer.Ordinal));
 
     /// <summary>Ends a text with exactly one period.</summary>
     public static string Sentence(string text) => text.TrimEnd('.', ' ') + ".";

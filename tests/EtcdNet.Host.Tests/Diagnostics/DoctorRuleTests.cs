@@ -72,6 +72,13 @@ public sealed class DoctorRuleTests(ITestOutputHelper output)
         Assert.Equal(severity, Of(Up(1, metrics), Up(2)).Check("peer-latency").Severity);
     }
 
+    [Fact]
+    public void Round_trips_of_zero_are_not_measurements()
+    {
+        string metrics = $"{MetricNames.RoundTrip}_count{{To=\"a2\"}} 2\n{MetricNames.RoundTrip}_sum{{To=\"a2\"}} 0";
+        Assert.Equal("skipped", Of(Up(1, metrics), Up(2)).Check("peer-latency").Severity);
+    }
+
     [Theory]
     [InlineData(9, 9, 9, "skipped")]
     [InlineData(10, 2, 0, "ok")]
