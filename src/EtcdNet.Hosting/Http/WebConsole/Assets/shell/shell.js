@@ -49,7 +49,9 @@ export function showShell(root, signal, session, signOut) {
     patch(navigation, PAGES.map(item => h('a', { href: href(item.name), 'aria-current': item === page && 'page' },
       icon(item.icon), h('span', null, item.title), isLocked(item) && icon('lock'))));
     const viewSignal = nextSignal();
-    update = isLocked(page) ? showNeedsRoot(view, page, session) : page.show(view, viewSignal, params, session);
+    // A single lease is not a cluster-wide view: it needs only read permission for its keys.
+    const isAllowed = !isLocked(page) || (page.name === 'leases' && params.get('id'));
+    update = isAllowed ? page.show(view, viewSignal, params, session) : showNeedsRoot(view, page, session);
     if (shown) focusView();
     scrollTo(0, 0);
     shown = page;

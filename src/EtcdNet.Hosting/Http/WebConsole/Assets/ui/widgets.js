@@ -47,16 +47,23 @@ export const bar = (fraction, tone = 'info') => h(`span.bar.${tone}`, { 'aria-hi
 /**
  * @param {string} label
  * @param {string[]} columns A name that starts with ">" is a right-aligned column.
- * @param {{key: string, cells: Child[]}[]} rows
+ * @param {{key: string, cells: Child[]}[]} rows A cell may be a td element, for example to span columns.
  */
 export function table(label, columns, rows) {
   const align = index => columns[index].startsWith('>') && 'number';
+  function toRow({ key, cells }) {
+    let column = 0;
+    return h('tr', { key }, cells.map(cell => {
+      const element = cell instanceof HTMLTableCellElement ? cell : h('td', { class: align(column) }, cell);
+      column += element.colSpan;
+      return element;
+    }));
+  }
   return h('div.table-scroll', { tabindex: 0, role: 'group', 'aria-label': `${label} table` },
     h('table', { 'aria-label': label },
       h('thead', null, h('tr', null,
         columns.map((name, i) => h('th', { scope: 'col', class: align(i) }, name.replace(/^>/, ''))))),
-      h('tbody', null, rows.map(({ key, cells }) =>
-        h('tr', { key }, cells.map((cell, i) => h('td', { class: align(i) }, cell)))))));
+      h('tbody', null, rows.map(toRow))));
 }
 
 /**
@@ -88,6 +95,12 @@ export function pager(page, pageSize, total, onpage) {
 export const shortKey = (key, bytesMax = 300) =>
   formatKey(key.slice(0, bytesMax)) + (key.length > bytesMax ? '…' : '');
 
+/**
+ * Formats the start of a key whose end the member has left out.
+ * @type {(start: Bytes) => string}
+ */
+export const truncatedKey = start => `${formatKey(start.slice(0, 128))}…`;
+
 /** @type {(key: Bytes) => HTMLElement} */
 export const keyText = key => h('span.key', null, shortKey(key));
 
@@ -102,7 +115,7 @@ export function keyRange(range) {
   const key = fromBase64(range.key);
   const end = fromBase64(range.range_end);
   const describe = (kind, ...parts) => h('span.range', null, muted(kind), parts.map(part => [' ', part]));
-  if (range.is_truncated) return describe(end ? 'Range from' : 'Key', [keyText(key), '…']);
+  if (range.is_truncated) return describe(end ? 'Range from' : 'Key', h('span.key', null, truncatedKey(key)));
   if (!end) return describe('Key', keyText(key));
   if (end === '\0') return key === '' || key === '\0' ? describe('All keys') : describe('From', keyText(key));
   if (end === prefixEnd(key)) return describe('Prefix', keyText(key));

@@ -7,6 +7,7 @@ import { badge, card, clampPage, keyRange, muted, pageHeader, pager, stat, table
 
 const POLL_MS = 2000;
 const PAGE_SIZE = 25;
+const REQUEST_PREVIEW_LENGTH = 100;
 
 /** Adds each client's request rate since the previous response. */
 function withRates(response, previous) {
@@ -34,7 +35,7 @@ function clientTable(clients, now) {
     clients.map(client => ({
       key: client.id,
       cells: [
-        [h('code', null, client.address), h('div.detail.wrap', null, client.user_agent)],
+        [h('code', null, client.address), h('div.detail.agent', { title: client.user_agent }, client.user_agent)],
         client.user ? h('span.wrap', null, client.user) : muted('Anonymous'),
         duration((now - client.connected_at) / 1000),
         client.rate === undefined ? muted('–') : decimal(client.rate),
@@ -44,13 +45,20 @@ function clientTable(clients, now) {
     })));
 }
 
+/** Collapses the end of a long request, such as a large transaction. */
+function requestText(text = '') {
+  if (text.length <= REQUEST_PREVIEW_LENGTH) return h('span.key', null, text);
+  return h('details.key', null,
+    h('summary', null, text.slice(0, REQUEST_PREVIEW_LENGTH), '…'), text.slice(REQUEST_PREVIEW_LENGTH));
+}
+
 function slowRequests(requests) {
   if (!requests.length) return empty('ok', 'No slow requests', 'Requests that take unusually long appear here.');
   return table('Slow requests', ['Time', 'Method', '>Duration', 'Client', 'Request', 'Status'], requests.map(slow => ({
     key: `${slow.time} ${slow.address}`,
     cells: [
       muted(timeOfDay(slow.time)), slow.method?.replace(/^\/\w+\./, ''), latency(slow.seconds ?? 0),
-      h('code', null, slow.address), h('span.key', null, slow.request),
+      h('code', null, slow.address), requestText(slow.request),
       slow.status && badge(slow.status, slow.status.toUpperCase() === 'OK' ? 'ok' : 'error'),
     ],
   })));

@@ -27,17 +27,26 @@ function keyList({ keys = [], hasKeys }) {
     keys.length > KEYS_MAX && h('li.muted', null, `and ${count(keys.length - KEYS_MAX)} more`));
 }
 
+/** Lists the IDs in order. The member sorts leases by expiry, which changes with every renewal. */
+async function listIds(signal) {
+  const { leases = [] } = await call('lease/leases', {}, { signal });
+  return leases.map(lease => BigInt(lease.ID)).sort((a, b) => a < b ? -1 : 1).map(String);
+}
+
+/** Converts an ID from a link to a list of one decimal ID, or to an empty list if it is invalid. */
+function parseId(text) {
+  const [, sign, digits] = /^(-?)([0-9a-f]{1,16})$/i.exec(text) ?? [];
+  return digits ? [String(BigInt.asIntN(64, BigInt(`0x${digits}`) * (sign ? -1n : 1n)))] : [];
+}
+
 /** @type {import('../shell/pages.js').View} */
-export function showLeases(root, signal, params) {
+export function showLeases(root, signal, params, session) {
   const only = params.get('id');
   const open = new Set();
   let page = 0;
 
   async function load() {
-    const { leases = [] } = await call('lease/leases', {}, { signal });
-    // The member sorts leases by expiry, which changes with every renewal.
-    const ids = leases.map(lease => BigInt(lease.ID)).filter(id => !only || leaseId(id) === only.padStart(16, '0'))
-      .sort((a, b) => a < b ? -1 : 1).map(String);
+    const ids = only ? parseId(only) : await listIds(signal);
     const shownPage = page = clampPage(page, PAGE_SIZE, ids.length);
     const rows = await loadEach(ids.slice(page * PAGE_SIZE, (page + 1) * PAGE_SIZE), async ID => {
       const hasKeys = Boolean(only) || open.has(ID);
@@ -63,7 +72,7 @@ export function showLeases(root, signal, params) {
   }
 
   const view = live(signal, POLL_MS, load, ({ rows, shownPage, total }) => {
-    if (!total) {
+    if (!total || (only && Number(rows[0].TTL) < 0)) {
       return h('div.card', null, only
         ? empty('clock', 'Lease not found', 'It has expired or was revoked.')
         : empty('clock', 'No leases', 'Clients use leases for keys that expire, such as locks and registrations.'));
@@ -81,6 +90,6 @@ export function showLeases(root, signal, params) {
   poll(signal, 1000, view.redraw);
   fill(root,
     pageHeader('Leases', 'When a lease expires, its keys are deleted.',
-      only && h('a.button', { href: href('leases') }, 'Show all leases')),
+      only && session.is_admin && h('a.button', { href: href('leases') }, 'Show all leases')),
     view.element);
 }

@@ -39,5 +39,6 @@ export function chart({ title, series, seconds, points, format, minimum }) {
       svg('path.grid', { d: 'M0 0H100M0 50H100M0 100H100' }),
       svg('path.area', { d: drawn.map(run => `M${run[0][0]},100L${run.join(' ')}V100z`).join('') }),
       svg('path.line', { d: drawn.map(run => `M${run[0]}L${run.join(' ')}`).join('') })),
+    !drawn.length && h('div.chart-empty', { 'aria-hidden': 'true' }, 'No data yet'),
     h('div.chart-x', { 'aria-hidden': 'true' }, h('span', null, `${seconds}s ago`), h('span', null, 'now')));
 }

@@ -13,7 +13,7 @@ function finding({ check, severity, measured, why, fix, command: text }) {
   return h('li.finding', { key: `${check} ${severity}`, 'aria-label': `${check}: ${severity}` },
     h(`span.severity.${severity}`, null, icon(severity)),
     h('div', null,
-      h('div.finding-title', null, h('h3', null, check), badge(severity, severity)),
+      h('div.finding-title', null, h('h3', null, check), severity !== 'ok' && badge(severity, severity)),
       h('p', null, measured), why && h('p.muted', null, why), fix && h('p.muted', null, fix), text && command(text)));
 }
 

@@ -26,7 +26,7 @@ export function summary(members, findings) {
   const fullest = members.reduce((a, b) => quotaUsed(b) > quotaUsed(a) ? b : a, reachable[0] ?? {});
   return h('div.stats', null,
     stat('Status', [h(`span.dot.${tone}`), health], `${plural(errors, 'error')}, ${plural(warnings, 'warning')}`),
-    stat('Leader', leader ? nameOf(leader) : 'None', leader ? hexId(leader.id) : 'No member reports that it leads'),
+    stat('Leader', leader ? nameOf(leader) : 'None', leader ? hexId(leader.id) : 'No member reports this role'),
     stat('Members up', `${reachable.length} of ${members.length}`,
       reachable.length === members.length ? 'All members respond' : `${members.length - reachable.length} down`),
     stat('Database size', size(fullest.size_bytes),
@@ -48,11 +48,23 @@ export function alarms(members, refresh) {
 }
 
 function quota(member) {
-  if (!member.size_bytes && member.error) return muted('–');
   if (!(Number(member.quota_bytes) > 0)) return size(member.size_bytes);
   const used = quotaUsed(member);
   return h('div.gauge', null, h('span', null, size(member.size_bytes), muted(` of ${size(member.quota_bytes)}`)),
     bar(used, used >= 0.95 ? 'error' : used >= 0.8 ? 'warning' : 'info'));
+}
+
+/** Fills the Version, Lag and Size columns. The reason why values are unknown takes their place. */
+function stateCells(member) {
+  if (member.error && !member.size_bytes) {
+    const reason = h('td', { colspan: member.version ? 2 : 3 }, h('div.detail.wrap', null, member.error));
+    return member.version ? [member.version, reason] : [reason];
+  }
+  return [
+    member.version ?? muted('–'),
+    member.lag === undefined ? muted('–') : count(member.lag),
+    [quota(member), member.error && h('div.detail.wrap', null, member.error)],
+  ];
 }
 
 /** @type {(clusterId: string, members: any[]) => Child} */
@@ -63,11 +75,9 @@ export function membersCard(clusterId, members) {
       key: member.id,
       cells: [
         [h('strong', null, nameOf(member)), h('div.detail.mono', null, hexId(member.id))],
-        [badge(member.role, ROLE_TONES[member.role]), member.error && h('div.detail.wrap', null, member.error)],
+        badge(member.role, ROLE_TONES[member.role]),
         member.client_urls?.map(url => h('div.mono', null, url)),
-        member.version ?? muted('–'),
-        member.lag === undefined ? muted('–') : count(member.lag),
-        quota(member),
+        ...stateCells(member),
         member.alarms?.map(alarm => badge(alarm, 'error')) ?? muted('None'),
         member.last_backup ? age(member.last_backup) : muted(member.error ? '–' : 'None'),
       ],

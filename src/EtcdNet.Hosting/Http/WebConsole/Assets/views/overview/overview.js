@@ -16,12 +16,16 @@ export function showOverview(root, signal) {
   const charts = trackActivity(signal, redraw);
   const findings = createFindings(signal, redraw);
   const load = () => call('inspection/overview', {}, { signal, needsLeader: false, timeout: TIMEOUT_MS });
-  const view = live(signal, POLL_MS, load, ({ cluster_id, members = [], findings: reported = [] }) => [
-    alarms(members, view.refresh),
-    summary(members, findings.merge(reported)),
-    h('div.charts', null, charts()),
-    membersCard(cluster_id, members),
-    findings.render(reported),
-  ]);
+  const view = live(signal, POLL_MS, load, ({ cluster_id, members = [], findings: reported = [] }) => {
+    const merged = findings.merge(reported);
+    const activity = h('div.charts', null, charts());
+    const state = [membersCard(cluster_id, members), findings.render(reported)];
+    return [
+      alarms(members, view.refresh),
+      summary(members, merged),
+      // Errors are more urgent than the charts.
+      merged.some(({ severity }) => severity === 'error') ? [state, activity] : [activity, state],
+    ];
+  });
   fill(root, pageHeader('Overview', 'The health of the cluster and the activity of this member.'), view.element);
 }

@@ -7,7 +7,7 @@ import { breadcrumbs } from '../../ui/breadcrumbs.js';
 import { fill, h } from '../../ui/dom.js';
 import { empty, live } from '../../ui/states.js';
 import {
-  bar, button, card, clampPage, keyLink, muted, pageHeader, pager, segmented, shortKey, stat, table,
+  bar, button, card, clampPage, keyLink, muted, pageHeader, pager, segmented, shortKey, stat, table, truncatedKey,
 } from '../../ui/widgets.js';
 import { treemap } from './treemap.js';
 
@@ -31,18 +31,24 @@ async function loadUsage(prefix, signal) {
   }
 }
 
-/** Lists the groups by weight. A folder links to its own usage, and the keys outside folders link to the browser. */
+const browseHref = prefix => href('keys', { prefix: formatKey(prefix) });
+
+/** A folder links to its own usage. A truncated name and the keys outside folders link to the key browser. */
+function describeGroup(group, prefix) {
+  const name = fromBase64(group.prefix);
+  const relative = name.slice(prefix.lastIndexOf('/') + 1);
+  if (group.is_truncated) {
+    return { label: truncatedKey(relative), link: browseHref(name.length > prefix.length ? name : prefix) };
+  }
+  return name.length > prefix.length
+    ? { label: shortKey(relative), link: href('usage', { prefix: formatKey(name) }) }
+    : { label: '(keys at this level)', link: browseHref(prefix) };
+}
+
+/** Lists the groups by weight. */
 function toItems({ groups = [], other = {} }, prefix, measure) {
-  const items = groups.map(group => {
-    const name = fromBase64(group.prefix);
-    const isFolder = name.length > prefix.length;
-    return {
-      group,
-      weight: measure(group),
-      label: isFolder ? shortKey(name.slice(prefix.lastIndexOf('/') + 1)) : '(keys at this level)',
-      link: isFolder ? href('usage', { prefix: formatKey(name) }) : href('keys', { prefix: formatKey(prefix) }),
-    };
-  }).sort((a, b) => b.weight - a.weight);
+  const items = groups.map(group => ({ group, weight: measure(group), ...describeGroup(group, prefix) }))
+    .sort((a, b) => b.weight - a.weight);
   return MEASURES.Total(other) ? [...items, { group: other, weight: measure(other), label: 'Other prefixes' }] : items;
 }
 
@@ -57,9 +63,15 @@ function groupTable(items, total) {
   })));
 }
 
+/** A truncated key cannot be read, so it links to the keys that start with it. */
+function usedKey({ key, is_truncated }) {
+  const name = fromBase64(key);
+  return is_truncated ? h('a.key', { href: browseHref(name) }, truncatedKey(name)) : keyLink(name);
+}
+
 function keyCard(title, keys = []) {
-  return card(title, null, table(title, ['Key', '>Size', '>Writes'], keys.map(({ key, bytes, writes }) =>
-    ({ key, cells: [keyLink(fromBase64(key)), size(bytes), count(writes)] }))));
+  return card(title, null, table(title, ['Key', '>Size', '>Writes'], keys.map(entry =>
+    ({ key: entry.key, cells: [usedKey(entry), size(entry.bytes), count(entry.writes)] }))));
 }
 
 /** @type {import('../../shell/pages.js').View} */
@@ -97,7 +109,7 @@ export function showUsage(root, signal, params) {
   addEventListener('resize', view.redraw, { signal });
   fill(root,
     pageHeader('Usage', 'What fills the store. Select a prefix to drill down.',
-      h('a.button', { href: href('keys', { prefix: formatKey(prefix) }) }, 'Browse keys'),
+      h('a.button', { href: browseHref(prefix) }, 'Browse keys'),
       button('Refresh', view.refresh, { icon: 'refresh' })),
     breadcrumbs(prefix, ancestor => href('usage', { prefix: formatKey(ancestor) })),
     view.element);
