@@ -1,0 +1,147 @@
+using System.Text;
+using EtcdNet.Conformance.EtcdCtl;
+using EtcdNet.Protocol;
+using EtcdNet.Protocol.Authpb;
+using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Protocol.Mvccpb;
+using EtcdNet.Testing.Clients;
+using EtcdNet.Testing.Processes;
+using Google.Protobuf;
+
+namespace EtcdNet.Conformance.WebConsole;
+
+/// <summary>
+/// Three members with backups, users and sample keys. The user "app" may write /app/ and read /shared/. Keys and values
+/// are given as strings with one character per byte.
+/// </summary>
+internal sealed class ConsoleCluster : IAsyncDisposable
+{
+    public const string Password = "correct horse";
+    public const string Markup = "<img src=x onerror=alert(1)>";
+    public const long LeaseId = 0x1ea5e;
+
+    /// <summary>The index of the member whose tokens expire after one second.</summary>
+    public const int ShortTokenMember = 2;
+
+    public static readonly TimeSpan Limit = TimeSpan.FromSeconds(30);
+
+    private readonly TempDirectory _directory = new();
+    private readonly Dictionary<string, string> _headers = [];
+    private ServerGroup? _members;
+
+    public ServerGroup Members => _members ?? throw new InvalidOperationException("the cluster has not started");
+
+    /// <summary>The headers that authenticate a call as root, if authentication is enabled.</summary>
+    public IReadOnlyDictionary<string, string> Headers => _headers;
+
+    public static ByteString Bytes(string text) => ByteString.CopyFrom(text, Encoding.Latin1);
+
+    public async Task StartAsync(bool hasAuth)
+    {
+        await File.WriteAllTextAsync(_directory.At("secret"), new string('s', 64));
+        ServerPlace[] places = [.. Enumerable.Range(0, 3).Select(static n => ServerPlace.OnLoopback($"m{n}"))];
+        string peers = string.Join(',', places.Select(static place => place.InitialCluster));
+        _members = await ServerGroup.StartAsync(places.Select((place, n) => ServerProcess.Create(
+            ServerTarget.EtcdNet, place with { InitialCluster = peers }, null,
+            $"--auth-token=jwt,sign-method=HS256,priv-key={_directory.At("secret")},"
+                + $"ttl={(n == ShortTokenMember ? "1s" : "1h")}",
+            "--bcrypt-cost=4", "--backup-interval=1h", $"--backup-dir={_directory.At(place.Name)}",
+            // Every read and write of a key counts as slow.
+            "--warning-apply-duration=1us")));
+        await AddKeysAsync();
+        await AddUsersAsync();
+        if (!hasAuth)
+            return;
+        await CallAsync<AuthEnableResponse>("Auth/AuthEnable", new AuthEnableRequest());
+        _headers["token"] = await AuthenticateAsync("root", Members[0]);
+    }
+
+    public async Task<string> AuthenticateAsync(string user, ServerProcess member) =>
+        (await CallAsync<AuthenticateResponse>(
+            "Auth/Authenticate", new AuthenticateRequest { Name = user, Password = Password }, member)).Token;
+
+    public async Task<long> PutAsync(string key, string value, long lease = 0) =>
+        (await CallAsync<PutResponse>(
+            "KV/Put", new PutRequest { Key = Bytes(key), Value = Bytes(value), Lease = lease })).Header.Revision;
+
+    public async Task<KeyValue?> GetAsync(string key) =>
+        (await CallAsync<RangeResponse>("KV/Range", new RangeRequest { Key = Bytes(key) })).Kvs.SingleOrDefault();
+
+    public async Task AssertValueAsync(string key, string? expected) =>
+        Assert.Equal(expected, (await GetAsync(key))?.Value.ToString(Encoding.Latin1));
+
+    /// <summary>Waits until a running member reports that it is the leader.</summary>
+    public async Task<ServerProcess> LeaderAsync()
+    {
+        ServerProcess? leader = null;
+        await Deadline.UntilAsync(async () =>
+        {
+            foreach (ServerProcess member in Members.Where(static member => member.IsRunning))
+            {
+                var status = await CallAsync<StatusResponse>("Maintenance/Status", new StatusRequest(), member);
+                if (status.Leader == status.Header.MemberId)
+                    leader = member;
+            }
+            return leader is not null;
+        }, Limit, "a leader");
+        return leader!;
+    }
+
+    /// <summary>Restarts the members that are not running.</summary>
+    public Task RestoreAsync() =>
+        Task.WhenAll(Members.Where(static member => !member.IsRunning).Select(static member => member.StartAsync()));
+
+    /// <summary>Calls a method as root, and retries during an election.</summary>
+    public async Task<T> CallAsync<T>(string method, IMessage request, ServerProcess? member = null)
+        where T : class, IMessage<T>, new()
+    {
+        using var client = new GrpcTestClient((member ?? Members.First(static each => each.IsRunning)).ClientUrl);
+        GrpcReply<T>? reply = null;
+        await Deadline.UntilAsync(async () =>
+        {
+            reply = await client.CallRawAsync<T>($"/etcdserverpb.{method}", GrpcFrames.Encode(request), _headers);
+            return reply.Status != GrpcStatus.Unavailable;
+        }, Limit, method);
+        return reply!.Answer;
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        if (_members is not null)
+            await _members.DisposeAsync();
+        _directory.Dispose();
+    }
+
+    private async Task AddKeysAsync()
+    {
+        await CallAsync<LeaseGrantResponse>("Lease/LeaseGrant", new LeaseGrantRequest { ID = LeaseId, TTL = 3600 });
+        await PutAsync("/app/config", """{"id":12345678901234567890,"replicas":2,"debug":false}""");
+        await PutAsync("/app/config", """{"id":12345678901234567890,"replicas":3,"debug":false}""");
+        await PutAsync("/app/leader", "worker-1", LeaseId);
+        await PutAsync($"/app/{Markup}", "<script>alert(2)</script>", LeaseId);
+        await PutAsync("/shared/motd", "hello");
+        await PutAsync("/vault/password", "hunter2");
+    }
+
+    private async Task AddUsersAsync()
+    {
+        foreach (string name in (string[])["root", "app", Markup])
+        {
+            await CallAsync<AuthUserAddResponse>(
+                "Auth/UserAdd", new AuthUserAddRequest { Name = name, Password = Password });
+            await CallAsync<AuthRoleAddResponse>("Auth/RoleAdd", new AuthRoleAddRequest { Name = name });
+            await CallAsync<AuthUserGrantRoleResponse>(
+                "Auth/UserGrantRole", new AuthUserGrantRoleRequest { User = name, Role = name });
+        }
+        await GrantAsync("/app", Permission.Types.Type.Readwrite);
+        await GrantAsync("/shared", Permission.Types.Type.Read);
+
+        Task GrantAsync(string folder, Permission.Types.Type type) => CallAsync<AuthRoleGrantPermissionResponse>(
+            "Auth/RoleGrantPermission",
+            new AuthRoleGrantPermissionRequest
+            {
+                Name = "app",
+                Perm = new Permission { PermType = type, Key = Bytes($"{folder}/"), RangeEnd = Bytes($"{folder}0") },
+            });
+    }
+}

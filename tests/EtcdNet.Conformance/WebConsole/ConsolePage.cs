@@ -1,0 +1,108 @@
+using System.Collections.Concurrent;
+using Deque.AxeCore.Commons;
+using Microsoft.Playwright;
+
+namespace EtcdNet.Conformance.WebConsole;
+
+/// <summary>A browser page that shows the console. It finds elements by their role and name, as a user would.</summary>
+internal sealed class ConsolePage
+{
+    private static readonly string s_axe = new BundledAxeScriptProvider().GetScript();
+
+    private ConsolePage(IPage page) => Page = page;
+
+    public IPage Page { get; }
+
+    /// <summary>Script errors, policy violations, browser dialogs and requests to other origins.</summary>
+    public ConcurrentQueue<string> Problems { get; } = new();
+
+    public ILocator Dialog => Page.GetByRole(AriaRole.Dialog);
+
+    public static async Task<ConsolePage> CreateAsync(IBrowserContext context, Uri origin)
+    {
+        context.SetDefaultTimeout((float)ConsoleCluster.Limit.TotalMilliseconds);
+        await context.AddInitScriptAsync("""
+            addEventListener('securitypolicyviolation',
+              event => console.error(`CSP violation: ${event.violatedDirective} ${event.blockedURI}`));
+            """);
+        var console = new ConsolePage(await context.NewPageAsync());
+        ConcurrentQueue<string> problems = console.Problems;
+        console.Page.PageError += (_, error) => problems.Enqueue($"page error: {error}");
+        console.Page.Dialog += (_, dialog) =>
+        {
+            problems.Enqueue($"dialog: {dialog.Message}");
+            _ = dialog.DismissAsync();
+        };
+        console.Page.Console += (_, message) =>
+        {
+            // The browser logs each API call that fails, which the tests cause on purpose.
+            if (message.Type == "error" && !message.Location.Contains("/console/api/", StringComparison.Ordinal))
+                problems.Enqueue($"{message.Location}: {message.Text}");
+        };
+        context.Request += (_, request) =>
+        {
+            if (!request.Url.StartsWith(origin.AbsoluteUri, StringComparison.Ordinal))
+                problems.Enqueue($"request to another origin: {request.Url}");
+        };
+        return console;
+    }
+
+    public ILocator Find(AriaRole role, string name) => Page.GetByRole(role, new() { Name = name, Exact = true });
+
+    /// <summary>Finds the rows of a table that contain a text.</summary>
+    public ILocator Rows(string table, string text = "") =>
+        Find(AriaRole.Table, table).Locator("tbody tr").Filter(new() { HasText = text });
+
+    /// <summary>Clicks a button, in the dialog if one is open.</summary>
+    public async Task ClickAsync(string button) =>
+        await (await Dialog.CountAsync() > 0 ? Dialog : Page.Locator("#app"))
+            .GetByRole(AriaRole.Button, new() { Name = button, Exact = true }).ClickAsync();
+
+    /// <summary>Waits until a text is visible.</summary>
+    public Task SeeAsync(string text) => Page.GetByText(text).Filter(new() { Visible = true }).First.WaitForAsync();
+
+    /// <summary>Opens a view from the main navigation.</summary>
+    public async Task NavigateAsync(string view)
+    {
+        await Find(AriaRole.Navigation, "Main").GetByRole(AriaRole.Link, new() { Name = view }).ClickAsync();
+        await Page.GetByRole(AriaRole.Heading, new() { Name = view, Level = 1 }).WaitForAsync();
+    }
+
+    /// <summary>Goes to a route, such as <c>keys?key=a</c>, without loading the page again.</summary>
+    public Task GoAsync(string route) => Page.EvaluateAsync("route => { location.hash = `#/${route}`; }", route);
+
+    public async Task SignInAsync(string user, string password = ConsoleCluster.Password)
+    {
+        await Find(AriaRole.Textbox, "User name").FillAsync(user);
+        await Page.GetByLabel("Password").FillAsync(password);
+        await ClickAsync("Sign in");
+    }
+
+    public async Task StartWatchAsync(string prefix)
+    {
+        await Find(AriaRole.Textbox, "Prefix to watch").FillAsync(prefix);
+        await ClickAsync("Start watch");
+    }
+
+    /// <summary>Checks the page with axe in the light and the dark theme.</summary>
+    public async Task AssertAccessibleAsync()
+    {
+        if (!await Page.EvaluateAsync<bool>("'axe' in window"))
+            await Page.EvaluateAsync($"() => {{ {s_axe}\n}}");
+        foreach (ColorScheme scheme in (ColorScheme[])[ColorScheme.Dark, ColorScheme.Light])
+        {
+            await Page.EmulateMediaAsync(new() { ColorScheme = scheme });
+            // Only the colors differ between the themes, so the other rules run once.
+            string violations = await Page.EvaluateAsync<string>("""
+                async isDark => {
+                  const rules = isDark ? { runOnly: ['color-contrast', 'link-in-text-block'] } : {};
+                  const { violations } = await axe.run({ ...rules, resultTypes: ['violations'] });
+                  return violations.filter(({ impact }) => impact === 'serious' || impact === 'critical')
+                    .flatMap(({ id, nodes }) => nodes.map(node => `${id}: ${node.html} ${node.failureSummary}`))
+                    .join('\n');
+                }
+                """, scheme == ColorScheme.Dark);
+            Assert.True(violations.Length == 0, $"{Page.Url} in the {scheme} theme:\n{violations}");
+        }
+    }
+}

@@ -1,0 +1,68 @@
+using EtcdNet.Testing.Processes;
+using Microsoft.Playwright;
+using static Microsoft.Playwright.Assertions;
+
+namespace EtcdNet.Conformance.WebConsole;
+
+/// <summary>Keeps the console open while members fail.</summary>
+[Collection(ConsoleFixture.Name)]
+[Trait("needs", "tools")]
+public sealed class FailoverTests(ConsoleFixture console) : IAsyncLifetime
+{
+    private ConsoleCluster Cluster => console.Open;
+
+    public Task InitializeAsync() => Task.CompletedTask;
+
+    public Task DisposeAsync() => Cluster.RestoreAsync();
+
+    [Fact]
+    public async Task The_console_follows_the_loss_of_the_leader_and_of_the_quorum()
+    {
+        ServerProcess leader = await Cluster.LeaderAsync();
+        ServerProcess[] followers = [.. Cluster.Members.Where(member => member != leader)];
+        await console.VisitAsync(leader.ClientUrl, "/console/#/keys", onLeader =>
+            console.VisitAsync(followers[0].ClientUrl, "/console/#/keys", async onFollower =>
+            {
+                foreach (ConsolePage page in (ConsolePage[])[onLeader, onFollower])
+                {
+                    await page.StartWatchAsync("/failover/");
+                    await page.SeeAsync("Watching");
+                }
+                await Cluster.PutAsync("/failover/before", "1");
+                await AssertEventsAsync(onLeader, "/failover/before");
+
+                await leader.KillAsync();
+                await onLeader.SeeAsync("Reconnecting");
+                await Cluster.LeaderAsync();
+                await Cluster.PutAsync("/failover/during", "2");
+                await AssertEventsAsync(onFollower, "/failover/during", "/failover/before");
+                await onFollower.NavigateAsync("Overview");
+                await Expect(onFollower.Rows("Members", "unreachable")).ToContainTextAsync(leader.Name);
+                await Expect(onFollower.Rows("Members", "unreachable")).ToContainTextAsync(leader.PeerUrl);
+                await Expect(onFollower.Find(AriaRole.Group, "Members up")).ToContainTextAsync("2 of 3");
+                await onLeader.SeeAsync("Disconnected");
+
+                await followers[1].KillAsync();
+                await Expect(onFollower.Find(AriaRole.Listitem, "quorum: error")).ToBeVisibleAsync();
+                await onFollower.SeeAsync("this member cannot reach a majority");
+                await onFollower.AssertAccessibleAsync();
+                await onFollower.NavigateAsync("Keys");
+                await onFollower.SeeAsync("This request needs a leader");
+
+                // Both pages recover without a reload, and the watch delivers what it missed exactly once.
+                await Cluster.RestoreAsync();
+                await Expect(onFollower.Find(AriaRole.Treeitem, "/")).ToBeVisibleAsync();
+                await Cluster.PutAsync("/failover/after", "3");
+                await AssertEventsAsync(onLeader, "/failover/after", "/failover/during", "/failover/before");
+            }));
+    }
+
+    // A retried Put may be applied twice, so the number of events comes from the version of each key.
+    private async Task AssertEventsAsync(ConsolePage page, params string[] keys)
+    {
+        List<string> expected = [];
+        foreach (string key in keys)
+            expected.AddRange(Enumerable.Repeat(key, (int)(await Cluster.GetAsync(key))!.Version));
+        await Expect(page.Rows("Events").GetByRole(AriaRole.Link)).ToHaveTextAsync(expected);
+    }
+}

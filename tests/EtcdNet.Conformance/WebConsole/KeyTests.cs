@@ -1,0 +1,154 @@
+using System.Text;
+using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Testing;
+using Microsoft.Playwright;
+using static Microsoft.Playwright.Assertions;
+
+namespace EtcdNet.Conformance.WebConsole;
+
+/// <summary>Reads and writes keys in the console's Keys view.</summary>
+[Collection(ConsoleFixture.Name)]
+[Trait("needs", "tools")]
+public sealed class KeyTests(ConsoleFixture console)
+{
+    private ConsoleCluster Cluster => console.Open;
+
+    [Fact]
+    public async Task The_history_shows_each_change_also_after_a_compaction()
+    {
+        long first = await Cluster.PutAsync("/history", """{"name":"web","replicas":1}""");
+        long compacted = await Cluster.PutAsync("/unrelated", "");
+        await Cluster.PutAsync("/history", """{"name":"web","replicas":2}""");
+        await Cluster.CallAsync<CompactionResponse>("KV/Compact", new CompactionRequest { Revision = compacted });
+        await console.VisitAsync("keys?key=/history", async page =>
+        {
+            await page.Find(AriaRole.Link, "History").ClickAsync();
+            ILocator versions = page.Find(AriaRole.List, "Versions").GetByRole(AriaRole.Listitem);
+            await Expect(versions.First.Locator("del, ins"))
+                .ToHaveTextAsync(["− \"replicas\": 1", "+ \"replicas\": 2"]);
+            await page.AssertAccessibleAsync();
+            await page.Page.GetByText($"Revision {first}", new() { Exact = true }).ClickAsync();
+            await Expect(versions.Last.Locator("ins")).ToContainTextAsync(["\"name\": \"web\"", "\"replicas\": 1"]);
+
+            await page.ClickAsync("Delete");
+            await page.ClickAsync("Delete");
+            await Expect(versions).ToContainTextAsync(["Deleted", "version 2", "Created"]);
+            await Cluster.AssertValueAsync("/history", null);
+        });
+    }
+
+    [Fact]
+    public async Task Edit_delete_and_create_do_not_overwrite_a_concurrent_change()
+    {
+        await Cluster.PutAsync("/guarded", "original");
+        await console.VisitAsync("keys?key=/guarded", async page =>
+        {
+            await page.ClickAsync("Edit");
+            await page.AssertAccessibleAsync();
+            long revision = await Cluster.PutAsync("/guarded", "theirs");
+            await SaveAsync(page, "mine");
+            await Expect(page.Dialog).ToContainTextAsync($"Conflict. The key was changed at revision {revision}");
+            await page.AssertAccessibleAsync();
+            await page.ClickAsync("Cancel");
+            await Expect(page.Find(AriaRole.Region, "Value")).ToHaveTextAsync("theirs");
+
+            await Cluster.PutAsync("/guarded", "newer");
+            await page.ClickAsync("Delete");
+            await page.ClickAsync("Delete");
+            await Expect(page.Dialog).ToContainTextAsync("Conflict.");
+            await page.ClickAsync("Cancel");
+
+            await page.ClickAsync("New key");
+            await page.Find(AriaRole.Textbox, "Key").FillAsync("/guarded");
+            await SaveAsync(page, "mine");
+            await Expect(page.Dialog).ToContainTextAsync("A key with this name already exists.");
+            await Cluster.AssertValueAsync("/guarded", "newer");
+        });
+    }
+
+    [Fact]
+    public async Task Edits_preserve_binary_data_line_endings_and_the_lease()
+    {
+        const string Key = "/exact/\u00ff\0\u00e2\u0080\u00ae&#%";
+        const string ShownKey = @"\xff\x00\u{202e}&#%";
+        await Cluster.PutAsync("/exact/lines", "a\r\nb\r\n", ConsoleCluster.LeaseId);
+        await console.VisitAsync("keys?key=/exact/lines", async page =>
+        {
+            await page.ClickAsync("Edit");
+            await SaveAsync(page, "a\n\u00e9\n");
+            await page.SeeAsync("The key was saved.");
+            await Cluster.AssertValueAsync("/exact/lines", "a\r\n\u00c3\u00a9\r\n");
+            Assert.Equal(ConsoleCluster.LeaseId, (await Cluster.GetAsync("/exact/lines"))!.Lease);
+
+            await page.ClickAsync("New key");
+            await page.Find(AriaRole.Textbox, "Key").FillAsync($"/exact/{ShownKey}");
+            await page.ClickAsync("Hex");
+            await page.Find(AriaRole.Textbox, "Value").FillAsync("00 f");
+            await page.ClickAsync("Review");
+            await page.SeeAsync("Invalid hex.");
+            await SaveAsync(page, "00 ff 0d 41");
+            await Expect(page.Find(AriaRole.Treeitem, ShownKey)).ToHaveAttributeAsync("aria-selected", "true");
+            await Cluster.AssertValueAsync(Key, "\0\u00ff\rA");
+            await Expect(page.Find(AriaRole.Region, "Value")).ToHaveTextAsync("00000000 00 ff 0d 41 ...A");
+            await page.ClickAsync("Text");
+            await Expect(page.Find(AriaRole.Region, "Value")).ToHaveTextAsync(@"\x00\xff\rA");
+        });
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_value_of_one_megabyte_can_be_viewed_downloaded_and_edited(bool isBinary)
+    {
+        byte[] bytes = new byte[1_000_000];
+        var random = new Random(TestSeed.Next());
+        if (isBinary)
+            random.NextBytes(bytes);
+        else
+            random.GetItems("abcdefghijklmnopqrstuvwxyz <>&\n"u8, bytes);
+        string key = isBinary ? "/large/binary" : "/large/text";
+        string value = Encoding.Latin1.GetString(bytes);
+        await Cluster.PutAsync(key, value);
+        await console.VisitAsync($"keys?key={key}", async page =>
+        {
+            await page.SeeAsync("976.6 KiB");
+            await page.ClickAsync("Show more");
+            await page.SeeAsync(isBinary ? "Showing the first 1.6%" : "Showing the first 13.1%");
+            IDownload download = await page.Page.RunAndWaitForDownloadAsync(() => page.ClickAsync("Download"));
+            Assert.Equal(bytes, await File.ReadAllBytesAsync(await download.PathAsync()));
+
+            await page.ClickAsync("Edit");
+            await page.Page.Keyboard.InsertTextAsync("21");
+            await page.ClickAsync("Review");
+            await page.ClickAsync("Save");
+            await page.SeeAsync("The key was saved.");
+            await Cluster.AssertValueAsync(key, (isBinary ? "!" : "21") + value);
+        });
+    }
+
+    [Fact]
+    public async Task A_large_folder_is_loaded_a_page_at_a_time()
+    {
+        string[] names = [.. Enumerable.Range(0, 250).Select(static n => $"{n:000}")];
+        foreach (string[] chunk in names.Chunk(125))
+        {
+            IEnumerable<RequestOp> puts = chunk.Select(static name =>
+                new RequestOp { RequestPut = new PutRequest { Key = ConsoleCluster.Bytes($"/paged/{name}") } });
+            await Cluster.CallAsync<TxnResponse>("KV/Txn", new TxnRequest { Success = { puts } });
+        }
+        await console.VisitAsync("keys?prefix=/paged/", async page =>
+        {
+            ILocator rows = page.Page.GetByRole(AriaRole.Treeitem);
+            await Expect(rows).ToHaveTextAsync([.. names[..200], "Load more"]);
+            await rows.Last.ClickAsync();
+            await Expect(rows).ToHaveTextAsync(names);
+        });
+    }
+
+    internal static async Task SaveAsync(ConsolePage page, string value)
+    {
+        await page.Find(AriaRole.Textbox, "Value").FillAsync(value);
+        await page.ClickAsync("Review");
+        await page.ClickAsync("Save");
+    }
+}
