@@ -1,0 +1,65 @@
+using System.Net;
+using System.Net.Sockets;
+using EtcdNet.Testing.Processes;
+
+namespace EtcdNet.Conformance.Diagnostics;
+
+/// <summary>Forwards connections to a loopback port, and delays the data that comes back.</summary>
+internal sealed class DelayingProxy : IAsyncDisposable
+{
+    private readonly TcpListener _listener = new(IPAddress.Loopback, FreePorts.Take(1)[0]);
+    private readonly CancellationTokenSource _stop = new();
+    private readonly Task _accepting;
+
+    public DelayingProxy(int port, TimeSpan delay)
+    {
+        _listener.Start();
+        _accepting = AcceptAsync(port, delay);
+    }
+
+    /// <summary>The URL at which the proxy listens.</summary>
+    public string Url => $"http://{_listener.LocalEndpoint}";
+
+    /// <inheritdoc/>
+    public async ValueTask DisposeAsync()
+    {
+        await _stop.CancelAsync();
+        await _accepting;
+        _listener.Dispose();
+        _stop.Dispose();
+    }
+
+    private async Task AcceptAsync(int port, TimeSpan delay)
+    {
+        List<Task> connections = [];
+        try
+        {
+            while (true)
+                connections.Add(ForwardAsync(await _listener.AcceptTcpClientAsync(_stop.Token), port, delay));
+        }
+        catch (OperationCanceledException)
+        {
+            // A connection fails whenever its member is not running.
+            await Task.WhenAll(connections).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+    }
+
+    private async Task ForwardAsync(TcpClient accepted, int port, TimeSpan delay)
+    {
+        using TcpClient client = accepted;
+        using var server = new TcpClient();
+        await server.ConnectAsync(IPAddress.Loopback, port, _stop.Token);
+        (client.NoDelay, server.NoDelay) = (true, true);
+        await Task.WhenAny(CopyAsync(client, server, TimeSpan.Zero), CopyAsync(server, client, delay));
+    }
+
+    private async Task CopyAsync(TcpClient from, TcpClient to, TimeSpan delay)
+    {
+        byte[] buffer = new byte[1 << 16];
+        while (await from.GetStream().ReadAsync(buffer, _stop.Token) is > 0 and var count)
+        {
+            await Task.Delay(delay, _stop.Token);
+            await to.GetStream().WriteAsync(buffer.AsMemory(0, count), _stop.Token);
+        }
+    }
+}

@@ -1,0 +1,107 @@
+using System.Diagnostics;
+using EtcdNet.Conformance.EtcdCtl;
+using EtcdNet.Protocol.Etcdnetpb;
+using EtcdNet.Testing.Processes;
+using Google.Protobuf;
+
+namespace EtcdNet.Conformance.Diagnostics;
+
+/// <summary>Runs <c>etcdnet doctor</c> and <c>etcdnet status</c> with fixed connection flags.</summary>
+internal sealed class DoctorClient(params string[] flags)
+{
+    public static readonly TimeSpan Limit = TimeSpan.FromSeconds(40);
+
+    private static readonly Lazy<ServerTarget> s_etcdNet = new(static () => ServerTarget.EtcdNet);
+    private static readonly Lazy<ServerTarget> s_etcd = new(static () => ServerTarget.Oracle);
+
+    /// <summary>The servers that the commands support, as arguments of <see cref="Target"/>.</summary>
+    public static TheoryData<string> Products => ["etcdnet", "etcd"];
+
+    public static ServerTarget Target(string product) => product == "etcd" ? s_etcd.Value : s_etcdNet.Value;
+
+    /// <summary>Creates a client that knows only one member.</summary>
+    public static DoctorClient Of(ServerProcess member, params string[] flags) =>
+        new(["--endpoints", member.Endpoint, .. flags]);
+
+    /// <summary>Runs the command that a finding suggests in a shell, in a temporary directory.</summary>
+    public static async Task<CommandResult> TryFixAsync(DoctorFinding finding, string? input = null)
+    {
+        using var directory = new TempDirectory();
+        Directory.CreateDirectory(directory.At("work"));
+        string path = string.Join(':', Path.GetDirectoryName(s_etcdNet.Value.Binary),
+            Path.GetDirectoryName(EtcdCtlPrograms.Newer), Environment.GetEnvironmentVariable("PATH"));
+        return await Command.RunAsync("sh", ["-c", $"cd \"$0\" && {finding.Command}", directory.At("work")], input,
+            new Dictionary<string, string> { ["PATH"] = path });
+    }
+
+    /// <summary>Runs the command that a finding suggests, which must succeed.</summary>
+    public static async Task FixAsync(DoctorFinding finding, string? input = null)
+    {
+        CommandResult result = await TryFixAsync(finding, input);
+        Assert.True(result.ExitCode == 0, $"{finding.Command}: {result.Error}{result.Output}");
+    }
+
+    /// <summary>Runs a command without checking its exit code.</summary>
+    public Task<CommandResult> RunAsync(params string[] arguments) =>
+        Command.RunAsync(s_etcdNet.Value.Binary, [.. arguments, .. flags]);
+
+    /// <summary>Runs the doctor once, and checks that its exit code and its findings are consistent.</summary>
+    public async Task<OverviewResponse> ExamineAsync()
+    {
+        CommandResult result = await RunAsync("doctor", "-w", "json");
+        Assert.True(result.Lines.Length == 1, result.Error + result.Output);
+        var overview = JsonParser.Default.Parse<OverviewResponse>(result.Output);
+        Assert.Equal(overview.Findings.Any(static finding => finding.Severity == "error") ? 1 : 0, result.ExitCode);
+        Assert.All(
+            overview.Findings.Where(static finding => finding.Severity is not ("ok" or "skipped")),
+            static finding => Assert.All([finding.Measured, finding.Why, finding.Fix, finding.Command], HasText));
+        return overview;
+
+        static void HasText(string text) => Assert.NotEqual("", text);
+    }
+
+    /// <summary>Runs the doctor until its output meets a condition.</summary>
+    public async Task<OverviewResponse> UntilAsync(Func<OverviewResponse, bool> condition)
+    {
+        var watch = Stopwatch.StartNew();
+        // Each attempt starts a process, so this polls less often than Deadline.
+        using var timer = new PeriodicTimer(TimeSpan.FromMilliseconds(300));
+        while (true)
+        {
+            OverviewResponse overview = await ExamineAsync();
+            if (condition(overview))
+                return overview;
+            Assert.True(watch.Elapsed < Limit, $"Unexpected findings:\n{string.Join('\n', overview.Findings)}");
+            await timer.WaitForNextTickAsync();
+        }
+    }
+
+    /// <summary>Waits until the most severe finding of a check has a severity and contains a text.</summary>
+    public async Task<DoctorFinding> UntilAsync(string check, string severity, string measured = "")
+    {
+        OverviewResponse overview = await UntilAsync(overview => overview.Of(check) is var finding
+            && finding.Severity == severity && finding.Measured.Contains(measured, StringComparison.Ordinal));
+        return overview.Of(check);
+    }
+
+    /// <summary>Waits until the cluster has a leader and no finding is an error, so the exit code is 0.</summary>
+    public Task<OverviewResponse> UntilHealthyAsync() => UntilAsync(static overview =>
+        overview.Members.Any(static member => member.Role == "leader")
+        && overview.Findings.All(static finding => finding.Severity != "error"));
+
+    /// <summary>Returns the line of a member in the status table.</summary>
+    public async Task<string> StatusRowAsync(string name)
+    {
+        CommandResult result = await RunAsync("status");
+        Assert.True(result.ExitCode == 0, result.Error + result.Output);
+        return Assert.Single(result.Lines, line => line.StartsWith(name + " ", StringComparison.Ordinal));
+    }
+}
+
+/// <summary>Looks up findings.</summary>
+internal static class OverviewExtensions
+{
+    /// <summary>Returns the most severe finding of a check.</summary>
+    public static DoctorFinding Of(this OverviewResponse overview, string check) =>
+        overview.Findings.First(finding => finding.Check == check);
+}

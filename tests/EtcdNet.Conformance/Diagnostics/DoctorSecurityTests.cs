@@ -1,0 +1,86 @@
+using EtcdNet.Conformance.EtcdCtl;
+using EtcdNet.Protocol.Etcdnetpb;
+using EtcdNet.Testing.Certificates;
+using EtcdNet.Testing.Processes;
+
+namespace EtcdNet.Conformance.Diagnostics;
+
+/// <summary>Status and doctor with authentication and TLS.</summary>
+[Trait("needs", "tools")]
+[Trait("load", "idle")]
+public sealed class DoctorSecurityTests
+{
+    [Theory]
+    [MemberData(nameof(DoctorClient.Products), MemberType = typeof(DoctorClient))]
+    public async Task The_suggested_command_closes_open_access_and_each_user_gets_no_false_errors(string product)
+    {
+        await using ServerGroup group =
+            await ServerGroup.StartAsync(DoctorClient.Target(product), 3, "--bcrypt-cost=4");
+        var anonymous = DoctorClient.Of(group[0]);
+        DoctorFinding open = await anonymous.UntilAsync("open-access", "warning", "is needed on m0, m1, m2");
+        CommandResult added = await Command.RunAsync(
+            EtcdCtlPrograms.Newer, ["user", "add", "app:secret", "--endpoints", group[0].Endpoint]);
+        Assert.True(added.ExitCode == 0, added.Error);
+
+        await DoctorClient.FixAsync(open, input: "secret\nsecret\n");
+
+        var root = DoctorClient.Of(group[0], "--user=root:secret");
+        await root.UntilAsync("open-access", "ok", "Authentication is enabled");
+        await root.UntilAsync("hash", "ok", "3 members agree");
+        await root.UntilHealthyAsync();
+        Assert.Matches("leader|follower", await root.StatusRowAsync("m2"));
+
+        var app = DoctorClient.Of(group[0], "--user=app:secret");
+        await app.UntilAsync("hash", "skipped", "root role");
+        await anonymous.UntilAsync("hash", "skipped", "set --user");
+        await anonymous.UntilAsync("quota", "skipped", "set --user");
+        await app.UntilAsync("version-skew", "ok", "3 members reported");
+        foreach (DoctorClient restricted in new[] { app, anonymous })
+        {
+            await restricted.UntilAsync(static overview => overview.Of("quorum").Severity == "ok"
+                && overview.Of("open-access").Severity == "ok" && overview.Findings[0].Severity != "error");
+        }
+
+        CommandResult rejected = await DoctorClient.Of(group[0], "--user=root:wrong").RunAsync("doctor");
+        Assert.Equal((1, ""), (rejected.ExitCode, rejected.Output));
+        Assert.Contains("invalid user ID or password", rejected.Error, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [MemberData(nameof(DoctorClient.Products), MemberType = typeof(DoctorClient))]
+    public async Task An_expiring_certificate_is_reported_until_it_is_replaced(string product)
+    {
+        using var authority = new TestCertificates(wishes: ExpiringIn(400));
+        (string certificate, string key) = authority.Issue("server", ExpiringIn(90));
+        (string Certificate, string Key) client = authority.Issue("client");
+        var place = ServerPlace.OnLoopback("m0");
+        string url = $"https://{place.Endpoint}";
+        await using var server = ServerProcess.Create(DoctorClient.Target(product), place, null,
+            "--listen-client-urls", url, "--advertise-client-urls", url, "--cert-file", certificate, "--key-file", key,
+            "--trusted-ca-file", authority.Authority, "--client-cert-auth");
+        await server.StartAsync();
+        string[] trusting = ["--endpoints", url, "--cacert", authority.Authority];
+        var doctor = new DoctorClient([.. trusting, "--cert", client.Certificate, "--key", client.Key]);
+
+        await doctor.UntilAsync("certificate-expiry", "ok", "90 days");
+        await doctor.UntilAsync("open-access", "ok", "require client certificates");
+        Assert.Contains("leader", await doctor.StatusRowAsync("m0"), StringComparison.Ordinal);
+        await new DoctorClient(trusting).UntilAsync("quorum", "error", "set --cert and --key");
+        await new DoctorClient("--endpoints", url).UntilAsync("quorum", "error", "Set --cacert");
+
+        authority.Issue("server", ExpiringIn(20));
+        DoctorFinding finding = await doctor.UntilAsync("certificate-expiry", "warning", "expires in 20 days");
+        authority.Issue("server", ExpiringIn(1));
+        await doctor.UntilAsync("certificate-expiry", "error", "expires in 24 hours");
+        authority.Issue("server", ExpiringIn(-1));
+        await doctor.UntilAsync("certificate-expiry", "error", "expired 24 hours ago");
+
+        authority.Issue("server", ExpiringIn(90));
+        await doctor.UntilAsync("certificate-expiry", "ok", "90 days");
+        // The suggested command works only if it has the TLS flags.
+        await DoctorClient.FixAsync(finding);
+    }
+
+    private static CertificateWishes ExpiringIn(int days) =>
+        new() { From = DateTimeOffset.UtcNow.AddDays(-10), To = DateTimeOffset.UtcNow.AddDays(days) };
+}

@@ -1,0 +1,80 @@
+using EtcdNet.Protocol;
+using EtcdNet.Protocol.Etcdnetpb;
+using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Testing.Clients;
+using EtcdNet.Testing.Processes;
+using Google.Protobuf;
+
+namespace EtcdNet.Conformance.Diagnostics;
+
+/// <summary>The doctor with a full store, a long history and slow watchers.</summary>
+[Trait("needs", "tools")]
+public sealed class DoctorStoreTests
+{
+    private static readonly string s_largeValue = new('x', 32 << 10);
+
+    [Theory]
+    [MemberData(nameof(DoctorClient.Products), MemberType = typeof(DoctorClient))]
+    public async Task A_store_that_fills_up_is_reported_and_the_suggested_command_frees_it(string product)
+    {
+        const long Quota = 8 << 20;
+        // Without batching, the size that etcd reports includes the last write.
+        await using ServerProcess server = await ServerProcess.StartAsync(DoctorClient.Target(product), null,
+            $"--quota-backend-bytes={Quota}", "--backend-batch-limit=1", "--unsafe-no-fsync");
+        using var client = new EtcdClient(server.ClientUrl);
+        var doctor = DoctorClient.Of(server);
+        await doctor.UntilAsync("quota", "ok", "of its 8 MiB storage quota");
+
+        while ((await client.StatusAsync()).Answer.DbSizeInUse < Quota * 0.82)
+            _ = (await client.PutAsync("key", s_largeValue)).Answer;
+        await doctor.UntilAsync("quota", "warning");
+        Assert.Equal("ok", (await doctor.UntilHealthyAsync()).Of("alarms").Severity);
+
+        await Deadline.UntilAsync(
+            async () => (await client.PutAsync("key", s_largeValue)).Status == GrpcStatus.ResourceExhausted,
+            DoctorClient.Limit);
+        DoctorFinding alarm = await doctor.UntilAsync("alarms", "error", "The NOSPACE alarm is active for default");
+        await doctor.UntilAsync("quota", "error");
+        Assert.Matches(@"/ 8 MiB \((9\d|1\d\d)%\) +NOSPACE", await doctor.StatusRowAsync(server.Name));
+
+        await DoctorClient.FixAsync(alarm);
+        await doctor.UntilAsync("quota", "ok");
+        await doctor.UntilHealthyAsync();
+        _ = (await client.PutAsync("key", s_largeValue)).Answer;
+    }
+
+    [Theory]
+    [MemberData(nameof(DoctorClient.Products), MemberType = typeof(DoctorClient))]
+    public async Task Missing_compaction_and_a_watcher_that_does_not_read_are_reported_until_fixed(string product)
+    {
+        await using ServerProcess server =
+            await ServerProcess.StartAsync(DoctorClient.Target(product), null, "--unsafe-no-fsync");
+        using var client = new EtcdClient(server.ClientUrl);
+        var doctor = DoctorClient.Of(server);
+
+        await doctor.UntilAsync("compaction", "ok", "never been compacted");
+        for (int batch = 0; batch < 100; batch++)
+            await PutBatchAsync("value");
+        await DoctorClient.FixAsync(await doctor.UntilAsync("compaction", "warning", "10,001 revisions"));
+        await doctor.UntilAsync("compaction", "ok", "1,000 revisions since");
+
+        using (var watcher = new EtcdClient(server.ClientUrl))
+        {
+            using GrpcStream<WatchRequest, WatchResponse> watch = watcher.Watch();
+            watch.Send(new WatchRequest { CreateRequest = new() { Key = ByteString.CopyFromUtf8("key") } });
+            Assert.True((await watch.NextAsync()).Created);
+            await doctor.UntilAsync("slow-watchers", "ok");
+            await Deadline.UntilAsync(
+                async () =>
+                {
+                    await PutBatchAsync(s_largeValue);
+                    return (await doctor.ExamineAsync()).Of("slow-watchers").Severity == "warning";
+                },
+                DoctorClient.Limit);
+        }
+        await doctor.UntilAsync("slow-watchers", "ok");
+
+        Task PutBatchAsync(string value) =>
+            Task.WhenAll(Enumerable.Range(0, 100).Select(async _ => (await client.PutAsync("key", value)).Answer));
+    }
+}
