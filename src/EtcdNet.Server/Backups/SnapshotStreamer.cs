@@ -23,6 +23,9 @@ internal sealed class SnapshotStreamer : IDisposable
     private const int UsualBytesPerSecond = 100 << 20;
     private static readonly TimeSpan s_warningMin = TimeSpan.FromSeconds(30);
 
+    // The file is generated, hashed and flushed in steps of several chunks, which saves system calls and wake-ups.
+    private const int StepBytes = 4 * ChunkBytes;
+
     private readonly PinnedState _state;
     private readonly BoltFile _file;
     private readonly string _storageVersion;
@@ -31,8 +34,7 @@ internal sealed class SnapshotStreamer : IDisposable
     private readonly ILogger _log;
     private readonly long _started;
     private readonly IncrementalHash _hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
-    private readonly byte[] _chunk = new byte[ChunkBytes];
-    private int _chunkLength;
+    private readonly List<SnapshotResponse> _batch = [];
     private ITimer? _watchdog;
     private long _sent;
 
@@ -51,11 +53,10 @@ internal sealed class SnapshotStreamer : IDisposable
     /// <exception cref="BackendCorruptedException">A record is corrupt.</exception>
     public async Task RunAsync(CancellationToken cancellation)
     {
-        while (_file.MeasureNext(ChunkBytes))
-        {
-            cancellation.ThrowIfCancellationRequested();
-            await Task.Yield();
-        }
+        // Measuring scans and sorts the entire index, which takes too long for a pool thread.
+        await Task.Factory
+            .StartNew(() => Measure(cancellation), cancellation, TaskCreationOptions.LongRunning, TaskScheduler.Default)
+            .ConfigureAwait(false);
         string size = ByteSize.Text(_file.Size);
         ILogger log = _log.ForContext("total-bytes", _file.Size);
         log.ForContext("size", size).ForContext("storage-version", _storageVersion)
@@ -67,7 +68,7 @@ internal sealed class SnapshotStreamer : IDisposable
         await SendFileAsync(cancellation).ConfigureAwait(false);
         byte[] sum = _hash.GetHashAndReset();
         log.ForContext("checksum-size", sum.Length).Information("sending database sha256 checksum to client");
-        await WriteAsync(sum, cancellation).ConfigureAwait(false);
+        await _responses.WriteAsync(MessageOf(sum), cancellation).ConfigureAwait(false);
         log.ForContext("size", size).ForContext("took", _time.GetElapsedTime(_started))
             .ForContext("storage-version", _storageVersion)
             .Information("successfully sent database snapshot to client");
@@ -82,48 +83,36 @@ internal sealed class SnapshotStreamer : IDisposable
         _hash.Dispose();
     }
 
+    private void Measure(CancellationToken cancellation)
+    {
+        while (_file.MeasureNext(StepBytes))
+            cancellation.ThrowIfCancellationRequested();
+    }
+
     private async Task SendFileAsync(CancellationToken cancellation)
     {
-        while (true)
+        while (_file.WriteNext(StepBytes) is { IsEmpty: false } step)
         {
-            ReadOnlyMemory<byte> piece = _file.WriteNext(ChunkBytes);
-            if (piece.IsEmpty)
-                break;
-            while (!piece.IsEmpty)
+            cancellation.ThrowIfCancellationRequested();
+            _hash.AppendData(step.Span);
+            _batch.Clear();
+            for (int at = 0; at < step.Length; at += ChunkBytes)
             {
-                int taken = Math.Min(ChunkBytes - _chunkLength, piece.Length);
-                piece[..taken].CopyTo(_chunk.AsMemory(_chunkLength));
-                _chunkLength += taken;
-                piece = piece[taken..];
-                if (_chunkLength == ChunkBytes)
-                    await SendChunkAsync(cancellation).ConfigureAwait(false);
+                ReadOnlyMemory<byte> chunk = step.Slice(at, Math.Min(ChunkBytes, step.Length - at));
+                Interlocked.Add(ref _sent, chunk.Length);
+                _batch.Add(MessageOf(chunk));
             }
+            await _responses.WriteAsync(_batch, cancellation).ConfigureAwait(false);
         }
-        if (_chunkLength > 0)
-            await SendChunkAsync(cancellation).ConfigureAwait(false);
     }
 
-    private async ValueTask SendChunkAsync(CancellationToken cancellation)
+    // The transport has consumed a message when its write completes, so the bytes need not be copied.
+    private SnapshotResponse MessageOf(ReadOnlyMemory<byte> blob) => new()
     {
-        cancellation.ThrowIfCancellationRequested();
-        ReadOnlyMemory<byte> chunk = _chunk.AsMemory(0, _chunkLength);
-        _hash.AppendData(chunk.Span);
-        Interlocked.Add(ref _sent, chunk.Length);
-        await WriteAsync(chunk, cancellation).ConfigureAwait(false);
-        _chunkLength = 0;
-    }
-
-    private ValueTask WriteAsync(ReadOnlyMemory<byte> blob, CancellationToken cancellation)
-    {
-        // The transport has consumed the message when the task completes, so its bytes need not be copied.
-        var message = new SnapshotResponse
-        {
-            RemainingBytes = (ulong)(_file.Size - _sent),
-            Blob = UnsafeByteOperations.UnsafeWrap(blob),
-            Version = _storageVersion,
-        };
-        return _responses.WriteAsync(message, cancellation);
-    }
+        RemainingBytes = (ulong)(_file.Size - _sent),
+        Blob = UnsafeByteOperations.UnsafeWrap(blob),
+        Version = _storageVersion,
+    };
 
     private void Warn()
     {

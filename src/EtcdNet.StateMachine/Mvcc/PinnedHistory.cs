@@ -11,25 +11,31 @@ namespace EtcdNet.StateMachine.Mvcc;
 /// <remarks>
 /// The index is in key order, so each scan of it collects and sorts a limited number of the oldest unread revisions (a
 /// window). Each revision takes 16 bytes, and a scan holds up to twice the window size. The window grows with the store
-/// to limit the number of index scans.
+/// to limit the number of index scans. A store of moderate size gets a single window, which all passes share.
 /// </remarks>
 public sealed class PinnedHistory : IDisposable
 {
     private const int WindowRowsMin = 1 << 18;
     private const int WindowsMax = 8;
+    private const int SingleWindowRowsMax = 1 << 21;
+    private const int BatchRowsMax = 64;
+    private const int BatchBytes = 32 << 10;
 
     private readonly MvccStore _store;
     private readonly RecordReader _records;
     private readonly ReadView _view;
     private readonly ReadPins.Pin _pin;
     private readonly int _windowRows;
-    private readonly List<Row> _window;
+    private readonly int _windowCapacity;
+    private readonly List<Row> _window = [];
+    private readonly BatchRelay _relay;
 
     // The buffer's array is never returned to the pool, because Dispose may run on a different thread than the reader.
     private readonly RecordBuffer _record = new();
     private int _next;
     private Row _last;
     private Row _windowEnd;
+    private bool _isWindowComplete;
 
     /// <summary>Pins the newest published view. Applier thread only.</summary>
     internal PinnedHistory(MvccStore store, RecordReader records, int? windowRows = null)
@@ -39,9 +45,11 @@ public sealed class PinnedHistory : IDisposable
         _pin = store.Pins.Add();
         _view = store.View;
         _pin.Settle(Math.Max(0, _view.CompactRevision));
-        _windowRows = windowRows ?? (int)Math.Clamp(store.RecordCount / WindowsMax, WindowRowsMin, Array.MaxLength / 4);
-        // Allocate the full capacity now, because arrays discarded during growth would linger in memory.
-        _window = new List<Row>((int)Math.Min(store.RecordCount, 2L * _windowRows));
+        _windowRows = windowRows ?? (store.RecordCount <= SingleWindowRowsMax
+            ? SingleWindowRowsMax
+            : (int)Math.Clamp(store.RecordCount / WindowsMax, WindowRowsMin, Array.MaxLength / 4));
+        _windowCapacity = (int)Math.Min(store.RecordCount, 2L * _windowRows);
+        _relay = new BatchRelay(this);
     }
 
     /// <summary>The newest main revision in the view.</summary>
@@ -62,9 +70,54 @@ public sealed class PinnedHistory : IDisposable
     /// <summary>Restarts at the oldest record.</summary>
     public void Rewind()
     {
+        (_next, _last) = (0, default);
+        if (_isWindowComplete)
+            return;
         _window.Clear();
-        _next = 0;
-        _last = _windowEnd = default;
+        _windowEnd = default;
+    }
+
+    /// <summary>
+    /// Advances to the next record and returns its size. The record is read only if the index does not know the size,
+    /// as for tombstones and for records of 16 KiB or more. Throws like <see cref="TryReadNext"/>.
+    /// </summary>
+    /// <returns>False if there are no more records.</returns>
+    public bool TryMeasureNext(out Revision revision, out bool isTombstone, out int size)
+    {
+        if ((_next < _window.Count || FillWindow()) && _window[_next].Size > 0)
+        {
+            _last = _window[_next++];
+            (revision, isTombstone, size) = (_last.Revision, _last.IsTombstone, _last.Size);
+            return true;
+        }
+        bool found = TryReadNext(out revision, out isTombstone);
+        size = Record.Length;
+        return found;
+    }
+
+    /// <summary>
+    /// Passes the next few records to a visitor without copying them. Throws like <see cref="TryReadNext"/>, and the
+    /// caller must then discard the records that it received in this call.
+    /// </summary>
+    /// <returns>False if there are no more records.</returns>
+    public bool TryReadBatch(IHistoryVisitor visitor)
+    {
+        if (_next == _window.Count && !FillWindow())
+            return false;
+        Span<Revision> revisions = stackalloc Revision[BatchRowsMax];
+        int count = 0;
+        for (int bytes = 0; count < BatchRowsMax && bytes < BatchBytes && _next + count < _window.Count; count++)
+        {
+            Row row = _window[_next + count];
+            revisions[count] = row.Revision;
+            bytes += row.Size > 0 || row.IsTombstone ? row.Size : BatchBytes;
+        }
+        _relay.Visitor = visitor;
+        // A batch stops at a record that is split, missing or corrupted. The single read handles all three cases.
+        if (_records.ReadMany(revisions[..count], _relay) < count && TryReadNext(out Revision last, out bool isDeleted))
+            visitor.Add(last, isDeleted, Record.Span);
+        ThrowIfGone();
+        return true;
     }
 
     /// <summary>Reads the next record into <see cref="Record"/>, where it stays valid until the next call.</summary>
@@ -106,19 +159,39 @@ public sealed class PinnedHistory : IDisposable
         var end = new Row(_view.CurrentRevision, uint.MaxValue);
         if (_windowEnd.CompareTo(end) >= 0)
             return false;
+        // Allocate the full capacity at once, because arrays discarded during growth would linger in memory.
+        _window.EnsureCapacity(_windowCapacity);
         var collector = new Collector(_window, _last, end, _view.CompactRevision, _windowRows);
         IndexReader.Visit(_view.Root, KeyRange.All, ref collector);
         ThrowIfGone();
         _windowEnd = collector.Finish();
+        _isWindowComplete = _last.Main == 0 && _windowEnd.CompareTo(end) >= 0;
         _next = 0;
         return _window.Count > 0;
     }
 
-    /// <summary>A revision and its tombstone flag, packed into 16 bytes.</summary>
-    private readonly record struct Row(long Main, uint SubAndTombstone) : IComparable<Row>
+    /// <summary>Passes the records of a batch to a visitor, and advances the position in the window.</summary>
+    private sealed class BatchRelay(PinnedHistory history) : IRecordVisitor
+    {
+        public IHistoryVisitor? Visitor { get; set; }
+
+        public bool Take(bool isTombstone, ReadOnlySpan<byte> keyValue)
+        {
+            Row row = history._window[history._next];
+            if (row.IsTombstone != isTombstone)
+                return false;
+            Visitor!.Add(row.Revision, isTombstone, keyValue);
+            history._last = row;
+            history._next++;
+            return true;
+        }
+    }
+
+    /// <summary>A revision, its tombstone flag and its record size (0 if unknown), packed into 16 bytes.</summary>
+    private readonly record struct Row(long Main, uint SubAndTombstone, int Size = 0) : IComparable<Row>
     {
         public Row(in KeyVersion version)
-            : this(version.Main, ((uint)version.Sub << 1) | (version.IsTombstone ? 1u : 0u))
+            : this(version.Main, ((uint)version.Sub << 1) | (version.IsTombstone ? 1u : 0u), version.Size)
         {
         }
 

@@ -19,6 +19,7 @@ public sealed class BoltFile : IDisposable
     private readonly ArrayBufferWriter<byte> _chunk = new();
     private BoltPages? _written;
     private IEnumerator<int> _pass;
+    private int _returned;
     private ulong _root;
     private long _pairBytes;
 
@@ -49,19 +50,30 @@ public sealed class BoltFile : IDisposable
     }
 
     /// <summary>
-    /// Returns the next chunk of the file, of about the given size, or an empty chunk at the end. The chunk is valid
-    /// until the next call.
+    /// Returns the next chunk of the file, or an empty chunk at the end. Every chunk but the last has exactly the given
+    /// size. The chunk is valid until the next call.
     /// </summary>
     /// <exception cref="InvalidOperationException">The buckets have changed since the first pass.</exception>
-    public ReadOnlyMemory<byte> WriteNext(int bytesEnough)
+    public ReadOnlyMemory<byte> WriteNext(int bytes)
     {
-        _chunk.ResetWrittenCount();
         if (_written is null)
             BeginSecondPass();
-        bool more = Advance(_written!, bytesEnough);
-        if (_written!.Bytes > Size || (!more && _written.Bytes != Size))
-            throw new InvalidOperationException($"the file size changed from {Size} to {_written.Bytes} bytes");
-        return _chunk.WrittenMemory;
+        if (_chunk.WrittenCount - _returned <= bytes)
+        {
+            // Move the rest to the front. Generate one byte more than needed, so that the pass has ended and been
+            // checked before the last chunk is returned.
+            ReadOnlySpan<byte> rest = _chunk.WrittenSpan[_returned..];
+            _chunk.ResetWrittenCount();
+            _chunk.Write(rest);
+            _returned = 0;
+            bool more = Advance(_written!, bytes + 1L - rest.Length);
+            if (_written!.Bytes > Size || (!more && _written.Bytes != Size))
+                throw new InvalidOperationException($"the file size changed from {Size} to {_written.Bytes} bytes");
+        }
+        ReadOnlyMemory<byte> chunk =
+            _chunk.WrittenMemory.Slice(_returned, Math.Min(bytes, _chunk.WrittenCount - _returned));
+        _returned += chunk.Length;
+        return chunk;
     }
 
     /// <inheritdoc/>
@@ -76,7 +88,7 @@ public sealed class BoltFile : IDisposable
         _pass = Pass(_written).GetEnumerator();
     }
 
-    private bool Advance(BoltPages pages, int bytesEnough)
+    private bool Advance(BoltPages pages, long bytesEnough)
     {
         long enough = pages.Bytes + bytesEnough;
         while (pages.Bytes < enough)
@@ -87,14 +99,12 @@ public sealed class BoltFile : IDisposable
         return true;
     }
 
-    /// <summary>Runs one pass over the buckets and yields after each pair.</summary>
+    /// <summary>Runs one pass over the buckets and yields after each pair or batch of rows.</summary>
     private IEnumerable<int> Pass(BoltPages pages)
     {
         (ulong root, ulong count, long expectedBytes) = (_root, _measured.Count, _pairBytes);
         long pairBytes = 0;
-        for (ulong id = 0; id < BoltFormat.FreelistId; id++)
-            pages.Write(BoltFormat.PageBytes, (root, count), static (page, id, state) => BoltFormat.WriteMeta(page, id, Transaction + id, state.root, state.count));
-        pages.Write(BoltFormat.PageBytes, 0, static (page, id, _) => BoltFormat.WritePageHeader(page, id, BoltFormat.FreelistPage, 0, 0));
+        WriteFirstPages(pages, root, count);
         var buckets = new List<(byte[] Name, ulong Root, ulong Sequence)>(_buckets.Length);
         foreach (BoltBucket bucket in _buckets)
         {
@@ -102,9 +112,15 @@ public sealed class BoltFile : IDisposable
             foreach (BoltPair pair in bucket.Pairs)
             {
                 tree.Add(pair.Key.Span, pair.Value.Span);
-                pairBytes += pair.Key.Length + pair.Value.Length;
                 yield return 0;
             }
+            if (bucket.Rows is { } rows)
+            {
+                rows.Rewind();
+                while (pages.IsCounting ? rows.MeasureNext(tree) : rows.WriteNext(tree))
+                    yield return 0;
+            }
+            pairBytes += tree.PairBytes;
             buckets.Add((Encoding.UTF8.GetBytes(bucket.Name), tree.Finish(), bucket.Sequence));
         }
         (_root, _pairBytes) = (WriteRoot(pages, buckets), pairBytes);
@@ -112,6 +128,22 @@ public sealed class BoltFile : IDisposable
             throw new InvalidOperationException(
                 $"the file changed from {count} pages with {expectedBytes} bytes to {pages.Count} pages with "
                 + $"{pairBytes} bytes");
+    }
+
+    /// <summary>Writes the two meta pages and the empty freelist.</summary>
+    private static void WriteFirstPages(BoltPages pages, ulong root, ulong count)
+    {
+        while (pages.Count < BoltFormat.FirstNodeId)
+        {
+            Span<byte> page = pages.Allocate(BoltFormat.PageBytes, out ulong id);
+            if (pages.IsCounting)
+                continue;
+            page.Clear();
+            if (id == BoltFormat.FreelistId)
+                BoltFormat.WritePageHeader(page, id, BoltFormat.FreelistPage, 0, 0);
+            else
+                BoltFormat.WriteMeta(page, id, Transaction + id, root, count);
+        }
     }
 
     private static ulong WriteRoot(BoltPages pages, List<(byte[] Name, ulong Root, ulong Sequence)> buckets)

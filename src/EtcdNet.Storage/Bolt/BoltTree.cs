@@ -8,20 +8,19 @@ internal sealed class BoltTree(BoltPages pages)
 {
     private readonly BoltNode _leaf = new(isLeaf: true);
     private readonly List<BoltNode> _branches = [];
-    private byte[] _lastKey = [];
-    private int _lastKeyBytes;
+
+    /// <summary>The total size of the keys and values.</summary>
+    public long PairBytes { get; private set; }
 
     /// <summary>Adds a key-value pair.</summary>
     /// <exception cref="InvalidOperationException">
     /// The key is empty, too long or not greater than the previous key.
     /// </exception>
-    public void Add(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, uint flags = 0)
-    {
-        Check(key);
-        if (_leaf.Count > 0 && !_leaf.Fits(key.Length, value.Length))
-            WriteLeaf();
-        _leaf.Add(flags, key, value);
-    }
+    public void Add(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, uint flags = 0) =>
+        Add(key, pages.IsCounting ? [] : value, value.Length, flags);
+
+    /// <summary>Adds a pair by the size of its value. Valid only if pages are counted and not written.</summary>
+    public void AddSize(ReadOnlySpan<byte> key, int valueBytes) => Add(key, [], valueBytes, 0);
 
     /// <summary>Writes the remaining nodes.</summary>
     /// <returns>The root page. The root of an empty tree is an empty leaf.</returns>
@@ -40,16 +39,21 @@ internal sealed class BoltTree(BoltPages pages)
         }
     }
 
+    private void Add(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, int valueBytes, uint flags)
+    {
+        Check(key);
+        if (_leaf.IsFullFor(key.Length, valueBytes))
+            WriteLeaf();
+        _leaf.Add(flags, key, value, valueBytes);
+        PairBytes += key.Length + valueBytes;
+    }
+
     private void Check(ReadOnlySpan<byte> key)
     {
         if (key.Length is 0 or > BoltFormat.KeyBytesMax)
             throw new InvalidOperationException($"a key of {key.Length} bytes cannot be stored in a bbolt file");
-        if (_lastKeyBytes > 0 && key.SequenceCompareTo(_lastKey.AsSpan(0, _lastKeyBytes)) <= 0)
+        if (_leaf.Count > 0 && key.SequenceCompareTo(_leaf.LastKey.Span) <= 0)
             throw new InvalidOperationException("keys must come in ascending order");
-        if (_lastKey.Length < key.Length)
-            _lastKey = new byte[key.Length];
-        key.CopyTo(_lastKey);
-        _lastKeyBytes = key.Length;
     }
 
     private void WriteLeaf()
@@ -67,7 +71,7 @@ internal sealed class BoltTree(BoltPages pages)
         // A branch needs at least two children, however long the keys are, or the levels would never converge on one
         // root. A full branch is written only once it has three children, because its last child moves to the next
         // branch.
-        if (node.Count >= 3 && !node.Fits(key.Length, 0))
+        if (node.Count >= 3 && !node.Fits(key.Length))
             WriteBranch(level, node);
         node.Add(key, child);
     }

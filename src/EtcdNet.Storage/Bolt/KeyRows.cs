@@ -13,16 +13,8 @@ internal static class KeyRows
     private const byte Separator = (byte)'_';
     private const byte TombstoneMark = (byte)'t';
 
-    /// <summary>
-    /// Enumerates all rows, oldest first. Each enumeration rewinds the history, so only one may run at a time.
-    /// </summary>
-    public static IEnumerable<BoltPair> Of(PinnedHistory history)
-    {
-        history.Rewind();
-        byte[] name = new byte[NameBytes + 1];
-        while (history.TryReadNext(out Revision revision, out bool isTombstone))
-            yield return new BoltPair(name.AsMemory(0, Write(name, revision, isTombstone)), history.Record);
-    }
+    /// <summary>Returns all rows, oldest first. They rewind the history, so only one pass may run at a time.</summary>
+    public static IBoltRows Of(PinnedHistory history) => new HistoryRows(history);
 
     /// <summary>Encodes a revision as a row key.</summary>
     public static byte[] Name(Revision revision, bool isTombstone)
@@ -62,5 +54,30 @@ internal static class KeyRows
             return NameBytes;
         name[NameBytes] = TombstoneMark;
         return NameBytes + 1;
+    }
+
+    private sealed class HistoryRows(PinnedHistory history) : IBoltRows, IHistoryVisitor
+    {
+        private readonly byte[] _name = new byte[NameBytes + 1];
+        private BoltTree? _tree;
+
+        public void Rewind() => history.Rewind();
+
+        public bool MeasureNext(BoltTree tree)
+        {
+            if (!history.TryMeasureNext(out Revision revision, out bool isTombstone, out int size))
+                return false;
+            tree.AddSize(_name.AsSpan(0, Write(_name, revision, isTombstone)), size);
+            return true;
+        }
+
+        public bool WriteNext(BoltTree tree)
+        {
+            _tree = tree;
+            return history.TryReadBatch(this);
+        }
+
+        public void Add(Revision revision, bool isTombstone, ReadOnlySpan<byte> keyValue) =>
+            _tree!.Add(_name.AsSpan(0, Write(_name, revision, isTombstone)), keyValue);
     }
 }

@@ -59,7 +59,9 @@ internal sealed class StoreReader : IDisposable
             for (int taken = 0; taken < revisions.Length; taken++)
             {
                 var key = new RevisionKey(revisions[taken], 0);
-                if (!ReadAt(key, _index.Find(key.Hash)))
+                _sink.Found = false;
+                bool follows = _files is not null && _files.TryReadFollowing(key, _log.BeginAddress);
+                if (follows ? !_sink.Found : !ReadAt(key, _index.Find(key.Hash)))
                     return taken;
             }
             return revisions.Length;

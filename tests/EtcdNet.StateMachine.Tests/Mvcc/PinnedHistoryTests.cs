@@ -45,7 +45,50 @@ public sealed class PinnedHistoryTests(ITestOutputHelper output)
             Assert.Equal(expected, ReadAll(history));
             history.Rewind();
             Assert.Equal(expected, ReadAll(history));
+            history.Rewind();
+            List<int> sizes = MeasureAll(history);
+            history.Rewind();
+            Batches batches = Batches.ReadAll(history);
+            Assert.Equal(expected, batches.Records);
+            Assert.Equal(sizes, batches.Sizes);
         }
+    }
+
+    [Fact]
+    public void Measuring_reads_only_the_records_whose_size_is_not_in_the_index()
+    {
+        var backend = new InMemoryBackend();
+        var machine = new Machine(backend);
+        for (int i = 0; i < 200; i++)
+            machine.Put($"key{i}", new string('v', i * 50));
+        machine.Put("large", new string('v', 20_000));
+        machine.Delete("key7");
+        using PinnedHistory history = machine.Store.PinHistory();
+        int reads = backend.Reads;
+
+        List<int> sizes = MeasureAll(history);
+
+        Assert.Equal(reads + 2, backend.Reads);
+        history.Rewind();
+        Assert.Equal(sizes, Batches.ReadAll(history).Sizes);
+        Assert.Equal(reads + 2 + 202, backend.Reads);
+    }
+
+    [Fact]
+    public void A_batch_reports_a_lost_record_and_a_compaction_after_unpinning()
+    {
+        var backend = new InMemoryBackend();
+        var machine = new Machine(backend);
+        for (int i = 0; i < 30; i++)
+            machine.Put("key");
+        using PinnedHistory history = machine.Store.PinHistory();
+        backend.Remove(new Revision(20, 0));
+        Assert.Throws<BackendCorruptedException>(() => Batches.ReadAll(history));
+
+        history.Rewind();
+        history.Unpin();
+        Assert.Null(machine.Compact(10));
+        Assert.Equal(EtcdError.Compacted.Message, Assert.Throws<EtcdException>(() => Batches.ReadAll(history)).Message);
     }
 
     [Fact]
@@ -137,6 +180,37 @@ public sealed class PinnedHistoryTests(ITestOutputHelper output)
             read.Add(Show(revision, isTombstone, pair.Key.ToStringUtf8()));
         }
         return [.. read];
+    }
+
+    private static List<int> MeasureAll(PinnedHistory history)
+    {
+        var sizes = new List<int>();
+        while (history.TryMeasureNext(out _, out _, out int size))
+            sizes.Add(size);
+        return sizes;
+    }
+
+    private sealed class Batches : IHistoryVisitor
+    {
+        public List<string> Records { get; } = [];
+
+        public List<int> Sizes { get; } = [];
+
+        public static Batches ReadAll(PinnedHistory history)
+        {
+            var batches = new Batches();
+            while (history.TryReadBatch(batches))
+            {
+            }
+            return batches;
+        }
+
+        public void Add(Revision revision, bool isTombstone, ReadOnlySpan<byte> keyValue)
+        {
+            string key = Protocol.Mvccpb.KeyValue.Parser.ParseFrom(keyValue).Key.ToStringUtf8();
+            Records.Add(Show(revision, isTombstone, key));
+            Sizes.Add(keyValue.Length);
+        }
     }
 
     private static string Show(Revision revision, bool isTombstone, string key) => $"{revision} {key}{(isTombstone ? " gone" : "")}";

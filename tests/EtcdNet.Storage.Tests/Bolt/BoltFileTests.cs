@@ -43,11 +43,41 @@ public sealed class BoltFileTests(ITestOutputHelper output)
     [InlineData(4096 * 3, 3)]
     public void A_large_value_goes_on_in_the_pages_behind(int bytes, int overflow)
     {
-        BoltPair[] pairs = [Pair("00000001", 10), Pair("00000002", bytes), Pair("00000003", 10)];
+        BoltPair[] pairs = [Pair("00000001", 4096 - 16 - 16 - 8), Pair("00000002", bytes)];
         byte[] file = Make(new BoltBucket("large", pairs));
         AssertSame(pairs, BoltReader.Read(file).Buckets["large"]);
-        // Two meta pages, the freelist, three leaves, a branch and the root.
-        Assert.Equal(8 + overflow, file.Length / 4096);
+        // Two meta pages, the freelist, two leaves, a branch and the root.
+        Assert.Equal(7 + overflow, file.Length / 4096);
+    }
+
+    [Theory]
+    [InlineData(300)]
+    [InlineData(2100)]
+    [InlineData(4100)]
+    [InlineData(10_000)]
+    public void At_most_an_eighth_of_the_leaves_is_padding(int bytes)
+    {
+        BoltPair[] pairs = [.. Enumerable.Range(0, 500).Select(i => Pair($"{i:d8}", bytes))];
+        byte[] file = Make(new BoltBucket("packed", pairs));
+        AssertSame(pairs, BoltReader.Read(file).Buckets["packed"]);
+        Assert.InRange(file.Length, 0, (500 * (16 + 8 + bytes) * 8 / 7) + (10 * 4096));
+    }
+
+    [Theory]
+    [InlineData(1000)]
+    [InlineData(4096)]
+    [InlineData(131_072)]
+    public void All_chunks_but_the_last_have_the_requested_size(int bytes)
+    {
+        BoltPair[] pairs = [.. Enumerable.Range(0, 30).Select(static i => Pair($"{i:d8}", i * i * 200))];
+        var bucket = new BoltBucket("a", pairs);
+        using var file = new BoltFile([bucket]);
+        Assert.False(file.MeasureNext(int.MaxValue));
+        var chunks = new List<byte[]>();
+        while (file.WriteNext(bytes) is { IsEmpty: false } chunk)
+            chunks.Add(chunk.ToArray());
+        Assert.All(chunks.SkipLast(1), chunk => Assert.Equal(bytes, chunk.Length));
+        Assert.True(Make(bucket).SequenceEqual(chunks.SelectMany(static chunk => chunk)));
     }
 
     [Fact]
