@@ -1,5 +1,6 @@
 using EtcdNet.Benchmarks;
 using EtcdNet.Benchmarks.Costs;
+using EtcdNet.Benchmarks.Large;
 using EtcdNet.Benchmarks.Limits;
 using EtcdNet.Benchmarks.Profiles;
 using EtcdNet.Benchmarks.Raft;
@@ -17,6 +18,8 @@ switch (args is [var word, ..] ? word : "rows")
     case "scale":
         await ScaleComparison.RunAsync(args[1..]);
         return 0;
+    case "large":
+        return await LargeComparison.RunAsync(args[1..]);
     case "limits":
         await LimitsComparison.RunAsync(args[1..]);
         return 0;
@@ -43,7 +46,7 @@ switch (args is [var word, ..] ? word : "rows")
     default:
         Console.Error.WriteLine(
             $"usage: [{RowsOptions.Usage} | costs [ROW...] | start | scale [KEYS [etcdnet]] | growth [OVERWRITES [KEYS]] | logins [SECONDS [etcd]] | maintenance [KEYS [etcdnet]] | " +
-            "usage [KEYS] | profile FILE | order FILE | raft | " +
+            $"usage [KEYS] | {LargeComparison.Usage} | profile FILE | order FILE | raft | " +
             $"limits [all|{LimitsComparison.Words} [ROUNDS [etcdnet]]]]");
         return 2;
 }

@@ -13,10 +13,12 @@ namespace EtcdNet.Benchmarks;
 internal sealed class PutLoad(ServerProcess server, TempDirectory files, int connections, int perSecond) : IAsyncDisposable
 {
     private const int ValueBytes = 256;
-    private const int SecondsMax = 600;
 
     private readonly string _log = files.At("puts.log");
     private Command? _load;
+
+    /// <summary>The time after which the load stops by itself.</summary>
+    public TimeSpan Limit { get; init; } = TimeSpan.FromMinutes(10);
 
     /// <summary>The current time in microseconds since the Unix epoch, as h2load logs it.</summary>
     public static long Now => (DateTimeOffset.UtcNow - DateTimeOffset.UnixEpoch).Ticks / TimeSpan.TicksPerMicrosecond;
@@ -30,7 +32,8 @@ internal sealed class PutLoad(ServerProcess server, TempDirectory files, int con
         _load = Command.Start(
             "h2load",
             [
-                "-c", $"{connections}", "-m", "10", "-t", "1", "--rps", $"{perSecond / connections}", "-D", $"{SecondsMax}", "-d", body, "--log-file", _log,
+                "-c", $"{connections}", "-m", "10", "-t", "1", "--rps", $"{perSecond / connections}",
+                "-D", $"{(int)Limit.TotalSeconds}", "-d", body, "--log-file", _log,
                 "-H", "content-type: application/grpc", "-H", "te: trailers", $"{server.ClientUrl}etcdserverpb.KV/Put",
             ]);
         await Deadline.UntilAsync(() => Task.FromResult(File.Exists(_log) && new FileInfo(_log).Length > 0), TimeSpan.FromSeconds(30));

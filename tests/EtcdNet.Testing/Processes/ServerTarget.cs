@@ -51,6 +51,9 @@ public sealed partial record ServerTarget(string Name, string Binary, Version Ve
     /// <summary>The etcd that is installed on the system.</summary>
     public static ServerTarget Installed => FromBinary("etcd", DebianEtcd, false);
 
+    /// <summary>Returns the etcd at a path.</summary>
+    public static ServerTarget EtcdAt(string binary) => FromBinary("etcd", Path.GetFullPath(binary), false);
+
     /// <summary>Returns the etcd whose path is in an environment variable.</summary>
     public static ServerTarget FromVariable(string name) => FromBinary(
         "etcd",

@@ -1,0 +1,191 @@
+using System.Diagnostics;
+using EtcdNet.Protocol;
+using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Testing.Clients;
+using EtcdNet.Testing.Processes;
+
+namespace EtcdNet.Benchmarks.Large;
+
+/// <summary>
+/// Loads one server and measures its maintenance. The steps are ordered so that at most two copies of the data exist at
+/// a time.
+/// </summary>
+internal sealed class LargeRun
+{
+    private const int Connections = 8;
+    private const int PutsPerSecond = 1000;
+
+    // More than the snapshot count plus the 5,000 retained entries, so that a learner needs a snapshot in every etcd
+    // version, and a restart does not read the WAL of the entire load.
+    private const int SmallPuts = 16_000;
+    private const int SmallPutClients = 100;
+
+    // A learner has caught up when it is this many entries behind, which is 100 ms of the load.
+    private const ulong LagMax = 100;
+
+    private static readonly string[] _flags = ["--quota-backend-bytes", "1099511627776", "--snapshot-count", "10000"];
+    private static readonly TimeSpan _limit = TimeSpan.FromMinutes(30);
+
+    private readonly ServerTarget _target;
+    private readonly string _tools;
+    private readonly TempDirectory _files;
+    private readonly StallMeter _machine;
+    private readonly StoreSample _sample;
+    private readonly LargeFigures _figures;
+
+    private LargeRun(ServerTarget target, StoreShape shape, string tools, TempDirectory files, StallMeter machine)
+    {
+        (_target, _tools, _files, _machine) = (target, tools, files, machine);
+        (_sample, _figures) = (new StoreSample(shape), new LargeFigures(target.Name));
+    }
+
+    private string Backup => _files.At("backup.db");
+
+    /// <summary>Runs all steps, and throws if data is missing after any of them.</summary>
+    /// <param name="target">The server.</param>
+    /// <param name="shape">The data to load.</param>
+    /// <param name="tools">The directory of etcdctl, which saves the snapshots of every server.</param>
+    /// <param name="savesIdle">Whether to save a snapshot without puts too, whose CPU time would be included.</param>
+    public static async Task<LargeFigures> MeasureAsync(
+        ServerTarget target, StoreShape shape, string tools, bool savesIdle)
+    {
+        using var files = new TempDirectory();
+        using var machine = new StallMeter(files.At("stalls"));
+        var run = new LargeRun(target, shape, tools, files, machine);
+        await using (ServerProcess server = await ServerProcess.StartAsync(target, null, _flags))
+        {
+            await run.LoadAsync(server, shape);
+            await run.RestartAsync(server);
+            await run.AddLearnerAsync(server);
+            if (savesIdle)
+                await run.SaveAsync(server, "Backup, idle");
+            await run.UnderPutsAsync(server, "Backup under puts", () => run.SaveAsync(server, "Backup under puts"));
+            run._figures.Add("Backup size, MB", new FileInfo(run.Backup).Length / 1e6);
+            run._figures.Add("Peak RSS since the restart, MiB", ProcessMeter.PeakMebibytes(server.Id));
+        }
+
+        await run.RestoreAsync();
+        return run._figures;
+    }
+
+    private async Task LoadAsync(ServerProcess server, StoreShape shape)
+    {
+        using var client = new EtcdClient(server.ClientUrl);
+        var watch = Stopwatch.StartNew();
+        await new Filler(client).PutAsync(shape.Keys, shape.ValueBytes, static i => i);
+        _figures.Add("Load, s", watch.Elapsed.TotalSeconds);
+        await Task.WhenAll(Enumerable.Range(0, SmallPutClients).Select(async index =>
+        {
+            for (int i = index; i < SmallPuts; i += SmallPutClients)
+                _ = (await client.PutAsync("load", "")).Answer;
+        }));
+        _figures.Add("RSS after the load, MiB", ProcessMeter.ResidentMebibytes(server.Id));
+        await _sample.CheckAsync(server, "the load");
+    }
+
+    private async Task RestartAsync(ServerProcess server)
+    {
+        await server.KillAsync();
+        _figures.Add("Store in the page cache at the restart, %", PageCache.CachedPercent(server.DataDirectory));
+        _figures.Add("Restart after `kill -9` to the first read, s", await StartAsync(server));
+        _figures.Add("RSS after the restart, MiB", ProcessMeter.ResidentMebibytes(server.Id));
+        await _sample.CheckAsync(server, "the restart");
+    }
+
+    private async Task AddLearnerAsync(ServerProcess leader)
+    {
+        using var client = new EtcdClient(leader.ClientUrl);
+        ServerPlace place = ServerPlace.OnLoopback("learner");
+        place = place with { InitialCluster = $"{leader.Name}={leader.PeerUrl},{place.InitialCluster}" };
+        await using ServerProcess learner =
+            ServerProcess.Create(_target, place, null, [.. _flags, "--initial-cluster-state", "existing"]);
+        var add = new MemberAddRequest { PeerURLs = { place.PeerUrl }, IsLearner = true };
+        ulong id =
+            (await client.Grpc.CallAsync<MemberAddResponse>("/etcdserverpb.Cluster/MemberAdd", add)).Answer.Member.ID;
+        await UnderPutsAsync(leader, "Catch-up under puts", async () =>
+        {
+            var watch = Stopwatch.StartNew();
+            await LaunchAsync(learner);
+            using var follower = new EtcdClient(learner.ClientUrl);
+            await Deadline.UntilAsync(
+                async () =>
+                {
+                    ulong goal = (await client.StatusAsync()).Answer.RaftAppliedIndex;
+                    return (await follower.StatusAsync()).Value?.RaftAppliedIndex + LagMax >= goal;
+                },
+                _limit);
+            _figures.Add("Catch-up under puts, s", watch.Elapsed.TotalSeconds);
+        });
+        _figures.Add("Peak RSS of the learner, MiB", ProcessMeter.PeakMebibytes(learner.Id));
+        await _sample.CheckAsync(learner, "the catch-up");
+        var remove = new MemberRemoveRequest { ID = id };
+        _ = (await client.Grpc.CallAsync<MemberRemoveResponse>("/etcdserverpb.Cluster/MemberRemove", remove)).Answer;
+    }
+
+    private async Task SaveAsync(ServerProcess server, string step)
+    {
+        double cpu = ProcessMeter.CpuSeconds(server.Id);
+        string[] save = ["--endpoints", server.Endpoint, "snapshot", "save", Backup];
+        _figures.Add($"{step}, s", await RunAsync(Path.Combine(_tools, "etcdctl"), save));
+        _figures.Add($"{step}: server CPU, s", ProcessMeter.CpuSeconds(server.Id) - cpu);
+    }
+
+    private async Task RestoreAsync()
+    {
+        ServerPlace place = ServerPlace.OnLoopback("restored");
+        await using ServerProcess restored = ServerProcess.Create(_target, place, null, _flags);
+        string tool = _target.IsEtcdNet
+            ? _target.Binary
+            : Path.Combine(_tools, _target.AtLeast(3, 6) ? "etcdutl" : "etcdctl");
+        string[] restore =
+        [
+            "snapshot", "restore", Backup, "--data-dir", restored.DataDirectory, "--name", place.Name,
+            "--initial-cluster", place.InitialCluster, "--initial-advertise-peer-urls", place.PeerUrl,
+        ];
+        _figures.Add("Restore, s", await RunAsync(tool, restore));
+        File.Delete(Backup);
+        _figures.Add("Start after the restore to the first read, s", await StartAsync(restored));
+        await _sample.CheckAsync(restored, "the restore");
+    }
+
+    /// <summary>Runs a step under the put load, and records the longest time without a response.</summary>
+    private async Task UnderPutsAsync(ServerProcess server, string step, Func<Task> work)
+    {
+        // Deleting a large file stalls the disk, so it must not happen during the step.
+        File.Delete(Backup);
+        await using var load = new PutLoad(server, _files, Connections, PutsPerSecond) { Limit = _limit };
+        await load.BeginAsync();
+        long began = PutLoad.Now;
+        await work();
+        (PutWaits all, PutWaits own) = await load.EndAsync(began, PutLoad.Now, _machine);
+        _figures.Add($"{step}: longest write stall, ms", all.Gap);
+        _figures.Add($"{step}: longest write stall without machine stalls, ms", own.Gap);
+    }
+
+    /// <summary>Starts a member and returns the seconds until a linearizable read succeeds.</summary>
+    private static async Task<double> StartAsync(ServerProcess server)
+    {
+        var watch = Stopwatch.StartNew();
+        await LaunchAsync(server);
+        using var client = new EtcdClient(server.ClientUrl);
+        var get = new RangeRequest { Key = Filler.Key(0) };
+        await Deadline.UntilAsync(async () => (await client.RangeAsync(get)).Status == GrpcStatus.OK, _limit);
+        return watch.Elapsed.TotalSeconds;
+    }
+
+    // A large store can take longer to open than ServerProcess.StartAsync allows.
+    private static async Task LaunchAsync(ServerProcess server)
+    {
+        server.Launch();
+        await Deadline.UntilAsync(() => Task.FromResult(server.IsReady || !server.IsRunning), _limit);
+        await server.WaitUntilReadyAsync();
+    }
+
+    /// <summary>Runs a tool and returns the seconds that it took.</summary>
+    private static async Task<double> RunAsync(string tool, string[] arguments)
+    {
+        var watch = Stopwatch.StartNew();
+        CommandResult result = await Command.RunAsync(tool, arguments, limit: _limit);
+        return result.ExitCode == 0 ? watch.Elapsed.TotalSeconds : throw new InvalidOperationException(result.Error);
+    }
+}
