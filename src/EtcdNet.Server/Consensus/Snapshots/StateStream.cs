@@ -78,9 +78,30 @@ internal static class StateStream
         ReadOnlySpan<byte> opening, Stream stream, IBackend backend, Action? more = null,
         Action<StateImage>? begun = null, ProgressMeter? progress = null)
     {
-        long sinceCheck = BytesPerCheck;
         StateImage image = ReadHead(opening, stream);
         begun?.Invoke(image);
+        ReadRecords(stream, image, backend, visitor: null, more, progress);
+        return image;
+    }
+
+    /// <summary>
+    /// Reads a snapshot into an empty backend and a new state machine that uses it. The key index is built as the
+    /// records arrive, so they are not read back. Throws like <see cref="Read"/>.
+    /// </summary>
+    /// <exception cref="StateCorruptedException">The records do not match the image.</exception>
+    public static StateImage Restore(
+        ReadOnlySpan<byte> opening, Stream stream, IBackend backend, StateMachine.StateMachine machine, Action more)
+    {
+        StateImage image = ReadHead(opening, stream);
+        machine.Restore(image, new ArrivingRecords(stream, image, backend, more));
+        return image;
+    }
+
+    private static void ReadRecords(
+        Stream stream, StateImage image, IBackend backend, RecordVisitor? visitor, Action? more,
+        ProgressMeter? progress)
+    {
+        long sinceCheck = BytesPerCheck;
         byte[] header = new byte[RecordHeaderBytes];
         byte[] bytes = ArrayPool<byte>.Shared.Rent(4096);
         ulong count = 0;
@@ -110,7 +131,8 @@ internal static class StateStream
                     more?.Invoke();
                     sinceCheck = 0;
                 }
-                backend.Put(revision, header[12] == 1, bytes.AsSpan(0, length));
+                uint crc = backend.Put(revision, header[12] == 1, bytes.AsSpan(0, length));
+                visitor?.Invoke(revision, new RecordInfo(header[12] == 1, crc), bytes.AsSpan(0, length));
                 count++;
             }
         }
@@ -120,7 +142,6 @@ internal static class StateStream
         }
         if (BinaryPrimitives.ReadUInt64LittleEndian(header.AsSpan(8)) != count)
             throw new InvalidDataException("the state is damaged: the record count does not match");
-        return image;
     }
 
     private static void WriteHead(Stream stream, StateImage image)
@@ -156,5 +177,11 @@ internal static class StateStream
             BinaryPrimitives.ReadInt64LittleEndian(head.AsSpan(16)), BinaryPrimitives.ReadInt64LittleEndian(head.AsSpan(24)),
             BinaryPrimitives.ReadInt64LittleEndian(head.AsSpan(32)), BinaryPrimitives.ReadInt64LittleEndian(head.AsSpan(40)),
             BinaryPrimitives.ReadUInt64LittleEndian(head.AsSpan(48)), head.AsMemory(8 * HeadNumbers));
+    }
+
+    /// <summary>The records of a stream, each of which is stored before it is visited. Scan them only once.</summary>
+    private sealed class ArrivingRecords(Stream stream, StateImage image, IBackend backend, Action more) : IRecordSource
+    {
+        public void Scan(RecordVisitor visitor) => ReadRecords(stream, image, backend, visitor, more, progress: null);
     }
 }

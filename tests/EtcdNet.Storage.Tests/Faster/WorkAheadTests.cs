@@ -1,0 +1,73 @@
+using System.Buffers;
+using EtcdNet.StateMachine.Mvcc;
+using EtcdNet.Storage.Checkpoints;
+using EtcdNet.Storage.Disk;
+using EtcdNet.Storage.Faster;
+using EtcdNet.Storage.Tests.Support;
+
+namespace EtcdNet.Storage.Tests.Faster;
+
+/// <summary>Tests that a store is verified and synced while it is filled from a snapshot.</summary>
+public sealed class WorkAheadTests : IDisposable
+{
+    private const int ValueBytes = 100_000;
+
+    private readonly TempDirectory _temp = new();
+    private readonly FileDisk _disk = FileDisk.Create();
+    private readonly FasterBackend _backend;
+    private readonly Checkpointer _checkpointer;
+    private int _records;
+    private ulong _crcSum;
+
+    public WorkAheadTests()
+    {
+        var checkpoints = new CheckpointStore(_disk, _temp.Sub("checkpoint"), _temp.Sub("store"));
+        (ulong generation, string directory) = checkpoints.NewGeneration();
+        _backend = FasterBackend.Create(_disk, directory, new FasterOptions { SummarizedBytesMin = 0 });
+        _checkpointer = new Checkpointer(checkpoints, _backend, generation, isInstall: true) { IsUrgent = true };
+    }
+
+    public void Dispose()
+    {
+        _checkpointer.Dispose();
+        _backend.Dispose();
+        _temp.Dispose();
+    }
+
+    [Fact]
+    public async Task The_checkpoint_recovers_with_and_without_full_verification()
+    {
+        while (_records < 400)
+        {
+            Put();
+            _checkpointer.WorkAhead();
+        }
+        _checkpointer.WaitForWorkAhead();
+        CheckpointResult result = await _checkpointer.Begin(FasterBackendTests.Image(_records + 1, _records, _crcSum));
+
+        foreach (FasterOptions options in new[] { _backend.Options, _backend.Options.WithFullVerification() })
+        {
+            using FasterBackend recovered = FasterBackend.Recover(_disk, result.Checkpoint, options);
+            ulong sum = 0;
+            recovered.RecoveredRecords.Scan((_, info, _) => sum += info.Crc);
+            Assert.Equal(_crcSum, sum);
+            Assert.True(recovered.TryRead(new Revision(2, 0), new ArrayBufferWriter<byte>(), out _));
+        }
+    }
+
+    [Fact]
+    public void A_corrupted_page_is_reported_before_the_checkpoint_begins()
+    {
+        while (_records < 200)
+            Put();
+        string path = Path.Combine(_backend.Directory, StoreDevice.SegmentName(0));
+        using (IDiskFile file = _disk.Open(path, DiskOpenMode.ReadWrite))
+            file.Write(5000, [1]);
+
+        _checkpointer.WorkAhead();
+
+        Assert.Throws<StoreCorruptedException>(_checkpointer.WaitForWorkAhead);
+    }
+
+    private void Put() => _crcSum += _backend.Put(new Revision(2 + _records++, 0), false, new byte[ValueBytes]);
+}
