@@ -38,8 +38,10 @@ public static class MemberMetrics
             metrics.Disk.ReceivedFsync.Observe(result.SyncDuration);
             metrics.Disk.ReceivedSave.Observe(took);
         };
+        var scrub = new ScrubMetrics(registry);
         registry.AddBeforeCollectCallback(() =>
         {
+            scrub.Read(member.RecordStore);
             ReadConsensus(metrics.Consensus, member);
             ReadStore(metrics.Mvcc, member);
             ReadWatches(metrics.Mvcc, member);

@@ -126,6 +126,9 @@ public sealed class RunningMember : IAsyncDisposable, ICoreOwner
     /// <summary>Whether a snapshot from the leader is being installed.</summary>
     internal bool IsInstallingState => _core.Loop.Incoming.IsInstalling;
 
+    /// <summary>The current record store, which a snapshot from the leader replaces.</summary>
+    internal FasterBackend RecordStore => _storage.Backend;
+
     internal FollowerCatchUps CatchUps => _core.CatchUps;
 
     internal PeerInbox Peers => _core.Inbox;
@@ -269,7 +272,7 @@ public sealed class RunningMember : IAsyncDisposable, ICoreOwner
         var v2Expirer = new V2Expirer(Machine.V2, _core.State, _core.Proposer, _time, _log);
         Func<CancellationToken, Task>[] jobs =
             [versions.RunAsync, corruption.RunAsync, defragmentation.RunAsync, _parts.Backups.RunAsync,
-                v2Expirer.RunAsync];
+                v2Expirer.RunAsync, new StoreScrub(_storage, _time, _log).RunAsync];
         _monitored = Task.WhenAll(jobs.Select(MonitorAsync));
     }
 

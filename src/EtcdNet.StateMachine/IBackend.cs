@@ -63,7 +63,13 @@ public interface IRecordVisitor
 }
 
 /// <summary>The metadata of a stored record.</summary>
-public readonly record struct RecordInfo(bool Tombstone, uint Crc);
+/// <param name="Tombstone">Whether the record is a deletion.</param>
+/// <param name="Crc">The checksum of the complete record.</param>
+/// <param name="OmittedBytes">
+/// The size of the value field if it was left out of the record's bytes. Only a scan that rebuilds the key index at
+/// startup does so.
+/// </param>
+public readonly record struct RecordInfo(bool Tombstone, uint Crc, int OmittedBytes = 0);
 
 /// <summary>
 /// Thrown when a record is not in the backend, because it was compacted during the read or has been lost.

@@ -202,20 +202,8 @@ public sealed class MemberFiles : IDisposable
     /// </param>
     private bool TryStart(Checkpoint checkpoint, StateLoader load, bool mayResetLog = false)
     {
-        FasterBackend? backend = null;
-        try
-        {
-            backend = FasterBackend.Recover(_disk, checkpoint, _options.Faster, _options.Progress);
-            load(backend, checkpoint);
-            backend.WaitUntilRecovered();
-        }
-        catch (Exception e) when (e is InvalidDataException or StoreCorruptedException or BackendCorruptedException)
-        {
-            backend?.Dispose();
-            _problems.Add($"checkpoint {CheckpointManifest.FileName(checkpoint.Sequence)} (store {checkpoint.StoreDirectory}) is corrupt, using an older one or the log instead: {e.Message}");
+        if (TryLoad(checkpoint, load, _options.Faster) is not { } backend)
             return false;
-        }
-
         ReadLog(checkpoint.Image.AppliedIndex);
         if (mayResetLog && MismatchOf(checkpoint.Image) is not null && ContradictionOf(checkpoint.Image) is null)
             ResetWalAfter(checkpoint);
@@ -231,6 +219,46 @@ public sealed class MemberFiles : IDisposable
         Recovered = checkpoint;
         Adopt(backend, checkpoint.Generation);
         return true;
+    }
+
+    // Opens a checkpoint's store and builds the state machine. Returns null if the store is corrupt. Only the store's
+    // own files can show that, so an attempt that relied on summaries is repeated without them.
+    private FasterBackend? TryLoad(Checkpoint checkpoint, StateLoader load, FasterOptions options)
+    {
+        FasterBackend? backend = null;
+        try
+        {
+            backend = FasterBackend.Recover(_disk, checkpoint, options, _options.Progress, RepairableFrom(checkpoint));
+            load(backend, checkpoint);
+            backend.WaitUntilRecovered();
+            return backend;
+        }
+        catch (Exception e) when (e is InvalidDataException or StoreCorruptedException or BackendCorruptedException)
+        {
+            backend?.Dispose();
+            backend?.Device.Summaries.Discard();
+            string name =
+                $"checkpoint {CheckpointManifest.FileName(checkpoint.Sequence)} (store {checkpoint.StoreDirectory})";
+            if (backend is { SkippedBytes: > 0 })
+            {
+                _problems.Add($"{name} cannot be loaded from its summaries, verifying all of it instead: {e.Message}");
+                return TryLoad(checkpoint, load, options.WithFullVerification());
+            }
+            _problems.Add($"{name} is corrupt, using an older one or the log instead: {e.Message}");
+            return null;
+        }
+    }
+
+    // Returns the address from which the previous checkpoint and the WAL can replace corrupt records. That is possible
+    // only until the next checkpoint, so startup must verify these records.
+    private long RepairableFrom(Checkpoint checkpoint)
+    {
+        foreach (Checkpoint older in _checkpoints.Candidates)
+        {
+            if (older.Sequence < checkpoint.Sequence && older.Generation == checkpoint.Generation)
+                return older.TailAddress;
+        }
+        return checkpoint.IsInstall ? long.MaxValue : 0;
     }
 
     private string? MismatchOf(StateImage image)

@@ -12,6 +12,7 @@ internal static class Doctor
         Run("quorum", QuorumChecks.Quorum(report));
         Run("fault-tolerance", QuorumChecks.FaultTolerance(report));
         Run("alarms", StoreChecks.Alarms(report));
+        Run("store-integrity", IntegrityCheck.Stores(report));
         Run("peer-latency", TimingChecks.PeerLatency(report));
         Run("fsync-latency", TimingChecks.FsyncLatency(report));
         Run("clock-offset", TimingChecks.Clocks(report));

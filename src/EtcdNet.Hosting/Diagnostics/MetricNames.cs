@@ -15,6 +15,7 @@ internal static class MetricNames
     public const string StartTime = "process_start_time_seconds";
     public const string MemoryQuota = "etcdnet_memory_quota_bytes";
     public const string MemoryUsed = "etcdnet_memory_quota_used_bytes";
+    public const string StoreCorrupted = "etcdnet_store_corrupted";
     public const string CertificateExpiry = "etcdnet_certificate_expiry_timestamp_seconds";
     public const string BackupInterval = "etcdnet_backup_interval_seconds";
     public const string BackupTime = "etcdnet_backup_last_success_timestamp_seconds";

@@ -24,6 +24,7 @@ internal sealed class MetricSet
         is MetricNames.ServerId or MetricNames.HasLeader or MetricNames.LeaderChanges or MetricNames.Quota
         or MetricNames.ActivePeers or MetricNames.RoundTrip or MetricNames.Fsync or MetricNames.CompactRevision
         or MetricNames.SlowWatchers or MetricNames.StartTime or MetricNames.MemoryQuota or MetricNames.MemoryUsed
+        or MetricNames.StoreCorrupted
         or MetricNames.CertificateExpiry or MetricNames.BackupInterval or MetricNames.BackupTime
         or MetricNames.BackupDuration or MetricNames.BackupFailures;
 

@@ -50,7 +50,7 @@ internal sealed class StoppedMember : IDisposable
         {
             CatchUpEntries = options.CatchUpEntries,
             LogDirectory = options.LogDirectory,
-            Faster = options.Store,
+            Faster = options.Store.WithFullVerification(),
             Progress = progress,
             Wal = new() { SegmentBytes = options.LogSegmentBytes },
         });

@@ -107,7 +107,8 @@ internal sealed class MemberStorage : IStateStore, IDisposable
             Founding = options.IsFirstStart ? MemberIdentity.Of(options) : null,
             SnapshotSources = options.States is { } others
                 ? new PeerStateRecovery(others, options, disk, time, log).SnapshotSources : null,
-            Faster = options.Store,
+            // A member that drops its peers cannot fetch their state later, so its store must be intact.
+            Faster = options.ForceNewCluster ? options.Store.WithFullVerification() : options.Store,
             Progress = options.Progress,
             Wal = new WalOptions { SegmentBytes = options.LogSegmentBytes, UnsafeNoSync = options.UnsafeNoSync, Observer = walObserver },
         };
@@ -173,12 +174,15 @@ internal sealed class MemberStorage : IStateStore, IDisposable
         long started = Stopwatch.GetTimestamp();
         byte[] opening = StateStream.ReadOpening(stream);
         IncomingStore incoming = _store.BeginInstall();
+        // The member cannot append entries until the snapshot is durable, so its checkpoint runs without pauses.
+        incoming.Checkpointer.IsUrgent = true;
         try
         {
             StateMachine.StateMachine machine = NewMachine(incoming.Backend, _options);
             StateImage image = StreamedDatabase.StartsWithMetaPage(opening)
-                ? EtcdStateStream.Read(opening, stream, announced, incoming, machine, CheckRoom)
-                : ReadNativeFormat(opening, stream, announced.Metadata, incoming.Backend, machine, CheckRoom);
+                ? EtcdStateStream.Read(opening, stream, announced, incoming, machine, Progressed)
+                : ReadNativeFormat(opening, stream, announced.Metadata, incoming.Backend, machine, Progressed);
+            incoming.Checkpointer.WaitForWorkAhead();
             if (!machine.V2.IsKnown && Machine.V2.Store.HasUserData)
                 throw new InvalidDataException(
                     "the leader's snapshot has no v2 store, so it would delete this member's v2 keys; "
@@ -195,14 +199,17 @@ internal sealed class MemberStorage : IStateStore, IDisposable
             throw;
         }
 
-        void CheckRoom() => ThrowIfLowOnSpace(incoming.Backend);
+        void Progressed()
+        {
+            ThrowIfLowOnSpace(incoming.Backend);
+            incoming.Checkpointer.WorkAhead();
+        }
     }
 
     private static StateImage ReadNativeFormat(
         ReadOnlySpan<byte> opening, Stream stream, SnapshotMetadata expected, FasterBackend backend, StateMachine.StateMachine machine, Action more)
     {
-        StateImage image = StateStream.Read(opening, stream, backend, more);
-        machine.Restore(image, backend);
+        StateImage image = StateStream.Restore(opening, stream, backend, machine, more);
         ReceivedState.ThrowUnlessExpected(machine, expected);
         return image;
     }

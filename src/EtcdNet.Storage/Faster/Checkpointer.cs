@@ -16,11 +16,14 @@ namespace EtcdNet.Storage.Faster;
 /// </remarks>
 public sealed class Checkpointer : IDisposable
 {
+    private const long AheadStepBytes = 16L << 20;
+
     private readonly CheckpointStore _checkpoints;
     private readonly FasterBackend _backend;
     private readonly ulong _generation;
     private readonly StoreVerifier _verifier;
     private bool _isInstall;
+    private long _aheadUntil;
     private Task _running = Task.CompletedTask;
 
     /// <summary>Creates the checkpointer for an open store.</summary>
@@ -77,6 +80,34 @@ public sealed class Checkpointer : IDisposable
     }
 
     /// <summary>
+    /// Verifies and syncs the complete pages of a store that is being filled from a snapshot, so that its first
+    /// checkpoint has little left to do. The work runs in the background, in steps. The call waits for the previous
+    /// step, which bounds the unsynced data. Call it regularly on the writing thread, and then call
+    /// <see cref="WaitForWorkAhead"/> before <see cref="Begin"/>.
+    /// </summary>
+    /// <exception cref="DiskFailedException">The previous step could not sync.</exception>
+    /// <exception cref="StoreCorruptedException">The previous step found a corrupt record.</exception>
+    public void WorkAhead()
+    {
+        long until = _backend.Device.WrittenUntil & -(1L << _backend.Options.PageBits);
+        if (until - _aheadUntil < AheadStepBytes)
+            return;
+        WaitForWorkAhead();
+        _aheadUntil = until;
+        _verifier.WritesSummaries = until >= _backend.Options.SummarizedBytesMin;
+        Volatile.Write(ref _running, Task.Factory.StartNew(
+            () =>
+            {
+                _verifier.ReadUntil(until, static () => false);
+                _backend.Device.Sync();
+            },
+            CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default));
+    }
+
+    /// <summary>Waits for the last step of <see cref="WorkAhead"/>, and throws if it failed.</summary>
+    public void WaitForWorkAhead() => _running.GetAwaiter().GetResult();
+
+    /// <summary>
     /// Waits for a running checkpoint. A failure is reported only through the task that <c>Begin</c> returned.
     /// </summary>
     public void Dispose() => ((IAsyncResult)_running).AsyncWaitHandle.WaitOne();
@@ -116,27 +147,13 @@ public sealed class Checkpointer : IDisposable
 
     /// <summary>
     /// Reads the records back and verifies them. This takes much more CPU time than writing them, so it runs at low
-    /// priority until the checkpoint becomes urgent. A thread cannot regain its priority, so the low-priority work has
-    /// its own thread.
+    /// priority until the checkpoint becomes urgent.
     /// </summary>
     private uint[] Verify(long begin, long tail)
     {
+        _verifier.WritesSummaries = tail - begin >= _backend.Options.SummarizedBytesMin;
         if (!IsUrgent)
-        {
-            Task.Factory.StartNew(
-                () =>
-                {
-                    // .NET ignores thread priorities on Linux.
-                    if (LinuxCalls.AreEnabled)
-                        Native.LowerPriority();
-                    else
-                        Thread.CurrentThread.Priority = ThreadPriority.BelowNormal;
-                    _verifier.ReadUntil(tail, () => IsUrgent);
-                },
-                CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default)
-                .GetAwaiter().GetResult();
-        }
-
+            LowPriorityThread.Run(() => _verifier.ReadUntil(tail, () => IsUrgent)).GetAwaiter().GetResult();
         return _verifier.Extend(begin, tail);
     }
 }

@@ -28,14 +28,21 @@ public sealed partial class FasterBackend
     }
 
     /// <summary>
-    /// Recovers the store of a checkpoint. FASTER trusts the lengths and links in its files, so every record's checksum
-    /// is verified first. FASTER's own recovery then runs in the background. Before writing, the caller must scan
+    /// Recovers the store of a checkpoint. FASTER trusts the lengths and links in its files, so every page is verified
+    /// before FASTER sees it: now, or on first use if it has a summary (see <see cref="ScrubAsync"/>). FASTER's own
+    /// recovery then runs in the background. Before writing, the caller must scan
     /// <see cref="RecoveredRecords"/> and compare their count and CRC sum with the checkpoint's
     /// <see cref="StateMachine.StateImage"/>.
     /// </summary>
+    /// <param name="disk">The file system.</param>
+    /// <param name="checkpoint">The checkpoint to recover.</param>
+    /// <param name="options">The settings, or null for the defaults.</param>
+    /// <param name="progress">Receives the progress; may be null.</param>
+    /// <param name="verifyFrom">The address from which pages are verified now, even if they have a summary.</param>
     /// <exception cref="StoreCorruptedException">The store is corrupt. Try an older checkpoint.</exception>
     public static FasterBackend Recover(
-        IDisk disk, Checkpoint checkpoint, FasterOptions? options = null, ProgressMeter? progress = null)
+        IDisk disk, Checkpoint checkpoint, FasterOptions? options = null, ProgressMeter? progress = null,
+        long verifyFrom = long.MaxValue)
     {
         options = (options ?? new FasterOptions()) with { PageBits = checkpoint.PageBits, SegmentBits = checkpoint.SegmentBits };
         options = options with { MemoryBits = Math.Max(options.MemoryBits, options.PageBits + 2) };
@@ -46,50 +53,68 @@ public sealed partial class FasterBackend
         try
         {
             device.DropCacheAfter(checkpoint.TailAddress);
-            var verifier = new StoreVerifier(device, checkpoint.PageBits, checkpoint.BeginAddress);
-            uint[] sums = verifier.Extend(checkpoint.BeginAddress, checkpoint.TailAddress, learn: true, progress);
+            bool isLarge = checkpoint.TailAddress - checkpoint.BeginAddress >= options.SummarizedBytesMin;
+            SummarizedPages? summarized = isLarge ? SummarizedPages.Load(disk, device, checkpoint, verifyFrom) : null;
+            var verifier = new StoreVerifier(device, checkpoint.PageBits, checkpoint.BeginAddress)
+            {
+                WritesSummaries = isLarge,
+            };
+            uint[] sums =
+                verifier.Extend(checkpoint.BeginAddress, checkpoint.TailAddress, learn: true, progress, summarized);
             CompareSums(device, checkpoint, sums);
+            if (summarized is not null)
+                device.Unverified = new UnverifiedPages(device, checkpoint, summarized);
             var index = new RecordIndex();
             var totals = new HybridLogTotals();
             // Recover FASTER in the background. The caller can scan the records without it in the meantime.
             Task<FasterKV<RevisionKey, SpanByte>> opening =
-                Task.Run(() => Reopen(device, checkpoint, options, index, totals));
+                Task.Run(() => Reopen(device, checkpoint, summarized, options, index, totals));
             var backend = new FasterBackend(
                 checkpoint.StoreDirectory, options, device, opening, index, totals, checkpoint)
             {
                 _verifier = verifier,
             };
             backend.RecoveredRecords = new MeteredRecords(
-                new StoreFileRecords(device, checkpoint, backend), checkpoint.TailAddress - checkpoint.BeginAddress,
-                progress);
+                new StoreFileRecords(device, checkpoint, summarized, backend),
+                checkpoint.TailAddress - checkpoint.BeginAddress, progress);
             return backend;
         }
-        catch
+        catch (Exception error)
         {
+            if (error is StoreCorruptedException corruption)
+                device.ReportCorruption(corruption);
             device.Dispose();
             throw;
         }
     }
 
     private static FasterKV<RevisionKey, SpanByte> Reopen(
-        StoreDevice device, Checkpoint checkpoint, FasterOptions options, RecordIndex index, HybridLogTotals totals)
+        StoreDevice device, Checkpoint checkpoint, SummarizedPages? summarized, FasterOptions options,
+        RecordIndex index, HybridLogTotals totals)
     {
         var manager = new NoCheckpointManager();
         FasterKV<RevisionKey, SpanByte> store = Build(options, device, manager);
         device.StartAt(checkpoint.TailAddress);
         if (checkpoint.TailAddress > store.Log.TailAddress)
-            store.Recover(default, manager.Offer(checkpoint.BeginAddress, checkpoint.TailAddress));
+        {
+            // FASTER reads the entire log to rebuild its own index, which is not used. So offer it only the pages that
+            // fit in its memory, and extend the log to its real beginning afterwards.
+            long pagesEnd = ((checkpoint.TailAddress >> options.PageBits) + 1) << options.PageBits;
+            long loaded = Math.Max(checkpoint.BeginAddress, pagesEnd - (1L << options.MemoryBits));
+            store.Recover(default, manager.Offer(loaded, checkpoint.TailAddress));
+            HybridLogPages.SetBeginAddress(store, checkpoint.BeginAddress);
+        }
         if (StoreDevice.TakeReadFailure() is { } failure)
             throw failure;
         if (store.Log.TailAddress != checkpoint.TailAddress || store.Log.BeginAddress != checkpoint.BeginAddress)
             throw device.Damaged(checkpoint.TailAddress, $"recovery of address {checkpoint.TailAddress} ended at {store.Log.TailAddress}");
         index.BeginAddress = checkpoint.BeginAddress;
         long previousEnd = checkpoint.BeginAddress;
-        StoreFileRecords.Walk(device, checkpoint, (in record) =>
+        StoreFileRecords.Walk(device, checkpoint, summarized, (in record) =>
         {
-            index.Add(record.Key.Hash, new RecordPlace(record.Address, (int)(record.NextAddress - record.Address)));
+            index.Add(record.Key.Hash, new RecordPlace(record.Address, record.Bytes));
             totals.Add(record.Key, previousEnd, record.Address);
-            previousEnd = record.NextAddress;
+            previousEnd = record.Address + record.Bytes;
         });
         return store;
     }

@@ -83,7 +83,8 @@ public sealed partial class FasterBackend : IBackend, IRecordSource, IDisposable
     public long UnwrittenBytes => Math.Max(0, TailAddress - _device.WrittenUntil);
 
     /// <summary>
-    /// The records that recovery found. Scan them once, before any write. A new store has no such records.
+    /// The records that recovery found, possibly without their values (see <see cref="RecordInfo.OmittedBytes"/>).
+    /// Scan them once, before any write. A new store has no such records.
     /// </summary>
     public IRecordSource RecoveredRecords { get; private set; }
 
@@ -334,7 +335,10 @@ public sealed partial class FasterBackend : IBackend, IRecordSource, IDisposable
                 if (found && reader.Sink.IsValid)
                     return true;
                 if (failure is not null && begin == Store.Log.BeginAddress)
+                {
+                    _device.ReportCorruption(failure);
                     throw new BackendCorruptedException(revision, failure.Message);
+                }
                 if (found && failure is null)
                     throw Mismatch(revision);
             }

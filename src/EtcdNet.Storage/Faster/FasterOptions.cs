@@ -25,6 +25,15 @@ public sealed record FasterOptions
     /// </summary>
     public int SegmentBits { get; init; } = 26;
 
+    /// <summary>
+    /// The store size from which page summaries are written, and used at startup instead of reading the pages. The
+    /// default is 256 MiB, because a smaller store is verified quickly.
+    /// </summary>
+    public long SummarizedBytesMin { get; init; } = 256L << 20;
+
+    /// <summary>Returns settings with which recovery verifies the entire store, whatever its size.</summary>
+    public FasterOptions WithFullVerification() => this with { SummarizedBytesMin = long.MaxValue };
+
     internal void Validate()
     {
         ArgumentOutOfRangeException.ThrowIfLessThan(PageBits, 21);

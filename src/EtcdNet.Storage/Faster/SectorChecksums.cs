@@ -4,7 +4,7 @@ using EtcdNet.StateMachine;
 namespace EtcdNet.Storage.Faster;
 
 /// <summary>
-/// Keeps an in-memory CRC-32C for every store sector that was written, or verified at startup (4 bytes per 4 KiB).
+/// Keeps an in-memory CRC-32C for every store sector that was written or verified (4 bytes per 4 KiB).
 /// FASTER trusts the lengths and links that it reads, but skips zeros as padding. Sectors that fail verification are
 /// therefore zeroed before FASTER sees them. Thread-safe.
 /// </summary>
@@ -12,10 +12,23 @@ internal sealed class SectorChecksums(int segmentBits, int sectorBytes)
 {
     private readonly ConcurrentDictionary<int, uint[]> _checksums = new();
 
+    /// <summary>Computes the checksums of complete sectors without recording them.</summary>
+    internal static uint[] Of(ReadOnlySpan<byte> bytes, int sectorBytes)
+    {
+        uint[] checksums = new uint[bytes.Length / sectorBytes];
+        for (int i = 0; i < checksums.Length; i++)
+            checksums[i] = ChecksumOf(bytes[(i * sectorBytes)..], sectorBytes);
+        return checksums;
+    }
+
+    /// <summary>Records checksums that <see cref="Of"/> computed, starting at an offset.</summary>
+    internal void Note(int segment, long offset, uint[] computed) =>
+        computed.CopyTo(TableOf(segment), offset / sectorBytes);
+
     /// <summary>Records the checksums of complete sectors, starting at an offset.</summary>
     internal void Note(int segment, long offset, ReadOnlySpan<byte> bytes)
     {
-        uint[] checksums = _checksums.GetOrAdd(segment, static (_, count) => new uint[count], (1 << segmentBits) / sectorBytes);
+        uint[] checksums = TableOf(segment);
         for (int at = 0; at < bytes.Length; at += sectorBytes)
             Volatile.Write(ref checksums[(offset + at) / sectorBytes], ChecksumOf(bytes[at..], sectorBytes));
     }
@@ -55,6 +68,9 @@ internal sealed class SectorChecksums(int segmentBits, int sectorBytes)
 
         return first;
     }
+
+    private uint[] TableOf(int segment) =>
+        _checksums.GetOrAdd(segment, static (_, count) => new uint[count], (1 << segmentBits) / sectorBytes);
 
     // 0 is reserved for sectors that were never written.
     private static uint ChecksumOf(ReadOnlySpan<byte> bytes, int count) => Math.Max(1, Crc32C.Compute(bytes[..Math.Min(count, bytes.Length)]));

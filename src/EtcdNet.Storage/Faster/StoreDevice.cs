@@ -24,6 +24,7 @@ internal sealed class StoreDevice : StorageDeviceBase
     private readonly WrittenRanges _written = new();
     private readonly WriteOutQueue _writeOut;
     private DiskFailedException? _failure;
+    private StoreCorruptedException? _corruption;
 
     // The calling thread's first failed read. FASTER cannot be notified of a failed read, so the code that called
     // FASTER checks this afterwards. A thread-static field works because all reads are synchronous.
@@ -42,7 +43,9 @@ internal sealed class StoreDevice : StorageDeviceBase
         _checksums = new SectorChecksums(segmentBits, Sector);
         _isUrgent = () => IsUrgent;
         _writeOut = new WriteOutQueue(Fail);
-        foreach (string name in disk.List(directory))
+        IReadOnlyList<string> names = disk.List(directory);
+        Summaries = new SummaryFiles(disk, directory, names, segmentBits);
+        foreach (string name in names)
         {
             if (TryParse(name, out int segment))
                 _files[segment] = disk.Open(Path.Combine(directory, name), DiskOpenMode.ReadWrite);
@@ -53,6 +56,15 @@ internal sealed class StoreDevice : StorageDeviceBase
     }
 
     internal int SegmentBits { get; }
+
+    /// <summary>The summaries of this store's pages.</summary>
+    internal SummaryFiles Summaries { get; }
+
+    /// <summary>The pages that startup skipped, or null. Set it before FASTER opens the device.</summary>
+    internal UnverifiedPages? Unverified { get; set; }
+
+    /// <summary>The first error that was passed to <see cref="ReportCorruption"/>, or null.</summary>
+    internal StoreCorruptedException? Corruption => Volatile.Read(ref _corruption);
 
     /// <summary>
     /// Returns the address below which FASTER's records are immutable. FASTER writes complete sectors, so a write may
@@ -77,7 +89,7 @@ internal sealed class StoreDevice : StorageDeviceBase
     internal long WrittenUntil => _written.Until;
 
     /// <summary>The total size of all files.</summary>
-    internal long FileBytes => _files.Values.Sum(file => file.Length);
+    internal long FileBytes => _files.Values.Sum(file => file.Length) + Summaries.Bytes;
 
     internal static string SegmentName(int segment) => string.Create(CultureInfo.InvariantCulture, $"log.{segment:x8}");
 
@@ -138,6 +150,38 @@ internal sealed class StoreDevice : StorageDeviceBase
     internal void Learn(long address, ReadOnlySpan<byte> bytes) =>
         _checksums.Note((int)(address >> SegmentBits), address & ((1L << SegmentBits) - 1), bytes);
 
+    /// <summary>Records the sector checksums of a page that was verified after startup.</summary>
+    internal void Learn(long address, uint[] checksums) =>
+        _checksums.Note((int)(address >> SegmentBits), address & ((1L << SegmentBits) - 1), checksums);
+
+    /// <summary>Returns whether the file for an address exists and is long enough to contain it.</summary>
+    internal bool Contains(long address) => _files.TryGetValue((int)(address >> SegmentBits), out IDiskFile? file)
+        && file.Length > (address & ((1L << SegmentBits) - 1));
+
+    /// <summary>
+    /// Records confirmed corruption and makes the next startup verify the entire store. Call it before the error can
+    /// stop the member. Otherwise the member could restart, skip the corrupt page and fail on it again, indefinitely.
+    /// </summary>
+    internal void ReportCorruption(StoreCorruptedException corruption)
+    {
+        Summaries.Discard();
+        Interlocked.CompareExchange(ref _corruption, corruption, null);
+    }
+
+    /// <summary>Verifies one page that startup skipped. Returns false if none is left or the page is corrupt.</summary>
+    internal bool VerifyNextPage()
+    {
+        try
+        {
+            return Unverified?.VerifyNext() ?? false;
+        }
+        catch (StoreCorruptedException corruption)
+        {
+            ReportCorruption(corruption);
+            return false;
+        }
+    }
+
     /// <summary>Creates a corruption error with the file and offset of an address.</summary>
     internal StoreCorruptedException Damaged(long address, string found) =>
         new(PathOf((int)(address >> SegmentBits)), address & ((1L << SegmentBits) - 1), found);
@@ -196,6 +240,8 @@ internal sealed class StoreDevice : StorageDeviceBase
         bool removed = false;
         lock (_lock)
             _firstKept = Math.Max(_firstKept, first);
+        Unverified?.ForgetBelow(address);
+        Summaries.RemoveBelow(first);
         foreach ((int segment, IDiskFile file) in _files)
         {
             if (segment >= first)
@@ -243,6 +289,7 @@ internal sealed class StoreDevice : StorageDeviceBase
 
     public override void Dispose()
     {
+        Unverified?.ForgetBelow(long.MaxValue);
         _writeOut.Dispose();
         foreach (IDiskFile file in _files.Values)
             file.Dispose();
@@ -294,6 +341,18 @@ internal sealed class StoreDevice : StorageDeviceBase
     // reader may access a file that collection has deleted. Such a reader gets zeros, finds no record and retries.
     private void ReadVerified(int segment, long offset, Span<byte> target)
     {
+        try
+        {
+            long address = ((long)segment << SegmentBits) + offset;
+            Unverified?.Verify(address, address + target.Length);
+        }
+        catch (StoreCorruptedException corruption)
+        {
+            target.Clear();
+            FailRead(corruption);
+            return;
+        }
+
         long wrong = TryRead(segment, offset, target);
         if (wrong < 0)
             return;
@@ -301,7 +360,13 @@ internal sealed class StoreDevice : StorageDeviceBase
         lock (_writing)
             wrong = TryRead(segment, offset, target);
         if (wrong >= 0)
-            t_readFailure ??= new StoreCorruptedException(PathOf(segment), wrong, NotWhatWasWritten);
+            FailRead(new StoreCorruptedException(PathOf(segment), wrong, NotWhatWasWritten));
+    }
+
+    private void FailRead(StoreCorruptedException corruption)
+    {
+        ReportCorruption(corruption);
+        NoteReadFailure(corruption);
     }
 
     private long TryRead(int segment, long offset, Span<byte> target)
@@ -314,7 +379,7 @@ internal sealed class StoreDevice : StorageDeviceBase
         catch (IOException e)
         {
             target.Clear();
-            t_readFailure ??= new StoreCorruptedException(PathOf(segment), offset, e.Message);
+            FailRead(new StoreCorruptedException(PathOf(segment), offset, e.Message));
             return -1;
         }
     }

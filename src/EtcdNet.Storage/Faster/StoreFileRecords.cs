@@ -8,25 +8,25 @@ namespace EtcdNet.Storage.Faster;
 
 /// <summary>
 /// Scans and verifies the records of a checkpoint directly from the files. This is several times cheaper than FASTER's
-/// scan, and can run while another thread builds the hash index.
+/// scan, and can run while another thread builds the hash index. Pages that have a summary are read from it instead.
 /// </summary>
-internal sealed class StoreFileRecords(StoreDevice device, Checkpoint checkpoint, FasterBackend backend) : IRecordSource
+internal sealed class StoreFileRecords(
+    StoreDevice device, Checkpoint checkpoint, SummarizedPages? summarized, FasterBackend backend) : IRecordSource
 {
-    /// <summary>Receives a record, or one part of it if the record is large and was split into parts.</summary>
-    internal delegate void PartVisitor(in RawRecords record);
-
     /// <inheritdoc/>
     public void Scan(RecordVisitor visitor)
     {
         var assembled = new ArrayBufferWriter<byte>();
-        Walk(device, checkpoint, (in record) => Visit(record, assembled, visitor));
+        Walk(device, checkpoint, summarized, (in record) => Visit(record, assembled, visitor));
     }
 
     /// <summary>
     /// Visits a checkpoint's records in address order. Each part of a split record is visited separately.
     /// </summary>
     /// <exception cref="StoreCorruptedException">A part is corrupt.</exception>
-    internal static void Walk(StoreDevice device, Checkpoint checkpoint, PartVisitor visitor)
+    /// <exception cref="InvalidDataException">A summary is corrupt.</exception>
+    internal static void Walk(
+        StoreDevice device, Checkpoint checkpoint, SummarizedPages? summarized, PartVisitor visitor)
     {
         byte[] page = ArrayPool<byte>.Shared.Rent(1 << checkpoint.PageBits);
         try
@@ -34,9 +34,15 @@ internal sealed class StoreFileRecords(StoreDevice device, Checkpoint checkpoint
             for (long from = checkpoint.BeginAddress, end; from < checkpoint.TailAddress; from = end)
             {
                 end = Math.Min(checkpoint.TailAddress, ((from >> checkpoint.PageBits) + 1) << checkpoint.PageBits);
+                if (summarized is not null && summarized.Contains(from))
+                {
+                    summarized.Walk(from, page, visitor);
+                    continue;
+                }
+
                 RawRecords records = RawRecords.Read(device, from, page.AsSpan(0, (int)(end - from)));
                 while (records.MoveNext())
-                    visitor(records);
+                    visitor(new StoredPart(records.Address, records.Key, records.Stored, omittedBytes: 0));
             }
         }
         finally
@@ -45,14 +51,15 @@ internal sealed class StoreFileRecords(StoreDevice device, Checkpoint checkpoint
         }
     }
 
-    private void Visit(in RawRecords record, ArrayBufferWriter<byte> assembled, RecordVisitor visitor)
+    private void Visit(in StoredPart record, ArrayBufferWriter<byte> assembled, RecordVisitor visitor)
     {
         if (record.Key.Part != 0)
             return; // visited together with part 0
         ReadOnlySpan<byte> stored = record.Stored;
         if (RecordCodec.Parts(stored) == 1)
         {
-            visitor(record.Key.Revision, new RecordInfo(RecordCodec.Tombstone(stored), RecordCodec.Crc(stored)), stored[RecordCodec.HeaderBytes..]);
+            var single = new RecordInfo(RecordCodec.Tombstone(stored), RecordCodec.Crc(stored), record.OmittedBytes);
+            visitor(record.Key.Revision, single, stored[RecordCodec.HeaderBytes..]);
             return;
         }
 

@@ -6,11 +6,12 @@ namespace EtcdNet.Storage.Faster;
 /// <summary>
 /// Reads the hybrid log in chunks, without FASTER. It validates every record (see <see cref="RawRecords"/>) and
 /// computes a checksum per page, which also covers FASTER's unchecksummed fields. The manifest stores these checksums,
-/// and recovery recomputes them from the files.
+/// and recovery recomputes them from the files. The same pass writes the <see cref="PageSummary">summaries</see>.
 /// </summary>
 internal sealed class StoreVerifier
 {
-    private const int FirstAddress = 64;
+    /// <summary>The address of the first record. FASTER does not use the bytes before it.</summary>
+    internal const int FirstAddress = 64;
 
     // The buffer is small and reused. Allocating 4 MiB per checkpoint would soon trigger a full GC.
     private const int ChunkBytes = 64 << 10;
@@ -18,6 +19,7 @@ internal sealed class StoreVerifier
     private readonly StoreDevice _device;
     private readonly int _pageBits;
     private readonly List<uint> _checksums = [];
+    private readonly PageSummary _summary;
     private byte[] _chunk = new byte[ChunkBytes];
     private long _firstPage;
     private long _until;
@@ -25,10 +27,13 @@ internal sealed class StoreVerifier
     /// <summary>Creates a verifier that starts at the page containing an address.</summary>
     internal StoreVerifier(StoreDevice device, int pageBits, long begin)
     {
-        (_device, _pageBits) = (device, pageBits);
+        (_device, _pageBits, _summary) = (device, pageBits, new PageSummary(pageBits));
         _firstPage = begin >> pageBits;
         _until = Math.Max(FirstAddress, _firstPage << pageBits);
     }
+
+    /// <summary>Whether to summarize the pages that begin from now on.</summary>
+    internal bool WritesSummaries { get; set; }
 
     /// <summary>
     /// Verifies up to a checkpoint's tail, and drops the checksums of the pages before <paramref name="begin"/>.
@@ -37,15 +42,25 @@ internal sealed class StoreVerifier
     /// <param name="tail">The address at which to stop.</param>
     /// <param name="learn">True at startup, to register the sectors' checksums with the device.</param>
     /// <param name="progress">Receives the progress; may be null.</param>
+    /// <param name="skipped">The pages whose checksums are taken from the manifest without reading them.</param>
     /// <returns>One checksum per page.</returns>
     /// <exception cref="StoreCorruptedException">A record is corrupt or a file ends too early.</exception>
-    internal uint[] Extend(long begin, long tail, bool learn = false, ProgressMeter? progress = null)
+    internal uint[] Extend(
+        long begin, long tail, bool learn = false, ProgressMeter? progress = null, SummarizedPages? skipped = null)
     {
         long start = _until;
         progress?.Begin("verifying the store", tail - start);
         while (_until < tail)
         {
-            Advance(tail, learn);
+            if (skipped is not null && skipped.Contains(_until))
+            {
+                _checksums.Add(skipped.ChecksumAt(_until));
+                _until = ((_until >> _pageBits) + 1) << _pageBits;
+            }
+            else
+            {
+                Advance(tail, learn);
+            }
             progress?.Report(_until - start);
         }
         int over = (int)Math.Min((begin >> _pageBits) - _firstPage, _checksums.Count);
@@ -67,12 +82,17 @@ internal sealed class StoreVerifier
 
     private void Advance(long tail, bool learn)
     {
-        long end = Math.Min(tail, ((_until >> _pageBits) + 1) << _pageBits);
-        long next = ReadChunk(end, learn);
+        long page = _until >> _pageBits << _pageBits;
+        long pageEnd = page + (1L << _pageBits);
+        if (WritesSummaries && _until == Math.Max(page, FirstAddress))
+            _summary.Begin();
+        long next = ReadChunk(Math.Min(tail, pageEnd), learn);
         // No progress means that the next record is longer than the buffer, so double the buffer.
         if (next == _until)
             _chunk = new byte[2 * _chunk.Length];
         _until = next;
+        if (next == pageEnd && _summary.IsBuilding)
+            _device.Summaries.Append(_summary.Finish(page, _checksums[^1]));
     }
 
     /// <summary>
@@ -85,7 +105,8 @@ internal sealed class StoreVerifier
         var records = new RawRecords(_device, bytes, _until) { IsPartial = pieceEnd < end };
         while (records.MoveNext())
         {
-            // MoveNext validates each record.
+            if (_summary.IsBuilding)
+                _summary.Add(records.Address, records.Key, records.Stored);
         }
 
         Add((int)((_until >> _pageBits) - _firstPage), bytes[..(int)(records.NextAddress - _until)]);

@@ -16,7 +16,7 @@ public sealed class MeteredRecords(IRecordSource records, long storedBytes, Prog
         records.Scan((revision, info, bytes) =>
         {
             visitor(revision, info, bytes);
-            progress?.Add(RecordSize.Of(bytes.Length));
+            progress?.Add(RecordSize.Of(bytes.Length + info.OmittedBytes));
         });
     }
 }

@@ -37,6 +37,12 @@ public sealed class DoctorRuleTests(ITestOutputHelper output)
         }
     }
 
+    [Theory]
+    [InlineData(0, "ok")]
+    [InlineData(1, "error")]
+    public void A_corrupted_store_is_an_error(int corrupted, string severity) => Assert.Equal(
+        severity, Of(Up(1), Up(2, $"{MetricNames.StoreCorrupted} {corrupted}")).Check("store-integrity").Severity);
+
     [Fact]
     public void A_failed_read_overrides_a_reported_leader() =>
         Assert.Equal("error", (Of(Up(1), Up(2), Up(3)) with { HasQuorum = false }).Check("quorum").Severity);
@@ -223,7 +229,7 @@ public sealed class DoctorRuleTests(ITestOutputHelper output)
             ClusterReport report = Of([.. Enumerable.Range(1, random.Next(1, 6)).Select(n => RandomMember(n, random))]);
             report = report with { HasQuorum = RandomFlag(random), IsAuthEnabled = RandomFlag(random) };
             IReadOnlyList<DoctorFinding> findings = Doctor.Examine(report);
-            Assert.Equal(15, findings.DistinctBy(static finding => finding.Check).Count());
+            Assert.Equal(16, findings.DistinctBy(static finding => finding.Check).Count());
             Assert.All(findings, static finding => Assert.NotEmpty(finding.Measured));
             Assert.All(findings.Where(static finding => finding.Severity is not ("ok" or "skipped")), static finding =>
                 Assert.True(finding is { Why.Length: > 0, Fix.Length: > 0, Command.Length: > 0 }, finding.Check));

@@ -20,13 +20,19 @@ internal sealed class Life : IDisposable
     private static readonly WalMetadata s_identity = new(7, 9);
     private Task<CheckpointResult>? _checkpoint;
 
-    internal Life(IDisk disk, int segmentBits = 21)
+    internal Life(IDisk disk, int segmentBits = 21, bool usesSummaries = false)
     {
         Store = MemberFiles.Open(disk, Data, new MemberFilesOptions
         {
             CatchUpEntries = 5,
             Wal = new WalOptions { SegmentBytes = 6 << 20, PrepareAhead = false },
-            Faster = new FasterOptions { PageBits = 21, MemoryBits = 23, SegmentBits = segmentBits },
+            Faster = new FasterOptions
+            {
+                PageBits = 21,
+                MemoryBits = 23,
+                SegmentBits = segmentBits,
+                SummarizedBytesMin = usesSummaries ? 0 : long.MaxValue,
+            },
         });
         try
         {
@@ -150,7 +156,7 @@ internal sealed class Life : IDisposable
             return;
         try
         {
-            Machine.Restore(checkpoint.Image, backend);
+            Machine.Restore(checkpoint.Image, backend.SkippedBytes > 0 ? backend.RecoveredRecords : backend);
         }
         catch (StateCorruptedException damaged)
         {

@@ -26,6 +26,8 @@ public sealed class RandomLivesTests(ITestOutputHelper output)
     private ulong _acknowledged;
     private Random _random = null!;
     private long _nextLease = 1;
+    private int _starts;
+    private long _skippedBytes;
 
     [Fact]
     public void Random_lives_lose_nothing_and_bring_nothing_back()
@@ -57,12 +59,15 @@ public sealed class RandomLivesTests(ITestOutputHelper output)
         // The amount depends on the timing of FASTER's background flushes. It is typically 35 to 80 MiB.
         Assert.True(collected > 16L << 20, $"{collected} bytes were collected");
         Assert.True(fromCheckpoint > Lives / 4);
+        output.WriteLine($"{_skippedBytes >> 20} MiB recovered from summaries");
     }
 
     private Life Start()
     {
         // Use both single-page files, which are deleted whole, and larger files, which are freed page by page.
-        var member = new Life(_disk, segmentBits: _random.Next(21, 24));
+        // Every fourth run ignores the page summaries, as an older release does, and so may leave stale ones.
+        var member = new Life(_disk, segmentBits: _random.Next(21, 24), usesSummaries: ++_starts % 4 != 0);
+        _skippedBytes += member.Store.Backend.SkippedBytes;
         Assert.Empty(member.Store.Problems);
         // Any prefix of the batch that was in flight at the power loss may have survived.
         Assert.InRange(member.LastIndex, _acknowledged, _acknowledged + (ulong)_inFlight.Count);

@@ -38,7 +38,9 @@ internal sealed class IndexBuilder(long currentRevision, long finishedCompactRev
         var packed = default(PackedVersion);
         KeyVersion version = info.Tombstone
             ? new KeyVersion(revision.Main, revision.Sub, 0, 0, false)
-            : new KeyVersion(revision.Main, revision.Sub, fields.CreateRevision, fields.Version, fields.Lease != 0, keyValue.Length);
+            : new KeyVersion(
+                revision.Main, revision.Sub, fields.CreateRevision, fields.Version, fields.Lease != 0,
+                keyValue.Length + info.OmittedBytes);
         if (!PackedVersion.CanHold(version))
             throw new BackendCorruptedException(revision, "its revision, create revision or version is out of range");
         packed.SetRest(version);

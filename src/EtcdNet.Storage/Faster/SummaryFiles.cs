@@ -1,0 +1,134 @@
+using System.Globalization;
+using EtcdNet.Storage.Disk;
+
+namespace EtcdNet.Storage.Faster;
+
+/// <summary>
+/// The files that hold a store's <see cref="PageSummary">page summaries</see>. A file is named after the address of its
+/// first page, covers pages of one store file, and is appended to only by the process that created it. The files are a
+/// cache: they are never synced, and recovery reads every page that has no valid summary. Thread-safe.
+/// </summary>
+internal sealed class SummaryFiles
+{
+    private const string Prefix = "summary.";
+
+    // Summaries are written only while this many store files would still fit, which keeps them out of the disk reserve.
+    private const long FreeSegmentsMin = 4;
+
+    private readonly IDisk _disk;
+    private readonly string _directory;
+    private readonly int _segmentBits;
+    private readonly List<long> _addresses = [];
+    private readonly Lock _lock = new();
+    private long _current = -1;
+    private long _currentBytes;
+    private bool _isDiscarded;
+
+    /// <param name="disk">The file system.</param>
+    /// <param name="directory">The store's directory.</param>
+    /// <param name="names">The names in that directory.</param>
+    /// <param name="segmentBits">log2 of the size of a store file.</param>
+    internal SummaryFiles(IDisk disk, string directory, IReadOnlyList<string> names, int segmentBits)
+    {
+        (_disk, _directory, _segmentBits) = (disk, directory, segmentBits);
+        foreach (string name in names)
+        {
+            if (name.StartsWith(Prefix, StringComparison.Ordinal)
+                && long.TryParse(name.AsSpan(Prefix.Length), NumberStyles.AllowHexSpecifier, null, out long address))
+                _addresses.Add(address);
+        }
+    }
+
+    /// <summary>The total size of the files.</summary>
+    internal long Bytes
+    {
+        get
+        {
+            lock (_lock)
+                return _disk.TotalLength(Paths().Where(_disk.FileExists));
+        }
+    }
+
+    /// <summary>Returns the paths of the files.</summary>
+    internal List<string> Paths()
+    {
+        var paths = new List<string>();
+        lock (_lock)
+        {
+            foreach (long address in _addresses)
+                paths.Add(PathOf(address));
+        }
+        return paths;
+    }
+
+    /// <summary>Stores the summary of a page, unless disk space is low or the summaries were discarded.</summary>
+    /// <exception cref="DiskFailedException">The disk has failed.</exception>
+    internal void Append(ReadOnlySpan<byte> summary)
+    {
+        if (_disk.FreeBytes(_directory) < FreeSegmentsMin << _segmentBits
+            || _disk.FreeFiles(_directory) < 2 * DiskSpaceGuard.ReserveFiles)
+            return;
+        lock (_lock)
+        {
+            if (_isDiscarded)
+                return;
+            using IDiskFile file = OpenFor(PageSummary.PageAddress(summary));
+            // Reserve the space first, because a failed write would stop the member.
+            if (!file.TryAllocate(_currentBytes + summary.Length))
+                return;
+            file.Write(_currentBytes, summary);
+            _currentBytes += summary.Length;
+        }
+    }
+
+    /// <summary>Deletes the summaries of the store files below a file number.</summary>
+    internal void RemoveBelow(int segment)
+    {
+        lock (_lock)
+        {
+            for (int i = _addresses.Count - 1; i >= 0; i--)
+            {
+                if (_addresses[i] >> _segmentBits >= segment)
+                    continue;
+                _disk.Delete(PathOf(_addresses[i]));
+                _addresses.RemoveAt(i);
+            }
+        }
+    }
+
+    /// <summary>
+    /// Deletes all summaries and stores no more, so that the next startup verifies the entire store. If a power loss
+    /// undoes the deletion, the scrub finds the corruption again.
+    /// </summary>
+    internal void Discard()
+    {
+        lock (_lock)
+        {
+            _isDiscarded = true;
+            try
+            {
+                RemoveBelow(int.MaxValue);
+            }
+            catch (DiskFailedException)
+            {
+                // The disk now rejects all changes, so the member's next write reports this failure.
+            }
+        }
+    }
+
+    private IDiskFile OpenFor(long page)
+    {
+        if (_current >> _segmentBits == page >> _segmentBits && _disk.FileExists(PathOf(_current)))
+            return _disk.Open(PathOf(_current), DiskOpenMode.ReadWrite);
+        (_current, _currentBytes) = (page, 0);
+        // An existing file is stale or unreadable. Deleting it also works if this process may not write to it.
+        if (_addresses.Contains(page))
+            _disk.Delete(PathOf(page));
+        else
+            _addresses.Add(page);
+        return _disk.Open(PathOf(page), DiskOpenMode.Create);
+    }
+
+    private string PathOf(long address) =>
+        Path.Combine(_directory, string.Create(CultureInfo.InvariantCulture, $"{Prefix}{address:x16}"));
+}
