@@ -13,6 +13,7 @@ internal static class Doctor
         Run("fault-tolerance", QuorumChecks.FaultTolerance(report));
         Run("learners", RecoveryChecks.Learners(report));
         Run("alarms", StoreChecks.Alarms(report));
+        Run("store-integrity", IntegrityCheck.Stores(report));
         Run("peer-latency", TimingChecks.PeerLatency(report));
         Run("fsync-latency", TimingChecks.FsyncLatency(report));
         Run("clock-offset", TimingChecks.Clocks(report));
