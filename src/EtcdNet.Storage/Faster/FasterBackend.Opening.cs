@@ -97,12 +97,11 @@ public sealed partial class FasterBackend
         device.StartAt(checkpoint.TailAddress);
         if (checkpoint.TailAddress > store.Log.TailAddress)
         {
-            // FASTER reads the entire log to rebuild its own index, which is not used. So offer it only the pages that
-            // fit in its memory, and extend the log to its real beginning afterwards.
+            // FASTER's own index is not used, so let it read only the pages that fit in its memory.
             long pagesEnd = ((checkpoint.TailAddress >> options.PageBits) + 1) << options.PageBits;
-            long loaded = Math.Max(checkpoint.BeginAddress, pagesEnd - (1L << options.MemoryBits));
-            store.Recover(default, manager.Offer(loaded, checkpoint.TailAddress));
-            HybridLogPages.SetBeginAddress(store, checkpoint.BeginAddress);
+            long head = Math.Max(checkpoint.BeginAddress, pagesEnd - (1L << options.MemoryBits));
+            Guid token = manager.Offer(checkpoint.BeginAddress, head, checkpoint.TailAddress);
+            store.Recover(token, token);
         }
         if (StoreDevice.TakeReadFailure() is { } failure)
             throw failure;
@@ -139,7 +138,7 @@ public sealed partial class FasterBackend
     }
 
     private static FasterKV<RevisionKey, SpanByte> New(FasterOptions options, StoreDevice device, NoCheckpointManager manager) => new(
-        size: 16,
+        size: NoCheckpointManager.IndexBuckets,
         new LogSettings
         {
             LogDevice = device,

@@ -28,21 +28,6 @@ internal sealed class HybridLogPages
     }
 
     /// <summary>
-    /// Sets the log's begin address, which FASTER's API can only raise. Call it only before another thread can access
-    /// the store.
-    /// </summary>
-    [DynamicDependency("hlog", typeof(FasterKV<,>))]
-    [DynamicDependency("BeginAddress", "FASTER.core.AllocatorBase`2", "FASTER.core")]
-    [UnconditionalSuppressMessage("Trimming", "IL2075", Justification = "The attributes above keep the field.")]
-    internal static void SetBeginAddress(FasterKV<RevisionKey, SpanByte> store, long address)
-    {
-        object log = ReadField<object>(store, "hlog");
-        FieldInfo field = log.GetType().GetField("BeginAddress")
-            ?? throw new IncompatibleFasterException(log.GetType(), "BeginAddress");
-        field.SetValue(log, address);
-    }
-
-    /// <summary>
     /// Returns the bytes from an address to the end of its page. The caller must be inside FASTER's epoch, which keeps
     /// pages from being evicted, and must have checked there that the address is at or above the head address (the
     /// lowest address in memory).

@@ -115,7 +115,7 @@ public sealed class CollisionTests : IDisposable
             new CheckpointSettings { CheckpointManager = manager },
             comparer: new EarlierComparer(),
             variableLengthStructSettings: new VariableLengthStructSettings<RevisionKey, SpanByte> { valueLength = new SpanByteVarLenStruct() });
-        store.Recover(default, manager.Offer(last.BeginAddress, last.TailAddress));
+        store.Recover(default, manager.Offer(last.BeginAddress, last.BeginAddress, last.TailAddress));
         using var session = store.For(new StoreFunctions()).NewSession<StoreFunctions>();
         return [.. keys.Where(key =>
         {
