@@ -16,6 +16,13 @@ internal sealed class PutLoad(ServerProcess server, TempDirectory files, int con
 
     private readonly string _log = files.At("puts.log");
     private Command? _load;
+    private long _firstRevision;
+
+    /// <summary>
+    /// A lower bound of the number of failed puts, set by <see cref="EndAsync"/>. h2load logs a gRPC error as HTTP
+    /// status 200, so this is the number of responses that exceeds the growth of the revision.
+    /// </summary>
+    public long FailedPuts { get; private set; }
 
     /// <summary>The time after which the load stops by itself.</summary>
     public TimeSpan Limit { get; init; } = TimeSpan.FromMinutes(10);
@@ -27,6 +34,7 @@ internal sealed class PutLoad(ServerProcess server, TempDirectory files, int con
     public async Task BeginAsync()
     {
         File.Delete(_log);
+        _firstRevision = await RevisionAsync();
         string body = files.At("put");
         await File.WriteAllBytesAsync(body, GrpcFrames.Encode(new PutRequest { Key = ByteString.CopyFromUtf8("load"), Value = ByteString.CopyFrom(new byte[ValueBytes]) }));
         _load = Command.Start(
@@ -44,8 +52,19 @@ internal sealed class PutLoad(ServerProcess server, TempDirectory files, int con
     /// </summary>
     public async Task<(PutWaits All, PutWaits Own)> EndAsync(long began, long ended, StallMeter machine)
     {
-        await Deadline.UntilAsync(() => Task.FromResult(Puts().Any(put => put.Start > ended)), TimeSpan.FromSeconds(60));
+        // The revision includes every successful put that completed before it was requested.
+        long cutoff = Math.Max(ended, Now);
+        long applied = await RevisionAsync() - _firstRevision;
+        await Deadline.UntilAsync(
+            () => Task.FromResult(Puts().Any(put => put.Start > cutoff)), TimeSpan.FromSeconds(60));
         await DisposeAsync();
+        FailedPuts = Math.Max(0, Puts().Count(put => put.End <= cutoff) - applied);
+        if (FailedPuts > 0)
+        {
+            await Console.Error.WriteLineAsync(
+                $"{server.Target.Name}: at least {FailedPuts} puts failed, so the latencies understate the stalls");
+        }
+
         (long Start, long End)[] puts = [.. Puts().Where(put => put.End >= began && put.Start <= ended)];
         return (Measure(static (from, to) => to - from), Measure((from, to) => to - from - machine.Within(from, to)));
 
@@ -63,6 +82,12 @@ internal sealed class PutLoad(ServerProcess server, TempDirectory files, int con
         if (_load is { } load)
             await load.DisposeAsync();
         _load = null;
+    }
+
+    private async Task<long> RevisionAsync()
+    {
+        using var client = new EtcdClient(server.ClientUrl);
+        return (await client.StatusAsync()).Answer.Header.Revision;
     }
 
     /// <summary>

@@ -8,7 +8,7 @@ namespace EtcdNet.Benchmarks.Large;
 
 /// <summary>
 /// Loads one server and measures its maintenance. The steps are ordered so that at most two copies of the data exist at
-/// a time.
+/// a time, and so that the background scrub after the restart does not disturb another step.
 /// </summary>
 internal sealed class LargeRun
 {
@@ -23,6 +23,11 @@ internal sealed class LargeRun
     // A learner has caught up when it is this many entries behind, which is 100 ms of the load.
     private const ulong LagMax = 100;
 
+    // A longer write stall prints the servers' logs.
+    private const int SlowStallMilliseconds = 1000;
+    private const int LogTailLines = 30;
+
+    private static readonly TimeSpan _slowStep = TimeSpan.FromMinutes(2);
     private static readonly string[] _flags = ["--quota-backend-bytes", "1099511627776", "--snapshot-count", "10000"];
     private static readonly TimeSpan _limit = TimeSpan.FromMinutes(30);
 
@@ -32,6 +37,9 @@ internal sealed class LargeRun
     private readonly StallMeter _machine;
     private readonly StoreSample _sample;
     private readonly LargeFigures _figures;
+
+    // The servers of the current step.
+    private readonly List<ServerProcess> _servers = [];
 
     private LargeRun(ServerTarget target, StoreShape shape, string tools, TempDirectory files, StallMeter machine)
     {
@@ -54,19 +62,65 @@ internal sealed class LargeRun
         var run = new LargeRun(target, shape, tools, files, machine);
         await using (ServerProcess server = await ServerProcess.StartAsync(target, null, _flags))
         {
-            await run.LoadAsync(server, shape);
-            await run.RestartAsync(server);
-            await run.AddLearnerAsync(server);
+            await run.StepAsync("Load", server, () => run.LoadAsync(server, shape));
+            await run.SyncAsync();
+            await run.StepAsync("Catch-up", server, () => run.AddLearnerAsync(server));
+            await run.SyncAsync();
             if (savesIdle)
-                await run.SaveAsync(server, "Backup, idle");
-            await run.UnderPutsAsync(server, "Backup under puts", () => run.SaveAsync(server, "Backup under puts"));
+            {
+                await run.StepAsync("Backup, idle", server, () => run.SaveAsync(server, "Backup, idle"));
+                File.Delete(run.Backup);
+                await run.SyncAsync();
+            }
+
+            const string Step = "Backup under puts";
+            await run.StepAsync(
+                Step, server, () => run.UnderPutsAsync(server, Step, () => run.SaveAsync(server, Step)));
             run._figures.Add("Backup size, MB", new FileInfo(run.Backup).Length / 1e6);
-            run._figures.Add("Peak RSS since the restart, MiB", ProcessMeter.PeakMebibytes(server.Id));
+            run._figures.Add("Peak RSS before the restart, MiB", ProcessMeter.PeakMebibytes(server.Id));
+            await run.StepAsync("Restart", server, () => run.RestartAsync(server));
         }
 
-        await run.RestoreAsync();
+        await run.SyncAsync();
+        await run.StepAsync("Restore", server: null, run.RestoreAsync);
         return run._figures;
     }
+
+    /// <summary>Runs a step. Prints the servers' logs if it fails, and periodically if it is slow.</summary>
+    private async Task StepAsync(string step, ServerProcess? server, Func<Task> work)
+    {
+        _servers.Clear();
+        if (server is not null)
+            _servers.Add(server);
+        try
+        {
+            Task running = work();
+            while (await Task.WhenAny(running, Task.Delay(_slowStep)) != running)
+                await PrintLogsAsync($"{step} is still running");
+            await running;
+        }
+        catch (Exception error)
+        {
+            await PrintLogsAsync($"{step} failed: {error.Message}");
+            throw;
+        }
+    }
+
+    private async Task PrintLogsAsync(string reason)
+    {
+        await Console.Error.WriteLineAsync($"{_target.Name}: {reason}");
+        // A running step can add a server.
+        foreach (ServerProcess server in _servers.ToArray())
+        {
+            string tail = string.Join('\n', server.Log.Split('\n').TakeLast(LogTailLines));
+            await Console.Error.WriteLineAsync($"Last log lines of {server.Name}:\n{tail}");
+        }
+    }
+
+    /// <summary>
+    /// Flushes the file system, because pending writes and the deletion of large files would stall the next step.
+    /// </summary>
+    private async Task SyncAsync() => await RunAsync("sync", ["-f", _files.At(".")]);
 
     private async Task LoadAsync(ServerProcess server, StoreShape shape)
     {
@@ -99,6 +153,7 @@ internal sealed class LargeRun
         place = place with { InitialCluster = $"{leader.Name}={leader.PeerUrl},{place.InitialCluster}" };
         await using ServerProcess learner =
             ServerProcess.Create(_target, place, null, [.. _flags, "--initial-cluster-state", "existing"]);
+        _servers.Add(learner);
         var add = new MemberAddRequest { PeerURLs = { place.PeerUrl }, IsLearner = true };
         ulong id =
             (await client.Grpc.CallAsync<MemberAddResponse>("/etcdserverpb.Cluster/MemberAdd", add)).Answer.Member.ID;
@@ -134,6 +189,7 @@ internal sealed class LargeRun
     {
         ServerPlace place = ServerPlace.OnLoopback("restored");
         await using ServerProcess restored = ServerProcess.Create(_target, place, null, _flags);
+        _servers.Add(restored);
         string tool = _target.IsEtcdNet
             ? _target.Binary
             : Path.Combine(_tools, _target.AtLeast(3, 6) ? "etcdutl" : "etcdctl");
@@ -144,6 +200,7 @@ internal sealed class LargeRun
         ];
         _figures.Add("Restore, s", await RunAsync(tool, restore));
         File.Delete(Backup);
+        await SyncAsync();
         _figures.Add("Start after the restore to the first read, s", await StartAsync(restored));
         await _sample.CheckAsync(restored, "the restore");
     }
@@ -151,8 +208,6 @@ internal sealed class LargeRun
     /// <summary>Runs a step under the put load, and records the longest time without a response.</summary>
     private async Task UnderPutsAsync(ServerProcess server, string step, Func<Task> work)
     {
-        // Deleting a large file stalls the disk, so it must not happen during the step.
-        File.Delete(Backup);
         await using var load = new PutLoad(server, _files, Connections, PutsPerSecond) { Limit = _limit };
         await load.BeginAsync();
         long began = PutLoad.Now;
@@ -160,6 +215,9 @@ internal sealed class LargeRun
         (PutWaits all, PutWaits own) = await load.EndAsync(began, PutLoad.Now, _machine);
         _figures.Add($"{step}: longest write stall, ms", all.Gap);
         _figures.Add($"{step}: longest write stall without machine stalls, ms", own.Gap);
+        _figures.Add($"{step}: failed puts, at least", load.FailedPuts);
+        if (load.FailedPuts > 0 || all.Gap > SlowStallMilliseconds)
+            await PrintLogsAsync($"{step}: puts failed or stalled");
     }
 
     /// <summary>Starts a member and returns the seconds until a linearizable read succeeds.</summary>
