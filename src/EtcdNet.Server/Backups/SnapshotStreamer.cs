@@ -26,6 +26,9 @@ internal sealed class SnapshotStreamer : IDisposable
     // The file is generated, hashed and flushed in steps of several chunks, which saves system calls and wake-ups.
     private const int StepBytes = 4 * ChunkBytes;
 
+    // A record takes more than 32 bytes in the file. The margin covers the records that are read ahead of a step.
+    private const int StepRecordsMax = StepBytes / 24;
+
     private readonly PinnedState _state;
     private readonly BoltFile _file;
     private readonly string _storageVersion;
@@ -53,10 +56,7 @@ internal sealed class SnapshotStreamer : IDisposable
     /// <exception cref="BackendCorruptedException">A record is corrupt.</exception>
     public async Task RunAsync(CancellationToken cancellation)
     {
-        // Measuring scans and sorts the entire index, which takes too long for a pool thread.
-        await Task.Factory
-            .StartNew(() => Measure(cancellation), cancellation, TaskCreationOptions.LongRunning, TaskScheduler.Default)
-            .ConfigureAwait(false);
+        await RunOnDedicatedThreadAsync(() => Measure(cancellation), cancellation).ConfigureAwait(false);
         string size = ByteSize.Text(_file.Size);
         ILogger log = _log.ForContext("total-bytes", _file.Size);
         log.ForContext("size", size).ForContext("storage-version", _storageVersion)
@@ -83,6 +83,10 @@ internal sealed class SnapshotStreamer : IDisposable
         _hash.Dispose();
     }
 
+    // Scanning and sorting the entire index takes too long for the thread pool, which also sends heartbeats.
+    private static Task RunOnDedicatedThreadAsync(Action work, CancellationToken cancellation) =>
+        Task.Factory.StartNew(work, cancellation, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+
     private void Measure(CancellationToken cancellation)
     {
         while (_file.MeasureNext(StepBytes))
@@ -91,8 +95,19 @@ internal sealed class SnapshotStreamer : IDisposable
 
     private async Task SendFileAsync(CancellationToken cancellation)
     {
-        while (_file.WriteNext(StepBytes) is { IsEmpty: false } step)
+        ReadOnlyMemory<byte> step = default;
+        void Generate() => step = _file.WriteNext(StepBytes);
+
+        // The file rewinds the history only in the middle of a step, too late to predict the first scan.
+        _state.History.Rewind();
+        while (true)
         {
+            if (_state.History.MayScanWithin(StepRecordsMax))
+                await RunOnDedicatedThreadAsync(Generate, cancellation).ConfigureAwait(false);
+            else
+                Generate();
+            if (step.IsEmpty)
+                return;
             cancellation.ThrowIfCancellationRequested();
             _hash.AppendData(step.Span);
             _batch.Clear();

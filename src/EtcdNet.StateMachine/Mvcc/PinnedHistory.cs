@@ -67,6 +67,10 @@ public sealed class PinnedHistory : IDisposable
     /// <inheritdoc/>
     public void Dispose() => _pin.Dispose();
 
+    /// <summary>Whether reading the given number of records may scan the entire index, which is slow.</summary>
+    public bool MayScanWithin(int records) =>
+        _window.Count - _next < records && _windowEnd.CompareTo(new Row(_view.CurrentRevision, uint.MaxValue)) < 0;
+
     /// <summary>Restarts at the oldest record.</summary>
     public void Rewind()
     {
