@@ -50,6 +50,7 @@ public sealed class RunningMember : IAsyncDisposable, ICoreOwner
     private Task _started = Task.CompletedTask;
     private Task _monitored = Task.CompletedTask;
     private Task _firstElection = Task.CompletedTask;
+    private Task _scrub = Task.CompletedTask;
 
     private RunningMember(MemberOptions options, MemberStorage storage, Action<Exception> fatal, TimeProvider time, ILogger log)
     {
@@ -268,6 +269,7 @@ public sealed class RunningMember : IAsyncDisposable, ICoreOwner
         if (_options.InitialCorruptCheck)
             await _parts.Corruption.BeforeServingAsync(cancellation).ConfigureAwait(false);
         _threads.Start();
+        _scrub = MonitorAsync(new StoreScrub(_storage, _time, _log).RunAsync);
         AdvanceFirstElection();
         ClusterVersionMonitor versions = _parts.Versions;
         await versions.Releases.WaitForClusterAsync(_leaderKnown.Task, cancellation).ConfigureAwait(false);
@@ -287,7 +289,7 @@ public sealed class RunningMember : IAsyncDisposable, ICoreOwner
         var v2Expirer = new V2Expirer(Machine.V2, _core.State, _core.Proposer, _time, _log);
         Func<CancellationToken, Task>[] jobs =
             [versions.RunAsync, corruption.RunAsync, defragmentation.RunAsync, _parts.Backups.RunAsync,
-                v2Expirer.RunAsync, new StoreScrub(_storage, _time, _log).RunAsync];
+                v2Expirer.RunAsync];
         if (Promoter is { } promoter)
             jobs = [.. jobs, promoter.RunAsync];
         if (Disarmer is { } disarmer)
@@ -355,10 +357,11 @@ public sealed class RunningMember : IAsyncDisposable, ICoreOwner
 
     private async Task WaitForJobsAsync()
     {
-        // Wait for startup first, because it sets _monitored and _firstElection.
+        // Wait for startup first, because it starts the other jobs.
         await _started.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         await _monitored.ConfigureAwait(false);
         await _firstElection.ConfigureAwait(false);
+        await _scrub.ConfigureAwait(false);
     }
 
     void ICoreOwner.OnLeaderChanged(LeaderChange change)

@@ -50,7 +50,8 @@ internal sealed class StoppedMember : IDisposable
         {
             CatchUpEntries = options.CatchUpEntries,
             LogDirectory = options.LogDirectory,
-            Faster = options.Store.WithFullVerification(),
+            // Verify the entire store, and neither read nor write page summaries.
+            Faster = options.Store with { SummarizedBytesMin = long.MaxValue },
             Progress = progress,
             Wal = new() { SegmentBytes = options.LogSegmentBytes },
         });

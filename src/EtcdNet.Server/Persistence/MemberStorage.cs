@@ -193,8 +193,9 @@ internal sealed class MemberStorage : IStateStore, IDisposable
         {
             incoming.Abandon();
             // The new state machine was built only from the received snapshot, so an inconsistency in it indicates a
-            // bad snapshot rather than a bug.
-            if (error is StateCorruptedException or BackendCorruptedException or InvariantException)
+            // bad snapshot rather than a bug. Corruption in the new store also fails only this attempt.
+            if (error is StateCorruptedException or BackendCorruptedException or StoreCorruptedException
+                or InvariantException)
                 throw new InvalidDataException(error.Message, error);
             throw;
         }

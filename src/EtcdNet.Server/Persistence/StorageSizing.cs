@@ -53,7 +53,7 @@ internal static class StorageSizing
     /// </summary>
     public static IReadOnlyList<DiskReserve> Reserves(MemberOptions options)
     {
-        var store = new DiskReserve(options.DataDirectory, (1L << options.Store.MemoryBits) + (3L << options.Store.SegmentBits));
+        var store = new DiskReserve(options.DataDirectory, options.Store.ReserveBytes);
         return SeparateLog(options) is { } separate ? [store, new DiskReserve(separate, 3L * options.LogSegmentBytes)] : [store];
     }
 

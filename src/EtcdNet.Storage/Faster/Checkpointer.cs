@@ -115,6 +115,7 @@ public sealed class Checkpointer : IDisposable
     private CheckpointResult Finish(StateImage image, long begin, long tail, long live, long started)
     {
         _backend.FlushUntil(tail);
+        _backend.Device.Summaries.RemoveIfSpaceIsLow();
         long syncing = Stopwatch.GetTimestamp();
         _backend.Device.Sync();
         TimeSpan sync = Stopwatch.GetElapsedTime(syncing);

@@ -16,7 +16,7 @@ public sealed partial class FasterBackend
         options.Validate();
         if (disk.List(directory).Count > 0)
             throw new InvalidOperationException($"{directory} is not empty, so a store cannot be created there");
-        var device = new StoreDevice(disk, directory, options.SegmentBits);
+        var device = new StoreDevice(disk, directory, options.SegmentBits, options.ReserveBytes);
         FasterKV<RevisionKey, SpanByte> store = Build(options, device, new NoCheckpointManager());
         device.StartAt(0);
         return new FasterBackend(
@@ -44,17 +44,21 @@ public sealed partial class FasterBackend
         IDisk disk, Checkpoint checkpoint, FasterOptions? options = null, ProgressMeter? progress = null,
         long verifyFrom = long.MaxValue)
     {
-        options = (options ?? new FasterOptions()) with { PageBits = checkpoint.PageBits, SegmentBits = checkpoint.SegmentBits };
+        options ??= new FasterOptions();
+        // The member's reserve follows the configured sizes, which may differ from the store's.
+        long reserveBytes = options.ReserveBytes;
+        options = options with { PageBits = checkpoint.PageBits, SegmentBits = checkpoint.SegmentBits };
         options = options with { MemoryBits = Math.Max(options.MemoryBits, options.PageBits + 2) };
         options.Validate();
         if (!disk.DirectoryExists(checkpoint.StoreDirectory))
             throw new StoreCorruptedException(checkpoint.StoreDirectory, 0, "the directory is missing");
-        var device = new StoreDevice(disk, checkpoint.StoreDirectory, checkpoint.SegmentBits);
+        var device = new StoreDevice(disk, checkpoint.StoreDirectory, checkpoint.SegmentBits, reserveBytes);
         try
         {
             device.DropCacheAfter(checkpoint.TailAddress);
             bool isLarge = checkpoint.TailAddress - checkpoint.BeginAddress >= options.SummarizedBytesMin;
-            SummarizedPages? summarized = isLarge ? SummarizedPages.Load(disk, device, checkpoint, verifyFrom) : null;
+            SummarizedPages? summarized = isLarge && options.ReadsSummaries
+                ? SummarizedPages.Load(disk, device, checkpoint, verifyFrom) : null;
             var verifier = new StoreVerifier(device, checkpoint.PageBits, checkpoint.BeginAddress)
             {
                 WritesSummaries = isLarge,

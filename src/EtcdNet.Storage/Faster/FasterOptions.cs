@@ -31,8 +31,17 @@ public sealed record FasterOptions
     /// </summary>
     public long SummarizedBytesMin { get; init; } = 256L << 20;
 
+    /// <summary>
+    /// The disk space to keep free for unflushed records, and for the files that are written before a checkpoint
+    /// releases space.
+    /// </summary>
+    public long ReserveBytes => (1L << MemoryBits) + (3L << SegmentBits);
+
+    /// <summary>Whether recovery may use page summaries. It does not affect whether they are written.</summary>
+    internal bool ReadsSummaries { get; init; } = true;
+
     /// <summary>Returns settings with which recovery verifies the entire store, whatever its size.</summary>
-    public FasterOptions WithFullVerification() => this with { SummarizedBytesMin = long.MaxValue };
+    public FasterOptions WithFullVerification() => this with { ReadsSummaries = false };
 
     internal void Validate()
     {

@@ -42,22 +42,23 @@ internal sealed class RecordFileReader(StoreDevice device, ReadSink sink)
     /// <param name="finalUntil">The address below which the files no longer change.</param>
     internal void Read(in RevisionKey key, RecordPlace place, long finalUntil)
     {
-        try
+        StoreCorruptedException? failure = null;
+        // The first attempt may see stale buffered data or a transient read error.
+        for (int attempt = 0; attempt < 2; attempt++)
         {
-            // The first attempt may see stale buffered data or a transient read error.
-            for (int attempt = 0; attempt < 2; attempt++)
+            try
             {
                 if (IsIntact(key, place, _ahead.Read(place, finalUntil)))
                     return;
-                sink.Found = false;
-                _ahead.Forget();
             }
-            StoreDevice.NoteReadFailure(device.Damaged(place.Address, StoreDevice.NotWhatWasWritten));
+            catch (StoreCorruptedException error)
+            {
+                failure = error;
+            }
+            sink.Found = false;
+            _ahead.Forget();
         }
-        catch (StoreCorruptedException failure)
-        {
-            StoreDevice.NoteReadFailure(failure);
-        }
+        StoreDevice.NoteReadFailure(failure ?? device.Damaged(place.Address, StoreDevice.NotWhatWasWritten));
     }
 
     private bool IsIntact(in RevisionKey key, RecordPlace place, ReadOnlySpan<byte> bytes)

@@ -36,7 +36,7 @@ internal sealed class StoreDevice : StorageDeviceBase
     private long _holeEnd;
     private bool _namesDirty;
 
-    internal StoreDevice(IDisk disk, string directory, int segmentBits)
+    internal StoreDevice(IDisk disk, string directory, int segmentBits, long reserveBytes)
         : base(Path.Combine(directory, "log"), Sector, Devices.CAPACITY_UNSPECIFIED)
     {
         (_disk, _directory, SegmentBits) = (disk, directory, segmentBits);
@@ -44,7 +44,7 @@ internal sealed class StoreDevice : StorageDeviceBase
         _isUrgent = () => IsUrgent;
         _writeOut = new WriteOutQueue(Fail);
         IReadOnlyList<string> names = disk.List(directory);
-        Summaries = new SummaryFiles(disk, directory, names, segmentBits);
+        Summaries = new SummaryFiles(disk, directory, names, segmentBits, reserveBytes);
         foreach (string name in names)
         {
             if (TryParse(name, out int segment))
@@ -353,14 +353,14 @@ internal sealed class StoreDevice : StorageDeviceBase
             return;
         }
 
-        long wrong = TryRead(segment, offset, target);
-        if (wrong < 0)
+        if (TryRead(segment, offset, target) is null)
             return;
-        // The read may have overlapped a concurrent write.
+        // The error may be transient, or the read may have overlapped a concurrent write.
+        StoreCorruptedException? failure;
         lock (_writing)
-            wrong = TryRead(segment, offset, target);
-        if (wrong >= 0)
-            FailRead(new StoreCorruptedException(PathOf(segment), wrong, NotWhatWasWritten));
+            failure = TryRead(segment, offset, target);
+        if (failure is not null)
+            FailRead(failure);
     }
 
     private void FailRead(StoreCorruptedException corruption)
@@ -369,18 +369,19 @@ internal sealed class StoreDevice : StorageDeviceBase
         NoteReadFailure(corruption);
     }
 
-    private long TryRead(int segment, long offset, Span<byte> target)
+    // Returns the error, or null if the data is intact.
+    private StoreCorruptedException? TryRead(int segment, long offset, Span<byte> target)
     {
         try
         {
             target[Read(segment, offset, target)..].Clear();
-            return _checksums.Censor(segment, offset, target);
+            long wrong = _checksums.Censor(segment, offset, target);
+            return wrong < 0 ? null : new StoreCorruptedException(PathOf(segment), wrong, NotWhatWasWritten);
         }
         catch (IOException e)
         {
             target.Clear();
-            FailRead(new StoreCorruptedException(PathOf(segment), offset, e.Message));
-            return -1;
+            return new StoreCorruptedException(PathOf(segment), offset, e.Message);
         }
     }
 

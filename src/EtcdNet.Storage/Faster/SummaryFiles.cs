@@ -12,12 +12,15 @@ internal sealed class SummaryFiles
 {
     private const string Prefix = "summary.";
 
-    // Summaries are written only while this many store files would still fit, which keeps them out of the disk reserve.
-    private const long FreeSegmentsMin = 4;
+    // The free space, in multiples of the disk reserve, that is needed to write summaries and to keep them. A member
+    // starts to reclaim space at 1.5 times the reserve.
+    private const long ReservesToWrite = 4;
+    private const long ReservesToKeep = 2;
 
     private readonly IDisk _disk;
     private readonly string _directory;
     private readonly int _segmentBits;
+    private readonly long _reserveBytes;
     private readonly List<long> _addresses = [];
     private readonly Lock _lock = new();
     private long _current = -1;
@@ -28,9 +31,11 @@ internal sealed class SummaryFiles
     /// <param name="directory">The store's directory.</param>
     /// <param name="names">The names in that directory.</param>
     /// <param name="segmentBits">log2 of the size of a store file.</param>
-    internal SummaryFiles(IDisk disk, string directory, IReadOnlyList<string> names, int segmentBits)
+    /// <param name="reserveBytes">The free space below which the member rejects writes.</param>
+    internal SummaryFiles(IDisk disk, string directory, IReadOnlyList<string> names, int segmentBits, long reserveBytes)
     {
         (_disk, _directory, _segmentBits) = (disk, directory, segmentBits);
+        _reserveBytes = reserveBytes;
         foreach (string name in names)
         {
             if (name.StartsWith(Prefix, StringComparison.Ordinal)
@@ -65,7 +70,7 @@ internal sealed class SummaryFiles
     /// <exception cref="DiskFailedException">The disk has failed.</exception>
     internal void Append(ReadOnlySpan<byte> summary)
     {
-        if (_disk.FreeBytes(_directory) < FreeSegmentsMin << _segmentBits
+        if (_disk.FreeBytes(_directory) < ReservesToWrite * _reserveBytes
             || _disk.FreeFiles(_directory) < 2 * DiskSpaceGuard.ReserveFiles)
             return;
         lock (_lock)
@@ -75,9 +80,23 @@ internal sealed class SummaryFiles
             using IDiskFile file = OpenFor(PageSummary.PageAddress(summary));
             // Reserve the space first, because a failed write would stop the member.
             if (!file.TryAllocate(_currentBytes + summary.Length))
+            {
+                // Start a new file for the next summary, because a file must begin with the page that names it.
+                _current = -1;
                 return;
+            }
             file.Write(_currentBytes, summary);
             _currentBytes += summary.Length;
+        }
+    }
+
+    /// <summary>Deletes all summaries if their space may soon be needed for writes. Not during recovery.</summary>
+    internal void RemoveIfSpaceIsLow()
+    {
+        lock (_lock)
+        {
+            if (_addresses.Count > 0 && _disk.FreeBytes(_directory) < ReservesToKeep * _reserveBytes)
+                RemoveBelow(int.MaxValue);
         }
     }
 

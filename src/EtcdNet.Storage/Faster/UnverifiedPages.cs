@@ -84,7 +84,7 @@ internal sealed class UnverifiedPages
         byte[] buffer = ArrayPool<byte>.Shared.Rent(1 << _pageBits);
         try
         {
-            uint[] sectors = Check(AddressOf(index), _checksums[index], buffer.AsSpan(0, 1 << _pageBits));
+            uint[] sectors = CheckWithRetry(AddressOf(index), _checksums[index], buffer.AsSpan(0, 1 << _pageBits));
             lock (_lock)
             {
                 if (_isPending[index])
@@ -99,6 +99,19 @@ internal sealed class UnverifiedPages
         finally
         {
             ArrayPool<byte>.Shared.Return(buffer);
+        }
+    }
+
+    // A read error may be transient, so only a second failure counts as corruption.
+    private uint[] CheckWithRetry(long address, uint expected, Span<byte> page)
+    {
+        try
+        {
+            return Check(address, expected, page);
+        }
+        catch (StoreCorruptedException)
+        {
+            return Check(address, expected, page);
         }
     }
 

@@ -27,9 +27,12 @@ public sealed class StoreScrubTests
         int number = world.NumberOf(leader);
         // Each shutdown writes a checkpoint, so afterwards the older checkpoint also contains all keys.
         await RestartAsync(world, number);
-        await RestartAsync(world, number);
+        for (int each = 1; each <= 3; each++)
+            await world.StopAsync(each);
+        Task starting = world.StartAsync(number);
         Assert.True(world[number].RecordStore.SkippedBytes > 0);
-        await world.UntilAsync(() => world[number].RecordStore.UnverifiedBytes == 0, "the scrub");
+        await world.UntilAsync(() => world[number].RecordStore.UnverifiedBytes == 0, "the scrub without a quorum");
+        await Task.WhenAll(starting, world.StartAsync((number % 3) + 1), world.StartAsync(((number + 1) % 3) + 1));
         Assert.Contains("etcdnet_store_corrupted 0", await ScrapeAsync(world[number]), StringComparison.Ordinal);
 
         string file = Path.Combine(world[number].RecordStore.Directory, "log.00000000");

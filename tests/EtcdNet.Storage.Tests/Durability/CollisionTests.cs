@@ -106,7 +106,7 @@ public sealed class CollisionTests : IDisposable
     private Revision[] MissingInFastersIndex(IEnumerable<RevisionKey> keys, long indexBytes)
     {
         Checkpoint last = OpenCheckpoints().Candidates[0];
-        using var device = new StoreDevice(_disk, last.StoreDirectory, last.SegmentBits);
+        using var device = new StoreDevice(_disk, last.StoreDirectory, last.SegmentBits, reserveBytes: 0);
         new StoreVerifier(device, last.PageBits, last.BeginAddress).Extend(last.BeginAddress, last.TailAddress, learn: true);
         using var manager = new NoCheckpointManager();
         using var store = new FasterKV<RevisionKey, SpanByte>(

@@ -12,6 +12,7 @@ public sealed class SummaryRecoveryTests(ITestOutputHelper output)
 {
     private const int Keys = 900;
     private const int PageBytes = 1 << 21;
+    private const long ReserveBytes = 20 << 20;
     private const string Store = "/data/member/store/0000000000000001/";
     private const string FirstFile = Store + "log.00000000";
     private static readonly Lazy<(SimDisk Disk, List<string> Lines)> s_written = new(Write);
@@ -119,6 +120,46 @@ public sealed class SummaryRecoveryTests(ITestOutputHelper output)
         Assert.Contains("verifying all of it", Assert.Single(member.Store.Problems), StringComparison.Ordinal);
         Assert.Equal(0, member.Store.Backend.SkippedBytes);
         Assert.Equal(s_written.Value.Lines, member.Dump(0));
+        Assert.Contains(first, Summaries);
+    }
+
+    [Fact]
+    public async Task A_single_read_error_is_not_reported_as_corruption()
+    {
+        using Life member = Start();
+        int errors = 1;
+        _disk.BeforeRead = (path, _) =>
+        {
+            if (path == FirstFile && errors > 0)
+                throw new IOException($"Input/output error {errors--}");
+        };
+        await member.Store.Backend.ScrubAsync(CancellationToken.None);
+        Assert.Equal((0, 0L), (errors, member.Store.Backend.UnverifiedBytes));
+
+        errors = 1;
+        Assert.Equal(s_written.Value.Lines, member.Dump(0));
+        Assert.Equal(0, errors);
+
+        errors = 1;
+        member.Collect(100_000);
+        Assert.Equal(0, errors);
+        Assert.Null(member.Store.Backend.Corruption);
+        Assert.NotEmpty(Summaries);
+    }
+
+    [Fact]
+    public void A_failed_allocation_starts_a_new_summary_file()
+    {
+        const string First = Store + "summary.0000000000000000";
+        long skipped = SkippedAtStartup();
+        Summaries.ForEach(_disk.Lose);
+        _disk.FreeIn = static path => path == First ? 0 : long.MaxValue;
+        Assert.Equal(0, SkippedAtStartup());
+        Assert.Contains(Store + "summary.0000000000200000", Summaries);
+
+        _disk.FreeIn = null;
+        Assert.Equal(skipped - PageBytes, SkippedAtStartup());
+        Assert.Equal(skipped, SkippedAtStartup());
     }
 
     [Fact]
@@ -172,8 +213,21 @@ public sealed class SummaryRecoveryTests(ITestOutputHelper output)
     public void No_summary_is_written_on_a_nearly_full_disk()
     {
         Summaries.ForEach(_disk.Lose);
-        _disk.Free = PageBytes;
+        _disk.Free = 3 * ReserveBytes;
         Assert.Equal(0, SkippedAtStartup());
+        Assert.Empty(Summaries);
+    }
+
+    [Fact]
+    public void A_checkpoint_deletes_the_summaries_before_the_disk_reserve_is_reached()
+    {
+        using Life member = Start();
+        _disk.Free = 3 * ReserveBytes;
+        member.Checkpoint();
+        Assert.NotEmpty(Summaries);
+
+        _disk.Free = (2 * ReserveBytes) - 1;
+        member.Checkpoint();
         Assert.Empty(Summaries);
     }
 
