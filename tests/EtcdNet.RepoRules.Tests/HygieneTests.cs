@@ -8,8 +8,10 @@ public sealed partial class HygieneTests
     [Fact]
     public void No_todo_markers() => AssertNowhere(Promise(), "src");
 
+    /// <summary>The proxy is exempt, because its delay is the network latency that a test simulates.</summary>
     [Fact]
-    public void Tests_wait_for_conditions_and_not_for_time() => AssertNowhere(Sleep(), "tests");
+    public void Tests_wait_for_conditions_and_not_for_time() =>
+        AssertNowhere(Sleep(), "tests", except: "DelayingProxy.cs");
 
     [Fact]
     public void Tests_do_not_hide() => AssertNowhere(Skip(), "tests");
