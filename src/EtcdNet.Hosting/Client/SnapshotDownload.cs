@@ -22,6 +22,9 @@ internal sealed class SnapshotDownload(EtcdUrl endpoint, ClientOptions options, 
     private const string UnfinishedSuffix = ".part";
     private const int ChecksumBytes = 32;
 
+    // One large sync at the end would stall the WAL of a member on the same disk.
+    private const long BytesPerSync = 8 << 20;
+
     private static readonly Method<SnapshotRequest, SnapshotResponse> s_snapshot =
         ClientConnection.Define<SnapshotRequest, SnapshotResponse>(MethodType.ServerStreaming, "etcdserverpb.Maintenance", "Snapshot");
 
@@ -87,13 +90,17 @@ internal sealed class SnapshotDownload(EtcdUrl endpoint, ClientOptions options, 
 
     private Task WriteAsync(IDiskFile file, DateTime? deadline)
     {
-        long offset = 0;
+        long offset = 0, synced = 0;
         return Compress ? StreamAsync(Append, deadline) : FetchAsync(chunk => Append(chunk.Memory), deadline);
 
         void Append(ReadOnlyMemory<byte> bytes)
         {
             file.Write(offset, bytes.Span);
             offset += bytes.Length;
+            if (offset - synced < BytesPerSync)
+                return;
+            file.Sync();
+            synced = offset;
         }
     }
 

@@ -57,8 +57,10 @@ internal static class LargeComparison
         }
 
         string tools = Path.GetDirectoryName((etcd ?? ServerTarget.Oracle).Binary)!;
-        LargeFigures? baseline = etcd is null ? null : await LargeRun.MeasureAsync(etcd, shape, tools, savesIdle: true);
-        LargeFigures own = await LargeRun.MeasureAsync(ServerTarget.EtcdNet, shape, tools, savesIdle: etcd is not null);
+        LargeFigures? baseline =
+            etcd is null ? null : await LargeRun.MeasureAsync(etcd, shape, tools, isComparison: true);
+        LargeFigures own =
+            await LargeRun.MeasureAsync(ServerTarget.EtcdNet, shape, tools, isComparison: etcd is not null);
         Console.WriteLine($"\n| {shape.Title} | {(etcd is null ? "EtcdNet" : $"{etcd.Name} | EtcdNet | Ratio")} |");
         Console.WriteLine(etcd is null ? "|---|---:|" : "|---|---:|---:|---:|");
         foreach ((string name, double value) in own.Rows)

@@ -47,26 +47,34 @@ internal sealed class LargeRun
         (_sample, _figures) = (new StoreSample(shape), new LargeFigures(target.Name));
     }
 
+    private string SaveTool { get; init; } = "";
+
     private string Backup => _files.At("backup.db");
 
     /// <summary>Runs all steps, and throws if data is missing after any of them.</summary>
     /// <param name="target">The server.</param>
     /// <param name="shape">The data to load.</param>
-    /// <param name="tools">The directory of etcdctl, which saves the snapshots of every server.</param>
-    /// <param name="savesIdle">Whether to save a snapshot without puts too, whose CPU time would be included.</param>
+    /// <param name="tools">The directory of etcd's tools.</param>
+    /// <param name="isComparison">
+    /// Whether etcd is measured too. Then etcdctl saves the snapshots of both servers, and also one without puts, whose
+    /// CPU time would be included. Otherwise <c>etcdnet snapshot save</c> does.
+    /// </param>
     public static async Task<LargeFigures> MeasureAsync(
-        ServerTarget target, StoreShape shape, string tools, bool savesIdle)
+        ServerTarget target, StoreShape shape, string tools, bool isComparison)
     {
         using var files = new TempDirectory();
         using var machine = new StallMeter(files.At("stalls"));
-        var run = new LargeRun(target, shape, tools, files, machine);
+        var run = new LargeRun(target, shape, tools, files, machine)
+        {
+            SaveTool = isComparison ? Path.Combine(tools, "etcdctl") : target.Binary,
+        };
         await using (ServerProcess server = await ServerProcess.StartAsync(target, null, _flags))
         {
             await run.StepAsync("Load", server, () => run.LoadAsync(server, shape));
             await run.SyncAsync();
             await run.StepAsync("Catch-up", server, () => run.AddLearnerAsync(server));
             await run.SyncAsync();
-            if (savesIdle)
+            if (isComparison)
             {
                 await run.StepAsync("Backup, idle", server, () => run.SaveAsync(server, "Backup, idle"));
                 File.Delete(run.Backup);
@@ -180,8 +188,8 @@ internal sealed class LargeRun
     private async Task SaveAsync(ServerProcess server, string step)
     {
         double cpu = ProcessMeter.CpuSeconds(server.Id);
-        string[] save = ["--endpoints", server.Endpoint, "snapshot", "save", Backup];
-        _figures.Add($"{step}, s", await RunAsync(Path.Combine(_tools, "etcdctl"), save));
+        string[] save = ["snapshot", "save", Backup, "--endpoints", server.Endpoint];
+        _figures.Add($"{step}, s", await RunAsync(SaveTool, save));
         _figures.Add($"{step}: server CPU, s", ProcessMeter.CpuSeconds(server.Id) - cpu);
     }
 
