@@ -1,5 +1,6 @@
 using EtcdNet.Hosting.Common;
 using EtcdNet.Hosting.Configuration.Flags;
+using EtcdNet.StateMachine.Inspection;
 using Google.Protobuf;
 
 namespace EtcdNet.Host.Commands;
@@ -24,9 +25,7 @@ internal static class KeyArguments
             throw new ConfigurationException("--prefix cannot be combined with RANGE_END", exitCode: 2);
         if (key.IsEmpty)
             return (ByteString.CopyFromUtf8("\0"), ByteString.CopyFromUtf8("\0"));
-        // UTF-8 has no byte 0xff, so the increment cannot overflow.
-        byte[] end = key.ToByteArray();
-        end[^1]++;
+        byte[] end = KeySelection.EndOf(key.Span) ?? [0];
         return (key, ByteString.CopyFrom(end));
     }
 

@@ -3,6 +3,7 @@ using EtcdNet.Hosting.Client;
 using EtcdNet.Hosting.Common;
 using EtcdNet.Hosting.Configuration.Flags;
 using EtcdNet.Hosting.Configuration.Options;
+using EtcdNet.Hosting.Diagnostics;
 using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.StateMachine.Usage;
 using EtcdNet.Storage.Bolt;
@@ -110,7 +111,7 @@ internal static class UsageCommand
     }
 
     private static void AddGroup(TextTable table, string name, UsageGroup group, long total) => table.Add(
-        name, $"{group.Keys:N0}", ByteSizeFormatter.Of(group.LiveBytes), ByteSizeFormatter.Of(group.HistoryBytes),
+        name, $"{group.Keys:N0}", Wording.Size(group.LiveBytes), Wording.Size(group.HistoryBytes),
         $"{100.0 * (group.LiveBytes + group.HistoryBytes) / total:F1}%");
 
     private static void PrintKeys(string title, RepeatedField<KeyUsage> keys, TerminalStream output)
@@ -119,7 +120,7 @@ internal static class UsageCommand
             return;
         TextTable table = new TextTable(title, "SIZE", "WRITES").AlignRight(1, 2);
         foreach (KeyUsage key in keys)
-            table.Add(Name(key.Key, key.IsTruncated), ByteSizeFormatter.Of(key.Bytes), $"{key.Writes:N0}");
+            table.Add(Name(key.Key, key.IsTruncated), Wording.Size(key.Bytes), $"{key.Writes:N0}");
         output.WriteLine();
         table.Write(output);
     }
