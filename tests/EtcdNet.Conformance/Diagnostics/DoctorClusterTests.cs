@@ -15,8 +15,9 @@ public sealed class DoctorClusterTests
 {
     private static readonly string[] s_checks =
     [
-        "alarms", "backup-age", "certificate-expiry", "clock-offset", "compaction", "fault-tolerance", "fsync-latency",
-        "hash", "leader-changes", "open-access", "peer-latency", "quorum", "quota", "slow-watchers", "version-skew",
+        "alarms", "backup-age", "backup-log", "certificate-expiry", "clock-offset", "compaction", "fault-tolerance",
+        "fsync-latency", "hash", "leader-changes", "learners", "limits", "open-access", "peer-latency", "quorum",
+        "quota", "slow-watchers", "store-integrity", "version-skew",
     ];
 
     [Theory]
@@ -86,6 +87,27 @@ public sealed class DoctorClusterTests
         CommandResult status = await doctor.RunAsync("status");
         Assert.Equal(1, status.ExitCode);
         Assert.Contains("Connection refused", status.Output, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task A_learner_that_has_caught_up_is_reported_and_the_suggested_command_promotes_it()
+    {
+        await using ServerProcess voter = await ServerProcess.StartAsync(ServerTarget.EtcdNet);
+        using var client = new EtcdClient(voter.ClientUrl);
+        ServerPlace place = ServerPlace.OnLoopback("learner");
+        var request = new MemberAddRequest { PeerURLs = { place.PeerUrl }, IsLearner = true };
+        _ = (await client.Grpc.CallAsync<MemberAddResponse>("/etcdserverpb.Cluster/MemberAdd", request)).Answer;
+        string cluster = $"{voter.Name}={voter.PeerUrl},{place.Name}={place.PeerUrl}";
+        await using ServerProcess learner = ServerProcess.Create(
+            ServerTarget.EtcdNet, place with { InitialCluster = cluster }, null, "--initial-cluster-state=existing");
+        await learner.StartAsync();
+        var doctor = DoctorClient.Of(voter);
+
+        DoctorFinding finding = await doctor.UntilAsync("learners", "info", "has caught up but was not promoted");
+        // The leader rejects the promotion until the learner has acknowledged its entries.
+        await Deadline.UntilAsync(
+            async () => (await DoctorClient.TryFixAsync(finding)).ExitCode == 0, DoctorClient.Limit);
+        await doctor.UntilAsync("learners", "ok", "No member is a learner");
     }
 
     [Fact]

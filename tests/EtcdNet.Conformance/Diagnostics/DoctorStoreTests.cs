@@ -7,7 +7,7 @@ using Google.Protobuf;
 
 namespace EtcdNet.Conformance.Diagnostics;
 
-/// <summary>The doctor with a full store, a long history and slow watchers.</summary>
+/// <summary>The doctor with a full store or prefix, a long history, slow watchers and a lost log archive.</summary>
 [Trait("needs", "tools")]
 public sealed class DoctorStoreTests
 {
@@ -76,5 +76,45 @@ public sealed class DoctorStoreTests
 
         Task PutBatchAsync(string value) =>
             Task.WhenAll(Enumerable.Range(0, 100).Select(async _ => (await client.PutAsync("key", value)).Answer));
+    }
+
+    [Fact]
+    public async Task A_full_prefix_quota_and_an_invalid_policy_file_are_reported()
+    {
+        using var directory = new TempDirectory();
+        string path = directory.At("policy.yml");
+        await File.WriteAllTextAsync(path, "quotas: [{prefix: q/, keys: 2}]\n");
+        await using ServerProcess server =
+            await ServerProcess.StartAsync(ServerTarget.EtcdNet, null, "--etcdnet-policy-file", path);
+        using var client = new EtcdClient(server.ClientUrl);
+        var doctor = DoctorClient.Of(server);
+
+        _ = (await client.PutAsync("q/1", "value")).Answer;
+        _ = (await client.PutAsync("q/2", "value")).Answer;
+        await doctor.UntilAsync("limits", "error", "The prefix \"q/\" uses 2 of 2 keys");
+        _ = (await client.DeleteAsync(new() { Key = ByteString.CopyFromUtf8("q/2") })).Answer;
+        await doctor.UntilAsync("limits", "ok", "No limit was reached");
+
+        await File.WriteAllTextAsync(path, "anonymous: {watchs: 1}\n");
+        await doctor.UntilAsync("limits", "warning", "cannot reload its policy file");
+    }
+
+    [Fact]
+    public async Task A_destination_that_lost_its_archived_log_is_reported_as_a_gap()
+    {
+        using var directory = new TempDirectory();
+        string backups = directory.At("backups");
+        await using ServerProcess server = await ServerProcess.StartAsync(
+            ServerTarget.EtcdNet, null, "--backup-interval", "1h", "--backup-log", "--backup-dir", backups);
+        var doctor = DoctorClient.Of(server);
+        await doctor.UntilAsync("backup-age", "ok", "The newest backup");
+        await doctor.UntilAsync("backup-log", "ok", "The archived log is current");
+
+        await server.KillAsync();
+        foreach (string file in Directory.GetFiles(backups, "*.log"))
+            File.Delete(file);
+        await server.StartAsync();
+
+        await doctor.UntilAsync("backup-log", "warning", "found a gap in its archived log (directory)");
     }
 }

@@ -1,4 +1,5 @@
 using EtcdNet.Conformance.Commands;
+using EtcdNet.Conformance.Diagnostics;
 using EtcdNet.Protocol;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Storage;
@@ -28,6 +29,7 @@ public sealed class DamagedStoreTests
         Assert.Equal(GrpcStatus.DataLoss, reply.Status);
         Assert.Contains("revision", reply.Message, StringComparison.Ordinal);
         Assert.Contains(file, reply.Message, StringComparison.Ordinal);
+        await DoctorClient.Of(server, "--skip-hash").UntilAsync("store-integrity", "error", "is corrupted");
         for (var i = 0; i < Values; i++)
         {
             if (i != Damaged)
