@@ -19,11 +19,13 @@ internal sealed class MemberMigration
     private const string StartStep = "start";
     private const string CatchUpStep = "catch-up";
     private const string CompareStep = "compare";
-    private const string OtherDataInUse = "the member responds, but does not use --data-dir";
+    private const string OtherDataInUse = "the member was seen running on a directory other than --data-dir";
 
     private const string OutdatedCopyAdvice =
         "--data-dir may now be an outdated copy, so never start the member on it. Keep the member on the directory "
-        + "that it uses, or remove it from the cluster and add it again with an empty data directory.";
+        + "that it uses, or remove it from the cluster and add it again with an empty data directory. "
+        + "Only if --data-dir holds the member's latest data, delete fixtures/etcdnet/migration.json in it to clear "
+        + "this error, and start the member yourself.";
 
     private readonly MigrationGoal _goal;
     private readonly IMigrationHost _host;
@@ -33,7 +35,6 @@ internal sealed class MemberMigration
     private readonly ClusterGuard _guard;
     private MigrationJournal _journal;
     private bool _isRollingBack;
-    private bool _hasRunOnOtherData;
 
     private MemberMigration(
         MigrationGoal goal, IMigrationHost host, IMigrationCluster cluster, Poller poller, Action<string> print)
@@ -207,16 +208,27 @@ internal sealed class MemberMigration
 
     /// <summary>
     /// Returns whether the member was seen responding from another directory, where it may have acknowledged writes.
-    /// The locks are probed before and after the observation, because the member may be starting or exiting.
+    /// The locks are probed before and after the observation, because the member may be starting or exiting. The
+    /// journal keeps the finding, because a later run cannot observe it once the member has been stopped.
     /// </summary>
     private async Task<bool> RunsOnOtherDataAsync()
     {
-        if (!_hasRunOnOtherData && !_host.IsInUse())
+        if (_journal.HasRunOnOtherData || _host.IsInUse())
+            return _journal.HasRunOnOtherData;
+        ClusterReport report = await _guard.ObserveAsync().ConfigureAwait(false);
+        if (_guard.Local(report)?.Status is null || _host.IsInUse())
+            return false;
+        _journal = _journal with { HasRunOnOtherData = true };
+        try
         {
-            ClusterReport report = await _guard.ObserveAsync().ConfigureAwait(false);
-            _hasRunOnOtherData = _guard.Local(report)?.Status is not null && !_host.IsInUse();
+            _host.WriteJournal(_journal);
         }
-        return _hasRunOnOtherData;
+        catch (Exception error) when (MigrationException.IsFailure(error))
+        {
+            _print($"Warning: do not repeat this command. The journal could not record that {OtherDataInUse}: "
+                + MigrationException.Describe(error));
+        }
+        return true;
     }
 
     /// <summary>Rolls back if that is safe, and returns a description of the member's state.</summary>
@@ -241,7 +253,7 @@ internal sealed class MemberMigration
         }
         catch (Exception error) when (MigrationException.IsFailure(error))
         {
-            if (_hasRunOnOtherData)
+            if (_journal.HasRunOnOtherData)
                 return $"The rollback did not finish: {OtherDataInUse}\n{OutdatedCopyAdvice}";
             return $"The rollback did not finish: {MigrationException.Describe(error)}\nThe member may be down. Fix "
                 + $"the cause and repeat the command, or use --to {_goal.Source}. Do not restore older files.";

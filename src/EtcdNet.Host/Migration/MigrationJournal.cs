@@ -5,8 +5,8 @@ using EtcdNet.Hosting.Common;
 namespace EtcdNet.Host.Migration;
 
 /// <summary>
-/// The durable record of a host's latest migration. It holds no credentials and no commands. It never decides which
-/// data is current, because the data directory has only one copy that a program can start on.
+/// The durable record of a host's latest migration. It holds no credentials and no commands. It never selects
+/// the data to start on, because the data directory has only one copy that a program can start on.
 /// </summary>
 /// <param name="MemberId">The ID of the local member.</param>
 /// <param name="ClusterId">The ID of its cluster.</param>
@@ -26,6 +26,9 @@ internal sealed record MigrationJournal(ulong MemberId, ulong ClusterId, string 
     /// <summary>The client URLs of all members, which reach the cluster while the local member is down.</summary>
     public IReadOnlyList<string> Endpoints { get; init; } = [];
 
+    /// <summary>Whether the member was seen running on another directory, which makes this one outdated.</summary>
+    public bool HasRunOnOtherData { get; init; }
+
     /// <summary>Parses the result of <see cref="Encode"/>.</summary>
     /// <exception cref="InvalidDataException">The bytes are not a journal.</exception>
     public static MigrationJournal Decode(byte[] bytes)
@@ -44,6 +47,7 @@ internal sealed record MigrationJournal(ulong MemberId, ulong ClusterId, string 
                 Backup = Text("backup"),
                 EtcdRelease = Text("etcd_version"),
                 Endpoints = endpoints,
+                HasRunOnOtherData = root.TryGetProperty("ran_on_other_data", out JsonElement ran) && ran.GetBoolean(),
             };
         }
         catch (Exception error) when (error
@@ -58,5 +62,6 @@ internal sealed record MigrationJournal(ulong MemberId, ulong ClusterId, string 
         $"{{\"member_id\":{MemberId},\"cluster_id\":{ClusterId},\"target\":{JsonText.Quote(Target)},"
         + $"\"step\":{JsonText.Quote(Step)},\"backup\":{JsonText.Quote(Backup)},"
         + $"\"etcd_version\":{JsonText.Quote(EtcdRelease)},"
+        + (HasRunOnOtherData ? "\"ran_on_other_data\":true," : "")
         + $"\"endpoints\":[{string.Join(',', Endpoints.Select(JsonText.Quote))}]}}");
 }

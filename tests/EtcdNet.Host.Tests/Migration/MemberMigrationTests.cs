@@ -157,6 +157,20 @@ public sealed class MemberMigrationTests
         Assert.Equal("start etcdnet", host.Changes[^1]);
     }
 
+    [Theory]
+    [InlineData(Ours)]
+    [InlineData(Etcd)]
+    public async Task Outdated_data_is_still_rejected_after_the_member_was_stopped(string next)
+    {
+        var host = new FakeDeployment(Etcd);
+        host.Changed = change => host.UsesOtherData |= change == "start etcdnet";
+        Assert.Contains("Not rolled back", await host.RunAsync(Ours), StringComparison.Ordinal);
+        (host.Running, host.UsesOtherData, host.Changed) = (null, false, null);
+        host.Changes.Clear();
+        Assert.Contains("outdated copy", await host.RunAsync(next), StringComparison.Ordinal);
+        Assert.Empty(host.Changes);
+    }
+
     [Fact]
     public async Task A_directory_that_no_server_uses_is_rejected()
     {

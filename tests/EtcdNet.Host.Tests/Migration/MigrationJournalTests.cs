@@ -17,6 +17,7 @@ public sealed class MigrationJournalTests
                 Backup = Text(),
                 EtcdRelease = Text(),
                 Endpoints = [Text(), Text()],
+                HasRunOnOtherData = round % 2 == 0,
             };
             byte[] bytes = journal.Encode();
             MigrationJournal read = MigrationJournal.Decode(bytes);
