@@ -125,12 +125,7 @@ internal sealed class LimitGate(ClientLimiter limiter, bool verifiesCertificates
             if (!ExemptRequests.HasFreed(result))
             {
                 size += result?.CalculateSize() ?? 0;
-                bool isAllowed = budget.AllowsEmptyDeletion;
-                // Only reads go into debt. The debt of requests that are never rejected would grow without bound.
-                if (isAllowed || ExemptRequests.MayRead(request))
-                    budget.ChargeEmptyDeletion(size);
-                if (!isAllowed)
-                    delay = budget.PaceRejectionAsync(size, context.TimeLeft);
+                delay = budget.ChargeEmptyDeletionAsync(size, ExemptRequests.MayRead(request), context.TimeLeft);
             }
             budget.Leave();
             if (!delay.IsCompleted && context is GrpcCallContext delayed)

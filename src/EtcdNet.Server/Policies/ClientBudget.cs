@@ -102,15 +102,23 @@ public sealed class ClientBudget : IClientBudget
         }
     }
 
-    /// <summary>Charges a deletion that freed nothing, with the bytes of its request and response.</summary>
-    public void ChargeEmptyDeletion(long bytes)
+    /// <summary>Charges a deletion that freed nothing, and waits a bounded time for the debt to be repaid.</summary>
+    /// <param name="bytes">The size of the request and the response.</param>
+    /// <param name="mayRead">Whether the deletion can read a key, and so needs the allowance to be exempt.</param>
+    /// <param name="timeLeft">The time until the deadline of the call, or null.</param>
+    public Task ChargeEmptyDeletionAsync(long bytes, bool mayRead, TimeSpan? timeLeft)
     {
+        double seconds;
         lock (_gate)
         {
             Refill();
-            _emptyDeletions.Take(1);
-            _emptyDeletionBytes.Take(bytes);
+            // The debt of requests that are never rejected would grow without bound, so it is capped.
+            double debtSecondsMax = mayRead ? double.PositiveInfinity : RejectionPacer.DelaySecondsMax;
+            _emptyDeletions.Take(1, debtSecondsMax);
+            _emptyDeletionBytes.Take(bytes, debtSecondsMax);
+            seconds = Math.Max(_emptyDeletions.DebtSeconds, _emptyDeletionBytes.DebtSeconds);
         }
+        return _owner.Pacer.DelayAsync(Math.Min(seconds, RejectionPacer.DelaySecondsMax), bytes, timeLeft);
     }
 
     /// <inheritdoc/>

@@ -28,11 +28,13 @@ public static class ExemptRequests
     public static bool MayRead(IMessage deletion) =>
         deletion is TxnRequest txn && (ReadsOneKey(txn.Success) || ReadsOneKey(txn.Failure));
 
-    /// <summary>Returns whether a deletion freed anything, given its response, or null if it failed.</summary>
+    /// <summary>Returns whether a response shows that a deletion freed anything. It is null after a failure.</summary>
     public static bool HasFreed(IMessage? response) => response switch
     {
         DeleteRangeResponse delete => delete.Deleted > 0,
         TxnResponse txn => txn.Responses.Any(static result => result.ResponseDeleteRange is { Deleted: > 0 }),
+        // These calls also succeed for a missing key, and their responses do not show the difference.
+        UnlockResponse or ResignResponse => false,
         _ => response is not null,
     };
 

@@ -28,4 +28,8 @@ internal sealed class TokenBucket
     public void Refill(double seconds) => Balance = Math.Min(Balance + (seconds * _rate), _capacity);
 
     public void Take(long tokens) => Balance -= tokens;
+
+    /// <summary>Takes tokens, but does not increase the debt beyond what is repaid in the given time.</summary>
+    public void Take(long tokens, double debtSecondsMax) =>
+        Balance = Math.Max(Balance - tokens, Math.Min(Balance, -debtSecondsMax * _rate));
 }

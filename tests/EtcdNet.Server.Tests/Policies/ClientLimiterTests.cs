@@ -1,5 +1,7 @@
 using EtcdNet.Protocol;
 using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Protocol.V3electionpb;
+using EtcdNet.Protocol.V3lockpb;
 using EtcdNet.Server.Calls;
 using EtcdNet.Server.Policies;
 using EtcdNet.Server.Tests.Auth;
@@ -54,10 +56,34 @@ public sealed class ClientLimiterTests : IAsyncLifetime
         ClientBudget budget = await EnterAsync("alice");
         Assert.Equal(1, Admitted(budget));
         Assert.True(budget.AllowsEmptyDeletion);
-        budget.ChargeEmptyDeletion(0);
+        Assert.True(budget.ChargeEmptyDeletionAsync(0, mayRead: false, null).IsCompleted);
         Assert.False(budget.AllowsEmptyDeletion);
         _time.Advance(TimeSpan.FromSeconds(1));
         Assert.True(budget.AllowsEmptyDeletion);
+    }
+
+    [Theory]
+    [InlineData(1500, 500)]
+    [InlineData(1_500_000, 1000)]
+    public async Task An_empty_deletion_is_delayed_by_its_capped_debt(long bytes, int milliseconds)
+    {
+        await ApplyAsync(new ClientLimits { BytesPerSecond = 1000 });
+        ClientBudget budget = await EnterAsync("alice");
+        Task delay = budget.ChargeEmptyDeletionAsync(bytes, mayRead: false, null);
+        _time.Advance(TimeSpan.FromMilliseconds(milliseconds - 10));
+        Assert.False(delay.IsCompleted);
+        Assert.False(budget.AllowsEmptyDeletion);
+        _time.Advance(TimeSpan.FromMilliseconds(20));
+        await delay.WaitAsync(Deadline.Limit);
+        Assert.True(budget.AllowsEmptyDeletion);
+    }
+
+    [Fact]
+    public void Unlock_and_resign_count_as_empty_deletions()
+    {
+        Assert.False(ExemptRequests.HasFreed(new UnlockResponse()));
+        Assert.False(ExemptRequests.HasFreed(new ResignResponse()));
+        Assert.True(ExemptRequests.HasFreed(new LeaseRevokeResponse()));
     }
 
     [Fact]
