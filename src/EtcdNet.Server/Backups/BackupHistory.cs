@@ -113,14 +113,19 @@ public sealed record BackupHistory(ulong Cluster, int Number, IReadOnlyList<Rest
         ArchiveFileName? first = source.Log.Count > 0 ? source.Log[0] : null;
         if (previous is not null && previous.History == history)
             return source.Backup.Revision < previous.Revision || first?.Last < previous.Index;
-        // The first file of a chain ends at the index of the backup that started it. For later backups, which may be
-        // all that retention has left, the end of the chain is an upper bound.
-        ulong indexMax = first?.Chain == source.Backup.AsChain() ? source.Log[0].Last : source.LastIndex;
+        // Every file of a chain ends at or after the member's index when the chain started, even if retention has
+        // removed the backup that started it. Archiving can lag behind a later backup, so the end of the chain counts
+        // as a bound for that backup only if archiving continued after the next backup began.
+        bool hasPassedBackup = first is not null && source.Log[^1].After > source.Backup.Sequence;
         return history.Exists(other =>
             (other.CapturedBy + s_lagMax <= source.Backup.Time && other.Backup.Revision > source.Backup.Revision)
-            || (first is not null
-                && other.Log.Any(file => file.WrittenBy + s_lagMax <= source.Backup.Time && file.Last > indexMax)));
+            || (first is not null && WasAhead(other, first.Last, first.Chain.Time))
+            || (hasPassedBackup && WasAhead(other, source.LastIndex, source.Backup.Time)));
     }
+
+    /// <summary>Returns whether a source had archived entries beyond an index well before the given time.</summary>
+    private static bool WasAhead(RestoreSource source, ulong index, DateTimeOffset time) =>
+        source.Log.Any(file => file.WrittenBy + s_lagMax <= time && file.Last > index);
 
     private sealed record MemberPosition(List<RestoreSource> History, long Revision, BackupName? Chain, ulong Index);
 }

@@ -69,6 +69,16 @@ public sealed class RestorePlannerTests
         Assert.Equal([old, later], histories.Select(static history => Assert.Single(history.Sources).Backup));
     }
 
+    [Theory]
+    [InlineData(2, 1)]
+    [InlineData(3, 2)]
+    public void A_low_chain_end_starts_a_history_only_if_the_chain_passed_the_backup(long after, int histories)
+    {
+        BackupName other = Backup("x", 0, 1, 5), expired = Backup("a", 0, 1, 5), later = Backup("a", 4000, 2, 600);
+        string[] files = [$"{other}", Log(other, 9, 999, 100, 1), $"{later}", Log(expired, 20, 30, 4010, after)];
+        Assert.Equal(histories, BackupHistory.In(files).Count);
+    }
+
     [Fact]
     public void Several_clusters_need_a_selection()
     {
