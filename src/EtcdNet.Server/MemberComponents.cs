@@ -96,7 +96,7 @@ internal sealed class MemberComponents : IDisposable
             EnableAutoRecovery(recovery, new RecoveryCluster(core, machine, _changes, Headroom), time, log);
         Leadership = new Leadership(core, members, options, time, log);
         Versions = new ClusterVersionMonitor(members, core.State, core.Proposer, () => core.Client, time, log)
-            { DowngradeInterval = options.DowngradeCheckInterval, V2 = machine.V2 };
+        { DowngradeInterval = options.DowngradeCheckInterval, V2 = machine.V2 };
         _ownHash = new LocalKvHasher(machine, log);
         Corruption = new CorruptionCheck(machine, _ownHash, storage.MemberId, core.Reads, core.State, core.Proposer, () => core.Client, time, log);
         _autoCompactor = AutoCompactor.For(options, machine.Store, core.State, core.Proposer, time, log);

@@ -231,7 +231,8 @@ internal sealed class BackupSchedule
     {
         DateTimeOffset earliest = _time.GetUtcNow().AddSeconds(1) - BackupName.CaptureDelayMax;
         return _owner.NewName(began > earliest ? began : earliest, revision, sequence)
-            with { IsCompressed = _compress };
+            with
+        { IsCompressed = _compress };
     }
 
     private async Task CommitAsync(BackupName name, BackupWriter writer, CancellationToken cancellation)

@@ -51,11 +51,11 @@ public sealed class V2Service
     /// <exception cref="EtcdException">There is no leader, the request timed out, or the member stops.</exception>
     public ValueTask<V2Result> DoAsync(
         Request request, IProposalClient? client, CancellationToken cancellation) => request.Method switch
-    {
-        "GET" or "HEAD" or "QGET" => GetAsync(request, cancellation),
-        "PUT" or "POST" or "DELETE" => WriteAsync(request, client, cancellation),
-        _ => throw new ArgumentException($"{request.Method} is not a method of the v2 API", nameof(request)),
-    };
+        {
+            "GET" or "HEAD" or "QGET" => GetAsync(request, cancellation),
+            "PUT" or "POST" or "DELETE" => WriteAsync(request, client, cancellation),
+            _ => throw new ArgumentException($"{request.Method} is not a method of the v2 API", nameof(request)),
+        };
 
     /// <summary>Starts a watch. The caller must dispose it.</summary>
     /// <exception cref="V2RejectedException">

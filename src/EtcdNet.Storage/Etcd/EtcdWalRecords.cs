@@ -25,7 +25,7 @@ internal enum EtcdWalRecordType
 /// </summary>
 /// <param name="disk">The file system.</param>
 /// <param name="paths">Consecutive WAL files.</param>
-    /// <param name="progress">Receives the progress; may be null.</param>
+/// <param name="progress">Receives the progress; may be null.</param>
 internal sealed class EtcdWalRecords(IDisk disk, IReadOnlyList<string> paths, ProgressMeter? progress = null)
 {
     private const int FrameBytes = sizeof(long);
