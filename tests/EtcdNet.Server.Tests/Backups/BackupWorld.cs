@@ -22,6 +22,7 @@ internal sealed class BackupWorld : IAsyncDisposable
     private readonly ConsensusState _state = new(1, Owner.Cluster);
     private CancellationTokenSource _stop = new();
     private Task _running = Task.CompletedTask;
+    private volatile Task _advancing = Task.CompletedTask;
 
     public BackupWorld()
     {
@@ -80,7 +81,7 @@ internal sealed class BackupWorld : IAsyncDisposable
         {
             Finished = Results.Enqueue,
         };
-        var snapshots = new DatabaseSnapshots(Machine, RunInline, new ManualTimeProvider(), Logger.None);
+        var snapshots = new DatabaseSnapshots(Machine, RunAfterAdvance, new ManualTimeProvider(), Logger.None);
         _running = Task.Run(() => schedule.RunAsync(snapshots, _stop.Token));
         await IdleAsync();
     }
@@ -101,7 +102,10 @@ internal sealed class BackupWorld : IAsyncDisposable
     {
         for (int i = 0; i < steps; i++)
         {
+            var advanced = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+            _advancing = advanced.Task;
             Time.Advance(duration / steps);
+            advanced.SetResult();
             await IdleAsync();
         }
     }
@@ -167,9 +171,12 @@ internal sealed class BackupWorld : IAsyncDisposable
         Wal.Dispose();
     }
 
-    private static bool RunInline(Action work)
+    // A backup that a timer starts waits until the clock has stopped. Otherwise the number of attempts in one step
+    // would depend on how quickly they finish.
+    private bool RunAfterAdvance(Action work)
     {
-        work();
+        _ = _advancing.ContinueWith(
+            _ => work(), CancellationToken.None, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
         return true;
     }
 
