@@ -139,9 +139,10 @@ public sealed partial class PackageTests : IDisposable
     }
 
     /// <summary>
-    /// Returns the package references of the source projects, except build tools and ASP.NET Core's own.
+    /// Returns the package references of the packaged projects, except build tools and ASP.NET Core's own.
     /// </summary>
     private static IEnumerable<string> PackagesOfTheSource() => Directory.GetFiles(Path.Combine(Root, "src"), "*.csproj", SearchOption.AllDirectories)
+        .Where(static path => Path.GetFileNameWithoutExtension(path) != "EtcdNet.Host")
         .SelectMany(static path => XDocument.Load(path).Descendants("PackageReference"))
         .Where(static reference => reference.Attribute("Include") is not null && reference.Attribute("PrivateAssets") is null)
         .Select(static reference => reference.Attribute("Include")!.Value)

@@ -230,9 +230,8 @@ internal sealed class BackupSchedule
     private BackupName NewName(DateTimeOffset began, long revision, long sequence)
     {
         DateTimeOffset earliest = _time.GetUtcNow().AddSeconds(1) - BackupName.CaptureDelayMax;
-        return _owner.NewName(began > earliest ? began : earliest, revision, sequence)
-            with
-        { IsCompressed = _compress };
+        BackupName name = _owner.NewName(began > earliest ? began : earliest, revision, sequence);
+        return name with { IsCompressed = _compress };
     }
 
     private async Task CommitAsync(BackupName name, BackupWriter writer, CancellationToken cancellation)

@@ -180,9 +180,8 @@ public sealed class RestorePlannerTests
                     continue;
                 }
                 // The state is captured up to a second after the time in the name.
-                BackupName backup = Backup(member, second, ++sequence, RevisionAt((ulong)second + 1))
-                    with
-                { IsCompressed = random.Next(2) == 0 };
+                BackupName backup = Backup(member, second, ++sequence, RevisionAt((ulong)second + 1));
+                backup = backup with { IsCompressed = random.Next(2) == 0 };
                 _indexes[backup] = (ulong)++second;
                 files.Add($"{backup}");
                 if (chain is null || random.Next(3) == 0)
