@@ -25,7 +25,9 @@ public sealed class DoctorStoreTests
         var doctor = DoctorClient.Of(server);
         await doctor.UntilAsync("quota", "ok", "of its 8 MiB storage quota");
 
-        while ((await client.StatusAsync()).Answer.DbSizeInUse < Quota * 0.82)
+        // etcd's quota also counts the free pages of its file.
+        long CountedBytes(StatusResponse status) => product == "etcd" ? status.DbSize : status.DbSizeInUse;
+        while (CountedBytes((await client.StatusAsync()).Answer) < Quota * 0.82)
             _ = (await client.PutAsync("key", s_largeValue)).Answer;
         await doctor.UntilAsync("quota", "warning");
         Assert.Equal("ok", (await doctor.UntilHealthyAsync()).Of("alarms").Severity);
