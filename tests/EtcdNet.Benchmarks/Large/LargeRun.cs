@@ -103,8 +103,12 @@ internal sealed class LargeRun
         try
         {
             Task running = work();
-            while (await Task.WhenAny(running, Task.Delay(_slowStep)) != running)
-                await PrintLogsAsync($"{step} is still running");
+            while (!running.IsCompleted)
+            {
+                await running.WaitAsync(_slowStep).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                if (!running.IsCompleted)
+                    await PrintLogsAsync($"{step} is still running");
+            }
             await running;
         }
         catch (Exception error)
