@@ -151,6 +151,9 @@ internal sealed class MemberMigration
             _host.ConvertTo(program);
         }
         bool isRunning = _host.IsInUse();
+        // A supervisor may have restarted the member on another directory since it was stopped.
+        if (!isRunning && await RunsOnOtherDataAsync().ConfigureAwait(false))
+            throw new MigrationException(OtherDataInUse);
         Begin(StartStep, isRunning ? $"waiting for {program} to respond" : $"starting {program}");
         if (!isRunning && await _host.StartAsync(program).ConfigureAwait(false) is { } failure)
             throw new MigrationException(failure);
@@ -238,8 +241,7 @@ internal sealed class MemberMigration
             return "The member was not stopped, and its data is unchanged.";
         try
         {
-            bool wasStarted = _journal.Step is StartStep or CatchUpStep or CompareStep;
-            if (wasStarted && await RunsOnOtherDataAsync().ConfigureAwait(false))
+            if (await RunsOnOtherDataAsync().ConfigureAwait(false))
                 return $"Not rolled back. {OutdatedCopyAdvice}";
             // Converting the data again would not repair it, and would interrupt a member that is serving.
             if (_journal.Step is CatchUpStep or CompareStep && _host.IsInUse() && _host.ReadFormat() == _goal.Target)

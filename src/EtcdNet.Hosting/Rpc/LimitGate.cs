@@ -28,7 +28,7 @@ internal sealed class LimitGate(ClientLimiter limiter, bool verifiesCertificates
             return await handler(request, context).ConfigureAwait(false);
         ClientBudget budget = await EnterAsync(call, context).ConfigureAwait(false);
         // A deletion that can read loses its exemption with the allowance. Otherwise it would serve unlimited reads.
-        if (ExemptRequests.IsDeletion(request) && (!ExemptRequests.MayRead(request) || budget.AllowsEmptyDeletion))
+        if (ExemptRequests.IsDeletion(request) && (!ExemptRequests.MayRead(request) || budget.AllowsDeletionRead))
             return await DeleteAsync(request, context, budget, handler).ConfigureAwait(false);
         int size = request.CalculateSize();
         bool watches = request is LockRequest or CampaignRequest;

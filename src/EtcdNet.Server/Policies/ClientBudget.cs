@@ -18,6 +18,10 @@ public sealed class ClientBudget : IClientBudget
     // Deletions that free nothing have their own allowance, so that other requests cannot starve a retried deletion.
     private readonly TokenBucket _emptyDeletions = new();
     private readonly TokenBucket _emptyDeletionBytes = new();
+
+    // Failed conditional deletions that read a key are counted apart, because only they can be rejected.
+    private readonly TokenBucket _deletionReads = new();
+    private readonly TokenBucket _deletionReadBytes = new();
     private ClientLimits _limits = new();
     private string _entry = Policy.DefaultEntry;
     private long _refilledAt;
@@ -48,15 +52,15 @@ public sealed class ClientBudget : IClientBudget
         }
     }
 
-    /// <summary>Whether the allowance for deletions that free nothing is not yet used up.</summary>
-    public bool AllowsEmptyDeletion
+    /// <summary>Whether the allowance for conditional deletions that read a key is not yet used up.</summary>
+    public bool AllowsDeletionRead
     {
         get
         {
             lock (_gate)
             {
                 Refill();
-                return _emptyDeletions.Balance >= 1 && _emptyDeletionBytes.Balance > 0;
+                return _deletionReads.Balance >= 1 && _deletionReadBytes.Balance > 0;
             }
         }
     }
@@ -70,7 +74,8 @@ public sealed class ClientBudget : IClientBudget
             {
                 Refill();
                 return Volatile.Read(ref _calls) == 0 && _watches == 0 && _leases == 0
-                    && _requests.IsFull && _bytes.IsFull && _emptyDeletions.IsFull && _emptyDeletionBytes.IsFull;
+                    && _requests.IsFull && _bytes.IsFull && _emptyDeletions.IsFull && _emptyDeletionBytes.IsFull
+                    && _deletionReads.IsFull && _deletionReadBytes.IsFull;
             }
         }
     }
@@ -114,9 +119,11 @@ public sealed class ClientBudget : IClientBudget
             Refill();
             // The debt of requests that are never rejected would grow without bound, so it is capped.
             double debtSecondsMax = mayRead ? double.PositiveInfinity : RejectionPacer.DelaySecondsMax;
-            _emptyDeletions.Take(1, debtSecondsMax);
-            _emptyDeletionBytes.Take(bytes, debtSecondsMax);
-            seconds = Math.Max(_emptyDeletions.DebtSeconds, _emptyDeletionBytes.DebtSeconds);
+            (TokenBucket calls, TokenBucket sizes) =
+                mayRead ? (_deletionReads, _deletionReadBytes) : (_emptyDeletions, _emptyDeletionBytes);
+            calls.Take(1, debtSecondsMax);
+            sizes.Take(bytes, debtSecondsMax);
+            seconds = Math.Max(calls.DebtSeconds, sizes.DebtSeconds);
         }
         return _owner.Pacer.DelayAsync(Math.Min(seconds, RejectionPacer.DelaySecondsMax), bytes, timeLeft);
     }
@@ -203,6 +210,8 @@ public sealed class ClientBudget : IClientBudget
             _bytes.Configure(limits.BytesPerSecond, limits.BytesPerSecond);
             _emptyDeletions.Configure(limits.RequestsPerSecond, limits.Burst);
             _emptyDeletionBytes.Configure(limits.BytesPerSecond, limits.BytesPerSecond);
+            _deletionReads.Configure(limits.RequestsPerSecond, limits.Burst);
+            _deletionReadBytes.Configure(limits.BytesPerSecond, limits.BytesPerSecond);
         }
     }
 
@@ -221,6 +230,8 @@ public sealed class ClientBudget : IClientBudget
         _bytes.Refill(seconds);
         _emptyDeletions.Refill(seconds);
         _emptyDeletionBytes.Refill(seconds);
+        _deletionReads.Refill(seconds);
+        _deletionReadBytes.Refill(seconds);
         _rejectionBacklogSeconds = Math.Max(0, _rejectionBacklogSeconds - seconds);
     }
 }

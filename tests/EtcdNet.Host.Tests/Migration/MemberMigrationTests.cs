@@ -157,6 +157,18 @@ public sealed class MemberMigrationTests
         Assert.Equal("start etcdnet", host.Changes[^1]);
     }
 
+    [Fact]
+    public async Task A_member_that_a_supervisor_restarts_on_other_data_is_not_rolled_back()
+    {
+        var host = new FakeDeployment(Etcd) { IgnoresStop = true };
+        host.Changed = change => host.UsesOtherData |= change == "stop etcd";
+        Assert.Contains("Not rolled back", await host.RunAsync(Ours), StringComparison.Ordinal);
+        Assert.DoesNotContain("start etcd", host.Changes);
+
+        (host.Running, host.UsesOtherData, host.Changed) = (null, false, null);
+        Assert.Contains("outdated copy", await host.RunAsync(Ours), StringComparison.Ordinal);
+    }
+
     [Theory]
     [InlineData(Ours)]
     [InlineData(Etcd)]

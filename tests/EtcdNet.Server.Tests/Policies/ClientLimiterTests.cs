@@ -55,11 +55,11 @@ public sealed class ClientLimiterTests : IAsyncLifetime
         await ApplyAsync(new ClientLimits { RequestsPerSecond = 1, Burst = 1 });
         ClientBudget budget = await EnterAsync("alice");
         Assert.Equal(1, Admitted(budget));
-        Assert.True(budget.AllowsEmptyDeletion);
-        Assert.True(budget.ChargeEmptyDeletionAsync(0, mayRead: false, null).IsCompleted);
-        Assert.False(budget.AllowsEmptyDeletion);
+        Assert.True(budget.AllowsDeletionRead);
+        Assert.True(budget.ChargeEmptyDeletionAsync(0, mayRead: true, null).IsCompleted);
+        Assert.False(budget.AllowsDeletionRead);
         _time.Advance(TimeSpan.FromSeconds(1));
-        Assert.True(budget.AllowsEmptyDeletion);
+        Assert.True(budget.AllowsDeletionRead);
     }
 
     [Theory]
@@ -72,10 +72,10 @@ public sealed class ClientLimiterTests : IAsyncLifetime
         Task delay = budget.ChargeEmptyDeletionAsync(bytes, mayRead: false, null);
         _time.Advance(TimeSpan.FromMilliseconds(milliseconds - 10));
         Assert.False(delay.IsCompleted);
-        Assert.False(budget.AllowsEmptyDeletion);
+        // This debt must not cause the rejection of conditional deletions.
+        Assert.True(budget.AllowsDeletionRead);
         _time.Advance(TimeSpan.FromMilliseconds(20));
         await delay.WaitAsync(Deadline.Limit);
-        Assert.True(budget.AllowsEmptyDeletion);
     }
 
     [Fact]
