@@ -36,6 +36,7 @@ public sealed class FailoverTests(ConsoleFixture console) : IAsyncLifetime
                 await Cluster.LeaderAsync();
                 await Cluster.PutAsync("/failover/during", "2");
                 await AssertEventsAsync(onFollower, "/failover/during", "/failover/before");
+                await VisitOtherViewsAsync(onFollower);
                 await onFollower.NavigateAsync("Overview");
                 await Expect(onFollower.Rows("Members", "unreachable")).ToContainTextAsync(leader.Name);
                 await Expect(onFollower.Rows("Members", "unreachable")).ToContainTextAsync(leader.PeerUrl);
@@ -55,6 +56,20 @@ public sealed class FailoverTests(ConsoleFixture console) : IAsyncLifetime
                 await Cluster.PutAsync("/failover/after", "3");
                 await AssertEventsAsync(onLeader, "/failover/after", "/failover/during", "/failover/before");
             }));
+    }
+
+    private static async Task VisitOtherViewsAsync(ConsolePage page)
+    {
+        await page.NavigateAsync("Usage");
+        await Expect(page.Rows("Prefixes", "/vault/")).ToBeVisibleAsync();
+        await page.NavigateAsync("Leases");
+        await Expect(page.Rows("Leases", "000000000001ea5e").GetByRole(AriaRole.Timer)).ToBeVisibleAsync();
+        await page.NavigateAsync("Clients");
+        await Expect(page.Rows("Clients", "Anonymous").First).ToBeVisibleAsync();
+        await page.NavigateAsync("Users and roles");
+        await Expect(page.Rows("Users", "root").First).ToBeVisibleAsync();
+        await page.NavigateAsync("Backups");
+        await page.SeeAsync("Every 1h");
     }
 
     // A retried Put may be applied twice, so the number of events comes from the version of each key.
