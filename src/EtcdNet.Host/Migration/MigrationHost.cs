@@ -23,7 +23,7 @@ internal sealed class MigrationHost : IMigrationHost, IDisposable
 
     /// <param name="options">The member's directories, and the settings that affect an import.</param>
     /// <param name="commands">Stops and starts the member.</param>
-    /// <exception cref="MigrationException">There is no member, or another migration is running.</exception>
+    /// <exception cref="MigrationException">The directory holds no member, or a migration is running.</exception>
     public MigrationHost(MemberOptions options, ServiceCommands commands)
     {
         (_options, _commands) = (options, commands);

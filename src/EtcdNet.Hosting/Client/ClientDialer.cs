@@ -25,7 +25,7 @@ internal static class ClientDialer
         {
             EtcdUrl endpoint = options.Endpoints[i];
             using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-            // The last endpoint also gets the request timeout, because there is no other to try.
+            // The last endpoint also gets the request timeout, because no endpoint is left to try.
             if (i + 1 < options.Endpoints.Count && options.DialTimeout > TimeSpan.Zero)
                 limit.CancelAfter(options.DialTimeout < s_limitMax ? options.DialTimeout : s_limitMax);
             var connection = new ClientConnection(endpoint, options, tls);

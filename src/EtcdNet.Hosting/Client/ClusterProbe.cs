@@ -175,7 +175,7 @@ internal sealed class ClusterProbe : IDisposable
         return found.Find(static probe => probe.Status is not null) ?? found.FirstOrDefault();
     }
 
-    /// <summary>Returns the probe that measured a member or failed to reach it; null if there is none.</summary>
+    /// <summary>Returns the probe that measured a member or failed to reach it, or null if none did.</summary>
     private EndpointProbe? ProbeOf(Member member)
     {
         List<EndpointProbe> unidentified =

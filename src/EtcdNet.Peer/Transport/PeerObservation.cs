@@ -4,7 +4,7 @@ namespace EtcdNet.Peer.Transport;
 
 /// <summary>The result of asking a member for its report.</summary>
 /// <param name="IsReachable">Whether the member responded, with or without a report.</param>
-/// <param name="Error">Why there is no report; null if there is one.</param>
+/// <param name="Error">Why the report is missing; null if the peer sent it.</param>
 public sealed record PeerObservation(bool IsReachable, string? Error)
 {
     /// <summary>The member's report.</summary>

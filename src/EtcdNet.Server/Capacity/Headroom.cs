@@ -10,7 +10,7 @@ internal sealed class Headroom(StoreQuota store, MemoryQuota memory, DiskSpaceGu
 {
     private const int QuotaPercentMax = 90;
 
-    /// <summary>Describes the limit that this member is too close to; empty if there is none.</summary>
+    /// <summary>Describes the limit that this member is too close to; empty if it has enough room.</summary>
     public string DescribeShortage()
     {
         try

@@ -2,7 +2,7 @@ using EtcdNet.Storage.Progress;
 
 namespace EtcdNet.Server.Options;
 
-/// <summary>Shows the import of an etcd data directory to a user. It is not called if there is no import.</summary>
+/// <summary>Shows the import of an etcd data directory to a user. It is called only during an import.</summary>
 public interface IImportObserver
 {
     /// <summary>Called when the import begins. The result is disposed when the import succeeds or fails.</summary>
