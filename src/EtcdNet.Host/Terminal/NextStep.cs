@@ -1,3 +1,5 @@
+using EtcdNet.Hosting.Diagnostics;
+
 namespace EtcdNet.Host.Terminal;
 
 /// <summary>Tells a user at a terminal what to do after a command. Pipes and files get nothing.</summary>
@@ -17,13 +19,13 @@ internal static class NextStep
         }
     }
 
-    /// <summary>Quotes an argument if necessary, so that a suggested command can be pasted into a shell.</summary>
+    /// <summary>Quotes an argument if necessary, so that a suggested command can be pasted into the local shell.</summary>
     public static string Quote(string argument)
     {
-        string plain = OperatingSystem.IsWindows() ? "-_./:\\" : "-_./:";
-        if (argument.Length > 0 && argument.All(c => char.IsAsciiLetterOrDigit(c) || plain.Contains(c)))
-            return argument;
-        string quote = OperatingSystem.IsWindows() ? "''" : @"'\''";
-        return $"'{argument.Replace("'", quote, StringComparison.Ordinal)}'";
+        if (!OperatingSystem.IsWindows())
+            return ShellCommand.Quote(argument);
+        return argument.Length > 0 && argument.All(static c => char.IsAsciiLetterOrDigit(c) || "-_./:\\".Contains(c))
+            ? argument
+            : $"'{argument.Replace("'", "''", StringComparison.Ordinal)}'";
     }
 }
