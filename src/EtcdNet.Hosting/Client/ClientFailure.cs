@@ -76,8 +76,10 @@ internal static class ClientFailure
         error.Status.Detail.StartsWith("Bad gRPC response", StringComparison.Ordinal);
 
     private static string NotGrpc(string flag) =>
-        "the server does not speak gRPC, so this is probably a peer port or another service. "
-        + $"Set {flag}endpoints to a client URL (port 2379 by default)";
+        $"the server does not speak gRPC, so {WrongPortAdvice(flag)}";
+
+    private static string WrongPortAdvice(string flag) =>
+        $"this is probably a peer port or another service. Set {flag}endpoints to a client URL (port 2379 by default)";
 
     /// <summary>Adds advice to the errors of <see cref="ClientTls"/>, which have the wording of Go.</summary>
     private static string? OfCertificate(Exception cause, string flag)
@@ -140,7 +142,10 @@ internal static class ClientFailure
     private static string ClosedAdvice(EtcdUrl? endpoint, ClientOptions? options, string flag) => endpoint switch
     {
         null => "",
-        { IsTls: false } => $". If it uses TLS, use https:// in {flag}endpoints and set {flag}cacert",
+        // A port without HTTP/2 can reset the connection before the client has read its error response.
+        { IsTls: false } =>
+            $". If it uses TLS, use https:// in {flag}endpoints and set {flag}cacert. "
+            + $"If the member is running without TLS, {WrongPortAdvice(flag)}",
         _ when options is { CertFile.Length: > 0 } =>
             $". It may have rejected the client certificate: check that {flag}cert has not expired "
             + "and was issued by a CA in the server's --trusted-ca-file",

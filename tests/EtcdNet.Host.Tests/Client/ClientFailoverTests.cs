@@ -1,6 +1,7 @@
 using System.Buffers.Binary;
 using System.Net;
 using System.Net.Sockets;
+using System.Text;
 using EtcdNet.Host.Commands;
 using EtcdNet.Hosting.Client;
 using EtcdNet.Protocol.Etcdserverpb;
@@ -17,6 +18,8 @@ namespace EtcdNet.Host.Tests.Client;
 /// <summary>Tests the retries and error messages of the key commands against mock members.</summary>
 public sealed class ClientFailoverTests
 {
+    private const string GoAwayRequiringHttp11 = "\0\0\b\a\0\0\0\0\0\0\0\0\0\0\0\0\r";
+
     [Theory]
     [InlineData(1, "put", "k", "v")]
     [InlineData(1, "del", "k")]
@@ -80,6 +83,32 @@ public sealed class ClientFailoverTests
         });
         (_, _, string error) = await RunAsync("get", "k", "--endpoints", server.Urls.First());
         Assert.Contains("does not speak gRPC", error, StringComparison.Ordinal);
+    }
+
+    /// <summary>An HTTP/1.1 port causes any of these results, depending on when it closes the connection.</summary>
+    [Theory]
+    [InlineData("", false)]
+    [InlineData("", true)]
+    [InlineData("HTTP/1.1 400 Bad Request\r\nContent-Length: 0\r\n\r\n", false)]
+    [InlineData("HTTP/1.1 400 Bad Request\r\nContent-Length: 0\r\n\r\n", true)]
+    [InlineData(GoAwayRequiringHttp11, false)]
+    [InlineData(GoAwayRequiringHttp11, true)]
+    public async Task A_port_without_http2_is_named_however_it_closes(string response, bool resets)
+    {
+        using var listener = new TcpListener(IPAddress.Loopback, 0);
+        listener.Start();
+        var running = RunAsync("get", "k", "--dial-timeout=1m", $"--endpoints={listener.LocalEndpoint}");
+        while (true)
+        {
+            Task<Socket> accepting = listener.AcceptSocketAsync();
+            if (await Task.WhenAny(accepting, running) == running)
+                break;
+            using Socket connection = await accepting;
+            await connection.ReceiveAsync(new byte[1024]);
+            await connection.SendAsync(Encoding.Latin1.GetBytes(response));
+            connection.LingerState = new LingerOption(resets, 0);
+        }
+        Assert.Contains("probably a peer port", (await running).Error, StringComparison.Ordinal);
     }
 
     [Theory]
