@@ -95,7 +95,7 @@ public sealed record BackupHistory(ulong Cluster, int Number, IReadOnlyList<Rest
             }
             else
             {
-                if (histories.Count == 0 || IsBehind(source, previous, histories[^1]))
+                if (histories.Count == 0 || IsBehind(source, previous, histories[^1], sources))
                     histories.Add([]);
                 history = histories[^1];
             }
@@ -108,20 +108,28 @@ public sealed record BackupHistory(ulong Cluster, int Number, IReadOnlyList<Rest
         return histories.Select(static (history, i) => new BackupHistory(history[0].Backup.Cluster, i + 1, history));
     }
 
-    private static bool IsBehind(RestoreSource source, MemberPosition? previous, List<RestoreSource> history)
+    private static bool IsBehind(
+        RestoreSource source, MemberPosition? previous, List<RestoreSource> history, IEnumerable<RestoreSource> all)
     {
         ArchiveFileName? first = source.Log.Count > 0 ? source.Log[0] : null;
         if (previous is not null && previous.History == history)
             return source.Backup.Revision < previous.Revision || first?.Last < previous.Index;
         // Every file of a chain ends at or after the member's index when the chain started, even if retention has
-        // removed the backup that started it. Archiving can lag behind a later backup, so the end of the chain counts
-        // as a bound for that backup only if archiving continued after the next backup began.
-        bool hasPassedBackup = first is not null && source.Log[^1].After > source.Backup.Sequence;
+        // removed the backup that started it. The end of a chain is weaker evidence: a backlog is archived with the
+        // current time and sequence number, so the chain may end before the backup. A low end therefore counts only if
+        // the revisions disagree too, which happens when two clusters with the same ID run concurrently.
+        bool mayHavePassedBackup = first is not null && source.Log[^1].After > source.Backup.Sequence;
         return history.Exists(other =>
             (other.CapturedBy + s_lagMax <= source.Backup.Time && other.Backup.Revision > source.Backup.Revision)
             || (first is not null && WasAhead(other, first.Last, first.Chain.Time))
-            || (hasPassedBackup && WasAhead(other, source.LastIndex, source.Backup.Time)));
+            || (mayHavePassedBackup && WasAhead(other, source.LastIndex, source.Backup.Time)
+                && all.Any(later => later.Chain == other.Chain
+                    && (Trails(later.Backup, source.Backup) || Trails(later.Backup, source.Log[0].Chain)))));
     }
+
+    /// <summary>Returns whether a backup has a lower revision than one that was captured well before it.</summary>
+    private static bool Trails(BackupName backup, BackupName earlier) =>
+        backup.Revision < earlier.Revision && earlier.Time + BackupName.CaptureDelayMax + s_lagMax <= backup.Time;
 
     /// <summary>Returns whether a source had archived entries beyond an index well before the given time.</summary>
     private static bool WasAhead(RestoreSource source, ulong index, DateTimeOffset time) =>

@@ -70,13 +70,30 @@ public sealed class RestorePlannerTests
     }
 
     [Theory]
-    [InlineData(2, 1)]
-    [InlineData(3, 2)]
-    public void A_low_chain_end_starts_a_history_only_if_the_chain_passed_the_backup(long after, int histories)
+    [InlineData(2)]
+    [InlineData(3)]
+    public void A_backlog_that_ends_before_its_backup_does_not_start_a_history(long after)
     {
         BackupName other = Backup("x", 0, 1, 5), expired = Backup("a", 0, 1, 5), later = Backup("a", 4000, 2, 600);
         string[] files = [$"{other}", Log(other, 9, 999, 100, 1), $"{later}", Log(expired, 20, 30, 4010, after)];
-        Assert.Equal(histories, BackupHistory.In(files).Count);
+        Assert.Single(BackupHistory.In(files));
+        Assert.Single(BackupHistory.In([.. files, $"{Backup("x", 5000, 2, 600)}", Log(other, 1000, 1200, 5010, 2)]));
+    }
+
+    [Theory]
+    [InlineData(3000)]
+    [InlineData(5000)]
+    public void A_restored_cluster_stays_separate_while_the_original_keeps_running(int second)
+    {
+        BackupName first = Backup("x", 0, 1, 5), next = Backup("x", second, 2, 600);
+        BackupName expired = Backup("a", 0, 1, 1_000_005), restored = Backup("a", 4000, 2, 1_000_020);
+        IReadOnlyList<BackupHistory> histories = BackupHistory.In(
+        [
+            $"{first}", Log(first, 9, 999, 100, 1), $"{next}", Log(first, 1000, 1200, second + 10, 2),
+            $"{restored}", Log(expired, 20, 30, 4010, 3),
+        ]);
+        Assert.Equal(2, histories.Count);
+        Assert.Equal(restored, Assert.Single(histories[1].Sources).Backup);
     }
 
     [Fact]
