@@ -61,9 +61,10 @@ internal static class LocationRestore
         output.WriteLine($"Restored revision {state.Revision} from {source.Backup}.");
         if (target.Revision == 0)
         {
-            DateTimeOffset saved = source.Log.Count > 0 && source.Log[^1].Time > source.Backup.Time
-                ? source.Log[^1].Time
-                : source.Backup.Time;
+            // A backlog that ends before the backup is written later than the backup, but adds nothing to it.
+            bool isFromLog = source.Log.Count > 0 && source.LastIndex >= state.Index
+                && source.Log[^1].Time > source.Backup.Time;
+            DateTimeOffset saved = isFromLog ? source.Log[^1].Time : source.Backup.Time;
             output.WriteLine($"This state was saved at {RestoreTarget.Format(saved)} by the clock of "
                 + $"{source.Backup.Member}.");
             if (target.Time is { } time)
