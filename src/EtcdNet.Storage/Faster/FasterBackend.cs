@@ -170,30 +170,22 @@ public sealed partial class FasterBackend : IBackend, IRecordSource, IDisposable
         return crc;
     }
 
-    /// <inheritdoc/>
+    /// <summary>Visits every record, including dead ones. Writes may run concurrently, but not collection.</summary>
+    /// <exception cref="BackendCorruptedException">A record's checksum does not match.</exception>
+    /// <exception cref="StoreCorruptedException">A page is corrupt or unreadable.</exception>
     public void Scan(RecordVisitor visitor)
     {
         using StoreReader reader = NewReader();
         var assembled = new ArrayBufferWriter<byte>();
-        using IFasterScanIterator<RevisionKey, SpanByte> iterator = Store.Log.Scan(Store.Log.BeginAddress, Store.Log.TailAddress);
+        long tail = TailAddress;
+        long from = ScanWrittenPages(tail, reader, assembled, visitor);
+        using IFasterScanIterator<RevisionKey, SpanByte> iterator = Store.Log.Scan(from, tail);
         while (MoveNext(iterator))
         {
             RevisionKey key = iterator.GetKey();
-            if (key.Part != 0)
-                continue; // visited together with part 0
             ReadOnlySpan<byte> stored = iterator.GetValue().AsReadOnlySpan();
-            ThrowIfInvalid(stored, key.Revision, 0);
-            if (RecordCodec.Parts(stored) == 1)
-            {
-                visitor(key.Revision, new RecordInfo(RecordCodec.Tombstone(stored), RecordCodec.Crc(stored)), stored[RecordCodec.HeaderBytes..]);
-                continue;
-            }
-
-            // Skip a record with missing parts: collection found it dead and has dropped some of them. If it should be
-            // live, recovery notices that the record count differs from the checkpoint's.
-            assembled.ResetWrittenCount();
-            if (TryReadParts(reader, key.Revision, assembled, out RecordInfo info, out _))
-                visitor(key.Revision, info, assembled.WrittenSpan);
+            ThrowIfInvalid(stored, key.Revision, key.Part);
+            VisitPart(key, stored, reader, assembled, visitor);
         }
     }
 
@@ -210,6 +202,55 @@ public sealed partial class FasterBackend : IBackend, IRecordSource, IDisposable
         if (_opening.IsCompletedSuccessfully)
             Store.Dispose();
         _device.Dispose();
+    }
+
+    // Visits the records of the completely written pages, and returns the address at which it stopped. FASTER's scan
+    // would queue each page read in its epoch, where any thread may run it. The applier could then wait for the disk,
+    // and a read failure would be reported to the wrong thread.
+    private long ScanWrittenPages(
+        long tail, StoreReader reader, ArrayBufferWriter<byte> assembled, RecordVisitor visitor)
+    {
+        long pageBytes = 1L << Options.PageBits;
+        long from = BeginAddress;
+        byte[] buffer = ArrayPool<byte>.Shared.Rent((int)pageBytes);
+        try
+        {
+            while (from < tail && (from & -pageBytes) + pageBytes <= _device.WrittenUntil)
+            {
+                long page = from & -pageBytes;
+                long end = Math.Min(tail, page + pageBytes);
+                _device.ReadVerified(page, buffer.AsSpan(0, (int)pageBytes));
+                var records = new RawRecords(_device, buffer.AsSpan((int)(from - page), (int)(end - from)), from);
+                while (records.MoveNext())
+                    VisitPart(records.Key, records.Stored, reader, assembled, visitor);
+                from = end;
+            }
+            return from;
+        }
+        finally
+        {
+            ArrayPool<byte>.Shared.Return(buffer);
+        }
+    }
+
+    private void VisitPart(
+        RevisionKey key, ReadOnlySpan<byte> stored, StoreReader reader, ArrayBufferWriter<byte> assembled,
+        RecordVisitor visitor)
+    {
+        if (key.Part != 0)
+            return; // visited together with part 0
+        if (RecordCodec.Parts(stored) == 1)
+        {
+            var single = new RecordInfo(RecordCodec.Tombstone(stored), RecordCodec.Crc(stored));
+            visitor(key.Revision, single, stored[RecordCodec.HeaderBytes..]);
+            return;
+        }
+
+        // Skip a record with missing parts: collection found it dead and has dropped some of them. If it should be
+        // live, recovery notices that the record count differs from the checkpoint's.
+        assembled.ResetWrittenCount();
+        if (TryReadParts(reader, key.Revision, assembled, out RecordInfo info, out _))
+            visitor(key.Revision, info, assembled.WrittenSpan);
     }
 
     // A page that cannot be read looks empty to FASTER, so check the device for a read failure after each call.

@@ -9,7 +9,7 @@ using EtcdNet.Storage.Tests.Support;
 
 namespace EtcdNet.Storage.Tests.Faster;
 
-/// <summary>Tests batched reads of adjacent records from the files, which skip the record index.</summary>
+/// <summary>Tests scans and batched reads of adjacent records from the files, which skip the record index.</summary>
 public sealed class SequentialReadTests : IDisposable
 {
     private static readonly FasterOptions s_small = new() { PageBits = 21, MemoryBits = 23, SegmentBits = 22 };
@@ -84,11 +84,37 @@ public sealed class SequentialReadTests : IDisposable
         Assert.Equal("real"u8.ToArray(), read.Values[2]);
     }
 
+    [Fact]
+    public async Task A_scan_does_not_leave_its_file_reads_to_a_thread_in_the_epoch()
+    {
+        EvictFromMemory();
+        var newest = new Revision(2, 0);
+        _backend.Put(newest, tombstone: false, "in memory"u8);
+        using var visited = new ManualResetEventSlim();
+        Task scan = Task.CompletedTask;
+        // A record in memory is passed to the visitor inside FASTER's epoch.
+        var inEpoch = new Callback(() =>
+        {
+            scan = Task.Run(() => _backend.Scan((_, _, _) => visited.Set()));
+            return visited.Wait(TimeSpan.FromSeconds(60));
+        });
+
+        int accepted = _backend.ReadMany([newest], inEpoch);
+
+        await scan;
+        Assert.Equal(1, accepted);
+    }
+
     private void EvictFromMemory()
     {
         byte[] filler = new byte[500_000];
         for (int i = 0; i < 30; i++)
             _backend.Put(new Revision(1_000_000 + i, 0), tombstone: false, filler);
+    }
+
+    private sealed class Callback(Func<bool> take) : IRecordVisitor
+    {
+        public bool Take(bool isTombstone, ReadOnlySpan<byte> keyValue) => take();
     }
 
     private sealed class Collected : IRecordVisitor
