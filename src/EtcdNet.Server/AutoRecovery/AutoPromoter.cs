@@ -137,7 +137,7 @@ internal sealed class AutoPromoter(
     {
         Blocker? blocker = null;
         if (!candidate.ReportsProgress
-            && await cluster.AskRevisionAsync(candidate.Id, cancellation).ConfigureAwait(false) < revision)
+            && !await cluster.HasCaughtUpAsync(candidate.Id, revision, cancellation).ConfigureAwait(false))
         {
             blocker = new Blocker(candidate.Id, Blocker.Behind, $"it did not confirm revision {revision}");
         }

@@ -33,10 +33,10 @@ internal interface IRecoveryCluster
     Task<MemberCondition> AskConditionAsync(ulong member, CancellationToken cancellation);
 
     /// <summary>
-    /// Returns the store revision of a member that provides no reports, or 0 if it does not respond. This is expensive,
-    /// because the member hashes its store.
+    /// Returns whether a learner that provides no reports confirms that it has caught up. This can be expensive,
+    /// because an older EtcdNet hashes its store to confirm the revision.
     /// </summary>
-    Task<long> AskRevisionAsync(ulong member, CancellationToken cancellation);
+    Task<bool> HasCaughtUpAsync(ulong member, long revision, CancellationToken cancellation);
 
     /// <summary>Promotes a learner, but only if this member leads in the given term.</summary>
     Task PromoteAsync(ulong member, ulong term, CancellationToken cancellation);

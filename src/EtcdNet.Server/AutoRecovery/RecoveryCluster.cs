@@ -55,14 +55,10 @@ internal sealed class RecoveryCluster(
     }
 
     /// <inheritdoc/>
-    public async Task<long> AskRevisionAsync(ulong member, CancellationToken cancellation)
-    {
-        if (core.Client is not { } client)
-            return 0;
-        // Revision 0 selects the member's current revision, which cannot have been compacted.
-        MemberHash? hash = await client.AskHashAsync(member, 0, cancellation).ConfigureAwait(false);
-        return hash is { IsDamaged: false } intact ? intact.CurrentRevision : 0;
-    }
+    public Task<bool> HasCaughtUpAsync(ulong member, long revision, CancellationToken cancellation) =>
+        core.Client is { } client
+            ? LearnerProbe.HasCaughtUpAsync(client, member, revision, cancellation)
+            : Task.FromResult(false);
 
     /// <inheritdoc/>
     public async Task PromoteAsync(ulong member, ulong term, CancellationToken cancellation) =>

@@ -96,10 +96,10 @@ internal sealed class FakeRecoveryCluster : IRecoveryCluster
         return Task.FromResult(Conditions.GetValueOrDefault(member) ?? Healthy);
     }
 
-    public Task<long> AskRevisionAsync(ulong member, CancellationToken cancellation)
+    public Task<bool> HasCaughtUpAsync(ulong member, long revision, CancellationToken cancellation)
     {
         WhileAsking?.Invoke();
-        return Task.FromResult(PeerRevision);
+        return Task.FromResult(PeerRevision >= revision);
     }
 
     public Task PromoteAsync(ulong member, ulong term, CancellationToken cancellation)
