@@ -62,6 +62,17 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} uses more than 70 % of its memory quota: compact, or give it more memory"
+      - alert: EtcdStoreCorrupted
+        expr: etcdnet_store_corrupted{job="etcd"} == 1
+        labels: { severity: critical }
+        annotations:
+          summary: "the store of {{ $labels.instance }} is corrupted: run etcdnet doctor before you restart it"
+      - alert: EtcdPolicyReloadFailed
+        expr: etcdnet_policy_last_reload_successful{job="etcd"} == 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} cannot load its policy file and would fail to restart: its log says why"
       - alert: EtcdBackupsFail
         expr: increase(etcdnet_backup_failures_total{job="etcd"}[1h]) > 3
         labels: { severity: warning }

@@ -57,25 +57,17 @@ public sealed partial class FileTests
     [InlineData("chain", 0, "EtcdCertificateExpiresSoon EtcdCertificateExpiryImminent")]
     [InlineData("crl", 2, "")]
     [InlineData("crl", 0, "EtcdCrlOutdated")]
-    public async Task Expiry_alerts_depend_on_the_kind_and_the_days_left(string kind, int days, string firing)
-    {
-        IEnumerable<string> samples = firing.Split(' ', StringSplitOptions.RemoveEmptyEntries)
-            .Select(static name => $"{{labels: '{{alertname=\"{name}\"}}', value: 1}}");
-        using var directory = new TempDirectory();
-        await File.WriteAllTextAsync(directory.At("test.yml"), $$"""
-            rule_files: ['{{DockerFolder.PathOf("alerts.yml")}}']
-            tests:
-            - interval: 1m
-              input_series:
-              - series: 'etcdnet_certificate_expiry_timestamp_seconds{job="etcd",kind="{{kind}}"}'
-                values: '{{days * 86_400}}+0x70'
-              promql_expr_test:
-              - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
-                eval_time: 65m
-                exp_samples: [{{string.Join(", ", samples)}}]
-            """);
-        await AssertSucceedsAsync("promtool", "test", "rules", directory.At("test.yml"));
-    }
+    public Task Expiry_alerts_depend_on_the_kind_and_the_days_left(string kind, int days, string firing) =>
+        AssertFiringAsync(
+            $"etcdnet_certificate_expiry_timestamp_seconds{{job=\"etcd\",kind=\"{kind}\"}}", days * 86_400, firing);
+
+    [Theory]
+    [InlineData("etcdnet_store_corrupted", 0, "")]
+    [InlineData("etcdnet_store_corrupted", 1, "EtcdStoreCorrupted")]
+    [InlineData("etcdnet_policy_last_reload_successful", 0, "EtcdPolicyReloadFailed")]
+    [InlineData("etcdnet_policy_last_reload_successful", 1, "")]
+    public Task Corruption_and_a_failed_policy_reload_raise_alerts(string metric, int value, string firing) =>
+        AssertFiringAsync($"{metric}{{job=\"etcd\"}}", value, firing);
 
     [Theory]
     [MemberData(nameof(ComposeFiles))]
@@ -152,6 +144,27 @@ public sealed partial class FileTests
         Assert.Contains("etcd_server_has_leader", known);
         // ClusterTests verifies that members export these series.
         Assert.Equal(ClusterTests.SeriesOfAlerts.Order(StringComparer.Ordinal), known.Order(StringComparer.Ordinal));
+    }
+
+    /// <summary>Asserts which alerts fire after a series has had the same value for over an hour.</summary>
+    private static async Task AssertFiringAsync(string series, int value, string firing)
+    {
+        IEnumerable<string> samples = firing.Split(' ', StringSplitOptions.RemoveEmptyEntries)
+            .Select(static name => $"{{labels: '{{alertname=\"{name}\"}}', value: 1}}");
+        using var directory = new TempDirectory();
+        await File.WriteAllTextAsync(directory.At("test.yml"), $$"""
+            rule_files: ['{{DockerFolder.PathOf("alerts.yml")}}']
+            tests:
+            - interval: 1m
+              input_series:
+              - series: '{{series}}'
+                values: '{{value}}+0x70'
+              promql_expr_test:
+              - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+                eval_time: 65m
+                exp_samples: [{{string.Join(", ", samples)}}]
+            """);
+        await AssertSucceedsAsync("promtool", "test", "rules", directory.At("test.yml"));
     }
 
     /// <summary>
