@@ -29,7 +29,8 @@ internal sealed class KeysEndpoint(
     // Percent-encoding can triple the size of a value.
     private readonly int _bodyBytesMax = (int)Math.Min(FormBytesMax, (3L * service.RequestBytesMax) + 4096);
 
-    private readonly ListingLimiter _listings = new();
+    /// <summary>Limits the number of concurrent large listings.</summary>
+    public ListingLimiter Listings { get; init; } = new();
 
     /// <summary>Handles a request for a key, which is the decoded path after /v2/keys.</summary>
     public async Task HandleAsync(HttpContext context, string key)
@@ -89,12 +90,12 @@ internal sealed class KeysEndpoint(
             // Read before taking a ListingLimiter slot, because only the result shows whether the listing is large.
             V2Result? result = await service.DoAsync(request, context.RequestAborted).ConfigureAwait(false);
             bool isLarge = ListingLimiter.IsLarge(result.Event?.Node);
-            hasSlot = isLarge && _listings.TryEnter();
+            hasSlot = isLarge && Listings.TryEnter();
             if (isLarge && !hasSlot)
             {
                 // Drop the large listing while waiting for a slot, so that it uses no memory. It is read again below.
                 result = null;
-                await _listings.EnterAsync(context.RequestAborted).ConfigureAwait(false);
+                await Listings.EnterAsync(context.RequestAborted).ConfigureAwait(false);
                 hasSlot = true;
             }
             result ??= await service.DoAsync(request, context.RequestAborted).ConfigureAwait(false);
@@ -109,7 +110,7 @@ internal sealed class KeysEndpoint(
         finally
         {
             if (hasSlot)
-                _listings.Exit();
+                Listings.Exit();
         }
     }
 
@@ -145,10 +146,17 @@ internal sealed class KeysEndpoint(
         else if (request.Method == "DELETE")
         {
             // Check first that the path is a directory, because the store's delete would also remove a plain key.
+            // The two steps are not atomic, because etcd has no request that deletes only a directory.
             var lookup = new Request { Method = "GET", Path = request.Path, Quorum = true };
             V2Result found = await service.DoAsync(lookup, cancellation).ConfigureAwait(false);
             if (found.Event?.Node is not { Dir: true })
                 return found.Error is null ? null : found;
+            // Without these options, the delete fails on a directory and could only remove a key that has replaced it.
+            if (!request.Dir && !request.Recursive)
+            {
+                var error = new V2Error { Code = V2ErrorCodes.NotFile, Cause = request.Path };
+                return new V2Result { Error = error, Index = found.Index };
+            }
         }
         return await service.DoAsync(request, cancellation).ConfigureAwait(false);
     }

@@ -6,6 +6,7 @@ using EtcdNet.Hosting.Http.V2.Auth;
 using EtcdNet.Server;
 using EtcdNet.Server.Metrics;
 using EtcdNet.Server.Options;
+using EtcdNet.Server.V2;
 using EtcdNet.Storage.Faster;
 using EtcdNet.Testing.Processes;
 using Microsoft.AspNetCore.Http;
@@ -53,14 +54,66 @@ public sealed class V2KeyAuthorizationTests
         }
     }
 
-    /// <summary>Starts a member with v2 authentication and a user who may read only /app/*.</summary>
+    [Fact]
+    public async Task Only_large_listings_wait_for_a_slot_and_their_permission_is_checked_again()
+    {
+        using var directory = new TempDirectory();
+        await using RunningMember member = await StartAsync(directory);
+        using X509Certificate2 ann = Certificate("ann");
+        var large = new Request { Method = "PUT", Path = "/1/app/large", Val = new string('v', 70_000) };
+        await member.V2.DoAsync(large, CancellationToken.None);
+
+        KeysEndpoint keys = WithoutFreeSlots(TimeSpan.Zero);
+        V2RejectedException error = await Assert.ThrowsAsync<V2RejectedException>(ListAsync);
+        Assert.Equal(429, error.HttpStatus);
+        Assert.Equal(200, await SendAsync(keys, "GET", "/app/large", "", () => ann));
+        keys.Listings.Exit();
+        Assert.Equal(200, await ListAsync());
+        Assert.True(keys.Listings.TryEnter());
+        Assert.False(keys.Listings.TryEnter());
+
+        keys = WithoutFreeSlots(Timeout.InfiniteTimeSpan);
+        Task<int> waiting = ListAsync();
+        var revoke = new Request { Method = "DELETE", Path = V2AuthRecords.Roles + "app" };
+        await member.V2.DoAsync(revoke, CancellationToken.None);
+        Assert.False(waiting.IsCompleted);
+        keys.Listings.Exit();
+        Assert.Equal(401, await waiting);
+        Assert.True(keys.Listings.TryEnter());
+
+        Task<int> ListAsync() => SendAsync(keys, "GET", "/app/", "", () => ann);
+
+        KeysEndpoint WithoutFreeSlots(TimeSpan waitMax)
+        {
+            var listings = new ListingLimiter { WaitMax = waitMax };
+            for (int i = 0; i < ListingLimiter.SlotCount; i++)
+                Assert.True(listings.TryEnter());
+            return CreateEndpoint(member, listings);
+        }
+    }
+
+    [Fact]
+    public async Task A_delete_that_could_only_remove_a_forbidden_plain_key_is_not_proposed()
+    {
+        using var directory = new TempDirectory();
+        await using RunningMember member = await StartAsync(directory);
+        using X509Certificate2 ann = Certificate("ann");
+        KeysEndpoint keys = CreateEndpoint(member, new ListingLimiter());
+
+        Assert.Equal(403, await SendAsync(keys, "DELETE", "/app/", "", () => ann));
+
+        Assert.Equal(0UL, member.V2.Store.Statistics().Single(static counter => counter.Key == "deleteFail").Value);
+        Assert.Equal(200, await SendAsync(keys, "DELETE", "/app/", "?recursive=true", () => ann));
+    }
+
+    /// <summary>Starts a member with v2 authentication and a user who may access only /app/*.</summary>
     private static async Task<RunningMember> StartAsync(TempDirectory directory)
     {
         var options = new MemberOptions
         {
             Name = "m",
             DataDirectory = directory.At("data"),
-            PeerUrls = ["http://127.0.0.1:1"],
+            PeerUrls = [$"http://127.0.0.1:{FreePorts.Take(1)[0]}"],
             ClientUrls = [],
             UnsafeNoSync = true,
             LogSegmentBytes = 512 << 10,
@@ -71,7 +124,9 @@ public sealed class V2KeyAuthorizationTests
         await member.StartAsync(CancellationToken.None).WaitAsync(TimeSpan.FromSeconds(60));
         await SetAsync("/1/app/k", "v");
         await SetAsync(V2AuthRecords.Users + "ann", """{"user":"ann","password":"unused","roles":["app"]}""");
-        await SetAsync(V2AuthRecords.Roles + "app", """{"role":"app","permissions":{"kv":{"read":["/app/*"]}}}""");
+        await SetAsync(
+            V2AuthRecords.Roles + "app",
+            """{"role":"app","permissions":{"kv":{"read":["/app/*"],"write":["/app/*"]}}}""");
         await SetAsync(V2AuthRecords.Enabled, "true");
         return member;
 
@@ -79,18 +134,34 @@ public sealed class V2KeyAuthorizationTests
             await member.V2.DoAsync(new Request { Method = "PUT", Path = path, Val = value }, CancellationToken.None);
     }
 
+    private static KeysEndpoint CreateEndpoint(
+        RunningMember member, ListingLimiter listings, bool clientCertAuth = true)
+    {
+        var authorizer = new V2Authorizer(member.V2, clientCertAuth, bcryptCost: 4, Logger.None);
+        return new KeysEndpoint(
+            member.V2, member.Status, authorizer, GrpcTransport.Kestrel, TimeProvider.System,
+            new V2HttpMetrics(new Prometheus.CollectorRegistry().Factory()), CancellationToken.None)
+        {
+            Listings = listings,
+        };
+    }
+
     /// <summary>Reads a key and returns the HTTP status.</summary>
-    private static async Task<int> GetAsync(
+    private static Task<int> GetAsync(
         RunningMember member, string key, string query, Func<X509Certificate2?> certificate, bool clientCertAuth = true)
     {
+        KeysEndpoint keys = CreateEndpoint(member, new ListingLimiter(), clientCertAuth);
+        return SendAsync(keys, "GET", key, query, certificate);
+    }
+
+    /// <summary>Sends a request and returns the HTTP status.</summary>
+    private static async Task<int> SendAsync(
+        KeysEndpoint keys, string method, string key, string query, Func<X509Certificate2?> certificate)
+    {
         var context = new DefaultHttpContext();
-        context.Request.Method = "GET";
+        context.Request.Method = method;
         context.Request.QueryString = new QueryString(query);
         context.Features.Set<ITlsConnectionFeature>(new TlsConnection(certificate));
-        var authorizer = new V2Authorizer(member.V2, clientCertAuth, bcryptCost: 4, Logger.None);
-        var keys = new KeysEndpoint(
-            member.V2, member.Status, authorizer, GrpcTransport.Kestrel, TimeProvider.System,
-            new V2HttpMetrics(new Prometheus.CollectorRegistry().Factory()), CancellationToken.None);
         await keys.HandleAsync(context, key);
         return context.Response.StatusCode;
     }
