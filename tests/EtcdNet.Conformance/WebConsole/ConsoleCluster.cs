@@ -23,7 +23,7 @@ internal sealed class ConsoleCluster : IAsyncDisposable
     /// <summary>The index of the member whose tokens expire after one second.</summary>
     public const int ShortTokenMember = 2;
 
-    public static readonly TimeSpan Limit = TimeSpan.FromSeconds(30);
+    public static readonly TimeSpan Limit = TimeSpan.FromMinutes(2);
 
     private readonly TempDirectory _directory = new();
     private readonly Dictionary<string, string> _headers = [];
@@ -46,6 +46,8 @@ internal sealed class ConsoleCluster : IAsyncDisposable
             $"--auth-token=jwt,sign-method=HS256,priv-key={_directory.At("secret")},"
                 + $"ttl={(n == ShortTokenMember ? "1s" : "1h")}",
             "--bcrypt-cost=4", "--backup-interval=1h", $"--backup-dir={_directory.At(place.Name)}",
+            // An unplanned election would fail a sign-in or a save, or make a retried call apply twice.
+            "--election-timeout=5000",
             // Every read and write of a key counts as slow.
             "--warning-apply-duration=1us")));
         await AddKeysAsync();
@@ -85,6 +87,22 @@ internal sealed class ConsoleCluster : IAsyncDisposable
             return leader is not null;
         }, Limit, "a leader");
         return leader!;
+    }
+
+    /// <summary>Transfers the leadership until a member has it.</summary>
+    public async Task MoveLeaderAsync(ServerProcess target)
+    {
+        var status = await CallAsync<StatusResponse>("Maintenance/Status", new StatusRequest(), target);
+        byte[] request = GrpcFrames.Encode(new MoveLeaderRequest { TargetID = status.Header.MemberId });
+        await Deadline.UntilAsync(async () =>
+        {
+            ServerProcess leader = await LeaderAsync();
+            if (leader == target)
+                return true;
+            using var client = new GrpcTestClient(leader.ClientUrl);
+            await client.CallBytesAsync("/etcdserverpb.Maintenance/MoveLeader", request, _headers);
+            return false;
+        }, Limit, $"{target.Name} to become the leader");
     }
 
     /// <summary>Restarts the members that are not running.</summary>

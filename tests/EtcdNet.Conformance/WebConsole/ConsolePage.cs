@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using Deque.AxeCore.Commons;
+using EtcdNet.Testing.Processes;
 using Microsoft.Playwright;
 
 namespace EtcdNet.Conformance.WebConsole;
@@ -24,6 +25,12 @@ internal sealed class ConsolePage
         await context.AddInitScriptAsync("""
             addEventListener('securitypolicyviolation',
               event => console.error(`CSP violation: ${event.violatedDirective} ${event.blockedURI}`));
+            window.shownToasts = [];
+            new MutationObserver(records => {
+              for (const node of records.flatMap(record => [...record.addedNodes])) {
+                if (node.classList?.contains('toast') && node.checkVisibility()) shownToasts.push(node.textContent);
+              }
+            }).observe(document, { childList: true, subtree: true });
             """);
         var console = new ConsolePage(await context.NewPageAsync());
         ConcurrentQueue<string> problems = console.Problems;
@@ -60,6 +67,10 @@ internal sealed class ConsolePage
 
     /// <summary>Waits until a text is visible.</summary>
     public Task SeeAsync(string text) => Page.GetByText(text).Filter(new() { Visible = true }).First.WaitForAsync();
+
+    /// <summary>Waits until a toast has been shown. Toasts are recorded, because they disappear on a timer.</summary>
+    public Task SeeToastAsync(string text) => Deadline.UntilAsync(
+        () => Page.EvaluateAsync<bool>("text => shownToasts.includes(text)", text), ConsoleCluster.Limit, text);
 
     /// <summary>Opens a view from the main navigation.</summary>
     public async Task NavigateAsync(string view)

@@ -38,11 +38,14 @@ public sealed class FailoverTests(ConsoleFixture console) : IAsyncLifetime
                 await AssertEventsAsync(onFollower, "/failover/during", "/failover/before");
                 await VisitOtherViewsAsync(onFollower);
                 await onFollower.NavigateAsync("Overview");
-                await Expect(onFollower.Rows("Members", "unreachable")).ToContainTextAsync(leader.Name);
-                await Expect(onFollower.Rows("Members", "unreachable")).ToContainTextAsync(leader.PeerUrl);
+                // A slow member is briefly unreachable too, and an assertion on one row fails at once if two match.
+                ILocator killed = onFollower.Rows("Members", "unreachable").Filter(new() { HasText = leader.Name });
+                await Expect(killed).ToContainTextAsync(leader.PeerUrl);
                 await Expect(onFollower.Find(AriaRole.Group, "Members up")).ToContainTextAsync("2 of 3");
                 await onLeader.SeeAsync("Disconnected");
 
+                // A follower notices at once that its leader has exited, but a leader waits for the election timeout.
+                await Cluster.MoveLeaderAsync(followers[1]);
                 await followers[1].KillAsync();
                 await Expect(onFollower.Find(AriaRole.Listitem, "quorum: error")).ToBeVisibleAsync();
                 await onFollower.SeeAsync("this member cannot reach a majority");

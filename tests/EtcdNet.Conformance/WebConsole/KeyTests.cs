@@ -22,6 +22,8 @@ public sealed class KeyTests(ConsoleFixture console)
         await Cluster.CallAsync<CompactionResponse>("KV/Compact", new CompactionRequest { Revision = compacted });
         await console.VisitAsync("keys?key=/history", async page =>
         {
+            // The tabs move when the key has loaded, which could happen between the press and the release of a click.
+            await page.Find(AriaRole.Button, "Edit").WaitForAsync();
             await page.Find(AriaRole.Link, "History").ClickAsync();
             ILocator versions = page.Find(AriaRole.List, "Versions").GetByRole(AriaRole.Listitem);
             await Expect(versions.First.Locator("del, ins"))
@@ -76,7 +78,7 @@ public sealed class KeyTests(ConsoleFixture console)
         {
             await page.ClickAsync("Edit");
             await SaveAsync(page, "a\n\u00e9\n");
-            await page.SeeAsync("The key was saved.");
+            await page.SeeToastAsync("The key was saved.");
             await Cluster.AssertValueAsync("/exact/lines", "a\r\n\u00c3\u00a9\r\n");
             Assert.Equal(ConsoleCluster.LeaseId, (await Cluster.GetAsync("/exact/lines"))!.Lease);
 
@@ -121,7 +123,7 @@ public sealed class KeyTests(ConsoleFixture console)
             await page.Page.Keyboard.InsertTextAsync("21");
             await page.ClickAsync("Review");
             await page.ClickAsync("Save");
-            await page.SeeAsync("The key was saved.");
+            await page.SeeToastAsync("The key was saved.");
             await Cluster.AssertValueAsync(key, (isBinary ? "!" : "21") + value);
         });
     }

@@ -79,7 +79,7 @@ public sealed class LoginTests(ConsoleFixture console)
             await Expect(page.Find(AriaRole.Textbox, "Value")).ToHaveValueAsync("unsaved");
             await page.ClickAsync("Review");
             await page.ClickAsync("Save");
-            await page.SeeAsync("The key was saved.");
+            await page.SeeToastAsync("The key was saved.");
             await Cluster.AssertValueAsync("/draft", "unsaved");
         });
     }

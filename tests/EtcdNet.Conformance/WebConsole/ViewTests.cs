@@ -137,7 +137,7 @@ public sealed class ViewTests(ConsoleFixture console)
         await TabToAsync(page.Find(AriaRole.Button, "Review"));
         await keyboard.PressAsync("Enter");
         await keyboard.PressAsync("Enter");
-        await page.SeeAsync("The key was saved.");
+        await page.SeeToastAsync("The key was saved.");
         await console.Open.AssertValueAsync("/keyboard/a/2", "twenty-two");
     });
 
