@@ -37,8 +37,9 @@ public sealed class ConsoleApiTests
         foreach (string view in (string[])[.. s_rootViews, "history"])
             await AssertFailsAsync("permission denied", http, $"inspection/{view}", alice);
         Assert.Contains("YQ==", (await PostAsync(http, "inspection/browse", root)).Body, StringComparison.Ordinal);
-        foreach (string path in (string[])["inspection/browse", "inspection/usage", "kv/range"])
-            Assert.DoesNotContain("YQ==", (await PostAsync(http, path, alice)).Body, StringComparison.Ordinal);
+        foreach (string path in (string[])["inspection/browse", "inspection/usage"])
+            Assert.DoesNotContain("YQ==", (await ReadAsync(http, path, alice)).GetRawText(), StringComparison.Ordinal);
+        await AssertFailsAsync("permission denied", http, "kv/range", alice);
 
         Assert.True((await ReadAsync(http, "inspection/activity", root)).GetProperty("fsync_seconds").GetDouble() > 0);
         await CheckBackupsAsync(http, root, backups.Path);
@@ -99,7 +100,8 @@ public sealed class ConsoleApiTests
         await Deadline.UntilAsync(async () =>
         {
             destination = (await ReadAsync(http, "inspection/backups", root)).GetProperty("destinations")[0];
-            return destination.TryGetProperty("last_success", out _);
+            // The files are missing if listing the directory has timed out.
+            return destination.TryGetProperty("last_success", out _) && destination.TryGetProperty("files", out _);
         }, TimeSpan.FromMinutes(1));
         Assert.Equal(directory, destination.GetProperty("location").GetString());
         JsonElement file = Assert.Single(destination.GetProperty("files").EnumerateArray());

@@ -27,9 +27,10 @@ public sealed class InspectionClusterTests
         await group[2].FreezeAsync();
         await UntilRolesAsync(group[0], "follower leader unreachable");
         await group[2].KillAsync();
-        OverviewResponse degraded = await UntilRolesAsync(group[0], "follower leader unreachable");
+        // The finding is only a warning until both members have noticed that their connections to it are closed.
+        OverviewResponse degraded = await UntilRolesAsync(
+            group[0], "follower leader unreachable", static seen => Severity(seen, "fault-tolerance") == "error");
         Assert.NotEmpty(degraded.Members.Single(member => member.Name == group[2].Name).Error);
-        Assert.Equal("error", Severity(degraded, "fault-tolerance"));
 
         await group[1].KillAsync();
         await Deadline.UntilAsync(async () => !(await SessionAsync(group[0])).HasLeader, s_limit);
@@ -51,7 +52,7 @@ public sealed class InspectionClusterTests
             null, "--initial-cluster-state=existing");
         await learner.StartAsync();
 
-        Assert.True((await SessionAsync(learner)).IsLearner);
+        await Deadline.UntilAsync(async () => (await SessionAsync(learner)).IsLearner, s_limit);
         await UntilRolesAsync(learner, "leader learner");
         await AssertLocalViewsWorkAsync(learner);
         GrpcCallException error = await Assert.ThrowsAsync<GrpcCallException>(
@@ -73,15 +74,16 @@ public sealed class InspectionClusterTests
         }
     }
 
-    private static async Task<OverviewResponse> UntilRolesAsync(ServerProcess server, string roles)
+    private static async Task<OverviewResponse> UntilRolesAsync(
+        ServerProcess server, string roles, Func<OverviewResponse, bool>? condition = null)
     {
         var overview = new OverviewResponse();
         await Deadline.UntilAsync(async () =>
         {
             overview = await OverviewAsync(server);
             return string.Join(' ', overview.Members.Select(static member => member.Role).Order(StringComparer.Ordinal))
-                == roles;
-        }, s_limit, roles);
+                == roles && (condition is null || condition(overview));
+        }, s_limit, condition is null ? roles : $"{roles} and the expected findings");
         return overview;
     }
 
