@@ -152,8 +152,8 @@ internal sealed class MemberMigration
         }
         bool isRunning = _host.IsInUse();
         // A supervisor may have restarted the member on another directory since it was stopped.
-        if (!isRunning && await RunsOnOtherDataAsync().ConfigureAwait(false))
-            throw new MigrationException(OtherDataInUse);
+        if (!isRunning)
+            await RejectOtherDataAsync().ConfigureAwait(false);
         Begin(StartStep, isRunning ? $"waiting for {program} to respond" : $"starting {program}");
         if (!isRunning && await _host.StartAsync(program).ConfigureAwait(false) is { } failure)
             throw new MigrationException(failure);
@@ -179,15 +179,19 @@ internal sealed class MemberMigration
             await _guard.PrepareStopAsync().ConfigureAwait(false);
         }
         Begin(StopStep, $"stopping {program}");
+        // A member that has moved to another directory since the first check can no longer be detected once it stops.
+        await RejectOtherDataAsync().ConfigureAwait(false);
         // The command also runs for a member that is down, because a supervisor may be about to restart it.
         if (await _host.StopAsync(program).ConfigureAwait(false) is { } failure && wasRunning)
             throw new MigrationException(failure);
         await _poller.UntilAsync(async () =>
         {
+            const string StillInUse = "the data is still in use after the stop command";
             if (_host.IsInUse())
-                return "the data is still in use after the stop command";
-            ClusterReport report = await _guard.ObserveAsync().ConfigureAwait(false);
-            return _guard.Local(report)?.Status is null ? null : "the member still responds after the stop command";
+                return StillInUse;
+            // Both programs stop responding before they unlock their data, so a response comes from other data.
+            await RejectOtherDataAsync().ConfigureAwait(false);
+            return _host.IsInUse() ? StillInUse : null;
         }).ConfigureAwait(false);
     }
 
@@ -199,14 +203,19 @@ internal sealed class MemberMigration
         // The locks are probed only now, because probing could make a starting server fail to take them.
         if (!_host.IsInUse())
         {
-            return await RunsOnOtherDataAsync().ConfigureAwait(false)
-                ? throw new MigrationException(OtherDataInUse)
-                : $"{program} has exited";
+            await RejectOtherDataAsync().ConfigureAwait(false);
+            return $"{program} has exited";
         }
         // etcd cannot open EtcdNet's files, and EtcdNet imports etcd's, so the format identifies the program.
         return _host.ReadFormat() is var running && running == program
             ? null
             : throw new MigrationException($"{running} was started instead of {program}");
+    }
+
+    private async Task RejectOtherDataAsync()
+    {
+        if (await RunsOnOtherDataAsync().ConfigureAwait(false))
+            throw new MigrationException(OtherDataInUse);
     }
 
     /// <summary>

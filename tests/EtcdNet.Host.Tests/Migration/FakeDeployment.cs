@@ -48,6 +48,9 @@ internal sealed class FakeDeployment(string initial) : IMigrationHost, IMigratio
     /// <summary>Called after each change, with its entry in <see cref="Changes"/>.</summary>
     public Action<string>? Changed { get; set; }
 
+    /// <summary>Called after each observation of the cluster.</summary>
+    public Action? Observed { get; set; }
+
     public ulong ClusterId { get; set; } = 7;
 
     public string ClusterVersion { get; set; } = "3.5.0";
@@ -149,6 +152,7 @@ internal sealed class FakeDeployment(string initial) : IMigrationHost, IMigratio
             [Report(LocalId, Running), Report(2, "etcd"), Report(3, IsPeerDown ? null : "etcd")];
         if (IsLearner)
             members.Add(Report(4, "etcd"));
+        Observed?.Invoke();
         return new ClusterReport(default, ClusterId, members);
     }));
 

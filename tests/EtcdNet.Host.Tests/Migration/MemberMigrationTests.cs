@@ -170,6 +170,34 @@ public sealed class MemberMigrationTests
     }
 
     [Theory]
+    [InlineData("back up")]
+    [InlineData("move leader")]
+    public async Task A_member_that_moves_to_other_data_before_the_stop_is_not_stopped(string step)
+    {
+        var host = new FakeDeployment(Etcd);
+        host.Changed = change => host.UsesOtherData |= change == step;
+        Assert.Contains("Not rolled back", await host.RunAsync(Ours), StringComparison.Ordinal);
+        Assert.Equal(step, host.Changes[^1]);
+
+        (host.Running, host.UsesOtherData) = (null, false);
+        Assert.Contains("seen running on a directory other", await host.RunAsync(Ours), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task A_member_that_briefly_runs_on_other_data_during_the_stop_is_not_started()
+    {
+        var host = new FakeDeployment(Etcd) { IgnoresStop = true };
+        host.Changed = change => host.UsesOtherData |= change == "stop etcd";
+        host.Observed = () =>
+        {
+            if (host.UsesOtherData)
+                (host.Running, host.UsesOtherData) = (null, false);
+        };
+        Assert.Contains("Not rolled back", await host.RunAsync(Ours), StringComparison.Ordinal);
+        Assert.Equal("stop etcd", host.Changes[^1]);
+    }
+
+    [Theory]
     [InlineData(Ours)]
     [InlineData(Etcd)]
     public async Task Outdated_data_is_still_rejected_after_the_member_was_stopped(string next)
