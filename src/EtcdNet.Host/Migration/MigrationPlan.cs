@@ -148,7 +148,8 @@ internal sealed class MigrationPlan
     private void CheckMembership()
     {
         int voters = _report.Members.Count(static member => !member.Member.IsLearner);
-        if (voters < VotersMin && _report.MemberListError is null)
+        bool stopsVoter = Order.Any(static member => !member.Member.IsLearner);
+        if (stopsVoter && voters < VotersMin && _report.MemberListError is null)
         {
             Block("quorum", $"a cluster with {Wording.Count(voters, "voter")} loses its quorum when one stops; "
                 + "add members, or migrate manually with downtime");

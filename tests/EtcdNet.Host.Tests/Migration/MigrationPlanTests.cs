@@ -95,6 +95,14 @@ public sealed class MigrationPlanTests
             "--endpoints http://127.0.0.1:4,http://127.0.0.1:1", table.ToString(), StringComparison.Ordinal);
     }
 
+    [Fact]
+    public void A_remaining_learner_does_not_need_three_voters()
+    {
+        ClusterReport report = Report("net3.5.0 3.5.30");
+        report.Members[1].Member.IsLearner = true;
+        Assert.Empty(new MigrationPlan(report, new MigrationGoal("etcdnet"), hasV2Data: false).Blockers);
+    }
+
     private static ClusterReport Report(string members) =>
         new(default, 7, [.. members.Split(' ').Select(static (text, i) => Describe((ulong)i + 1, text))]);
 
