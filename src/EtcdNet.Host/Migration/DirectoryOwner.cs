@@ -22,7 +22,7 @@ internal sealed partial class DirectoryOwner
     private readonly uint _user;
     private readonly uint _group;
 
-    /// <exception cref="MigrationException">The owner cannot be determined.</exception>
+    /// <exception cref="MigrationException">The owner is unknown, or does not own the member.</exception>
     public unsafe DirectoryOwner(string directory)
     {
         if (!Environment.IsPrivilegedProcess)
@@ -37,8 +37,19 @@ internal sealed partial class DirectoryOwner
         foreach (string name in s_serverDirectories)
         {
             string path = Path.Combine(directory, name);
-            if (_user == 0 && GetStatus(CurrentDirectory, path, DoNotFollowLink, WantsUserAndGroup, status) == 0)
+            if (GetStatus(CurrentDirectory, path, DoNotFollowLink, WantsUserAndGroup, status) != 0)
+                continue;
+            if (_user == 0)
+            {
                 (_user, _group) = (status[UserWord], status[GroupWord]);
+            }
+            else if (name == "member" && status[UserWord] != _user)
+            {
+                // The directory's owner could not read the member, and would create files that the server cannot use.
+                throw new MigrationException(
+                    $"{path} belongs to user {status[UserWord]}, but {directory} belongs to user {_user}; "
+                    + "make the server's user the owner of both");
+            }
         }
     }
 
