@@ -106,32 +106,30 @@ public sealed class LiveMigrationTests(ITestOutputHelper output)
         AssertFailed(await member.MigrateAsync(Ours, "--backup-dir", member.At("none")), "none", "was not stopped");
 
         // The cluster is healthy while the stop command waits, so only the lock keeps a second host out.
-        await member.InjectAsync("before-stop", "touch held; while [ -e held ]; do sleep 0.05; done; exit 4");
-        string held = member.At("held");
-        Task<CommandResult> holding = member.MigrateAsync(Ours);
-        await Deadline.UntilAsync(() => Task.FromResult(File.Exists(held) || holding.IsCompleted), s_limit);
-        CommandResult competing = await cluster.Members[1].MigrateAsync(Ours, "--timeout", "300ms");
-        File.Delete(held);
-        AssertFailed(await holding, "exited with 4", "Rolled back");
-        AssertFailed(competing, "another host", "was not stopped");
+        CommandResult holding = await member.FailAfterAsync(Ours, "before-stop", 4, async () =>
+        {
+            CommandResult competing = await cluster.Members[1].MigrateAsync(Ours, "--timeout", "300ms");
+            AssertFailed(competing, "another host", "was not stopped");
+        });
+        AssertFailed(holding, "exited with 4", "Rolled back");
         await FinishAsync(cluster, 0, Ours);
 
         // The start command fails only after EtcdNet has acknowledged writes, which the rollback must keep.
         member = cluster.Members[1];
-        await member.KillAtAsync(Ours, "convert", barrier: "before-start");
-        await member.InjectAsync("after-start", "while [ -e pid ] && [ ! -e fail ]; do sleep 0.05; done; exit 5");
-        Task<CommandResult> failing = member.MigrateAsync(Ours);
-        await cluster.StatusAsync(1);
-        await cluster.LeadAsync(1);
-        await _progress.MoreWritesAsync(20);
-        await File.WriteAllTextAsync(member.At("fail"), "");
-        AssertFailed(await failing, "exited with 5", "Rolled back");
+        await member.KillAtAsync(Ours, "convert", "--start", "false", "--rollback-stop", "false");
+        CommandResult failing = await member.FailAfterAsync(Ours, "after-start", 5, async () =>
+        {
+            await cluster.LeadAsync(1);
+            await _progress.MoreWritesAsync(20);
+        });
+        AssertFailed(failing, "exited with 5", "Rolled back");
         await FinishAsync(cluster, 1, Ours);
 
         member = cluster.Members[2];
         await cluster.LeadAsync(2);
-        await member.KillAtAsync(Ours, "move-leader", barrier: "before-stop");
-        await member.InjectAsync("after-stop", "kill -KILL $caller");
+        await member.KillAtAsync(Ours, "move-leader", "--stop", "false");
+        // The script waits for etcd's lock, because the next stop command fails and is excused only if etcd is down.
+        await member.InjectAsync("after-stop", "flock data/member/snap/db true; kill -KILL $caller");
         Assert.Equal(137, (await member.MigrateAsync(Ours)).ExitCode);
         await FinishAsync(cluster, 2, Ours);
     }

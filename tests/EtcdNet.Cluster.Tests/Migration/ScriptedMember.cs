@@ -79,15 +79,37 @@ internal sealed class ScriptedMember : IAsyncDisposable
         return await command.FinishAsync(s_limit);
     }
 
-    /// <summary>
-    /// Kills <c>migrate run</c> when it prints a step. The script fails at the hook <paramref name="barrier"/>, so a
-    /// late signal cannot let the migration pass that point.
-    /// </summary>
-    public async Task KillAtAsync(string target, string step, string? barrier = null)
+    /// <summary>Runs <c>migrate run</c>. The script waits at a hook while an action runs, and then fails.</summary>
+    public async Task<CommandResult> FailAfterAsync(string target, string hook, int exitCode, Func<Task> action)
     {
-        if (barrier is not null)
-            await InjectAsync(barrier, "exit 1");
-        await using Command command = Start(target, []);
+        string waiting = At("waiting");
+        File.Delete(waiting);
+        await InjectAsync(hook, $"touch waiting; flock gate true; exit {exitCode}");
+        // FileShare.None takes the exclusive lock that flock waits for.
+        await using var gate = new FileStream(At("gate"), FileMode.Create, FileAccess.Write, FileShare.None);
+        Task<CommandResult> run = MigrateAsync(target);
+        try
+        {
+            await Deadline.UntilAsync(() => Task.FromResult(File.Exists(waiting) || run.IsCompleted), s_limit);
+            if (!run.IsCompleted)
+                await action();
+        }
+        finally
+        {
+            // The rollback must finish even if the action failed, or it would start a server after the cleanup.
+            await gate.DisposeAsync();
+            await run;
+        }
+        return await run;
+    }
+
+    /// <summary>
+    /// Kills <c>migrate run</c> when it prints a step. The signal may arrive late, and a command that has started
+    /// outlives it. <paramref name="flags"/> must therefore replace every command that could disturb the next run.
+    /// </summary>
+    public async Task KillAtAsync(string target, string step, params string[] flags)
+    {
+        await using Command command = Start(target, flags);
         string line;
         do
         {
@@ -96,8 +118,6 @@ internal sealed class ScriptedMember : IAsyncDisposable
         while (!line.StartsWith(step + ":", StringComparison.Ordinal));
         command.Kill();
         await command.FinishAsync(s_limit);
-        if (barrier is not null)
-            File.Delete(At(barrier));
     }
 
     /// <inheritdoc/>
