@@ -5,6 +5,7 @@ namespace EtcdNet.Conformance.Commands;
 /// <summary>Runs <c>etcdnet</c> commands and locates the etcd tools that they are compared with.</summary>
 internal static class EtcdNetCommand
 {
+    private const int AttemptsMax = 5;
     private static readonly TimeSpan s_limit = TimeSpan.FromSeconds(120);
 
     /// <summary>The path of etcdutl, etcd's offline tool.</summary>
@@ -19,6 +20,17 @@ internal static class EtcdNetCommand
         CommandResult result = await RunAsync(arguments);
         Assert.True(result.ExitCode == 0, $"etcdnet {string.Join(' ', arguments)} exited with {result.ExitCode}: {result.Error}{result.Output}");
         return result.Output;
+    }
+
+    /// <summary>Repeats a command that an election can fail until it succeeds, and returns its output.</summary>
+    public static async Task<string> RetryAsync(params string[] arguments)
+    {
+        for (int attempt = 1; attempt < AttemptsMax; attempt++)
+        {
+            if (await RunAsync(arguments) is { ExitCode: 0 } result)
+                return result.Output;
+        }
+        return await SucceedAsync(arguments);
     }
 
     /// <summary>Asserts that a command exits with code 1 and prints the reason without a stack trace.</summary>

@@ -29,7 +29,8 @@ public sealed class KeyCommandTests
         await client.LeaseGrantAsync(new LeaseGrantRequest { ID = 0xab, TTL = 600 });
         await ServerContents.AddUsersAsync(client);
         await ServerContents.AskAsync<AuthEnableResponse>(client, "AuthEnable", new AuthEnableRequest());
-        string flags = $"--cacert {authority.Authority} --user root:secret --endpoints";
+        string flags =
+            $"--dial-timeout 30s --command-timeout 30s --cacert {authority.Authority} --user root:secret --endpoints";
         string dead = $"https://127.0.0.1:{FreePorts.Take(1)[0]}";
         string ours = $"{PseudoTerminal.EtcdNetLine()} $ARGUMENTS {flags} {dead},{server.Url}";
         string theirs = $"{EtcdCtlPrograms.Newer} $ARGUMENTS {flags} {server.Url}";

@@ -27,7 +27,7 @@ public sealed class LocalClusterFailoverTests : IDisposable
         string killed = (await TypeAsync(cluster, "kill leader", "Killed"))["Killed ".Length..][..2];
         int[] others = [.. Enumerable.Range(1, 3).Where(number => $"m{number}" != killed)];
         await Deadline.UntilAsync(() => IsHealthyAsync(others[0]), s_limit);
-        await EtcdNetCommand.SucceedAsync("put", "greeting", "hello", "--endpoints", Endpoint(others[0]));
+        await EtcdNetCommand.RetryAsync("put", "greeting", "hello", "--endpoints", Endpoint(others[0]));
         Assert.Contains("stopped", await TypeAsync(cluster, "status", killed), StringComparison.Ordinal);
 
         await TypeAsync(cluster, $"stop {killed}", "is not running");
@@ -38,7 +38,7 @@ public sealed class LocalClusterFailoverTests : IDisposable
         await TypeAsync(cluster, $"restart {others[1]}", $"Started m{others[1]}");
         int rejoined = killed[1] - '0';
         await Deadline.UntilAsync(() => IsHealthyAsync(rejoined), s_limit);
-        string value = await EtcdNetCommand.SucceedAsync("get", "greeting", "--endpoints", Endpoint(rejoined));
+        string value = await EtcdNetCommand.RetryAsync("get", "greeting", "--endpoints", Endpoint(rejoined));
         Assert.Contains("hello", value, StringComparison.Ordinal);
 
         await cluster.Input.WriteLineAsync("quit");
@@ -69,7 +69,7 @@ public sealed class LocalClusterFailoverTests : IDisposable
             return;
         string job = $"{PseudoTerminal.EtcdNetLine(Arguments("--members=1"))} & echo job $!; read line; fg";
         await using Command shell = PseudoTerminal.Start($"exec bash -mc {PseudoTerminal.Quote(job)}");
-        List<string> screen = await PseudoTerminal.ReadUntilAsync(shell, Ready);
+        List<string> screen = await PseudoTerminal.ReadUntilAsync(shell, Ready, "job ");
         string announced = screen.First(static line => line.Contains("job ", StringComparison.Ordinal));
         int id = int.Parse(announced.Split(' ')[^1], CultureInfo.InvariantCulture);
         Assert.True(await IsHealthyAsync(1));

@@ -120,6 +120,9 @@ public sealed class LocationRestoreTests : IDisposable
         var time = DateTimeOffset.FromUnixTimeSeconds(DateTimeOffset.UtcNow.ToUnixTimeSeconds() + 1);
         await Deadline.UntilAsync(() => Task.FromResult(DateTimeOffset.UtcNow > time), s_limit);
         await PutAsync(members[1], "between");
+        // Stop the follower. A leader would hand over, and only the other member might archive the new term's entry.
+        if (await IsLeaderAsync(members[1]))
+            members.Reverse();
         long after = await PutAsync(members[1], "after");
         Assert.Equal(0, await members[1].TerminateAsync());
         await members[0].KillAsync();

@@ -54,10 +54,11 @@ public sealed class ProgressTests : IDisposable
     {
         await using ServerProcess member = ServerProcess.Create(ServerTarget.EtcdNet, place, directory);
         await using Command terminal = PseudoTerminal.Start($"exec {PseudoTerminal.EtcdNetLine(member.Arguments)}");
-        List<string> lines = await PseudoTerminal.ReadUntilAsync(terminal, "ready to serve client requests");
+        // A background thread writes the progress, so it can follow later log lines.
+        List<string> lines = await PseudoTerminal.ReadUntilAsync(terminal, "ready to serve client requests", "Next: ");
         await terminal.Input.WriteAsync('\u0003');
         Assert.Equal(0, (await terminal.FinishAsync(s_limit)).ExitCode);
-        AssertShows(string.Join('\n', lines), "Reading etcd's WAL", "Importing the keys", "Next: ");
+        AssertShows(string.Join('\n', lines), "Reading etcd's WAL", "Importing the keys");
         Assert.All(lines.Where(static line => line.Contains('{')), AssertIsJson);
     }
 

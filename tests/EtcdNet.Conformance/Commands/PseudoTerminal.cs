@@ -17,15 +17,17 @@ internal static class PseudoTerminal
     /// <summary>Quotes a word for the shell.</summary>
     public static string Quote(string word) => $"'{word.Replace("'", @"'\''", StringComparison.Ordinal)}'";
 
-    /// <summary>Returns the lines up to and including the first one that contains a text.</summary>
-    public static async Task<List<string>> ReadUntilAsync(Command command, string text)
+    /// <summary>Returns the lines that are read until all texts have appeared, in any order.</summary>
+    public static async Task<List<string>> ReadUntilAsync(Command command, params string[] texts)
     {
         var lines = new List<string>();
-        do
+        List<string> missing = [.. texts];
+        while (missing.Count > 0)
         {
-            lines.Add(await command.ReadLineAsync(TimeSpan.FromSeconds(60)));
+            string line = await command.ReadLineAsync(TimeSpan.FromSeconds(60));
+            lines.Add(line);
+            missing.RemoveAll(text => line.Contains(text, StringComparison.Ordinal));
         }
-        while (!lines[^1].Contains(text, StringComparison.Ordinal));
         return lines;
     }
 }

@@ -74,7 +74,8 @@ public sealed class UsageTests : IDisposable
     private static async Task CompactAsync(ServerProcess server, long revision)
     {
         using var client = new EtcdClient(server.ClientUrl);
-        _ = (await client.CompactAsync(new CompactionRequest { Revision = revision })).Answer;
+        // Otherwise etcd's snapshot could contain any part of the compaction.
+        _ = (await client.CompactAsync(new CompactionRequest { Revision = revision, Physical = true })).Answer;
     }
 
     private static ByteString Bytes(string text) => ByteString.CopyFromUtf8(text);

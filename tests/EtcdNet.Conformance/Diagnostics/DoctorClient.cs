@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using System.Text.RegularExpressions;
 using EtcdNet.Conformance.EtcdCtl;
 using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Testing.Processes;
@@ -10,6 +11,9 @@ namespace EtcdNet.Conformance.Diagnostics;
 internal sealed class DoctorClient(params string[] flags)
 {
     public static readonly TimeSpan Limit = TimeSpan.FromSeconds(40);
+
+    // Each attempt starts a process, so this class polls less often than Deadline.
+    private static readonly TimeSpan s_interval = TimeSpan.FromMilliseconds(300);
 
     private static readonly Lazy<ServerTarget> s_etcdNet = new(static () => ServerTarget.EtcdNet);
     private static readonly Lazy<ServerTarget> s_etcd = new(static () => ServerTarget.Oracle);
@@ -64,8 +68,7 @@ internal sealed class DoctorClient(params string[] flags)
     public async Task<OverviewResponse> UntilAsync(Func<OverviewResponse, bool> condition)
     {
         var watch = Stopwatch.StartNew();
-        // Each attempt starts a process, so this polls less often than Deadline.
-        using var timer = new PeriodicTimer(TimeSpan.FromMilliseconds(300));
+        using var timer = new PeriodicTimer(s_interval);
         while (true)
         {
             OverviewResponse overview = await ExamineAsync();
@@ -89,12 +92,19 @@ internal sealed class DoctorClient(params string[] flags)
         overview.Members.Any(static member => member.Role == "leader")
         && overview.Findings.All(static finding => finding.Severity != "error"));
 
-    /// <summary>Returns the line of a member in the status table.</summary>
-    public async Task<string> StatusRowAsync(string name)
+    /// <summary>Runs a command until it succeeds and a line of its output matches a pattern.</summary>
+    public async Task<CommandResult> UntilLineAsync(string command, string pattern)
     {
-        CommandResult result = await RunAsync("status");
-        Assert.True(result.ExitCode == 0, result.Error + result.Output);
-        return Assert.Single(result.Lines, line => line.StartsWith(name + " ", StringComparison.Ordinal));
+        var watch = Stopwatch.StartNew();
+        using var timer = new PeriodicTimer(s_interval);
+        while (true)
+        {
+            CommandResult result = await RunAsync(command);
+            if (result.ExitCode == 0 && Array.Exists(result.Lines, line => Regex.IsMatch(line, pattern)))
+                return result;
+            Assert.True(watch.Elapsed < Limit, $"Expected exit code 0 and a line that matches {pattern}: {result}");
+            await timer.WaitForNextTickAsync();
+        }
     }
 }
 

@@ -25,25 +25,28 @@ public sealed class DoctorClusterTests
     public async Task A_healthy_cluster_has_no_errors_and_repeated_leader_changes_are_reported(string product)
     {
         ServerTarget target = DoctorClient.Target(product);
-        await using ServerGroup group = await ServerGroup.StartAsync(target, 3);
+        // On a busy disk, fsyncs would cause elections.
+        await using ServerGroup group = await ServerGroup.StartAsync(target, 3, "--unsafe-no-fsync");
         var doctor = DoctorClient.Of(group[0]);
         OverviewResponse healthy = await doctor.UntilHealthyAsync();
-        Assert.Equal(s_checks, healthy.Findings.Select(static finding => finding.Check).Order(StringComparer.Ordinal));
+        // A check can warn about several members.
+        Assert.Equal(
+            s_checks,
+            healthy.Findings.Select(static finding => finding.Check).Distinct().Order(StringComparer.Ordinal));
         string[] passing =
         [
-            "quorum", "fault-tolerance", "alarms", "clock-offset", "leader-changes", "quota", "compaction",
+            "leader-changes", "quorum", "fault-tolerance", "alarms", "clock-offset", "quota", "compaction",
             "slow-watchers", "version-skew", "hash",
         ];
-        foreach (string check in passing)
-            await doctor.UntilAsync(check, "ok");
-        CommandResult text = await doctor.RunAsync("doctor");
-        Assert.Equal((0, ""), (text.ExitCode, text.Error));
+        await doctor.UntilAsync(overview => Array.TrueForAll(passing, check => overview.Of(check).Severity == "ok"));
+        CommandResult text = await doctor.UntilLineAsync("doctor", "^0 errors, ");
+        Assert.Equal("", text.Error);
         Assert.StartsWith("0 errors, ", text.Lines[^1], StringComparison.Ordinal);
         string version = target.IsEtcdNet ? @"EtcdNet \S+" : $"etcd {target.Version}";
         foreach (MemberSummary member in healthy.Members)
         {
-            Assert.Matches($@"^m\d +{member.Id:x} +(leader|follower) +{version} +\d+ +.*B / .*B \(0%\) +- +-$",
-                await doctor.StatusRowAsync(member.Name));
+            await doctor.UntilLineAsync("status",
+                $@"^{member.Name} +{member.Id:x} +(leader|follower) +{version} +\d+ +.*B / .*B \(0%\) +- +-$");
         }
 
         for (int move = 0; move < 3; move++)
@@ -63,20 +66,20 @@ public sealed class DoctorClusterTests
         var impatient = DoctorClient.Of(group[0], "--command-timeout=1s");
         await doctor.UntilHealthyAsync();
 
-        // A suspended process accepts connections but never responds.
+        // A suspended process accepts connections but never responds. If m0 is late too, the list is missing.
         await group[2].FreezeAsync();
         await impatient.UntilAsync(static overview =>
-            overview.Members[2] is { Role: "unreachable", Error: "no response within 1s" });
+            overview.Members is [_, _, { Role: "unreachable", Error: "no response within 1s" }]);
         await group[2].KillAsync();
         DoctorFinding down =
             await doctor.UntilAsync("fault-tolerance", "error", "m2 is unreachable: Connection refused");
         Assert.Equal($"systemctl start {product}", down.Command);
         await doctor.UntilAsync("quorum", "ok", "2 of 3 voting members responded");
-        Assert.Matches(@"^m2 +\w+ +unreachable( +-){5}$", await doctor.StatusRowAsync("m2"));
+        await doctor.UntilLineAsync("status", @"^m2 +\w+ +unreachable( +-){5}$");
 
         await group[1].KillAsync();
         await impatient.UntilAsync("quorum", "error", "1 of 3 voting members responded");
-        Assert.Contains("unreachable", await doctor.StatusRowAsync("m1"), StringComparison.Ordinal);
+        await doctor.UntilLineAsync("status", @"^m1 +\w+ +unreachable ");
 
         await Task.WhenAll(group[1].StartAsync(), group[2].StartAsync());
         await doctor.UntilAsync("fault-tolerance", "ok");
@@ -105,9 +108,7 @@ public sealed class DoctorClusterTests
 
         DoctorFinding finding = await doctor.UntilAsync("learners", "info", "has caught up but was not promoted");
         // The leader rejects the promotion until the learner has acknowledged its entries.
-        await Deadline.UntilAsync(
-            async () => (await DoctorClient.TryFixAsync(finding)).ExitCode == 0, DoctorClient.Limit);
-        await doctor.UntilAsync("learners", "ok", "No member is a learner");
+        await FixUntilAsync(doctor, finding, "learners", "ok", "No member is a learner");
     }
 
     [Fact]
@@ -116,7 +117,7 @@ public sealed class DoctorClusterTests
         await using ServerGroup group = await ServerGroup.StartAsync(Places().Select(static (place, index) =>
             ServerProcess.Create(DoctorClient.Target(index == 2 ? "etcd" : "etcdnet"), place)));
         var doctor = DoctorClient.Of(group[0]);
-        await EtcdNetCommand.SucceedAsync("put", "key", "value", "--endpoints", group[0].Endpoint);
+        await EtcdNetCommand.RetryAsync("put", "key", "value", "--endpoints", group[0].Endpoint);
 
         await doctor.UntilAsync("version-skew", "warning", $"etcd {group[2].Target.Version} on m2");
         await doctor.UntilAsync("hash", "ok", "3 members agree");
@@ -136,12 +137,8 @@ public sealed class DoctorClusterTests
         Assert.Equal(("error", "ok"), (finding.Severity, diverged.Of("alarms").Severity));
 
         // A removal is rejected until the members have been connected for five seconds.
-        using var timer = new PeriodicTimer(TimeSpan.FromSeconds(1));
-        await Deadline.UntilAsync(
-            async () => await timer.WaitForNextTickAsync() && (await DoctorClient.TryFixAsync(finding)).ExitCode == 0,
-            DoctorClient.Limit);
+        await FixUntilAsync(doctor, finding, "fault-tolerance", "warning", "With 2 voting members");
         await doctor.UntilAsync("hash", "ok", "2 members agree");
-        await doctor.UntilAsync("fault-tolerance", "warning", "With 2 voting members");
     }
 
     [Theory]
@@ -155,7 +152,26 @@ public sealed class DoctorClusterTests
 
         await doctor.UntilAsync("alarms", "error", "The CORRUPT alarm is active");
         await doctor.UntilAsync("hash", "error");
-        Assert.Contains("CORRUPT", (await doctor.RunAsync("status")).Output, StringComparison.Ordinal);
+        await doctor.UntilLineAsync("status", "CORRUPT");
+    }
+
+    /// <summary>
+    /// Repeats a suggested membership change until a check shows its effect. The exit code is not enough: a change
+    /// that timed out may still be applied, and then every further attempt fails.
+    /// </summary>
+    private static async Task FixUntilAsync(
+        DoctorClient doctor, DoctorFinding finding, string check, string severity, string measured)
+    {
+        using var timer = new PeriodicTimer(TimeSpan.FromSeconds(1));
+        await Deadline.UntilAsync(
+            async () =>
+            {
+                await timer.WaitForNextTickAsync();
+                return (await DoctorClient.TryFixAsync(finding)).ExitCode == 0
+                    || (await doctor.ExamineAsync()).Of(check).Measured.Contains(measured, StringComparison.Ordinal);
+            },
+            DoctorClient.Limit);
+        await doctor.UntilAsync(check, severity, measured);
     }
 
     private static ServerPlace[] Places()

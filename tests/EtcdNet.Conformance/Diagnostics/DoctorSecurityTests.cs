@@ -14,8 +14,9 @@ public sealed class DoctorSecurityTests
     [MemberData(nameof(DoctorClient.Products), MemberType = typeof(DoctorClient))]
     public async Task The_suggested_command_closes_open_access_and_each_user_gets_no_false_errors(string product)
     {
+        // The writes below cannot be repeated, so a busy disk must not cause timeouts or elections.
         await using ServerGroup group =
-            await ServerGroup.StartAsync(DoctorClient.Target(product), 3, "--bcrypt-cost=4");
+            await ServerGroup.StartAsync(DoctorClient.Target(product), 3, "--bcrypt-cost=4", "--unsafe-no-fsync");
         var anonymous = DoctorClient.Of(group[0]);
         DoctorFinding open = await anonymous.UntilAsync("open-access", "warning", "is needed on m0, m1, m2");
         CommandResult added = await Command.RunAsync(
@@ -28,7 +29,7 @@ public sealed class DoctorSecurityTests
         await root.UntilAsync("open-access", "ok", "Authentication is enabled");
         await root.UntilAsync("hash", "ok", "3 members agree");
         await root.UntilHealthyAsync();
-        Assert.Matches("leader|follower", await root.StatusRowAsync("m2"));
+        await root.UntilLineAsync("status", @"^m2 +\w+ +(leader|follower) ");
 
         var app = DoctorClient.Of(group[0], "--user=app:secret");
         await app.UntilAsync("hash", "skipped", "root role");
@@ -64,7 +65,7 @@ public sealed class DoctorSecurityTests
 
         await doctor.UntilAsync("certificate-expiry", "ok", "90 days");
         await doctor.UntilAsync("open-access", "ok", "require client certificates");
-        Assert.Contains("leader", await doctor.StatusRowAsync("m0"), StringComparison.Ordinal);
+        await doctor.UntilLineAsync("status", @"^m0 +\w+ +leader ");
         await new DoctorClient(trusting).UntilAsync("quorum", "error", "set --cert and --key");
         await new DoctorClient("--endpoints", url).UntilAsync("quorum", "error", "Set --cacert");
 

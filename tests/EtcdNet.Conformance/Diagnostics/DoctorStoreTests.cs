@@ -37,7 +37,7 @@ public sealed class DoctorStoreTests
             DoctorClient.Limit);
         DoctorFinding alarm = await doctor.UntilAsync("alarms", "error", "The NOSPACE alarm is active for default");
         await doctor.UntilAsync("quota", "error");
-        Assert.Matches(@"/ 8 MiB \((9\d|1\d\d)%\) +NOSPACE", await doctor.StatusRowAsync(server.Name));
+        await doctor.UntilLineAsync("status", @"^default .* / 8 MiB \((9\d|1\d\d)%\) +NOSPACE");
 
         await DoctorClient.FixAsync(alarm);
         await doctor.UntilAsync("quota", "ok");

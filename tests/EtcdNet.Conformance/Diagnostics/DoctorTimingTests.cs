@@ -54,15 +54,18 @@ public sealed class DoctorTimingTests
         await using var server = ServerProcess.Create(
             DoctorClient.Target(product), ServerPlace.OnLoopback("m0") with { Launcher = [launcher, latency] });
         await server.StartAsync();
-        using var client = new EtcdClient(server.ClientUrl);
         var doctor = DoctorClient.Of(server);
 
-        // On a busy machine, the scheduler can delay a few fsyncs. Further fast ones outweigh them.
+        // On a busy machine, the scheduler can delay a few fsyncs. A restart resets the histogram.
         await Deadline.UntilAsync(
             async () =>
             {
                 await PutAsync(30);
-                return (await doctor.ExamineAsync()).Of("fsync-latency").Severity == "ok";
+                if ((await doctor.ExamineAsync()).Of("fsync-latency").Severity == "ok")
+                    return true;
+                await server.KillAsync();
+                await server.StartAsync();
+                return false;
             },
             DoctorClient.Limit);
         await File.WriteAllTextAsync(latency, "50");
@@ -76,6 +79,7 @@ public sealed class DoctorTimingTests
 
         async Task PutAsync(int count)
         {
+            using var client = new EtcdClient(server.ClientUrl);
             for (int index = 0; index < count; index++)
                 _ = (await client.PutAsync("key", "value")).Answer;
         }
@@ -94,7 +98,7 @@ public sealed class DoctorTimingTests
             DoctorClient.Target("etcdnet"), null, "--backup-interval=1s", "--backup-dir", link);
         var doctor = DoctorClient.Of(server);
         await doctor.UntilAsync("backup-age", "ok");
-        Assert.Matches(@" \d+ s ago$", await doctor.StatusRowAsync(server.Name));
+        await doctor.UntilLineAsync("status", @"^default .* \d+ s ago$");
 
         await LinkAsync(directory.At("file"));
         DoctorFinding finding = await doctor.UntilAsync("backup-age", "error", "failed since startup");

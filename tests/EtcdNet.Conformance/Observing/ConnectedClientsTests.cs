@@ -38,9 +38,10 @@ public sealed class ConnectedClientsTests
             Assert.Equal(GrpcStatus.InvalidArgument, denied.Status);
             await PutThroughGatewayAsync(gateway, server.ClientUrl, token);
 
-            // A call is recorded just after its response is sent.
+            // A call or stream message can be recorded just after its response is sent.
             ClientsResponse seen = await UntilAsync(admin, token, static response =>
-                response.SlowRequests.Any(static slow => slow.Method == "/etcdserverpb.KV/Put"));
+                response.SlowRequests.Any(static slow => slow.Method == "/etcdserverpb.KV/Put")
+                && response.Clients.Any(static client => client is { UserAgent: "watcher", Requests: >= 2 }));
             ClientSummary watching = Assert.Single(seen.Clients, static client => client.UserAgent == "watcher");
             Assert.Equal(("root", 2L, 2L), (watching.User, watching.Requests, watching.WatchCount));
             Assert.Equal("a b", string.Join(' ', watching.Watches.Select(static range => range.Key.ToStringUtf8())));

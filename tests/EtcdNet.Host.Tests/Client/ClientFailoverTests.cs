@@ -33,7 +33,7 @@ public sealed class ClientFailoverTests
             End(context, "14", "etcdserver: request timed out");
             return Task.CompletedTask;
         });
-        (int code, _, string error) = await RunAsync([.. arguments, "--endpoints", string.Join(',', members.Urls)]);
+        (int code, _, string error) = await RunAsync([.. arguments, .. FlagsOf(members)]);
         Assert.Equal((1, expected), (code, calls));
         Assert.Equal(expected == 1, error.Contains("The write may have been applied", StringComparison.Ordinal));
     }
@@ -65,8 +65,7 @@ public sealed class ClientFailoverTests
                 await SendAsync(context, response);
             End(context, "14", "etcdserver: no leader");
         });
-        (int code, string output, string error) =
-            await RunAsync("watch", "k", "--endpoints", string.Join(',', members.Urls));
+        (int code, string output, string error) = await RunAsync(["watch", "k", .. FlagsOf(members)]);
         Assert.Equal("0 11 13 13 21", string.Join(' ', revisions));
         Assert.NotEqual(ports[0], ports[1]);
         Assert.Equal((1, "PUT\nk\n\n"), (code, output));
@@ -81,7 +80,7 @@ public sealed class ClientFailoverTests
             context.Response.ContentType = "text/html";
             return context.Response.WriteAsync("<p>hello");
         });
-        (_, _, string error) = await RunAsync("get", "k", "--endpoints", server.Urls.First());
+        (_, _, string error) = await RunAsync(["get", "k", .. FlagsOf(server)]);
         Assert.Contains("does not speak gRPC", error, StringComparison.Ordinal);
     }
 
@@ -157,6 +156,10 @@ public sealed class ClientFailoverTests
         await mock.StartAsync();
         return mock;
     }
+
+    /// <summary>Returns the flags to reach a mock. With the default timeouts, a slow port would be skipped.</summary>
+    private static string[] FlagsOf(WebApplication mock) =>
+        ["--endpoints", string.Join(',', mock.Urls), "--dial-timeout=1m", "--command-timeout=1m"];
 
     private static async Task SendAsync(HttpContext context, IMessage message)
     {
