@@ -246,21 +246,21 @@ public sealed class KvService
     /// </summary>
     private async ValueTask CheckBeforeProposingAsync(TxnRequest request, CallContext call)
     {
-        if (IsNestedPutWithoutSpace(request))
+        // Wait for a quorum, because this member may not have applied a recent write, compaction or disarm yet.
+        bool namesRevision = RequestChecks.HasExplicitRevision(request);
+        if (namesRevision || IsNestedPutWithoutSpace(request))
         {
-            // Wait for a quorum, because this member may not have applied a recent disarm yet.
             await _reads.WaitAsync(call.Cancellation).ConfigureAwait(false);
             if (IsNestedPutWithoutSpace(request))
                 throw EtcdError.NoSpace.ToException();
         }
         // If an alarm blocks this transaction, skip the revision check, because the alarm's error takes priority. Every
         // member rejects the transaction with that error when it applies it.
-        bool isRefused = _alarms.HasCorrupt || (_alarms.HasNoSpace && RequestChecks.HasPut(request));
-        bool namesRevision = !isRefused && RequestChecks.HasExplicitRevision(request), isLarge = _txns.NeedsResponseSizeCheck(request, _proposer.RequestBytesMax);
+        if (_alarms.HasCorrupt || (_alarms.HasNoSpace && RequestChecks.HasPut(request)))
+            namesRevision = false;
+        bool isLarge = _txns.NeedsResponseSizeCheck(request, _proposer.RequestBytesMax);
         if (!namesRevision && !isLarge)
             return;
-        if (namesRevision)
-            await _reads.WaitAsync(call.Cancellation).ConfigureAwait(false);
         // The errors of the revision and size checks reveal stored data, so only authorized callers may see them.
         if (_guard.IsOn && !await IsAdmittedAsync(request, call).ConfigureAwait(false))
             return;

@@ -1,4 +1,5 @@
 using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Raft;
 using EtcdNet.Server.Calls;
 using EtcdNet.Server.Tests.Cluster;
 using EtcdNet.StateMachine.Errors;
@@ -39,5 +40,47 @@ public sealed class NoSpaceAlarmTests
         alarm.Action = AlarmRequest.Types.AlarmAction.Deactivate;
         await member.Services.Maintenance.AlarmAsync(alarm, call);
         Assert.Equal(2, (await member.Services.Kv.TxnAsync(nested, call)).Header.Revision);
+    }
+
+    [Fact]
+    public async Task A_member_that_has_not_applied_the_disarm_does_not_propose_a_read_of_a_future_revision()
+    {
+        await using var world = new ClusterWorld(3);
+        await world.StartAllAsync();
+        RunningMember leader = await world.LeaderAsync();
+        RunningMember follower = world.Running.First(member => member != leader);
+        ulong id = ClusterWorld.IdOf(world.NumberOf(follower));
+        var alarm = new AlarmRequest
+        {
+            Action = AlarmRequest.Types.AlarmAction.Activate, MemberID = id, Alarm = AlarmType.Nospace,
+        };
+        await ClusterWorld.RetryAsync(async () => await follower.Services.Maintenance.AlarmAsync(alarm, new()));
+
+        // The follower receives no entries until it has started to handle the transaction.
+        ByteString key = ByteString.CopyFromUtf8("the key of the transaction");
+        var released = new TaskCompletionSource();
+        var proposed = new TaskCompletionSource();
+        world.Network.Drops = message =>
+        {
+            if (message.Entries.Any(entry => entry.Data.Span.IndexOf(key.Span) >= 0))
+                proposed.TrySetResult();
+            return message.To == id && message.Type == MessageType.App && !released.Task.IsCompleted;
+        };
+        alarm.Action = AlarmRequest.Types.AlarmAction.Deactivate;
+        await ClusterWorld.RetryAsync(async () => await leader.Services.Maintenance.AlarmAsync(alarm, new()));
+        var txn = new TxnRequest
+        {
+            Success =
+            {
+                new RequestOp { RequestPut = new PutRequest { Key = key } },
+                new RequestOp { RequestRange = new RangeRequest { Key = key, Revision = 100 } },
+            },
+        };
+        Task running = ClusterWorld.RetryAsync(async () => await follower.Services.Kv.TxnAsync(txn, new()));
+        released.SetResult();
+
+        EtcdException error = await Assert.ThrowsAsync<EtcdException>(() => running);
+        Assert.Equal(EtcdError.FutureRev.Message, error.Message);
+        Assert.False(proposed.Task.IsCompleted, "the transaction was proposed");
     }
 }
