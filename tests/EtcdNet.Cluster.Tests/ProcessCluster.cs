@@ -113,7 +113,9 @@ internal sealed class ProcessCluster : IAsyncDisposable
     /// <summary>Transfers leadership to a member.</summary>
     public async Task LeadAsync(ClusterMember target)
     {
-        string id = (await target.StatusAsync())!.Header.MemberId.ToString("x", CultureInfo.InvariantCulture);
+        StatusResponse? status = null;
+        await Deadline.UntilAsync(async () => (status = await target.StatusAsync()) is not null, _healthLimit);
+        string id = status!.Header.MemberId.ToString("x", CultureInfo.InvariantCulture);
         await Deadline.UntilAsync(
             async () =>
             {

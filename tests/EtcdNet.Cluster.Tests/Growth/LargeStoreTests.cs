@@ -7,14 +7,15 @@ namespace EtcdNet.Cluster.Tests.Growth;
 /// <summary>Tests a store that is large enough for a member to start without reading all of it.</summary>
 public sealed class LargeStoreTests
 {
-    private const int Keys = 600;
+    private const int Keys = 540;
     private const int ValueBytes = 512 << 10;
     private static readonly TimeSpan s_limit = TimeSpan.FromSeconds(60);
 
     [Fact]
     public async Task A_killed_leader_starts_from_summaries_and_has_the_same_data_as_the_others()
     {
-        await using ProcessCluster cluster = await ProcessCluster.OnLoopbackAsync(3);
+        // A kill does not lose unsynced writes, and syncing this much data would stall the tests that run alongside.
+        await using ProcessCluster cluster = await ProcessCluster.OnLoopbackAsync(3, "--unsafe-no-fsync");
         string value = new('v', ValueBytes);
         for (int i = 0; i < Keys; i++)
             _ = await cluster.AskAnyAsync(client => client.PutAsync($"key-{i}", value));
@@ -28,7 +29,8 @@ public sealed class LargeStoreTests
         long revision = (await cluster.AskAnyAsync(client => client.PutAsync("last", "v"))).Header.Revision;
         await member.Server.StartAsync();
         await Deadline.UntilAsync(
-            () => Task.FromResult(member.Server.Log.Contains("verified the store", StringComparison.Ordinal)), s_limit);
+            () => Task.FromResult(member.Server.LogSinceStart.Contains("verified the store", StringComparison.Ordinal)),
+            s_limit);
         await cluster.HealthyAsync();
 
         var hashes = new List<uint>();

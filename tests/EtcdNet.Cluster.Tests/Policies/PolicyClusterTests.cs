@@ -21,7 +21,9 @@ public sealed class PolicyClusterTests
         using var directory = new TempDirectory();
         string path = directory.At("policy.yml");
         await File.WriteAllTextAsync(path, Quota + "anonymous: {watches: 1, leases: 1}\n");
-        await using ProcessCluster cluster = await ProcessCluster.OnLoopbackAsync(3, "--etcdnet-policy-file", path);
+        // The writes cannot be retried, so the long timeout prevents unplanned elections on a busy machine.
+        await using ProcessCluster cluster =
+            await ProcessCluster.OnLoopbackAsync(3, "--etcdnet-policy-file", path, "--election-timeout=5000");
         ClusterMember first = await cluster.LeaderAsync();
         ClusterMember second = cluster.Members.First(member => member != first);
         using var client = new EtcdClient(first.Server.ClientUrl);
