@@ -251,13 +251,13 @@ public sealed class KvService
         if (namesRevision || IsNestedPutWithoutSpace(request))
         {
             await _reads.WaitAsync(call.Cancellation).ConfigureAwait(false);
-            if (IsNestedPutWithoutSpace(request))
+            // An alarm's error takes priority over a revision error. The applier would return it too, but the alarm
+            // could be disarmed before the unchecked transaction is applied.
+            if (_alarms.HasCorrupt)
+                throw EtcdError.Corrupt.ToException();
+            if (_alarms.HasNoSpace && RequestChecks.HasPut(request))
                 throw EtcdError.NoSpace.ToException();
         }
-        // If an alarm blocks this transaction, skip the revision check, because the alarm's error takes priority. Every
-        // member rejects the transaction with that error when it applies it.
-        if (_alarms.HasCorrupt || (_alarms.HasNoSpace && RequestChecks.HasPut(request)))
-            namesRevision = false;
         bool isLarge = _txns.NeedsResponseSizeCheck(request, _proposer.RequestBytesMax);
         if (!namesRevision && !isLarge)
             return;

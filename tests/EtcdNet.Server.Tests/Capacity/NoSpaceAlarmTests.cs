@@ -9,15 +9,20 @@ namespace EtcdNet.Server.Tests.Capacity;
 
 public sealed class NoSpaceAlarmTests
 {
-    [Fact]
-    public async Task A_nested_put_does_not_reach_the_log_until_the_alarm_is_disarmed()
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task A_put_that_etcd_could_apply_differently_does_not_reach_the_log_during_the_alarm(bool isNested)
     {
         await using var world = new ClusterWorld(1);
         await world.StartAllAsync();
         RunningMember member = await world.LeaderAsync();
         var call = new CallContext();
         var put = new RequestOp { RequestPut = new PutRequest { Key = ByteString.CopyFromUtf8("k") } };
-        var nested = new TxnRequest { Success = { new RequestOp { RequestTxn = new() { Success = { put } } } } };
+        var read = new RequestOp { RequestRange = new RangeRequest { Key = put.RequestPut.Key, Revision = 1 } };
+        TxnRequest txn = isNested
+            ? new() { Success = { new RequestOp { RequestTxn = new() { Success = { put } } } } }
+            : new() { Success = { put, read } };
         var alarm = new AlarmRequest
         {
             Action = AlarmRequest.Types.AlarmAction.Activate,
@@ -32,14 +37,14 @@ public sealed class NoSpaceAlarmTests
         for (int i = 0; i < Requests; i++)
         {
             EtcdException error = await Assert.ThrowsAsync<EtcdException>(
-                async () => await member.Services.Kv.TxnAsync(nested, call));
+                async () => await member.Services.Kv.TxnAsync(txn, call));
             Assert.Equal(EtcdError.NoSpace.Message, error.Message);
         }
 
         Assert.InRange(member.Status.Current.CommitIndex, before, before + (Requests / 2));
         alarm.Action = AlarmRequest.Types.AlarmAction.Deactivate;
         await member.Services.Maintenance.AlarmAsync(alarm, call);
-        Assert.Equal(2, (await member.Services.Kv.TxnAsync(nested, call)).Header.Revision);
+        Assert.Equal(2, (await member.Services.Kv.TxnAsync(txn, call)).Header.Revision);
     }
 
     [Fact]
