@@ -117,14 +117,17 @@ public sealed record BackupHistory(ulong Cluster, int Number, IReadOnlyList<Rest
         // Every file of a chain ends at or after the member's index when the chain started, even if retention has
         // removed the backup that started it. The end of a chain is weaker evidence: a backlog is archived with the
         // current time and sequence number, so the chain may end before the backup. A low end therefore counts only if
-        // the revisions disagree too, which happens when two clusters with the same ID run concurrently.
+        // archiving continued from this backup into a later one, or if the revisions disagree too, which happens when
+        // two clusters with the same ID run concurrently.
         bool mayHavePassedBackup = first is not null && source.Log[^1].After > source.Backup.Sequence;
+        bool hasPassedBackup =
+            source.Log.Any(file => file.After >= source.Backup.Sequence && file.After < source.Log[^1].After);
         return history.Exists(other =>
             (other.CapturedBy + s_lagMax <= source.Backup.Time && other.Backup.Revision > source.Backup.Revision)
             || (first is not null && WasAhead(other, first.Last, first.Chain.Time))
             || (mayHavePassedBackup && WasAhead(other, source.LastIndex, source.Backup.Time)
-                && all.Any(later => later.Chain == other.Chain
-                    && (Trails(later.Backup, source.Backup) || Trails(later.Backup, source.Log[0].Chain)))));
+                && (hasPassedBackup || all.Any(later => later.Chain == other.Chain
+                    && (Trails(later.Backup, source.Backup) || Trails(later.Backup, source.Log[0].Chain))))));
     }
 
     /// <summary>Returns whether a backup has a lower revision than one that was captured well before it.</summary>
