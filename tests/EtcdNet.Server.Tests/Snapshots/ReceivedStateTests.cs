@@ -41,16 +41,18 @@ public sealed class ReceivedStateTests
         SimDisk disk = await NewMemberAsync();
         using MemberStorage storage =
             MemberStorage.Open(MemberYard.Options, disk, TimeProvider.System, Logger.None, null);
+        using MemberStorage sender =
+            MemberStorage.Open(MemberYard.Options, await NewMemberAsync(), TimeProvider.System, Logger.None, null);
         // The new store is read back during the transfer once 16 MiB of it are written.
         ByteString value = ByteString.CopyFrom(new byte[1_000_000]);
         var put = new PutRequest { Key = ByteString.CopyFromUtf8("k"), Value = value };
         for (int i = 0; i < 28; i++)
         {
-            storage.Machine.Apply(
-                storage.Machine.ConsistentIndex + 1, storage.Machine.ConsistentTerm,
+            sender.Machine.Apply(
+                sender.Machine.ConsistentIndex + 1, sender.Machine.ConsistentTerm,
                 new InternalRaftRequest { Put = put });
         }
-        using IOutgoingSnapshot sent = storage.Capture(storage.Configuration)!;
+        using IOutgoingSnapshot sent = sender.Capture(sender.Configuration)!;
         using var stream = new MemoryStream(30_000_000);
         sent.WriteTo(stream);
         var message = new Snapshot(sent.Metadata, default);
