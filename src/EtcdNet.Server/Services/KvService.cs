@@ -253,10 +253,17 @@ public sealed class KvService
             await _reads.WaitAsync(call.Cancellation).ConfigureAwait(false);
             // An alarm's error takes priority over a revision error. The applier would return it too, but the alarm
             // could be disarmed before the unchecked transaction is applied.
-            if (_alarms.HasCorrupt)
-                throw EtcdError.Corrupt.ToException();
-            if (_alarms.HasNoSpace && RequestChecks.HasPut(request))
-                throw EtcdError.NoSpace.ToException();
+            EtcdError? blocked = _alarms.HasCorrupt ? EtcdError.Corrupt
+                : _alarms.HasNoSpace && RequestChecks.HasPut(request) ? EtcdError.NoSpace
+                : null;
+            if (blocked is not null)
+            {
+                // The errors of proposing come first: an oversized request, and a missing or invalid token.
+                if (request.CalculateSize() > _proposer.RequestBytesMax)
+                    return;
+                await _guard.RequireUserAsync(call).ConfigureAwait(false);
+                throw blocked.ToException();
+            }
         }
         bool isLarge = _txns.NeedsResponseSizeCheck(request, _proposer.RequestBytesMax);
         if (!namesRevision && !isLarge)

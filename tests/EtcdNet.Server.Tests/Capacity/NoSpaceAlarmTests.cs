@@ -42,6 +42,11 @@ public sealed class NoSpaceAlarmTests
         }
 
         Assert.InRange(member.Status.Current.CommitIndex, before, before + (Requests / 2));
+        TxnRequest large = txn.Clone();
+        large.Compare.Add(new Compare { Key = ByteString.CopyFrom(new byte[2 << 20]) });
+        EtcdException tooLarge = await Assert.ThrowsAsync<EtcdException>(
+            async () => await member.Services.Kv.TxnAsync(large, call));
+        Assert.Equal(EtcdError.RequestTooLarge.Message, tooLarge.Message);
         alarm.Action = AlarmRequest.Types.AlarmAction.Deactivate;
         await member.Services.Maintenance.AlarmAsync(alarm, call);
         Assert.Equal(2, (await member.Services.Kv.TxnAsync(txn, call)).Header.Revision);
