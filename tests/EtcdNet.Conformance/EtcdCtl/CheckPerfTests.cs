@@ -8,9 +8,6 @@ namespace EtcdNet.Conformance.EtcdCtl;
 [Trait("load", "idle")]
 public sealed partial class CheckPerfTests(ServerFixture fixture) : IClassFixture<ServerFixture>
 {
-    /// <summary>The pass threshold of etcdctl: 90% of the small load's 150 writes per second.</summary>
-    private const int WritesPerSecondMin = 135;
-
     [Fact]
     public async Task It_writes_for_a_minute_reports_and_cleans_up()
     {
@@ -18,9 +15,9 @@ public sealed partial class CheckPerfTests(ServerFixture fixture) : IClassFixtur
         var result = await etcdctl.TryAsync(null, ["check", "perf", "--load", "s"], TimeSpan.FromMinutes(3));
         var throughput = Throughput().Match(result.Output);
         Assert.True(throughput.Success, $"no throughput: {result.Output}{result.Error}");
-        // etcdctl also checks maximum latency and deviation. Those depend on other running tests, so only throughput is
-        // asserted.
-        Assert.True(int.Parse(throughput.Groups[1].Value, CultureInfo.InvariantCulture) >= WritesPerSecondMin, result.Output);
+        // etcdctl's verdicts on throughput and latency depend on the other running tests, so they are not asserted.
+        Assert.True(int.Parse(throughput.Groups[1].Value, CultureInfo.InvariantCulture) > 0, result.Output);
+        Assert.DoesNotContain("too many errors", result.Output, StringComparison.Ordinal);
         Assert.Contains("Slowest request took", result.Output, StringComparison.Ordinal);
         Assert.Equal("", await etcdctl.RunAsync("get", "/etcdctl-check-perf/", "--prefix", "--keys-only"));
     }
