@@ -14,11 +14,17 @@ public sealed class LongestFirstOrderer : ITestCollectionOrderer
     [
         typeof(Patroni.PatroniTests.Plain),
         typeof(Patroni.PatroniTests.Secure),
-        typeof(EtcdCtl.CheckPerfTests),
         typeof(EtcdCtl.SessionTests),
         typeof(Crash.KillRoundsTests),
         typeof(Differential.DifferentialTests),
         typeof(Documentation.PageTests),
+
+        // These have the trait load=idle and run in a separate process. The ones that depend on timing start first,
+        // while the Patroni tests leave the CPU free.
+        typeof(Diagnostics.DoctorTimingTests),
+        typeof(Diagnostics.DoctorClusterTests),
+        typeof(Maintenance.AutoRecoveryTests),
+        typeof(EtcdCtl.CheckPerfTests),
     ];
 
     /// <inheritdoc/>

@@ -9,6 +9,7 @@ namespace EtcdNet.Conformance.Diagnostics;
 
 /// <summary>The doctor with a full store or prefix, a long history, slow watchers and a lost log archive.</summary>
 [Trait("needs", "tools")]
+[Trait("load", "idle")]
 public sealed class DoctorStoreTests
 {
     private static readonly string s_largeValue = new('x', 32 << 10);

@@ -6,6 +6,7 @@ namespace EtcdNet.Conformance.EtcdCtl;
 /// <summary>
 /// Tests commands that need several members: cluster-wide queries, leadership transfer and adding a member.
 /// </summary>
+[Trait("load", "idle")]
 public sealed class ThreeMembersTests
 {
     private static readonly TimeSpan _patience = TimeSpan.FromSeconds(20);

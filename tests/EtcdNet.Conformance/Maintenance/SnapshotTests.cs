@@ -11,6 +11,7 @@ namespace EtcdNet.Conformance.Maintenance;
 /// <summary>
 /// Tests that etcd's tools can save and verify snapshots, and that a real etcd restores the same data from them.
 /// </summary>
+[Trait("load", "idle")]
 public sealed class SnapshotTests(ITestOutputHelper output) : IDisposable
 {
     private static readonly ByteString s_all = ByteString.CopyFrom(0);

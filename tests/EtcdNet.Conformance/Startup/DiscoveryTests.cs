@@ -6,6 +6,7 @@ using EtcdNet.Testing.Processes;
 namespace EtcdNet.Conformance.Startup;
 
 /// <summary>Tests bootstrapping a cluster with v3 discovery, which etcd added in 3.6.</summary>
+[Trait("load", "idle")]
 public sealed class DiscoveryTests
 {
     private static bool HasDiscovery => ServerTarget.UnderTest.AtLeast(3, 6);

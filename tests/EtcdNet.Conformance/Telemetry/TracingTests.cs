@@ -9,6 +9,7 @@ using static EtcdNet.Conformance.Telemetry.OtlpReceiver;
 namespace EtcdNet.Conformance.Telemetry;
 
 /// <summary>Tests that RPC tracing uses etcd's flags and span attributes.</summary>
+[Trait("load", "idle")]
 public sealed class TracingTests
 {
     private const string TraceId = "0af7651916cd43dd8448eb211c80319c";
