@@ -37,6 +37,12 @@ internal sealed class JsonGateway(FrozenDictionary<string, GrpcMethod> routes, I
     public long UnsplitBytesMax { get; init; } =
         Math.Min(GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 16, 1 << 30);
 
+    /// <summary>
+    /// How long a WebSocket client has to acknowledge the server's close frame. The default is shorter than the grace
+    /// period of a shutdown.
+    /// </summary>
+    public TimeSpan WebSocketCloseTimeout { get; init; } = TimeSpan.FromSeconds(2);
+
     /// <summary>Handles a request under <c>/v3/</c>. Returns false for other paths.</summary>
     public async ValueTask<bool> TryHandleAsync(HttpContext context)
     {
@@ -50,10 +56,11 @@ internal sealed class JsonGateway(FrozenDictionary<string, GrpcMethod> routes, I
         }
         if (!path.StartsWith(Root, StringComparison.Ordinal))
             return false;
-        if (WebSocketExchange.IsUpgrade(context.Request))
-            await WebSocketExchange.RunAsync(context, exchange => RunAsync(context, exchange, path, HttpMethods.Post)).ConfigureAwait(false);
-        else
-            await RunAsync(context, new HttpExchange(context), path, context.Request.Method).ConfigureAwait(false);
+        Task serving = WebSocketExchange.IsUpgrade(context.Request)
+            ? WebSocketExchange.RunAsync(
+                context, WebSocketCloseTimeout, exchange => RunAsync(context, exchange, path, HttpMethods.Post))
+            : RunAsync(context, new HttpExchange(context), path, context.Request.Method);
+        await serving.ConfigureAwait(false);
         return true;
     }
 

@@ -47,7 +47,10 @@ internal sealed class WebSocketExchange : GatewayExchange
             && request.Headers.SecWebSocketKey.Count == 1);
 
     /// <summary>Upgrades the connection and runs the request to completion.</summary>
-    public static async Task RunAsync(HttpContext context, Func<GatewayExchange, Task> run)
+    /// <param name="context">The upgrade request.</param>
+    /// <param name="closeTimeout">How long to wait for the client's close frame after the response has ended.</param>
+    /// <param name="run">Serves the request.</param>
+    public static async Task RunAsync(HttpContext context, TimeSpan closeTimeout, Func<GatewayExchange, Task> run)
     {
         string? protocol = TakeToken(context.Request);
         if (protocol is not null)
@@ -61,6 +64,11 @@ internal sealed class WebSocketExchange : GatewayExchange
         {
             await run(exchange).ConfigureAwait(false);
             await exchange.CloseAsync(WebSocketCloseStatus.NormalClosure, reason: null).ConfigureAwait(false);
+            // Discard input until the client has closed its side too. Closing a TCP connection with unread input resets
+            // it, and the client would lose the end of the response.
+            await exchange.Body.CompleteAsync().ConfigureAwait(false);
+            gone.CancelAfter(closeTimeout);
+            await receive.ConfigureAwait(false);
         }
         finally
         {
@@ -161,9 +169,8 @@ internal sealed class WebSocketExchange : GatewayExchange
                 _body.Writer.Advance(part.Count);
                 if (part.EndOfMessage)
                     _body.Writer.Write("\n"u8);
-                FlushResult flushed = await _body.Writer.FlushAsync(gone.Token).ConfigureAwait(false);
-                if (flushed.IsCompleted)
-                    break;
+                // Once the reader has completed, the pipe discards what is written.
+                await _body.Writer.FlushAsync(gone.Token).ConfigureAwait(false);
             }
         }
         catch (Exception error) when (error is OperationCanceledException or WebSocketException or IOException)

@@ -20,7 +20,7 @@ internal sealed class GatewayServer : IAsyncDisposable
     private readonly GrpcHost _host;
     private readonly HttpClient _client;
 
-    private GatewayServer(Func<GrpcCall, Task> respond, ILogger log, GrpcTransport transport)
+    private GatewayServer(Func<GrpcCall, Task> respond, ILogger log, GrpcTransport transport, TimeSpan closeTimeout)
     {
         GrpcMethod[] methods =
         [
@@ -33,7 +33,11 @@ internal sealed class GatewayServer : IAsyncDisposable
             GrpcMethod.Duplex<WatchRequest, WatchResponse>(
                 "/etcdserverpb.Watch/Watch", WatchRequest.Parser, (_, call) => respond(call)),
         ];
-        var gateway = new JsonGateway(methods, log) { UnsplitBytesMax = UnsplitBytesMax };
+        var gateway = new JsonGateway(methods, log)
+        {
+            UnsplitBytesMax = UnsplitBytesMax,
+            WebSocketCloseTimeout = closeTimeout,
+        };
         (string certificateFile, string keyFile) = _authority.Issue("server");
         _certificate = X509Certificate2.CreateFromPemFile(certificateFile, keyFile);
         var tls = new HttpsConnectionAdapterOptions { ServerCertificate = _certificate };
@@ -52,9 +56,12 @@ internal sealed class GatewayServer : IAsyncDisposable
     public IPEndPoint Cleartext => (IPEndPoint)_host.BoundEndPoints[0];
 
     public static async Task<GatewayServer> StartAsync(
-        Func<GrpcCall, Task> respond, ILogger? log = null, GrpcTransport? transport = null)
+        Func<GrpcCall, Task> respond, ILogger? log = null, GrpcTransport? transport = null,
+        TimeSpan? closeTimeout = null)
     {
-        var server = new GatewayServer(respond, log ?? Serilog.Core.Logger.None, transport ?? TestTransport.Current);
+        var server = new GatewayServer(
+            respond, log ?? Serilog.Core.Logger.None, transport ?? TestTransport.Current,
+            closeTimeout ?? Timeout.InfiniteTimeSpan);
         await server._host.StartAsync();
         return server;
     }
