@@ -49,6 +49,31 @@ public sealed class LocationRestoreTests : IDisposable
         await AssertRestoredValueAsync(after);
     }
 
+    [Fact]
+    public async Task The_list_shows_missing_log_files_and_periods_without_archiving_as_gaps()
+    {
+        const string First = "m0_20260101T010000Z_c1-1_1", Second = "m0_20260101T020000Z_c1-2_40";
+        const string Third = "m0_20260101T030000Z_c1-3_70";
+        string[] files =
+        [
+            $"{First}.db", $"{First}.{5:d20}-{10:d20}_20260101T010010Z-1.log",
+            $"{First}.{21:d20}-{30:d20}_20260101T010030Z-1.log",
+            $"{Second}.db", $"{Second}.{45:d20}-{50:d20}_20260101T020010Z-2.log",
+            $"{Third}.db", $"{Third}.{75:d20}-{80:d20}_20260101T030010Z-3.log",
+        ];
+        Directory.CreateDirectory(Backups);
+        // The command reads only the names.
+        foreach (string file in files)
+            await File.WriteAllTextAsync(Path.Combine(Backups, file), "");
+
+        Assert.EndsWith($"""
+
+            Gap: m0 of cluster c1, after 2026-01-01T01:00:11Z: log entries 11 to 20 are missing
+            Gap: m0 of cluster c1, after 2026-01-01T02:00:11Z: the log was not archived until {Third}.db
+
+            """, await RunAsync("snapshot", "list", Backups), StringComparison.Ordinal);
+    }
+
     private static async Task<long> PutAsync(ServerProcess server, string value)
     {
         using var client = new EtcdClient(server.ClientUrl);

@@ -14,9 +14,9 @@ public sealed class DoctorSecurityTests
     [MemberData(nameof(DoctorClient.Products), MemberType = typeof(DoctorClient))]
     public async Task The_suggested_command_closes_open_access_and_each_user_gets_no_false_errors(string product)
     {
-        // The writes below cannot be repeated, so a busy disk must not cause timeouts or elections.
-        await using ServerGroup group =
-            await ServerGroup.StartAsync(DoctorClient.Target(product), 3, "--bcrypt-cost=4", "--unsafe-no-fsync");
+        using var authority = new TestCertificates(wishes: ExpiringIn(400));
+        string tlsUrl = $"https://127.0.0.1:{FreePorts.Take(1)[0]}";
+        await using ServerGroup group = await StartClusterAsync(product, authority, tlsUrl);
         var anonymous = DoctorClient.Of(group[0]);
         DoctorFinding open = await anonymous.UntilAsync("open-access", "warning", "is needed on m0, m1, m2");
         CommandResult added = await Command.RunAsync(
@@ -30,6 +30,12 @@ public sealed class DoctorSecurityTests
         await root.UntilAsync("hash", "ok", "3 members agree");
         await root.UntilHealthyAsync();
         await root.UntilLineAsync("status", @"^m2 +\w+ +(leader|follower) ");
+
+        // A token that was obtained over TLS is withheld from discovered plaintext URLs. The command prints this reason
+        // only if the member has rejected the call for having no token.
+        var overTls = new DoctorClient("--endpoints", tlsUrl, "--cacert", authority.Authority, "--user=root:secret");
+        await overTls.UntilLineAsync(
+            "status", $"^m2: the token is not sent to http://{group[2].Endpoint}, which does not use TLS$");
 
         var app = DoctorClient.Of(group[0], "--user=app:secret");
         await app.UntilAsync("hash", "skipped", "root role");
@@ -80,6 +86,23 @@ public sealed class DoctorSecurityTests
         await doctor.UntilAsync("certificate-expiry", "ok", "90 days");
         // The suggested command works only if it has the TLS flags.
         await DoctorClient.FixAsync(finding);
+    }
+
+    /// <summary>Starts three members that advertise plaintext URLs. The first also listens on a TLS URL.</summary>
+    private static Task<ServerGroup> StartClusterAsync(string product, TestCertificates authority, string tlsUrl)
+    {
+        ServerPlace[] places = [.. Enumerable.Range(0, 3).Select(static n => ServerPlace.OnLoopback($"m{n}"))];
+        string peers = string.Join(',', places.Select(static place => place.InitialCluster));
+        (string certificate, string key) = authority.Issue("server", ExpiringIn(90));
+        // The test's writes cannot be repeated, so a busy disk must not cause timeouts or elections.
+        string[] common = ["--bcrypt-cost=4", "--unsafe-no-fsync"];
+        string[] withTls =
+        [
+            .. common, "--listen-client-urls", $"http://{places[0].Endpoint},{tlsUrl}",
+            "--cert-file", certificate, "--key-file", key,
+        ];
+        return ServerGroup.StartAsync(places.Select((place, n) => ServerProcess.Create(
+            DoctorClient.Target(product), place with { InitialCluster = peers }, null, n == 0 ? withTls : common)));
     }
 
     private static CertificateWishes ExpiringIn(int days) =>

@@ -13,6 +13,9 @@ namespace EtcdNet.Conformance.Maintenance;
 public sealed class AutoRecoveryTests
 {
     private const string Blocked = "not clearing alarm NOSPACE";
+    private const string DisarmBlocked = "etcdnet_auto_disarm_blocked";
+    private const string DisarmWait = "etcdnet_auto_disarm_wait_seconds";
+    private const string PromoteBlocked = "etcdnet_auto_promote_blocked";
 
     private static readonly TimeSpan s_limit = TimeSpan.FromMinutes(1);
     private static readonly string[] s_common =
@@ -37,28 +40,41 @@ public sealed class AutoRecoveryTests
 
         // Deleting and compacting frees the space, but the dead member's space is unknown.
         ServerProcess first = await LeaderAsync(group);
+        ulong firstId = (await StatusAsync(first)).Header.MemberId;
         await first.KillAsync();
         ServerProcess survivor = await LeaderAsync(group);
         await FreeSpaceAsync(survivor);
         await UntilLoggedAsync(group, Blocked, "unreachable");
+        await UntilBlockedAsync(group, DisarmBlocked, firstId, "unreachable");
+        Assert.Equal(1d, (await Scrape.OfAsync(survivor.ClientUrl)).Value(DisarmWait));
         Assert.NotEmpty((await StatusAsync(survivor)).Errors);
         await first.StartAsync();
         foreach (ServerProcess member in group)
             await Deadline.UntilAsync(async () => (await StatusAsync(member)).Errors.Count == 0, s_limit);
         await CallAsync<PutResponse>(first, "KV/Put", new PutRequest { Key = Key("after") });
+        // The backoff doubles the wait after each disarm.
+        await UntilScrapedAsync(survivor, static scrape => scrape.Value(DisarmWait) == 2, "the doubled wait");
 
         ServerPlace place = await AddLearnerAsync(group);
         await UntilLoggedAsync(group, "not promoting learner", "it has not started");
+        var list = await CallAsync<MemberListResponse>(first, "Cluster/MemberList", new MemberListRequest());
+        ulong learnerId = list.Members.Single(static member => member.IsLearner).ID;
+        await UntilBlockedAsync(group, PromoteBlocked, learnerId, "unstarted");
         ServerProcess second = await LeaderAsync(group);
         await MoveLeaderAsync(group, group.First(member => member != second));
         await using ServerProcess learner = await JoinAsync(group, ServerTarget.EtcdNet, place, s_automatic);
-        await Deadline.UntilAsync(
-            async () => (await Scrape.OfAsync(learner.ClientUrl)).Sum("etcd_server_is_learner") == 0, s_limit);
+        await UntilScrapedAsync(learner, static scrape => scrape.Sum("etcd_server_is_learner") == 0, "the promotion");
         await UntilLoggedAsync(group, "promoted learner", "automatically");
         Scrape[] scrapes = await Task.WhenAll(group.Select(static member => Scrape.OfAsync(member.ClientUrl)));
         Assert.Equal(1d, scrapes.Sum(static scrape => scrape.Sum("etcdnet_auto_disarms_total")));
         Assert.Equal(1d, scrapes.Sum(static scrape => scrape.Sum("etcdnet_auto_promotions_total")));
         Assert.Equal(1d, scrapes.Sum(static scrape => scrape.Sum("etcd_server_learner_promote_successes")));
+        Assert.All(scrapes, static scrape => Assert.Equal(1d, scrape.Value("etcdnet_auto_promote_wait_seconds")));
+        foreach (ServerProcess member in group)
+        {
+            await UntilScrapedAsync(
+                member, static scrape => scrape.Sum(DisarmBlocked) + scrape.Sum(PromoteBlocked) == 0, "no blockers");
+        }
     }
 
     [Fact]
@@ -102,6 +118,9 @@ public sealed class AutoRecoveryTests
     private static Task UntilLoggedAsync(ServerGroup group, string message, string reason) =>
         Deadline.UntilAsync(() => Task.FromResult(HasLogged(group, message, reason)), s_limit, $"{message}: {reason}");
 
+    private static Task UntilScrapedAsync(ServerProcess member, Func<Scrape, bool> condition, string description) =>
+        Deadline.UntilAsync(async () => condition(await Scrape.OfAsync(member.ClientUrl)), s_limit, description);
+
     private static async Task<ServerProcess> JoinAsync(
         ServerGroup group, ServerTarget target, ServerPlace place, string[] flags)
     {
@@ -119,6 +138,15 @@ public sealed class AutoRecoveryTests
             await learner.DisposeAsync();
             throw;
         }
+    }
+
+    /// <summary>Waits until the leader's metric reports a member as a blocker.</summary>
+    private Task UntilBlockedAsync(ServerGroup group, string metric, ulong member, string reason)
+    {
+        string series = $$"""{{metric}}{member="{{member:x}}",reason="{{reason}}"}""";
+        return Deadline.UntilAsync(
+            async () => (await Scrape.OfAsync((await LeaderAsync(group)).ClientUrl)).Value(series) == 1,
+            s_limit, series);
     }
 
     private async Task<ServerPlace> AddLearnerAsync(ServerGroup group)

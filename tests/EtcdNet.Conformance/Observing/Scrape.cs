@@ -32,6 +32,9 @@ internal sealed class Scrape
     /// <summary>Returns the sum over all series of a metric, or the observation count for a histogram.</summary>
     public double Sum(string metric) => _samples.Values.Where(sample => sample.Metric == metric).Sum(static sample => sample.Value);
 
+    /// <summary>Returns the value of a series, such as <c>name{label="a"}</c>, or null if it is absent.</summary>
+    public double? Value(string series) => _samples.TryGetValue(series, out var sample) ? sample.Value : null;
+
     /// <summary>Returns the metrics with a series that changed to a nonzero value since an earlier scrape.</summary>
     public IEnumerable<string> MovedSince(Scrape before) =>
         _samples.Where(sample => sample.Value.Value != 0 && (!before._samples.TryGetValue(sample.Key, out var old) || old.Value != sample.Value.Value))

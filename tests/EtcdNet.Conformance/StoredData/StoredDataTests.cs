@@ -137,6 +137,16 @@ public sealed class StoredDataTests
         string output = await Commands.EtcdNetCommand.SucceedAsync(
             "snapshot", "restore", directory.At("backups"), "--data-dir", directory.At("restored"));
         Assert.Contains("--to-revision 13 --to-index 16", output, StringComparison.Ordinal);
+        Assert.DoesNotContain("Precision:", output, StringComparison.Ordinal);
+
+        // The first log file was written at 18:18:49, and the second ten seconds later.
+        output = await Commands.EtcdNetCommand.SucceedAsync("snapshot", "restore", directory.At("backups"),
+            "--data-dir", directory.At("earlier"), "--to-time", "2026-12-26T19:18:53+01:00");
+        Assert.Contains(
+            "This state was saved at 2026-12-26T18:18:49Z by the clock of old.\n"
+            + "Precision: no write after 2026-12-26T18:18:53Z is included. Writes of the 4s before it may be missing",
+            output, StringComparison.Ordinal);
+        Assert.EndsWith("--to-index 10\n", output, StringComparison.Ordinal);
     }
 
     private static async Task UnpackAsync(string fixture, string target)

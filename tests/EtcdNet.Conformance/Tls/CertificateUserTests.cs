@@ -37,14 +37,28 @@ public sealed class CertificateUserTests : IDisposable
         Assert.Contains("permission denied", await RunAsync(root, "get", "secret", "--user", "bob:bob"), StringComparison.Ordinal);
         Assert.Contains("OK", await RunAsync(bob, "put", "secret", "1", "--user", "root:root"), StringComparison.Ordinal);
 
-        // A client certificate does not authenticate a gateway request.
-        string curl = (await Command.RunAsync("curl",
-            ["-sS", "--max-time", "20", "--cacert", _authority.Authority, "--cert", root.Item1, "--key", root.Item2, "-d", """{"key":"c2VjcmV0"}""", $"{secure.Url}/v3/kv/range"])).Output;
+        // A client certificate does not authenticate a gateway or console request.
+        const string Range = """{"key":"c2VjcmV0"}""";
         if (target.IsEtcdNet)
-            Assert.Equal("etcdserver: user name is empty", JsonDocument.Parse(curl).RootElement.GetProperty("message").GetString());
+        {
+            foreach (string path in (string[])["v3/kv/range", "console/api/kv/range", "console/api/inspection/history"])
+            {
+                using var error = JsonDocument.Parse(await PostAsync(path, Range));
+                Assert.Equal("etcdserver: user name is empty", error.RootElement.GetProperty("message").GetString());
+            }
+            Assert.Equal("""{"auth_enabled":true}""", (await PostAsync("console/api/inspection/session", "{}")).Trim());
+        }
         else
+        {
             // etcd's gateway fails differently with a plaintext listener.
-            Assert.DoesNotContain("\"kvs\"", curl, StringComparison.Ordinal);
+            Assert.DoesNotContain("\"kvs\"", await PostAsync("v3/kv/range", Range), StringComparison.Ordinal);
+        }
+
+        async Task<string> PostAsync(string path, string body) => (await Command.RunAsync("curl",
+        [
+            "-sS", "--max-time", "20", "--cacert", _authority.Authority, "--cert", root.Item1, "--key", root.Item2,
+            "-H", "X-EtcdNet-Console: 1", "-d", body, $"{secure.Url}/{path}",
+        ])).Output;
 
         async Task<string> RunAsync((string Certificate, string Key) identity, params string[] arguments)
         {

@@ -36,6 +36,8 @@ internal sealed class ConsoleCluster : IAsyncDisposable
 
     public static ByteString Bytes(string text) => ByteString.CopyFrom(text, Encoding.Latin1);
 
+    public string BackupDirectory(string member) => _directory.At(member);
+
     public async Task StartAsync(bool hasAuth)
     {
         await File.WriteAllTextAsync(_directory.At("secret"), new string('s', 64));
@@ -45,7 +47,7 @@ internal sealed class ConsoleCluster : IAsyncDisposable
             ServerTarget.EtcdNet, place with { InitialCluster = peers }, null,
             $"--auth-token=jwt,sign-method=HS256,priv-key={_directory.At("secret")},"
                 + $"ttl={(n == ShortTokenMember ? "1s" : "1h")}",
-            "--bcrypt-cost=4", "--backup-interval=1h", $"--backup-dir={_directory.At(place.Name)}",
+            "--bcrypt-cost=4", "--backup-interval=1h", $"--backup-dir={BackupDirectory(place.Name)}",
             // An unplanned election would fail a sign-in or a save, or make a retried call apply twice.
             "--election-timeout=5000",
             // Every read and write of a key counts as slow.

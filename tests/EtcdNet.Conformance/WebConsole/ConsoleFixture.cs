@@ -31,8 +31,13 @@ public sealed class ConsoleFixture : IAsyncLifetime
     /// <summary>Runs a test in a new page, and then checks that the page reported no problem.</summary>
     internal async Task VisitAsync(Uri member, string path, Func<ConsolePage, Task> test)
     {
-        await using IBrowserContext context = await _browser!.NewContextAsync(
-            new() { ViewportSize = new() { Width = 1280, Height = 800 }, ReducedMotion = ReducedMotion.Reduce });
+        await using IBrowserContext context = await _browser!.NewContextAsync(new()
+        {
+            ViewportSize = new() { Width = 1280, Height = 800 },
+            ReducedMotion = ReducedMotion.Reduce,
+            Locale = "en-US",
+            TimezoneId = "UTC",
+        });
         ConsolePage page = await ConsolePage.CreateAsync(context, member);
         try
         {

@@ -13,7 +13,7 @@ public sealed class FailoverTests(ConsoleFixture console) : IAsyncLifetime
 
     public Task InitializeAsync() => Task.CompletedTask;
 
-    public Task DisposeAsync() => Cluster.RestoreAsync();
+    public Task DisposeAsync() => Task.WhenAll(Cluster.RestoreAsync(), console.Secured.RestoreAsync());
 
     [Fact]
     public async Task The_console_follows_the_loss_of_the_leader_and_of_the_quorum()
@@ -59,6 +59,27 @@ public sealed class FailoverTests(ConsoleFixture console) : IAsyncLifetime
                 await Cluster.PutAsync("/failover/after", "3");
                 await AssertEventsAsync(onLeader, "/failover/after", "/failover/during", "/failover/before");
             }));
+    }
+
+    [Fact]
+    public async Task A_session_survives_the_loss_of_the_leader()
+    {
+        ConsoleCluster cluster = console.Secured;
+        ServerProcess leader = await cluster.LeaderAsync();
+        // This is never the last member, whose tokens expire after one second.
+        ServerProcess follower = cluster.Members.First(member => member != leader);
+        await console.VisitAsync(follower.ClientUrl, "/console/#/keys", async page =>
+        {
+            await page.SignInAsync("root");
+            await page.StartWatchAsync("/session/");
+            await page.SeeAsync("Watching");
+
+            await leader.KillAsync();
+            await cluster.LeaderAsync();
+            await cluster.PutAsync("/session/key", "written after the election");
+            await page.Rows("Events").GetByRole(AriaRole.Link).First.ClickAsync();
+            await Expect(page.Find(AriaRole.Region, "Value")).ToHaveTextAsync("written after the election");
+        });
     }
 
     private static async Task VisitOtherViewsAsync(ConsolePage page)

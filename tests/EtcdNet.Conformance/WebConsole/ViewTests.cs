@@ -1,4 +1,7 @@
+using System.Collections.Concurrent;
+using System.Globalization;
 using System.Text.RegularExpressions;
+using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Testing.Clients;
 using EtcdNet.Testing.Processes;
@@ -140,6 +143,105 @@ public sealed class ViewTests(ConsoleFixture console)
         await page.SeeToastAsync("The key was saved.");
         await console.Open.AssertValueAsync("/keyboard/a/2", "twenty-two");
     });
+
+    [Fact]
+    public Task The_theme_button_overrides_the_system_theme() => console.VisitAsync("leases", async page =>
+    {
+        ILocator body = page.Page.Locator("body");
+        async Task<string> UseSystemThemeAsync(ColorScheme scheme)
+        {
+            await page.Page.EmulateMediaAsync(new() { ColorScheme = scheme });
+            return await body.EvaluateAsync<string>("body => getComputedStyle(body).backgroundColor");
+        }
+        string dark = await UseSystemThemeAsync(ColorScheme.Dark), light = await UseSystemThemeAsync(ColorScheme.Light);
+        Assert.NotEqual(dark, light);
+
+        await page.ClickAsync("Toggle theme");
+        await Expect(body).ToHaveCSSAsync("background-color", dark);
+        await page.Page.ReloadAsync();
+        await Expect(body).ToHaveCSSAsync("background-color", dark);
+
+        // After a switch back to the system's theme, the console follows the system again.
+        await page.ClickAsync("Toggle theme");
+        await Expect(body).ToHaveCSSAsync("background-color", light);
+        Assert.Equal(dark, await UseSystemThemeAsync(ColorScheme.Dark));
+        await page.ClickAsync("Toggle theme");
+        await Expect(body).ToHaveCSSAsync("background-color", light);
+    });
+
+    [Fact]
+    public Task Each_client_has_its_own_request_rate() => console.VisitAsync("leases", async page =>
+    {
+        const string Busy = "busy-client", Idle = "idle-client";
+        Uri member = console.Open.Members[0].ClientUrl;
+        using GrpcTestClient busy = new(member), idle = new(member);
+        await Task.WhenAll(RequestAsync(busy, Busy), RequestAsync(idle, Idle));
+        var polls = new ConcurrentQueue<IRequest>();
+        page.Page.RequestFinished += (_, request) =>
+        {
+            if (request.Url.EndsWith("/inspection/clients", StringComparison.Ordinal))
+                polls.Enqueue(request);
+        };
+        await page.NavigateAsync("Clients");
+
+        // The rate depends on timing, so the expected value comes from the last two responses that the page received.
+        await Deadline.UntilAsync(async () =>
+        {
+            await RequestAsync(busy, Busy);
+            if (polls.ToArray() is not [.., var previous, var latest])
+                return false;
+            var (from, to) = (await ReadAsync(previous), await ReadAsync(latest));
+            double expected = (to.Requests - from.Requests) / (to.Seconds - from.Seconds);
+            return double.TryParse(await Rate(Busy).InnerTextAsync(), CultureInfo.InvariantCulture, out double shown)
+                && Math.Abs(shown - expected) < expected / 100;
+        }, ConsoleCluster.Limit, "the rate of the busy client");
+        await Expect(Rate(Idle)).ToHaveTextAsync("0");
+
+        ILocator Rate(string agent) => page.Rows("Clients", agent).GetByRole(AriaRole.Cell).Nth(3);
+
+        static Task RequestAsync(GrpcTestClient client, string agent) => client.CallBytesAsync(
+            "/etcdserverpb.Maintenance/Status", GrpcFrames.Encode(new StatusRequest()),
+            new Dictionary<string, string> { ["user-agent"] = agent });
+
+        static async Task<(double Seconds, double Requests)> ReadAsync(IRequest poll)
+        {
+            var response = ClientsResponse.Parser.ParseJson(await (await poll.ResponseAsync())!.TextAsync());
+            return (response.Time / 1000d, response.Clients.Single(static each => each.UserAgent == Busy).Requests);
+        }
+    });
+
+    [Fact]
+    public async Task Backups_show_the_restorable_range_and_its_gap()
+    {
+        ServerProcess member = console.Open.Members[0];
+        // Only the names are read, so empty files can represent an earlier backup and its archived log.
+        var status = await console.Open.CallAsync<StatusResponse>("Maintenance/Status", new StatusRequest());
+        string backup = Path.Combine(
+            console.Open.BackupDirectory(member.Name), $"m0_20200102T030400Z_{status.Header.ClusterId:x}-0_1");
+        Task ArchiveAsync(int first, int last, int second) =>
+            File.WriteAllTextAsync($"{backup}.{first:d20}-{last:d20}_20200102T0304{second}Z-0.log", "");
+        // The member's first backup must not find these files.
+        await Deadline.UntilAsync(
+            () => Task.FromResult(member.Log.Contains("saved and verified a backup", StringComparison.Ordinal)),
+            ConsoleCluster.Limit, "the first backup");
+        await File.WriteAllTextAsync($"{backup}.db", "");
+        await ArchiveAsync(5, 10, second: 10);
+        await ArchiveAsync(11, 20, second: 20);
+        await ArchiveAsync(31, 40, second: 40);
+
+        await console.VisitAsync("backups", async page =>
+        {
+            const string From = "Restorable from Jan 2, 2020, 3:04:11 AM (revision 1)";
+            await Expect(page.Page.GetByRole(AriaRole.Alert).Filter(new() { HasText = From })).ToHaveTextAsync(
+                $"{From} to Jan 2, 2020, 3:04:21 AM. A gap follows: log entries 21 to 30 are missing.");
+
+            await ArchiveAsync(21, 30, second: 30);
+            await page.NavigateAsync("Leases");
+            await page.NavigateAsync("Backups");
+            await Expect(page.Page.GetByRole(AriaRole.Status).Filter(new() { HasText = From })).ToHaveTextAsync(
+                $"{From} to Jan 2, 2020, 3:04:41 AM.");
+        });
+    }
 
     private static async Task OverviewAsync(ConsolePage page, ConsoleCluster cluster)
     {

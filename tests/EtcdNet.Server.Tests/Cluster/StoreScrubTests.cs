@@ -8,6 +8,8 @@ namespace EtcdNet.Server.Tests.Cluster;
 /// <summary>Tests restarts from page summaries in a cluster, and the repair of a corrupt store.</summary>
 public sealed class StoreScrubTests
 {
+    private const string Unverified = "etcdnet_store_unverified_bytes";
+
     [Fact]
     public async Task A_restarted_leader_scrubs_its_store_and_replaces_it_if_it_is_corrupt()
     {
@@ -24,6 +26,7 @@ public sealed class StoreScrubTests
         RunningMember leader = await world.LeaderAsync();
         for (int i = 0; i < 32; i++)
             await ClusterWorld.PutAsync(leader, $"key{i}", value);
+        Assert.DoesNotContain(Unverified, await ScrapeAsync(leader), StringComparison.Ordinal);
         int number = world.NumberOf(leader);
         // Each shutdown writes a checkpoint, so afterwards the older checkpoint also contains all keys.
         await RestartAsync(world, number);
@@ -34,6 +37,7 @@ public sealed class StoreScrubTests
         await world.UntilAsync(() => world[number].RecordStore.UnverifiedBytes == 0, "the scrub without a quorum");
         await Task.WhenAll(starting, world.StartAsync((number % 3) + 1), world.StartAsync(((number + 1) % 3) + 1));
         Assert.Contains("etcdnet_store_corrupted 0", await ScrapeAsync(world[number]), StringComparison.Ordinal);
+        Assert.Contains($"{Unverified} 0\n", await ScrapeAsync(world[number]), StringComparison.Ordinal);
 
         string file = Path.Combine(world[number].RecordStore.Directory, "log.00000000");
         await world.StopAsync(number);
@@ -41,6 +45,8 @@ public sealed class StoreScrubTests
         await world.StartAsync(number);
         await world.UntilAsync(() => world[number].RecordStore.Corruption is not null, "the scrub");
         Assert.Contains("etcdnet_store_corrupted 1", await ScrapeAsync(world[number]), StringComparison.Ordinal);
+        // The corrupt page stays unverified.
+        Assert.Matches($"\n{Unverified} [1-9][0-9]+\n", await ScrapeAsync(world[number]));
         Assert.Equal(value, await ClusterWorld.GetAsync(world[number], "key20"));
 
         await RestartAsync(world, number);

@@ -93,5 +93,6 @@ export function showClients(root, signal) {
       card('Slow requests', null, slowRequests(slow)),
     ];
   });
-  fill(root, pageHeader('Clients', 'Connections to this member, with their watches and request rates.'), view.element);
+  const description = 'Connections to this member, with their watches and request rates. Only v3 clients are listed.';
+  fill(root, pageHeader('Clients', description), view.element);
 }
