@@ -21,6 +21,9 @@ internal sealed class MemberMigration
     private const string CompareStep = "compare";
     private const string OtherDataInUse = "the member was seen running on a directory other than --data-dir";
 
+    private const string DataNotInUse =
+        "no server is running on --data-dir, so it may be an outdated copy; name the running member's one";
+
     private const string OutdatedCopyAdvice =
         "--data-dir may now be an outdated copy, so never start the member on it. Keep the member on the directory "
         + "that it uses, or remove it from the cluster and add it again with an empty data directory. "
@@ -47,7 +50,7 @@ internal sealed class MemberMigration
             : new MigrationJournal(identity.MemberId, identity.ClusterId, goal.Target, MigrationJournal.Finished);
     }
 
-    private bool IsUnfinished => _journal.Step != MigrationJournal.Finished;
+    private bool IsUnfinished => _journal.Step != MigrationJournal.Finished || _journal.HasRunOnOtherData;
 
     /// <summary>Migrates the member, or continues its migration. The caller must hold the host's lock.</summary>
     /// <exception cref="MigrationException">A step failed. The message says what state the member is in.</exception>
@@ -95,11 +98,11 @@ internal sealed class MemberMigration
 
     private async Task ResumeAsync()
     {
-        _print($"Resuming the migration to {_journal.Target}, which reached the step {_journal.Step}.");
         _cluster.AddEndpoints(_journal.Endpoints);
         // A copy of a data directory includes its journal.
         if (await RunsOnOtherDataAsync().ConfigureAwait(false))
             throw new MigrationException($"{OtherDataInUse}\n{OutdatedCopyAdvice}");
+        _print($"Resuming the migration to {_journal.Target}, which reached the step {_journal.Step}.");
         ClusterReport report = await _guard.ObserveAsync().ConfigureAwait(false);
         // A member that serves with its previous program needs new checks and a new backup.
         if (_guard.Local(report)?.Status is not null && _host.IsInUse() && _host.ReadFormat() == _goal.Source)
@@ -112,10 +115,7 @@ internal sealed class MemberMigration
     {
         _print("check: checking that the cluster can spare this member");
         if (!_host.IsInUse())
-        {
-            throw new MigrationException(
-                "no server is running on --data-dir, so it may be an outdated copy; name the running member's one");
-        }
+            throw new MigrationException(DataNotInUse);
         _host.RejectUnconvertible();
         await _guard.WaitForTurnAsync().ConfigureAwait(false);
         ClusterReport report = await _guard.ObserveAsync().ConfigureAwait(false);
@@ -177,6 +177,13 @@ internal sealed class MemberMigration
         {
             _print("move-leader: moving leadership away and checking the other members again");
             await _guard.PrepareStopAsync().ConfigureAwait(false);
+        }
+        // No run has stopped the member yet, so it may have moved to another directory even if it does not respond.
+        // This check precedes the journal entry, which would allow a rollback or a later run to start this copy.
+        if (!IsUnfinished && !_host.IsInUse())
+        {
+            await RejectOtherDataAsync().ConfigureAwait(false);
+            throw new MigrationException(DataNotInUse);
         }
         Begin(StopStep, $"stopping {program}");
         // A member that has moved to another directory since the first check can no longer be detected once it stops.

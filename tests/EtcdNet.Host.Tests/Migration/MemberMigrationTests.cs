@@ -183,6 +183,26 @@ public sealed class MemberMigrationTests
         Assert.Contains("seen running on a directory other", await host.RunAsync(Ours), StringComparison.Ordinal);
     }
 
+    [Theory]
+    [InlineData(Etcd, Ours, "back up")]
+    [InlineData(Etcd, Ours, "move leader")]
+    [InlineData(Ours, Etcd, "back up")]
+    [InlineData(Ours, Etcd, "move leader")]
+    public async Task A_member_that_leaves_its_data_before_the_stop_and_does_not_respond_is_not_started(
+        string source, string target, string step)
+    {
+        // A member that is unresponsive on another directory cannot be distinguished from a member that is down.
+        var host = new FakeDeployment(source);
+        host.Changed = change => host.Running = change == step ? null : host.Running;
+        Assert.Contains("may be an outdated copy", await host.RunAsync(target), StringComparison.Ordinal);
+        Assert.Contains("may be an outdated copy", await host.RunAsync(target), StringComparison.Ordinal);
+        Assert.Null(await host.RunAsync(source));
+        Assert.Equal(step, host.Changes[^1]);
+
+        (host.Running, host.Changed) = (source, null);
+        await AssertFinishesAsync(host, target);
+    }
+
     [Fact]
     public async Task A_member_that_briefly_runs_on_other_data_during_the_stop_is_not_started()
     {
