@@ -10,7 +10,7 @@ namespace EtcdNet.Cluster.Tests.Migration;
 
 /// <summary>
 /// Moves three etcd 3.5 members to EtcdNet and back under writes, watches and leases. Every step of
-/// <c>etcdnet migrate run</c> fails or is killed in at least one of the six conversions.
+/// <c>etcdnet migrate run</c> fails or is killed in both directions.
 /// </summary>
 [Trait("needs", "tools")]
 public sealed class LiveMigrationTests(ITestOutputHelper output)
@@ -37,9 +37,13 @@ public sealed class LiveMigrationTests(ITestOutputHelper output)
         Task load = Task.WhenAll(first.RunAsync(stop.Token), second.RunAsync(stop.Token));
         try
         {
-            await MoveToEtcdNetAsync(cluster);
+            CommandResult plan = await cluster.Members[0].PlanAsync();
+            Assert.True(plan.ExitCode == 0, plan.Output + plan.Error);
+            await MoveAsync(cluster, Ours);
             await DowngradeAsync(cluster);
-            await MoveToEtcdAsync(cluster);
+            await MoveAsync(cluster, Etcd);
+            CommandResult repeated = await cluster.Members[2].MigrateAsync(Etcd);
+            Assert.Contains("nothing to do", repeated.Output, StringComparison.Ordinal);
         }
         catch
         {
@@ -98,61 +102,79 @@ public sealed class LiveMigrationTests(ITestOutputHelper output)
         Assert.Contains(state, result.Error, StringComparison.Ordinal);
     }
 
-    private async Task MoveToEtcdNetAsync(SecureCluster cluster)
+    private static async Task AssertRunsAsync(SecureCluster cluster, int number, string program)
     {
-        ScriptedMember member = cluster.Members[0];
-        CommandResult plan = await member.PlanAsync();
-        Assert.True(plan.ExitCode == 0, plan.Output + plan.Error);
-        AssertFailed(await member.MigrateAsync(Ours, "--backup-dir", member.At("none")), "none", "was not stopped");
+        string version = (await cluster.StatusAsync(number)).Version;
+        Assert.StartsWith(program == Etcd ? "3.5." : "3.6.", version, StringComparison.Ordinal);
+    }
+
+    /// <summary>Fails the steps check, backup, stop and convert.</summary>
+    private static async Task FailBeforeStartAsync(SecureCluster cluster, int number, string target)
+    {
+        ScriptedMember member = cluster.Members[number];
+        AssertFailed(await member.MigrateAsync(target, "--backup-dir", member.At("none")), "none", "was not stopped");
 
         // The cluster is healthy while the stop command waits, so only the lock keeps a second host out.
-        CommandResult holding = await member.FailAfterAsync(Ours, "before-stop", 4, async () =>
+        CommandResult holding = await member.FailAfterAsync(target, "before-stop", 4, async () =>
         {
-            CommandResult competing = await cluster.Members[1].MigrateAsync(Ours, "--timeout", "300ms");
+            CommandResult competing = await cluster.Members[number + 1].MigrateAsync(target, "--timeout", "300ms");
             AssertFailed(competing, "another host", "was not stopped");
         });
         AssertFailed(holding, "exited with 4", "Rolled back");
-        await FinishAsync(cluster, 0, Ours);
 
-        // The start command fails only after EtcdNet has acknowledged writes, which the rollback must keep.
-        member = cluster.Members[1];
-        await member.KillAtAsync(Ours, "convert", "--start", "false", "--rollback-stop", "false");
-        CommandResult failing = await member.FailAfterAsync(Ours, "after-start", 5, async () =>
+        // A file at the path of the staging directory makes the conversion fail.
+        string staging = target == Etcd ? "data/unfinished-export" : "data/unfinished-import";
+        await File.WriteAllTextAsync(member.At(staging), "");
+        AssertFailed(await member.MigrateAsync(target), staging, "Rolled back");
+        File.Delete(member.At(staging));
+    }
+
+    /// <summary>Kills the leader's migration at the steps move-leader, stop, start, catch-up and compare.</summary>
+    private static async Task InterruptLeaderAsync(SecureCluster cluster, int number, string target)
+    {
+        ScriptedMember member = cluster.Members[number];
+        await cluster.LeadAsync(number);
+        await member.KillAtAsync(target, "move-leader", "--stop", "false");
+
+        // The script waits for the lock, because the next stop command fails and is excused only if the server is down.
+        string locked = target == Etcd ? "data/member/lock" : "data/member/snap/db";
+        await member.InjectAsync("after-stop", $"flock {locked} true; kill -KILL $caller");
+        Assert.Equal(ScriptedMember.Killed, (await member.MigrateAsync(target)).ExitCode);
+        await member.InjectAsync("after-start", "kill -KILL $caller");
+        Assert.Equal(ScriptedMember.Killed, (await member.MigrateAsync(target)).ExitCode);
+
+        // The next run probes the locks, which could keep a server that is still starting from taking them.
+        await AssertRunsAsync(cluster, number, target);
+        await member.KillAtAsync(target, "catch-up");
+        await member.KillAtAsync(target, "compare");
+    }
+
+    private async Task MoveAsync(SecureCluster cluster, string target)
+    {
+        await FailBeforeStartAsync(cluster, 0, target);
+        await FinishAsync(cluster, 0, target);
+        await RollBackAfterWritesAsync(cluster, 1, target);
+        await FinishAsync(cluster, 1, target);
+        await InterruptLeaderAsync(cluster, 2, target);
+        await FinishAsync(cluster, 2, target);
+    }
+
+    /// <summary>
+    /// Kills the conversion. The start command then fails after the new program has acknowledged writes as the leader,
+    /// and the rollback must keep them.
+    /// </summary>
+    private async Task RollBackAfterWritesAsync(SecureCluster cluster, int number, string target)
+    {
+        ScriptedMember member = cluster.Members[number];
+        await member.KillAtAsync(target, "convert", "--start", "false", "--rollback-stop", "false");
+        CommandResult failing = await member.FailAfterAsync(target, "after-start", 5, async () =>
         {
-            await cluster.LeadAsync(1);
+            await AssertRunsAsync(cluster, number, target);
+            await cluster.LeadAsync(number);
             await _progress.MoreWritesAsync(20);
         });
         AssertFailed(failing, "exited with 5", "Rolled back");
-        await FinishAsync(cluster, 1, Ours);
-
-        member = cluster.Members[2];
-        await cluster.LeadAsync(2);
-        await member.KillAtAsync(Ours, "move-leader", "--stop", "false");
-        // The script waits for etcd's lock, because the next stop command fails and is excused only if etcd is down.
-        await member.InjectAsync("after-stop", "flock data/member/snap/db true; kill -KILL $caller");
-        Assert.Equal(137, (await member.MigrateAsync(Ours)).ExitCode);
-        await FinishAsync(cluster, 2, Ours);
-    }
-
-    private async Task MoveToEtcdAsync(SecureCluster cluster)
-    {
-        // A file in place of the staging directory makes the export fail.
-        ScriptedMember member = cluster.Members[0];
-        await File.WriteAllTextAsync(member.At("data/unfinished-export"), "");
-        AssertFailed(await member.MigrateAsync(Etcd), "unfinished-export", "Rolled back");
-        File.Delete(member.At("data/unfinished-export"));
-        await member.KillAtAsync(Etcd, "catch-up");
-        await FinishAsync(cluster, 0, Etcd);
-
-        member = cluster.Members[1];
-        await member.InjectAsync("after-start", "kill -KILL $caller");
-        Assert.Equal(137, (await member.MigrateAsync(Etcd)).ExitCode);
-        await FinishAsync(cluster, 1, Etcd);
-
-        member = cluster.Members[2];
-        await member.KillAtAsync(Etcd, "compare");
-        await FinishAsync(cluster, 2, Etcd);
-        Assert.Contains("nothing to do", (await member.MigrateAsync(Etcd)).Output, StringComparison.Ordinal);
+        await AssertRunsAsync(cluster, number, target == Etcd ? Ours : Etcd);
     }
 
     private async Task FinishAsync(SecureCluster cluster, int number, string target)
@@ -161,9 +183,8 @@ public sealed class LiveMigrationTests(ITestOutputHelper output)
         CommandResult result = await member.MigrateAsync(target);
         output.WriteLine($"{member.Name} to {target}:\n{result.Output}");
         Assert.True(result.ExitCode == 0, result.Output + result.Error);
-        string version = (await cluster.StatusAsync(number)).Version;
-        Assert.StartsWith(target == Etcd ? "3.5." : "3.6.", version, StringComparison.Ordinal);
-        string journal = await File.ReadAllTextAsync(member.At("data/fixtures/etcdnet/migration.json"));
+        await AssertRunsAsync(cluster, number, target);
+        string journal = await File.ReadAllTextAsync(member.JournalPath);
         Assert.DoesNotContain("the-password", journal, StringComparison.Ordinal);
         await _progress.MoreWritesAsync(10);
     }

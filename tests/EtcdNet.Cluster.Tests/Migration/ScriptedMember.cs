@@ -1,3 +1,4 @@
+using System.Text.Json.Nodes;
 using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Cluster.Tests.Migration;
@@ -8,6 +9,10 @@ namespace EtcdNet.Cluster.Tests.Migration;
 /// </summary>
 internal sealed class ScriptedMember : IAsyncDisposable
 {
+    /// <summary>The exit code of a process that received SIGKILL.</summary>
+    public const int Killed = 137;
+
+    private const string Finished = "finished";
     private static readonly TimeSpan s_limit = TimeSpan.FromSeconds(90);
     private static readonly Dictionary<string, string> s_credentials = new() { ["ETCDCTL_USER"] = "root:the-password" };
 
@@ -30,6 +35,8 @@ internal sealed class ScriptedMember : IAsyncDisposable
     public string ClientUrl { get; }
 
     public string PeerUrl { get; }
+
+    public string JournalPath => At("data/fixtures/etcdnet/migration.json");
 
     /// <summary>The end of the servers' output.</summary>
     public string Log => string.Join('\n', Directory.GetFiles(At(""), "*.log").SelectMany(File.ReadLines).TakeLast(40));
@@ -104,20 +111,22 @@ internal sealed class ScriptedMember : IAsyncDisposable
     }
 
     /// <summary>
-    /// Kills <c>migrate run</c> when it prints a step. The signal may arrive late, and a command that has started
-    /// outlives it. <paramref name="flags"/> must therefore replace every command that could disturb the next run.
+    /// Kills <c>migrate run</c> during a step, and repeats the run if the signal arrived after that step. A command
+    /// that has started outlives the run, so <paramref name="flags"/> must replace every later command.
     /// </summary>
     public async Task KillAtAsync(string target, string step, params string[] flags)
     {
-        await using Command command = Start(target, flags);
-        string line;
-        do
-        {
-            line = await command.ReadLineAsync(s_limit);
-        }
-        while (!line.StartsWith(step + ":", StringComparison.Ordinal));
-        command.Kill();
-        await command.FinishAsync(s_limit);
+        string? resumable = ReadStep() == Finished ? null : await File.ReadAllTextAsync(JournalPath);
+        await Deadline.UntilAsync(
+            async () =>
+            {
+                // A run that finished before the signal has left nothing to interrupt.
+                if (resumable is not null && ReadStep() == Finished)
+                    await File.WriteAllTextAsync(JournalPath, resumable);
+                return await TryKillAtAsync(target, step, flags);
+            },
+            s_limit,
+            $"a kill during {step} on {Name}");
     }
 
     /// <inheritdoc/>
@@ -134,6 +143,24 @@ internal sealed class ScriptedMember : IAsyncDisposable
         }
         _directory.Dispose();
     }
+
+    private async Task<bool> TryKillAtAsync(string target, string step, string[] flags)
+    {
+        await using Command command = Start(target, flags);
+        string line;
+        do
+        {
+            line = await command.ReadLineAsync(s_limit);
+        }
+        while (!line.StartsWith(step + ":", StringComparison.Ordinal));
+        command.Kill();
+        // The journal records only the steps after move-leader.
+        return await command.FinishAsync(s_limit) is { ExitCode: Killed, Output: "" }
+            && ReadStep() == (step == "move-leader" ? Finished : step);
+    }
+
+    private string ReadStep() =>
+        File.Exists(JournalPath) ? (string)JsonNode.Parse(File.ReadAllText(JournalPath))!["step"]! : Finished;
 
     private Task<CommandResult> RunServiceAsync(string action) =>
         Command.RunAsync("/bin/sh", ["-c", $"sh '{At("service")}' {action} </dev/null >>'{At("etcd.log")}' 2>&1"]);
