@@ -35,7 +35,8 @@ internal sealed class V2Expirer(
             await Task.Delay(s_interval, time, cancellation).ConfigureAwait(false);
             long now = time.GetUtcNow().UnixNanoseconds();
             ConsensusStatus current = status.Current;
-            if (current.IsLeader && state.Store.NextExpiration is > 0 and var next && next <= now)
+            // The time is negative if a TTL overflowed. That key is due, and hides the expiration of all others.
+            if (current.IsLeader && state.Store.NextExpiration is not 0 and var next && next <= now)
                 await TrySyncAsync(now, current.Term, cancellation).ConfigureAwait(false);
         }
     }

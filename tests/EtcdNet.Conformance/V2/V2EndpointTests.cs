@@ -33,6 +33,20 @@ public sealed class V2EndpointTests(V2ServerFixture fixture) : IClassFixture<V2S
     }
 
     [Fact]
+    public async Task A_ttl_that_overflows_does_not_stop_the_expiry_of_other_keys()
+    {
+        using var v2 = new V2Connection(fixture.Server);
+        await v2.PutAsync("/v2/keys/overflow/key", "value=1");
+        Assert.Equal(200, (await v2.PutAsync("/v2/keys/overflow/key", "value=2&prevExist=true&ttl=9999999999")).Status);
+        var last = (await v2.PutAsync("/v2/keys/overflow/lock", "value=1&ttl=1")).Index;
+
+        var change = (await v2.GetAsync($"/v2/keys/overflow/lock?wait=true&waitIndex={last + 1}")).Json;
+
+        Assert.Equal("expire", (string?)change["action"]);
+        Assert.Equal(404, (await v2.GetAsync("/v2/keys/overflow/key")).Status);
+    }
+
+    [Fact]
     public async Task Members_and_machines_describe_the_cluster()
     {
         var server = fixture.Server;
