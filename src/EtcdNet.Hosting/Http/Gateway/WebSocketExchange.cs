@@ -48,7 +48,7 @@ internal sealed class WebSocketExchange : GatewayExchange
 
     /// <summary>Upgrades the connection and runs the request to completion.</summary>
     /// <param name="context">The upgrade request.</param>
-    /// <param name="closeTimeout">How long to wait for the client's close frame after the response has ended.</param>
+    /// <param name="closeTimeout">How long the closing handshake may take.</param>
     /// <param name="run">Serves the request.</param>
     public static async Task RunAsync(HttpContext context, TimeSpan closeTimeout, Func<GatewayExchange, Task> run)
     {
@@ -59,7 +59,7 @@ internal sealed class WebSocketExchange : GatewayExchange
         using var socket = WebSocket.CreateFromStream(stream, new WebSocketCreationOptions { IsServer = true, SubProtocol = protocol });
         using var gone = CancellationTokenSource.CreateLinkedTokenSource(context.RequestAborted);
         var exchange = new WebSocketExchange(socket, gone.Token);
-        Task receive = exchange.ReceiveAsync(gone);
+        Task receive = exchange.ReceiveAsync(gone, closeTimeout);
         try
         {
             await run(exchange).ConfigureAwait(false);
@@ -156,7 +156,7 @@ internal sealed class WebSocketExchange : GatewayExchange
         request.Headers.Origin.Count == 0
         || (Uri.TryCreate(request.Headers.Origin.ToString(), UriKind.Absolute, out Uri? page) && page.Authority.Equals(request.Host.Value, StringComparison.OrdinalIgnoreCase));
 
-    private async Task ReceiveAsync(CancellationTokenSource gone)
+    private async Task ReceiveAsync(CancellationTokenSource gone, TimeSpan closeTimeout)
     {
         try
         {
@@ -172,6 +172,9 @@ internal sealed class WebSocketExchange : GatewayExchange
                 // Once the reader has completed, the pipe discards what is written.
                 await _body.Writer.FlushAsync(gone.Token).ConfigureAwait(false);
             }
+            // Acknowledge the close frame before the request is canceled, because canceling a send aborts the socket.
+            gone.CancelAfter(closeTimeout);
+            await CloseAsync(WebSocketCloseStatus.NormalClosure, reason: null).ConfigureAwait(false);
         }
         catch (Exception error) when (error is OperationCanceledException or WebSocketException or IOException)
         {
@@ -185,7 +188,7 @@ internal sealed class WebSocketExchange : GatewayExchange
     {
         try
         {
-            if (_socket.State == WebSocketState.Open)
+            if (_socket.State is WebSocketState.Open or WebSocketState.CloseReceived)
                 await _socket.CloseOutputAsync(status, reason, _aborted).ConfigureAwait(false);
         }
         catch (Exception error) when (error is OperationCanceledException or WebSocketException or IOException)

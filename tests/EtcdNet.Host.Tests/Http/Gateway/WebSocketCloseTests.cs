@@ -33,6 +33,29 @@ public sealed class WebSocketCloseTests : IDisposable
         Assert.Equal((WebSocketState.Closed, WebSocketCloseStatus.NormalClosure), (socket.State, socket.CloseStatus));
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_close_frame_from_the_client_is_acknowledged_and_ends_the_call(bool usesKestrel)
+    {
+        TaskCompletionSource started = new(), canceled = new();
+        await using GatewayServer server = await GatewayServer.StartAsync(
+            call =>
+            {
+                call.Cancellation.Register(canceled.SetResult);
+                started.SetResult();
+                return canceled.Task;
+            },
+            transport: usesKestrel ? GrpcTransport.Kestrel : null);
+        using ClientWebSocket socket = await server.ConnectAsync("/v3/watch").WaitAsync(_limit.Token);
+        await started.Task.WaitAsync(_limit.Token);
+
+        await socket.CloseAsync(WebSocketCloseStatus.NormalClosure, null, _limit.Token);
+
+        Assert.Equal((WebSocketState.Closed, WebSocketCloseStatus.NormalClosure), (socket.State, socket.CloseStatus));
+        await canceled.Task.WaitAsync(_limit.Token);
+    }
+
     [Fact]
     public async Task A_client_that_ignores_the_close_frame_is_disconnected()
     {
