@@ -27,6 +27,13 @@ internal sealed class LimitGate(ClientLimiter limiter, bool verifiesCertificates
         if (ExemptRequests.IsUnlimited(request))
             return await handler(request, context).ConfigureAwait(false);
         ClientBudget budget = await EnterAsync(call, context).ConfigureAwait(false);
+        if (request is AlarmRequest)
+        {
+            // Health checks list the alarms, so this call is never rejected. It is paced because it is replicated.
+            await LeaveAsync(budget, context, budget.ChargeAlarmAsync(request.CalculateSize(), context.TimeLeft))
+                .ConfigureAwait(false);
+            return await handler(request, context).ConfigureAwait(false);
+        }
         // A deletion that can read loses its exemption with the allowance. Otherwise it would serve unlimited reads.
         if (ExemptRequests.IsDeletion(request) && (!ExemptRequests.MayRead(request) || budget.AllowsDeletionRead))
             return await DeleteAsync(request, context, budget, handler).ConfigureAwait(false);
@@ -127,11 +134,17 @@ internal sealed class LimitGate(ClientLimiter limiter, bool verifiesCertificates
                 size += result?.CalculateSize() ?? 0;
                 delay = budget.ChargeEmptyDeletionAsync(size, ExemptRequests.MayRead(request), context.TimeLeft);
             }
-            budget.Leave();
-            if (!delay.IsCompleted && context is GrpcCallContext delayed)
-                delayed.IsDelayed = true;
-            await delay.ConfigureAwait(false);
+            await LeaveAsync(budget, context, delay).ConfigureAwait(false);
         }
+    }
+
+    /// <summary>Releases the budget and waits for a delay, which keeps the call out of the slow-request log.</summary>
+    private static Task LeaveAsync(ClientBudget budget, CallContext context, Task delay)
+    {
+        budget.Leave();
+        if (!delay.IsCompleted && context is GrpcCallContext delayed)
+            delayed.IsDelayed = true;
+        return delay;
     }
 
     private async ValueTask<ClientBudget> EnterAsync(GrpcCall call, CallContext context)

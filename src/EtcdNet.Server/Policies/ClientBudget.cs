@@ -22,6 +22,9 @@ public sealed class ClientBudget : IClientBudget
     // Failed conditional deletions that read a key are counted apart, because only they can be rejected.
     private readonly TokenBucket _deletionReads = new();
     private readonly TokenBucket _deletionReadBytes = new();
+
+    // Health checks list the alarms, so no other request may use up this allowance.
+    private readonly TokenBucket _alarms = new();
     private ClientLimits _limits = new();
     private string _entry = Policy.DefaultEntry;
     private long _refilledAt;
@@ -75,7 +78,7 @@ public sealed class ClientBudget : IClientBudget
                 Refill();
                 return Volatile.Read(ref _calls) == 0 && _watches == 0 && _leases == 0
                     && _requests.IsFull && _bytes.IsFull && _emptyDeletions.IsFull && _emptyDeletionBytes.IsFull
-                    && _deletionReads.IsFull && _deletionReadBytes.IsFull;
+                    && _deletionReads.IsFull && _deletionReadBytes.IsFull && _alarms.IsFull;
             }
         }
     }
@@ -124,6 +127,21 @@ public sealed class ClientBudget : IClientBudget
             calls.Take(1, debtSecondsMax);
             sizes.Take(bytes, debtSecondsMax);
             seconds = Math.Max(calls.DebtSeconds, sizes.DebtSeconds);
+        }
+        return _owner.Pacer.DelayAsync(Math.Min(seconds, RejectionPacer.DelaySecondsMax), bytes, timeLeft);
+    }
+
+    /// <summary>Charges an Alarm request, and waits a bounded time for the debt to be repaid.</summary>
+    /// <param name="bytes">The size of the request.</param>
+    /// <param name="timeLeft">The time until the deadline of the call, or null.</param>
+    public Task ChargeAlarmAsync(long bytes, TimeSpan? timeLeft)
+    {
+        double seconds;
+        lock (_gate)
+        {
+            Refill();
+            _alarms.Take(1, RejectionPacer.DelaySecondsMax);
+            seconds = _alarms.DebtSeconds;
         }
         return _owner.Pacer.DelayAsync(Math.Min(seconds, RejectionPacer.DelaySecondsMax), bytes, timeLeft);
     }
@@ -210,6 +228,7 @@ public sealed class ClientBudget : IClientBudget
             _bytes.Configure(limits.BytesPerSecond, limits.BytesPerSecond);
             _emptyDeletions.Configure(limits.RequestsPerSecond, limits.Burst);
             _emptyDeletionBytes.Configure(limits.BytesPerSecond, limits.BytesPerSecond);
+            _alarms.Configure(limits.RequestsPerSecond, limits.Burst);
             _deletionReads.Configure(limits.RequestsPerSecond, limits.Burst);
             _deletionReadBytes.Configure(limits.BytesPerSecond, limits.BytesPerSecond);
         }
@@ -230,6 +249,7 @@ public sealed class ClientBudget : IClientBudget
         _bytes.Refill(seconds);
         _emptyDeletions.Refill(seconds);
         _emptyDeletionBytes.Refill(seconds);
+        _alarms.Refill(seconds);
         _deletionReads.Refill(seconds);
         _deletionReadBytes.Refill(seconds);
         _rejectionBacklogSeconds = Math.Max(0, _rejectionBacklogSeconds - seconds);

@@ -15,7 +15,7 @@ public static class ExemptRequests
     {
         // "etcdctl endpoint health" reads this key.
         RangeRequest range => range.RangeEnd.IsEmpty && range.Key.Span.SequenceEqual("health"u8),
-        _ => request is HealthCheckRequest or HealthListRequest or StatusRequest or AlarmRequest or MemberListRequest
+        _ => request is HealthCheckRequest or HealthListRequest or StatusRequest or MemberListRequest
             or AuthenticateRequest,
     };
 

@@ -90,6 +90,9 @@ public sealed class PolicyClusterTests
         Assert.Equal(1, (await client.DeleteAsync(new() { Key = Bytes("large") })).Answer.Deleted);
         Assert.Equal(GrpcStatus.OK, (await client.RangeAsync("health")).Status);
         Assert.Equal(GrpcStatus.OK, (await client.StatusAsync()).Status);
+        GrpcReply<AlarmResponse> alarms =
+            await client.Grpc.CallAsync<AlarmResponse>("/etcdserverpb.Maintenance/Alarm", new AlarmRequest());
+        Assert.Empty(alarms.Answer.Alarms);
         using GrpcStream<LeaseKeepAliveRequest, LeaseKeepAliveResponse> renewals = client.KeepAlive();
         renewals.Send(new LeaseKeepAliveRequest { ID = lease });
         Assert.Equal(600, (await renewals.NextAsync()).TTL);

@@ -79,6 +79,23 @@ public sealed class ClientLimiterTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Alarm_requests_are_delayed_only_by_other_alarm_requests()
+    {
+        Assert.False(ExemptRequests.IsUnlimited(new AlarmRequest()));
+        await ApplyAsync(new ClientLimits { RequestsPerSecond = 1, Burst = 1 });
+        ClientBudget budget = await EnterAsync("alice");
+        Assert.Equal(1, Admitted(budget));
+        await budget.ChargeEmptyDeletionAsync(0, mayRead: false, null);
+        Assert.True(budget.ChargeAlarmAsync(0, null).IsCompleted);
+
+        Task[] delays = [.. Enumerable.Range(0, 5).Select(_ => budget.ChargeAlarmAsync(0, null))];
+        _time.Advance(TimeSpan.FromMilliseconds(990));
+        Assert.DoesNotContain(delays, static delay => delay.IsCompleted);
+        _time.Advance(TimeSpan.FromMilliseconds(20));
+        await Task.WhenAll(delays).WaitAsync(Deadline.Limit);
+    }
+
+    [Fact]
     public void Unlock_and_resign_count_as_empty_deletions()
     {
         Assert.False(ExemptRequests.HasFreed(new UnlockResponse()));
