@@ -80,14 +80,16 @@ public sealed class RestorePlannerTests
         Assert.Single(BackupHistory.In([.. files, $"{Backup("x", 5000, 2, 600)}", Log(other, 1000, 1200, 5010, 2)]));
     }
 
-    [Fact]
-    public void A_chain_that_continues_across_backups_with_lower_indexes_starts_a_history()
+    [Theory]
+    [InlineData(2200)]
+    [InlineData(4100)] // The retired cluster outlives the restored cluster's oldest backup.
+    public void A_chain_that_continues_across_backups_with_lower_indexes_starts_a_history(int retiredAt)
     {
         BackupName retired = Backup("x", 2000, 5, 700);
         BackupName expired = Backup("a", 1000, 1, 600), restored = Backup("a", 4000, 2, 800);
         IReadOnlyList<BackupHistory> histories = BackupHistory.In(
         [
-            $"{retired}", Log(retired, 8000, 9000, 2100, 5),
+            $"{retired}", Log(retired, 8000, 9000, 2100, 5), Log(retired, 9001, 9001, retiredAt, 5),
             $"{restored}", Log(expired, 200, 250, 4010, 2), Log(expired, 251, 300, 5010, 3),
         ]);
         Assert.Equal(2, histories.Count);
