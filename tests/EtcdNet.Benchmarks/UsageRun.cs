@@ -3,10 +3,13 @@ using System.Globalization;
 using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Testing.Clients;
 using EtcdNet.Testing.Processes;
+using Google.Protobuf;
 
 namespace EtcdNet.Benchmarks;
 
-/// <summary>Measures the Usage RPC and the latency of concurrent puts. Arguments: [keys, 1000000].</summary>
+/// <summary>
+/// Measures the Usage RPC with the latency of concurrent puts, and the Browse RPC. Arguments: [keys, 1000000].
+/// </summary>
 internal static class UsageRun
 {
     private const int ValueBytes = 256;
@@ -35,6 +38,16 @@ internal static class UsageRun
             while (!scan.IsCompleted);
             (UsageResponse usage, TimeSpan took) = await scan;
             Console.WriteLine($"{usage.Total.Keys,10} {took.TotalMilliseconds,10:0} {puts,8} {longest,16:0.0}");
+        }
+
+        foreach (ByteString prefix in (ByteString[])[ByteString.Empty, Filler.Prefix])
+        {
+            long started = Stopwatch.GetTimestamp();
+            GrpcReply<BrowseResponse> page = await client.Grpc.CallAsync<BrowseResponse>(
+                "/etcdnetpb.Inspection/Browse", new BrowseRequest { Prefix = prefix });
+            Console.WriteLine(
+                $"browsing \"{prefix.ToStringUtf8()}\": {page.Answer.Entries.Count} entries "
+                + $"in {Stopwatch.GetElapsedTime(started).TotalMilliseconds:0.0} ms");
         }
     }
 

@@ -41,7 +41,7 @@ internal static class CostProfile
         Print("", static column => column.Title);
         Console.WriteLine(string.Concat(Enumerable.Repeat("|---", columns.Count + 1)) + "|");
         foreach (string part in CostParts.Names)
-            Print($"{part}, %", column => $"{100.0 * column.Samples.Count(sample => sample == part) / column.Samples.Length:0}");
+            Print($"{part}, %", column => $"{100.0 * column.Samples.Count(part.Equals) / column.Samples.Length:0.0}");
         Print("bytes allocated", static column => $"{column.Counts.Allocated:N0}");
         Print("wake-ups", static column => $"{column.Counts.WakeUps:0.000}");
         Print("context switches", static column => $"{column.Counts.Switches:0.000}");
