@@ -97,8 +97,7 @@ internal sealed class DnsDiscovery(
     private async Task<List<EtcdUrl>?> OwnUrlsAsync(
         EtcdOptions options, ServiceRecord record, CancellationToken cancellation)
     {
-        // A DNS label may contain any byte, including the separators of URLs and of --initial-cluster.
-        if (!record.Target.All(static c => char.IsAsciiLetterOrDigit(c) || c is '-' or '_' or '.'))
+        if (!record.HasValidTarget)
             return null;
         IPAddress[] addresses = await resolve($"{record.Target}.", cancellation).ConfigureAwait(false);
         if (addresses.Length == 0)

@@ -10,6 +10,11 @@ internal static class ClientFlags
     public static Flag[] With(string endpoints, string user, string commandTimeout) =>
     [
         Command.Flag("endpoints", FlagKind.List, "127.0.0.1:2379", endpoints),
+        Command.Flag("discovery-srv", FlagKind.Text, "", "Domain whose DNS SRV records list the endpoints."),
+        Command.Flag("discovery-srv-name", FlagKind.Text, "", "Suffix of the service name in the SRV records."),
+        Command.Flag(
+            "insecure-discovery", FlagKind.Bool, "true",
+            "Accept any discovered endpoint. If false, require TLS and a certificate for the domain."),
         Command.Flag("user", FlagKind.Text, "", user),
         Command.Flag("password", FlagKind.Text, "", "Password of --user."),
         Command.Flag("cacert", FlagKind.Text, "", "Trusted CA certificates (PEM file) for verifying the server."),

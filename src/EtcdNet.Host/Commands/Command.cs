@@ -1,6 +1,7 @@
 using System.Collections.Frozen;
 using EtcdNet.Host.Terminal;
 using EtcdNet.Hosting.Configuration.Flags;
+using EtcdNet.Hosting.Platform;
 
 namespace EtcdNet.Host.Commands;
 
@@ -13,7 +14,8 @@ namespace EtcdNet.Host.Commands;
 internal sealed record Command(string Name, string Words, string Help, IReadOnlyList<Flag> Flags, Func<CommandCall, Task<int>> RunAsync)
 {
     /// <summary>Maps one-letter flags to their long names.</summary>
-    public static FrozenDictionary<string, string> Letters { get; } = new Dictionary<string, string> { ["w"] = "write-out" }.ToFrozenDictionary();
+    public static FrozenDictionary<string, string> Letters { get; } =
+        new Dictionary<string, string> { ["d"] = "discovery-srv", ["w"] = "write-out" }.ToFrozenDictionary();
 
     /// <summary>Whether the command also accepts all server flags, parsed as the server parses them.</summary>
     public bool TakesServerFlags { get; init; }
@@ -23,7 +25,7 @@ internal sealed record Command(string Name, string Words, string Help, IReadOnly
 
     /// <summary>All accepted flags, by long and short name.</summary>
     public FrozenDictionary<string, Flag> FlagsByName => field ??= Flags.Concat(TakesServerFlags ? FlagTable.All : [])
-        .SelectMany(static flag => Letters.Where(letter => letter.Value == flag.Name).Select(static letter => letter.Key).Prepend(flag.Name), static (flag, name) => (flag, name))
+        .SelectMany(static flag => LettersOf(flag).Prepend(flag.Name), static (flag, name) => (flag, name))
         .ToFrozenDictionary(static named => named.name, static named => named.flag);
 
     /// <summary>The number of required positional arguments.</summary>
@@ -34,6 +36,12 @@ internal sealed record Command(string Name, string Words, string Help, IReadOnly
 
     /// <summary>The allowed values of the positional argument, such as <c>bash|zsh|fish</c>; empty for any.</summary>
     public IReadOnlyList<string> WordChoices => Words.Contains('|', StringComparison.Ordinal) ? Words.Split('|') : [];
+
+    /// <summary>Returns a flag's one-letter names. A server flag has none, even if a command shares its name.</summary>
+    public static IEnumerable<string> LettersOf(Flag flag) =>
+        ReferenceEquals(FlagTable.ByName.GetValueOrDefault(flag.Name), flag)
+            ? []
+            : Letters.Where(letter => letter.Value == flag.Name).Select(static letter => letter.Key);
 
     /// <summary>Creates a flag for a command.</summary>
     public static Flag Flag(string name, FlagKind kind, string byDefault, string help) => new(name, kind, byDefault, FlagGroup.Member, FlagStatus.Built, help);
@@ -66,4 +74,7 @@ internal sealed record CommandTerminal(
 
     /// <summary>Returns the undecoded command line; null if it is unavailable.</summary>
     public Func<byte[]?> ReadRawCommandLine { get; init; } = ArgumentEncoding.ReadRawCommandLine;
+
+    /// <summary>The DNS settings for SRV lookups; null for the system's settings.</summary>
+    public ResolverConfiguration? Resolver { get; init; }
 }

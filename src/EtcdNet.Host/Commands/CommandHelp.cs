@@ -27,7 +27,7 @@ internal static class CommandHelp
             text.Append("\nFlags:\n");
         foreach (Flag flag in command.Flags)
         {
-            string letter = string.Concat(Command.Letters.Where(pair => pair.Value == flag.Name).Select(static pair => $"-{pair.Key}, "));
+            string letter = string.Concat(Command.LettersOf(flag).Select(static name => $"-{name}, "));
             text.Append("  ").Append(letter).Append("--").Append(flag.Name).Append(" '").Append(flag.Default).Append("'\n    ").Append(flag.Help).Append('\n');
         }
         return text.ToString();

@@ -27,17 +27,19 @@ internal static class CommandRunner
         arguments is [{ Length: > 0 } first, ..] && !first.StartsWith('-');
 
     /// <summary>
-    /// Moves client flags that precede a command, as etcdctl allows, to after the command's name. Arguments that start
-    /// with a server flag are returned unchanged.
+    /// Moves client flags that precede a command, as etcdctl allows, to after the command's name. Arguments for the
+    /// server are returned unchanged.
     /// </summary>
     public static string[] WithCommandFirst(string[] arguments)
     {
         int count = 0;
+        bool mayBeForServer = false;
         while (count < arguments.Length && arguments[count].StartsWith('-'))
         {
             string[] parts = arguments[count].TrimStart('-').Split('=', 2);
             if (FindClientFlag(parts[0]) is not { } flag)
                 return arguments;
+            mayBeForServer |= FlagTable.ByName.ContainsKey(parts[0]);
             count += parts.Length == 2 || flag.IsSwitch ? 1 : 2;
         }
         if (count == 0 || count >= arguments.Length || arguments[count].Length == 0)
@@ -47,7 +49,7 @@ internal static class CommandRunner
             .FirstOrDefault(command => Matches(command, rest) == command.Name.Split(' ').Length);
         // Without a complete command name, only help or an error is printed, and the flags do not matter.
         if (named is null)
-            return rest;
+            return mayBeForServer ? arguments : rest;
         int nameLength = Matches(named, rest);
         return [.. rest[..nameLength], .. arguments[..count], .. rest[nameLength..]];
     }
@@ -85,8 +87,6 @@ internal static class CommandRunner
 
     private static Flag? FindClientFlag(string name)
     {
-        if (FlagTable.ByName.ContainsKey(name))
-            return null;
         string longName = Command.Letters.GetValueOrDefault(name) ?? name;
         return Array.Find(ClientCommand.Flags(), flag => flag.Name == longName);
     }

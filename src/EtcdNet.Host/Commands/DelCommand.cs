@@ -16,7 +16,8 @@ internal static class DelCommand
     {
         (ByteString key, ByteString end) = KeyArguments.Range(call);
         var request = new DeleteRangeRequest { Key = key, RangeEnd = end };
-        var client = new KeyValueClient(ClientCommand.ReadOptions(call, Definition.Flags));
+        var client =
+            new KeyValueClient(await ClientCommand.ReadOptionsAsync(call, Definition.Flags).ConfigureAwait(false));
         new KeyPrinter(call).Print(await client.DeleteAsync(request).ConfigureAwait(false));
         return 0;
     }

@@ -39,7 +39,8 @@ internal static class GetCommand
             Revision = KeyArguments.NotNegative(call, "rev"),
             Serializable = call.Flags.Text("consistency") == "s",
         };
-        var client = new KeyValueClient(ClientCommand.ReadOptions(call, Definition.Flags));
+        var client =
+            new KeyValueClient(await ClientCommand.ReadOptionsAsync(call, Definition.Flags).ConfigureAwait(false));
         new KeyPrinter(call).Print(await client.RangeAsync(request).ConfigureAwait(false), valuesOnly);
         return 0;
     }

@@ -30,7 +30,7 @@ internal static class HealthCommand
 
     private static async Task<int> RunAsync(CommandCall call)
     {
-        (ClientOptions options, HealthCheck check) = Prepare(call);
+        (ClientOptions options, HealthCheck check) = await PrepareAsync(call).ConfigureAwait(false);
         MemberHealth[] members = await Task.WhenAll(options.Endpoints.Select(check.OfAsync)).ConfigureAwait(false);
         if (ClientCommand.WantsJson(call))
             await call.Terminal.Output.WriteLineAsync($"[{string.Join(',', members.Select(Json))}]").ConfigureAwait(false);
@@ -44,11 +44,12 @@ internal static class HealthCommand
     /// <summary>
     /// Reads the options. Every configuration error exits with code 2, because 1 means an unhealthy member.
     /// </summary>
-    private static (ClientOptions Options, HealthCheck Check) Prepare(CommandCall call)
+    private static async Task<(ClientOptions Options, HealthCheck Check)> PrepareAsync(CommandCall call)
     {
         try
         {
-            ClientOptions options = ClientCommand.ReadWithoutPrompt(call, Definition.Flags);
+            ClientOptions options =
+                await ClientCommand.ReadWithoutPromptAsync(call, Definition.Flags).ConfigureAwait(false);
             if (ClientFlags.LacksPassword(options, call.Flags))
                 throw new ConfigurationException($"the password of {options.User} is missing: set --user {options.User}:PASSWORD or --password");
             return (options, new HealthCheck(options, ClientTls.Load(options)));

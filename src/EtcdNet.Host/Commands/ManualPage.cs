@@ -40,7 +40,7 @@ internal static class ManualPage
     {
         foreach (Flag flag in flags)
         {
-            string letter = string.Concat(Command.Letters.Where(pair => pair.Value == flag.Name).Select(static pair => $"-{pair.Key}, "));
+            string letter = string.Concat(Command.LettersOf(flag).Select(static name => $"-{name}, "));
             text.Append($".TP\n\\fB{Escaped($"{letter}--{flag.Name}")}\\fR \\(aq{Escaped(flag.Default)}\\(aq\n{Escaped(Usage.HelpOf(flag))}\n");
         }
     }

@@ -122,7 +122,7 @@ internal static class MigrateCommands
             RollbackStop = flags.Text("rollback-stop"),
             RollbackStart = flags.Text("rollback-start"),
         };
-        ClientOptions options = ClientCommand.ReadOptions(call, Run.Flags);
+        ClientOptions options = await ClientCommand.ReadOptionsAsync(call, Run.Flags).ConfigureAwait(false);
         var progress = new ProgressMeter();
         var member = new MemberOptions
         {

@@ -18,7 +18,7 @@ internal static class ProbeCommand
     {
         try
         {
-            ClientOptions options = ClientCommand.ReadOptions(call, flags);
+            ClientOptions options = await ClientCommand.ReadOptionsAsync(call, flags).ConfigureAwait(false);
             ClusterReport report = await measure(options).ConfigureAwait(false);
             foreach (string unused in report.UnusedEndpoints)
                 call.Terminal.ErrorStream.WriteLine(new Cell("Warning: ", Tone.Warning), $"ignoring {unused}");

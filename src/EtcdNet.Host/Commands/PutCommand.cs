@@ -30,7 +30,8 @@ internal static class PutCommand
             Value = ArgumentEncoding.BytesOf(call, 1),
             Lease = ParseLease(call.Flags.Text("lease")),
         };
-        ClientOptions options = ClientCommand.ReadWithoutPrompt(call, Definition.Flags);
+        ClientOptions options =
+            await ClientCommand.ReadWithoutPromptAsync(call, Definition.Flags).ConfigureAwait(false);
         if (call.Words.Count == 1 && Console.IsInputRedirected && ClientFlags.LacksPassword(options, call.Flags))
         {
             throw new ConfigurationException(

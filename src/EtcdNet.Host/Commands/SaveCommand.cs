@@ -38,7 +38,8 @@ internal static class SaveCommand
         using var display = new ProgressDisplay(call.Terminal.ErrorStream, progress, TimeProvider.System);
         using var serverLog = ServerLog.ToWriter(display.CreateLineWriter(), LogEventLevel.Information);
         ILogger log = serverLog.Logger.ForContext<SnapshotDownload>();
-        ClientOptions options = ClientCommand.ReadWithoutPrompt(call, Definition.Flags);
+        ClientOptions options =
+            await ClientCommand.ReadWithoutPromptAsync(call, Definition.Flags).ConfigureAwait(false);
         if (options.Endpoints is not [var endpoint])
             throw new ConfigurationException($"snapshot must be requested to one selected node, not multiple [{string.Join(' ', options.Endpoints)}]", exitCode: 2);
         options = ClientCommand.WithPassword(options, call);

@@ -126,7 +126,7 @@ internal static class ShellCompletion
             string condition = place.Path.Length > 0 ? $"__etcdnet_behind {place.Path}" : $"not __etcdnet_behind {string.Join("; and not __etcdnet_behind ", place.Words)}";
             foreach (Flag flag in place.Flags)
             {
-                string letter = string.Concat(Command.Letters.Where(pair => pair.Value == flag.Name).Select(static pair => $" -s {pair.Key}"));
+                string letter = string.Concat(Command.LettersOf(flag).Select(static name => $" -s {name}"));
                 string value = flag.Choices.Count > 0 ? $" -x -a '{string.Join(' ', flag.Choices)}'" : flag.IsSwitch ? "" : " -r";
                 text.Append($"complete -c etcdnet -n '{condition}' -l {flag.Name}{letter}{value} -d {Quoted(flag.Help).Replace("'\\''", "\\'", StringComparison.Ordinal)}\n");
             }
@@ -141,7 +141,7 @@ internal static class ShellCompletion
         string.Join('|', place.Flags.Where(static flag => !flag.IsSwitch && flag.Choices.Count == 0).SelectMany(Names));
 
     private static IEnumerable<string> Names(Flag flag) =>
-        Command.Letters.Where(pair => pair.Value == flag.Name).Select(static pair => "-" + pair.Key).Prepend("--" + flag.Name);
+        Command.LettersOf(flag).Select(static name => "-" + name).Prepend("--" + flag.Name);
 
     private static string Quoted(string text) => $"'{text.Replace("'", "'\\''", StringComparison.Ordinal)}'";
 }

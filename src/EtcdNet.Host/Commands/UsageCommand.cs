@@ -70,7 +70,7 @@ internal static class UsageCommand
 
     private static async Task<UsageResponse> QueryAsync(CommandCall call, UsageRequest request)
     {
-        ClientOptions options = ClientCommand.ReadOptions(call, Definition.Flags);
+        ClientOptions options = await ClientCommand.ReadOptionsAsync(call, Definition.Flags).ConfigureAwait(false);
         using ClientConnection connection =
             await ClientDialer.ConnectAsync(options, CancellationToken.None).ConfigureAwait(false);
         var client = new UsageClient(connection, request);

@@ -31,7 +31,7 @@ internal static class WatchCommand
         };
         var printer = new KeyPrinter(call);
         var watch = new ResumingWatch(
-            ClientCommand.ReadOptions(call, Definition.Flags),
+            await ClientCommand.ReadOptionsAsync(call, Definition.Flags).ConfigureAwait(false),
             range,
             response =>
             {

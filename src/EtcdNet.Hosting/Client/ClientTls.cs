@@ -27,8 +27,8 @@ internal static class ClientTls
             : null;
         if (options.CertFile.Length > 0)
             tls.ClientCertificateContext = ReadIdentity(options);
-        tls.RemoteCertificateValidationCallback = (connection, certificate, chain, _) =>
-            options.SkipVerify || VerifyServer(((SslStream)connection).TargetHostName, certificate, chain, trusted);
+        tls.RemoteCertificateValidationCallback = (connection, certificate, chain, _) => options.SkipVerify
+            || VerifyServer(options.ServerName ?? ((SslStream)connection).TargetHostName, certificate, chain, trusted);
         return tls;
     }
 

@@ -9,7 +9,14 @@ namespace EtcdNet.Hosting.Platform;
 /// <summary>The target of a DNS service record (RFC 2782).</summary>
 /// <param name="Target">The host name without the trailing dot; empty for ".", which means "no such service".</param>
 /// <param name="Port">The port of the service on that host.</param>
-internal sealed record ServiceRecord(string Target, int Port);
+internal sealed record ServiceRecord(string Target, int Port)
+{
+    /// <summary>
+    /// Whether the target can be used in a URL. A DNS label may contain any byte, including the separators of URLs and
+    /// of <c>--initial-cluster</c>.
+    /// </summary>
+    public bool HasValidTarget => Target.All(static c => char.IsAsciiLetterOrDigit(c) || c is '-' or '_' or '.');
+}
 
 /// <summary>Looks up the DNS records that <see cref="Dns"/> does not support.</summary>
 internal sealed class DnsLookup(ResolverConfiguration configuration)

@@ -15,6 +15,8 @@ public sealed class ClientArgumentTests
     [InlineData("--endpoints a member list", "member list")]
     [InlineData("--endpoints status", "--endpoints status")]
     [InlineData("--endpoints", "--endpoints")]
+    [InlineData("--discovery-srv a get k", "get --discovery-srv a k")]
+    [InlineData("--discovery-srv a typo", "--discovery-srv a typo")]
     [InlineData("--help status", "--help status")]
     [InlineData("--endpoints=a --name b status", "--endpoints=a --name b status")]
     [InlineData("get k --endpoints=a", "get k --endpoints=a")]
@@ -24,7 +26,9 @@ public sealed class ClientArgumentTests
     [Fact]
     public void A_server_command_line_is_unchanged() => Assert.All(FlagTable.All, static flag =>
     {
-        string[] arguments = [$"--{flag.Name}", "status", "get"];
+        // The DNS discovery flags are client flags too, so a command may follow their value.
+        string last = flag.Name is "discovery-srv" or "discovery-srv-name" ? "--name=get" : "get";
+        string[] arguments = [$"--{flag.Name}", "status", last];
         Assert.Same(arguments, CommandRunner.WithCommandFirst(arguments));
     });
 

@@ -24,6 +24,9 @@ public record ClientOptions
     /// <summary>Accept any server certificate.</summary>
     public required bool SkipVerify { get; init; }
 
+    /// <summary>The name that server certificates must cover; null for the host of each endpoint.</summary>
+    public string? ServerName { get; init; }
+
     /// <summary>The client certificate file (PEM); empty for none.</summary>
     public required string CertFile { get; init; }
 
