@@ -80,6 +80,7 @@ internal sealed partial class SessionSide(ServerProcess server, string program, 
         return line.Command switch
         {
             ["endpoint", "status", ..] when !normal.Contains('{') => StatusNumber().Replace(normal, "$1#"),
+            ["lease", "timetolive", ..] => RemainingField().Replace(normal, "$1#"),
             ["member", ..] => Sorted(normal),
             _ => normal,
         };
@@ -107,6 +108,10 @@ internal sealed partial class SessionSide(ServerProcess server, string program, 
 
     [GeneratedRegex(@"remaining\(\d+s\)")]
     private static partial Regex Remaining();
+
+    /// <summary>Matches a positive remaining time in the JSON and fields formats.</summary>
+    [GeneratedRegex("(\"ttl\":|\"TTL\" : )[1-9]\\d*")]
+    private static partial Regex RemainingField();
 
     [GeneratedRegex("([+┌├└┬┼┴])[-─]+")]
     private static partial Regex TableLine();
