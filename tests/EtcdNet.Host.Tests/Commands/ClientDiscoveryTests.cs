@@ -59,7 +59,7 @@ public sealed class ClientDiscoveryTests : IDisposable
         {
             string file = ca.Issue(name, new CertificateWishes { Names = [name] }).Certificate;
             using var certificate = X509Certificate2.CreateFromPem(File.ReadAllText(file));
-            using var connection = new SslStream(Stream.Null);
+            using var connection = new SslStream(new MemoryStream());
             return tls.RemoteCertificateValidationCallback!(connection, certificate, null, SslPolicyErrors.None);
         }
     }
