@@ -27,9 +27,13 @@ internal sealed class WebSocketExchange : GatewayExchange
     private readonly CancellationToken _aborted;
     private readonly Pipe _body = new();
 
-    private WebSocketExchange(WebSocket socket, CancellationToken aborted)
+    // WebSocket checks its state before it waits for a send in progress, so a frame could follow the close frame.
+    private readonly SemaphoreSlim _sending;
+
+    private WebSocketExchange(WebSocket socket, SemaphoreSlim sending, CancellationToken aborted)
     {
         _socket = socket;
+        _sending = sending;
         _aborted = aborted;
     }
 
@@ -58,7 +62,8 @@ internal sealed class WebSocketExchange : GatewayExchange
         Stream stream = await AcceptAsync(context).ConfigureAwait(false);
         using var socket = WebSocket.CreateFromStream(stream, new WebSocketCreationOptions { IsServer = true, SubProtocol = protocol });
         using var gone = CancellationTokenSource.CreateLinkedTokenSource(context.RequestAborted);
-        var exchange = new WebSocketExchange(socket, gone.Token);
+        using var sending = new SemaphoreSlim(1);
+        var exchange = new WebSocketExchange(socket, sending, gone.Token);
         Task receive = exchange.ReceiveAsync(gone, closeTimeout);
         try
         {
@@ -86,6 +91,7 @@ internal sealed class WebSocketExchange : GatewayExchange
     {
         if (endsMessage && json.Span is [.., (byte)'\n'])
             json = json[..^1];
+        await _sending.WaitAsync(_aborted).ConfigureAwait(false);
         try
         {
             await _socket.SendAsync(json, WebSocketMessageType.Text, endsMessage, _aborted).ConfigureAwait(false);
@@ -94,6 +100,10 @@ internal sealed class WebSocketExchange : GatewayExchange
         catch (WebSocketException)
         {
             return false;
+        }
+        finally
+        {
+            _sending.Release();
         }
     }
 
@@ -186,6 +196,8 @@ internal sealed class WebSocketExchange : GatewayExchange
 
     private async ValueTask CloseAsync(WebSocketCloseStatus status, string? reason)
     {
+        // This wait ends too if the request is aborted, because that cancels the send in progress.
+        await _sending.WaitAsync(CancellationToken.None).ConfigureAwait(false);
         try
         {
             if (_socket.State is WebSocketState.Open or WebSocketState.CloseReceived)
@@ -194,6 +206,10 @@ internal sealed class WebSocketExchange : GatewayExchange
         catch (Exception error) when (error is OperationCanceledException or WebSocketException or IOException)
         {
             // The client has disconnected.
+        }
+        finally
+        {
+            _sending.Release();
         }
     }
 }
