@@ -84,7 +84,8 @@ internal sealed class Listeners : IAsyncDisposable
         http.Add(new LogLevelEndpoint(serverLog.Level, member.Administration, log));
         if (options.EnableV2)
             http.Add(_v2 = new V2Endpoints(
-                options, member, new V2HttpMetrics(registry.Factory()), TimeProvider.System, log, _stopping.Token));
+                options, member, _policy?.Clients, new V2HttpMetrics(registry.Factory()), TimeProvider.System, log,
+                _stopping.Token));
         _peers = new PeerNetwork(
             options, peerTls, member, http.PeerVersionJson, registry, _v2?.PeerObserver, reporter.ReportAsync, log);
         var frameworkLog = new FrameworkLog(log);

@@ -182,7 +182,6 @@ internal sealed class MemberComponents : IDisposable
     /// <summary>Releases the remaining resources. Call after the threads have stopped.</summary>
     public void Dispose()
     {
-        _passwords.Dispose();
         Versions.Dispose();
         _ownHash.Dispose();
         Backups.Dispose();

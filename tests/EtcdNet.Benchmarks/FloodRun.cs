@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using EtcdNet.Protocol;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Testing.Clients;
 using EtcdNet.Testing.Processes;
@@ -8,13 +7,13 @@ using Google.Protobuf;
 namespace EtcdNet.Benchmarks;
 
 /// <summary>
-/// Measures one client's put latency while another sends puts as fast as it can, without and with a policy. Idle and
-/// flooded periods alternate, so that background load affects both equally.
+/// Measures one client's put latency while another sends requests as fast as it can, without and with a policy. Idle
+/// and flooded periods alternate, so that background load affects both equally.
 /// </summary>
 internal static class FloodRun
 {
-    private const string PutPath = "/etcdserverpb.KV/Put";
-    private const string PolicyText = "clients:\n  flooder: {requests-per-second: 100}\n";
+    internal const string PutPath = "/etcdserverpb.KV/Put";
+    private const string PolicyText = "default: {requests-per-second: 100}\nclients: {root: unlimited}\n";
     private const int FloodCallers = 256;
     private const int Rounds = 3;
     private static readonly TimeSpan s_period = TimeSpan.FromSeconds(1.5);
@@ -23,20 +22,22 @@ internal static class FloodRun
     {
         using var directory = new TempDirectory();
         await File.WriteAllTextAsync(directory.At("policy.yml"), PolicyText);
-        await MeasureAsync("without a policy");
-        await MeasureAsync("with a policy", "--etcdnet-policy-file", directory.At("policy.yml"));
+        foreach (string kind in Flooder.Kinds)
+        {
+            await MeasureAsync(kind, "without a policy");
+            await MeasureAsync(kind, "with a policy", "--etcdnet-policy-file", directory.At("policy.yml"));
+        }
     }
 
-    private static async Task MeasureAsync(string title, params string[] flags)
+    private static async Task MeasureAsync(string kind, string title, params string[] flags)
     {
         await using ServerProcess server =
-            await ServerProcess.StartAsync(ServerTarget.EtcdNet, null, ["--bcrypt-cost=4", .. flags]);
+            await ServerProcess.StartAsync(ServerTarget.EtcdNet, null, ["--enable-v2", .. flags]);
         using var victim = new GrpcTestClient(server.ClientUrl);
-        using var flooder = new GrpcTestClient(server.ClientUrl);
         await EnableAuthAsync(victim);
         Dictionary<string, string> asVictim = await LoginAsync(victim, "root");
-        Dictionary<string, string> asFlooder = await LoginAsync(flooder, "flooder");
-        List<double> idle = [], flooded = [];
+        using var flooder = new Flooder(server.ClientUrl, kind, await LoginAsync(victim, Flooder.User));
+        List<double> idle = [], flooded = [], logins = [];
         long served = 0, rejected = 0;
         // Round 0 is the warm-up.
         for (int round = 0; round <= Rounds; round++)
@@ -45,8 +46,11 @@ internal static class FloodRun
                 idle.AddRange(await PutPeriodicallyAsync(victim, asVictim));
             using var over = new CancellationTokenSource();
             Task<(int Served, int Rejected)[]> flood = Task.WhenAll(
-                Enumerable.Range(0, FloodCallers).Select(_ => FloodAsync(flooder, asFlooder, over.Token)));
+                Enumerable.Range(0, FloodCallers).Select(_ => flooder.RunAsync(over.Token)));
             List<double> times = await PutPeriodicallyAsync(victim, asVictim);
+            long began = Stopwatch.GetTimestamp();
+            await LoginAsync(victim, "root");
+            logins.Add(Stopwatch.GetElapsedTime(began).TotalMilliseconds);
             await over.CancelAsync();
             (int Served, int Rejected)[] counts = await flood;
             if (round == 0)
@@ -56,14 +60,15 @@ internal static class FloodRun
             rejected += counts.Sum(static count => count.Rejected);
         }
         Console.WriteLine(
-            $"{title}: the victim's p99 is {P99(idle):0.00} ms idle and {P99(flooded):0.00} ms flooded "
-            + $"({P99(flooded) / P99(idle):0.00} times); {served} flood requests served, {rejected} rejected");
+            $"{kind} {title}: the victim's p99 is {P99(idle):0.00} ms idle and {P99(flooded):0.00} ms flooded "
+            + $"({P99(flooded) / P99(idle):0.00} times), and its slowest login takes {logins.Max():0} ms; "
+            + $"{served} flood requests served, {rejected} rejected");
     }
 
     private static async Task EnableAuthAsync(GrpcTestClient client)
     {
         await CallAsync("RoleAdd", new AuthRoleAddRequest { Name = "root" });
-        foreach (string user in (string[])["root", "flooder"])
+        foreach (string user in (string[])["root", Flooder.User])
         {
             await CallAsync("UserAdd", new AuthUserAddRequest { Name = user, Password = user });
             await CallAsync("UserGrantRole", new AuthUserGrantRoleRequest { User = user, Role = "root" });
@@ -81,7 +86,7 @@ internal static class FloodRun
         return new Dictionary<string, string> { ["token"] = login.Answer.Token };
     }
 
-    private static byte[] Put(string key, int size) => GrpcFrames.Encode(
+    internal static byte[] Put(string key, int size) => GrpcFrames.Encode(
         new PutRequest { Key = ByteString.CopyFromUtf8(key), Value = ByteString.CopyFrom(new byte[size]) });
 
     private static double P99(List<double> times)
@@ -105,24 +110,5 @@ internal static class FloodRun
             await timer.WaitForNextTickAsync();
         }
         return times;
-    }
-
-    private static async Task<(int Served, int Rejected)> FloodAsync(
-        GrpcTestClient client, Dictionary<string, string> headers, CancellationToken over)
-    {
-        byte[] put = Put("flood", 1024);
-        int served = 0, rejected = 0;
-        while (!over.IsCancellationRequested)
-        {
-            GrpcReply<byte[]> reply =
-                await client.CallBytesAsync(PutPath, put, headers, cancellation: CancellationToken.None);
-            if (reply.Status == GrpcStatus.OK)
-                served++;
-            else if (reply.Status == GrpcStatus.ResourceExhausted)
-                rejected++;
-            else
-                throw new GrpcCallException(reply.Status, reply.Message);
-        }
-        return (served, rejected);
     }
 }

@@ -26,12 +26,15 @@ internal sealed class LimitGate(ClientLimiter limiter, bool verifiesCertificates
     {
         if (ExemptRequests.IsUnlimited(request))
             return await handler(request, context).ConfigureAwait(false);
+        if (request is AuthenticateRequest)
+            return await LogInAsync(request, context, handler).ConfigureAwait(false);
         ClientBudget budget = await EnterAsync(call, context).ConfigureAwait(false);
         if (request is AlarmRequest)
         {
             // Health checks list the alarms, so this call is never rejected. It is paced because it is replicated.
-            await LeaveAsync(budget, context, budget.ChargeAlarmAsync(request.CalculateSize(), context.TimeLeft))
-                .ConfigureAwait(false);
+            Task delay = budget.PaceAsync(Allowance.Alarms, request.CalculateSize(), context.TimeLeft);
+            budget.Leave();
+            await DelayAsync(context, delay).ConfigureAwait(false);
             return await handler(request, context).ConfigureAwait(false);
         }
         // A deletion that can read loses its exemption with the allowance. Otherwise it would serve unlimited reads.
@@ -132,16 +135,37 @@ internal sealed class LimitGate(ClientLimiter limiter, bool verifiesCertificates
             if (!ExemptRequests.HasFreed(result))
             {
                 size += result?.CalculateSize() ?? 0;
-                delay = budget.ChargeEmptyDeletionAsync(size, ExemptRequests.MayRead(request), context.TimeLeft);
+                Allowance kind = ExemptRequests.MayRead(request) ? Allowance.DeletionReads : Allowance.EmptyDeletions;
+                delay = budget.PaceAsync(kind, size, context.TimeLeft);
             }
-            await LeaveAsync(budget, context, delay).ConfigureAwait(false);
+            budget.Leave();
+            await DelayAsync(context, delay).ConfigureAwait(false);
         }
     }
 
-    /// <summary>Releases the budget and waits for a delay, which keeps the call out of the slow-request log.</summary>
-    private static Task LeaveAsync(ClientBudget budget, CallContext context, Task delay)
+    /// <summary>
+    /// Runs a login, which has no budget because its caller is not yet verified. Password hashing limits the rate of
+    /// successful logins, but a login can fail without it, so failures are delayed.
+    /// </summary>
+    private async ValueTask<TResponse> LogInAsync<TRequest, TResponse>(
+        TRequest request, CallContext context, Func<TRequest, CallContext, ValueTask<TResponse>> handler)
+        where TRequest : class, IMessage
     {
-        budget.Leave();
+        int size = request.CalculateSize();
+        try
+        {
+            return await handler(request, context).ConfigureAwait(false);
+        }
+        catch (EtcdException)
+        {
+            await DelayAsync(context, limiter.PaceFailedLoginAsync(size, context.TimeLeft)).ConfigureAwait(false);
+            throw;
+        }
+    }
+
+    /// <summary>Waits for a delay, and keeps a delayed call out of the slow-request log.</summary>
+    private static Task DelayAsync(CallContext context, Task delay)
+    {
         if (!delay.IsCompleted && context is GrpcCallContext delayed)
             delayed.IsDelayed = true;
         return delay;

@@ -47,12 +47,10 @@ internal sealed class ThrottledStream<T>(ResponseStream<T> inner, ClientBudget b
 
     private async ValueTask ChargeAsync(long bytes, CancellationToken cancellation)
     {
-        for (TimeSpan debt = budget.ByteDebt; debt > TimeSpan.Zero; debt = budget.ByteDebt)
+        if (budget.ByteDebt > TimeSpan.Zero)
         {
             await inner.FlushAsync(cancellation).ConfigureAwait(false);
-            // Check at least once a second, because a reload may raise the limit.
-            int milliseconds = (int)Math.Clamp(debt.TotalMilliseconds, 10, 1000);
-            await Task.Delay(milliseconds, cancellation).ConfigureAwait(false);
+            await budget.WaitForByteRateAsync(cancellation).ConfigureAwait(false);
         }
         budget.Charge(bytes);
     }

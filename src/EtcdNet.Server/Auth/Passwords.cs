@@ -9,7 +9,7 @@ namespace EtcdNet.Server.Auth;
 /// </summary>
 /// <param name="cost">The bcrypt cost of new hashes.</param>
 /// <param name="threads">Starts the worker threads; null for the default scheduler.</param>
-public sealed class Passwords(int cost, TaskScheduler? threads = null) : IDisposable
+public sealed class Passwords(int cost, TaskScheduler? threads = null)
 {
     // The most requests that may wait for a hashing slot, which is a few seconds of work at the default cost. Further
     // requests are rejected and can be retried.
@@ -20,8 +20,16 @@ public sealed class Passwords(int cost, TaskScheduler? threads = null) : IDispos
     private const int CostLimitDefault = 16;
 
     // Hashing uses at most half of the CPUs, so that password guessing cannot starve authenticated clients.
-    private readonly SemaphoreSlim _slots = new(Math.Max(1, Environment.ProcessorCount / 2));
-    private int _waiting;
+    private readonly FairSemaphore _slots = new(Math.Max(1, Environment.ProcessorCount / 2), WaitingMax);
+
+    /// <summary>
+    /// Names the client of a login for <see cref="VerifyAsync"/>. The name includes the user because clients can share
+    /// a proxy's address, and the address because anyone can claim to be a user.
+    /// </summary>
+    /// <param name="user">An existing user.</param>
+    /// <param name="remote">The client's address and port. The port is ignored.</param>
+    public static string ClientOf(string user, string remote) =>
+        $"{remote.AsSpan(0, Math.Max(0, remote.LastIndexOf(':')))} {user}";
 
     /// <summary>Hashes a new password.</summary>
     /// <exception cref="EtcdException">
@@ -34,7 +42,7 @@ public sealed class Passwords(int cost, TaskScheduler? threads = null) : IDispos
             throw new EtcdException(GrpcStatus.Unknown, "bcrypt: password length exceeds 72 bytes");
         if (password.Contains('\0'))
             throw new EtcdException(GrpcStatus.InvalidArgument, "etcdserver: password contains a zero byte");
-        return RunAsync(() => Bcrypt.Hash(password, cost), cancellation);
+        return RunAsync(client: "", () => Bcrypt.Hash(password, cost), cancellation);
     }
 
     /// <summary>Hashes a new password and encodes the hash in Base64 for a proposal.</summary>
@@ -42,12 +50,13 @@ public sealed class Passwords(int cost, TaskScheduler? threads = null) : IDispos
     public async Task<string> HashForLogAsync(string password, CancellationToken cancellation) =>
         Convert.ToBase64String(System.Text.Encoding.ASCII.GetBytes(await HashAsync(password, cancellation).ConfigureAwait(false)));
 
-    /// <summary>Returns whether a password matches a hash.</summary>
+    /// <summary>Returns whether a password matches a hash. Waiting clients take turns.</summary>
     /// <exception cref="EtcdException">The hash's cost is too high, or too many requests are waiting.</exception>
-    public Task<bool> VerifyAsync(string password, ReadOnlyMemory<byte> hash, CancellationToken cancellation)
+    public Task<bool> VerifyAsync(
+        string client, string password, ReadOnlyMemory<byte> hash, CancellationToken cancellation)
     {
         RejectExpensiveHash(hash.Span);
-        return RunAsync(() => Bcrypt.Verify(password, hash.Span), cancellation);
+        return RunAsync(client, () => Bcrypt.Verify(password, hash.Span), cancellation);
     }
 
     /// <summary>
@@ -63,24 +72,10 @@ public sealed class Passwords(int cost, TaskScheduler? threads = null) : IDispos
             throw new EtcdException(GrpcStatus.InvalidArgument, $"etcdserver: password hash of bcrypt cost {found} would take too long to check; the limit is {limit} (or --bcrypt-cost, if that is higher)");
     }
 
-    /// <inheritdoc/>
-    public void Dispose() => _slots.Dispose();
-
-    private async Task<T> RunAsync<T>(Func<T> work, CancellationToken cancellation)
+    private async Task<T> RunAsync<T>(string client, Func<T> work, CancellationToken cancellation)
     {
-        if (Interlocked.Increment(ref _waiting) > WaitingMax)
-        {
-            Interlocked.Decrement(ref _waiting);
+        if (!await _slots.WaitAsync(client, cancellation).ConfigureAwait(false))
             throw EtcdError.RequestTooManyRequests.ToException();
-        }
-        try
-        {
-            await _slots.WaitAsync(cancellation).ConfigureAwait(false);
-        }
-        finally
-        {
-            Interlocked.Decrement(ref _waiting);
-        }
         // A cancelled caller returns at once, but the slot stays occupied until the hash is done. The hash runs on a
         // dedicated thread, because the pool has only one thread per CPU to serve requests.
         return await Start().WaitAsync(cancellation).ConfigureAwait(false);

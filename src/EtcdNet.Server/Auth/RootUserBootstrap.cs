@@ -115,7 +115,9 @@ internal sealed class RootUserBootstrap(
     {
         try
         {
-            return auth.UserOf(account.Name) is not { } user || await passwords.VerifyAsync(account.Password, user.PasswordHash, cancellation).ConfigureAwait(false);
+            return auth.UserOf(account.Name) is not { } user
+                || await passwords.VerifyAsync(client: "", account.Password, user.PasswordHash, cancellation)
+                    .ConfigureAwait(false);
         }
         catch (EtcdException)
         {

@@ -15,16 +15,10 @@ public sealed class ClientBudget : IClientBudget
     private readonly TokenBucket _requests = new();
     private readonly TokenBucket _bytes = new();
 
-    // Deletions that free nothing have their own allowance, so that other requests cannot starve a retried deletion.
-    private readonly TokenBucket _emptyDeletions = new();
-    private readonly TokenBucket _emptyDeletionBytes = new();
+    // Indexed by Allowance.
+    private readonly Buckets[] _allowances =
+        Array.ConvertAll(Enum.GetValues<Allowance>(), static _ => new Buckets(new TokenBucket(), new TokenBucket()));
 
-    // Failed conditional deletions that read a key are counted apart, because only they can be rejected.
-    private readonly TokenBucket _deletionReads = new();
-    private readonly TokenBucket _deletionReadBytes = new();
-
-    // Health checks list the alarms, so no other request may use up this allowance.
-    private readonly TokenBucket _alarms = new();
     private ClientLimits _limits = new();
     private string _entry = Policy.DefaultEntry;
     private long _refilledAt;
@@ -63,7 +57,7 @@ public sealed class ClientBudget : IClientBudget
             lock (_gate)
             {
                 Refill();
-                return _deletionReads.Balance >= 1 && _deletionReadBytes.Balance > 0;
+                return _allowances[(int)Allowance.DeletionReads] is { Calls.Balance: >= 1, Bytes.Balance: > 0 };
             }
         }
     }
@@ -77,8 +71,8 @@ public sealed class ClientBudget : IClientBudget
             {
                 Refill();
                 return Volatile.Read(ref _calls) == 0 && _watches == 0 && _leases == 0
-                    && _requests.IsFull && _bytes.IsFull && _emptyDeletions.IsFull && _emptyDeletionBytes.IsFull
-                    && _deletionReads.IsFull && _deletionReadBytes.IsFull && _alarms.IsFull;
+                    && _requests.IsFull && _bytes.IsFull
+                    && Array.TrueForAll(_allowances, static buckets => buckets.Calls.IsFull && buckets.Bytes.IsFull);
             }
         }
     }
@@ -110,40 +104,25 @@ public sealed class ClientBudget : IClientBudget
         }
     }
 
-    /// <summary>Charges a deletion that freed nothing, and waits a bounded time for the debt to be repaid.</summary>
-    /// <param name="bytes">The size of the request and the response.</param>
-    /// <param name="mayRead">Whether the deletion can read a key, and so needs the allowance to be exempt.</param>
-    /// <param name="timeLeft">The time until the deadline of the call, or null.</param>
-    public Task ChargeEmptyDeletionAsync(long bytes, bool mayRead, TimeSpan? timeLeft)
-    {
-        double seconds;
-        lock (_gate)
-        {
-            Refill();
-            // The debt of requests that are never rejected would grow without bound, so it is capped.
-            double debtSecondsMax = mayRead ? double.PositiveInfinity : RejectionPacer.DelaySecondsMax;
-            (TokenBucket calls, TokenBucket sizes) =
-                mayRead ? (_deletionReads, _deletionReadBytes) : (_emptyDeletions, _emptyDeletionBytes);
-            calls.Take(1, debtSecondsMax);
-            sizes.Take(bytes, debtSecondsMax);
-            seconds = Math.Max(calls.DebtSeconds, sizes.DebtSeconds);
-        }
-        return _owner.Pacer.DelayAsync(Math.Min(seconds, RejectionPacer.DelaySecondsMax), bytes, timeLeft);
-    }
+    /// <summary>Charges the bytes of a response to an allowance.</summary>
+    public void Charge(Allowance allowance, long bytes) => Take(allowance, calls: 0, bytes);
 
-    /// <summary>Charges an Alarm request, and waits a bounded time for the debt to be repaid.</summary>
-    /// <param name="bytes">The size of the request.</param>
+    /// <summary>Charges a call to an allowance, and waits a bounded time for the debt to be repaid.</summary>
+    /// <param name="allowance">The kind of call.</param>
+    /// <param name="bytes">The size of the request, and of the response if there is one yet.</param>
     /// <param name="timeLeft">The time until the deadline of the call, or null.</param>
-    public Task ChargeAlarmAsync(long bytes, TimeSpan? timeLeft)
+    public Task PaceAsync(Allowance allowance, long bytes, TimeSpan? timeLeft) => _owner.Pacer.DelayAsync(
+        Math.Min(Take(allowance, calls: 1, bytes), RejectionPacer.DelaySecondsMax), bytes, timeLeft);
+
+    /// <summary>Waits until the <see cref="ByteDebt"/> is repaid.</summary>
+    public async Task WaitForByteRateAsync(CancellationToken cancellation)
     {
-        double seconds;
-        lock (_gate)
+        for (TimeSpan debt = ByteDebt; debt > TimeSpan.Zero; debt = ByteDebt)
         {
-            Refill();
-            _alarms.Take(1, RejectionPacer.DelaySecondsMax);
-            seconds = _alarms.DebtSeconds;
+            // Check at least once a second, because a reload may raise the limit.
+            var pause = TimeSpan.FromMilliseconds(Math.Clamp(debt.TotalMilliseconds, 10, 1000));
+            await Task.Delay(pause, _owner.Time, cancellation).ConfigureAwait(false);
         }
-        return _owner.Pacer.DelayAsync(Math.Min(seconds, RejectionPacer.DelaySecondsMax), bytes, timeLeft);
     }
 
     /// <inheritdoc/>
@@ -202,7 +181,7 @@ public sealed class ClientBudget : IClientBudget
         return _owner.Pacer.DelayAsync(seconds, bytes, timeLeft);
     }
 
-    /// <summary>Ends the call for which <see cref="ClientLimiter.EnterAsync"/> returned this budget.</summary>
+    /// <summary>Ends the call for which the <see cref="ClientLimiter"/> returned this budget.</summary>
     public void Leave() => Interlocked.Decrement(ref _calls);
 
     internal ClientBudget Enter()
@@ -226,11 +205,27 @@ public sealed class ClientBudget : IClientBudget
             (_entry, _limits) = (entry, limits);
             _requests.Configure(limits.RequestsPerSecond, limits.Burst);
             _bytes.Configure(limits.BytesPerSecond, limits.BytesPerSecond);
-            _emptyDeletions.Configure(limits.RequestsPerSecond, limits.Burst);
-            _emptyDeletionBytes.Configure(limits.BytesPerSecond, limits.BytesPerSecond);
-            _alarms.Configure(limits.RequestsPerSecond, limits.Burst);
-            _deletionReads.Configure(limits.RequestsPerSecond, limits.Burst);
-            _deletionReadBytes.Configure(limits.BytesPerSecond, limits.BytesPerSecond);
+            foreach (Buckets buckets in _allowances)
+            {
+                buckets.Calls.Configure(limits.RequestsPerSecond, limits.Burst);
+                buckets.Bytes.Configure(limits.BytesPerSecond, limits.BytesPerSecond);
+            }
+        }
+    }
+
+    /// <summary>Takes tokens from an allowance, and returns its debt in seconds.</summary>
+    private double Take(Allowance allowance, int calls, long bytes)
+    {
+        // The debt of requests that are never rejected would grow without bound, so it is capped.
+        double debtSecondsMax =
+            allowance == Allowance.DeletionReads ? double.PositiveInfinity : RejectionPacer.DelaySecondsMax;
+        Buckets buckets = _allowances[(int)allowance];
+        lock (_gate)
+        {
+            Refill();
+            buckets.Calls.Take(calls, debtSecondsMax);
+            buckets.Bytes.Take(bytes, debtSecondsMax);
+            return Math.Max(buckets.Calls.DebtSeconds, buckets.Bytes.DebtSeconds);
         }
     }
 
@@ -247,11 +242,13 @@ public sealed class ClientBudget : IClientBudget
         _refilledAt = now;
         _requests.Refill(seconds);
         _bytes.Refill(seconds);
-        _emptyDeletions.Refill(seconds);
-        _emptyDeletionBytes.Refill(seconds);
-        _alarms.Refill(seconds);
-        _deletionReads.Refill(seconds);
-        _deletionReadBytes.Refill(seconds);
+        foreach (Buckets buckets in _allowances)
+        {
+            buckets.Calls.Refill(seconds);
+            buckets.Bytes.Refill(seconds);
+        }
         _rejectionBacklogSeconds = Math.Max(0, _rejectionBacklogSeconds - seconds);
     }
+
+    private readonly record struct Buckets(TokenBucket Calls, TokenBucket Bytes);
 }

@@ -26,6 +26,7 @@ public sealed class ClientLimiter
     private readonly ClientBudget _anonymous;
     private readonly ClientBudget _invalidToken;
     private readonly ClientBudget _overflow;
+    private readonly ClientBudget _failedLogins;
     private Policy _policy = new();
     private long _sweptAt;
 
@@ -38,6 +39,7 @@ public sealed class ClientLimiter
         // A client whose token has expired must learn that it has to log in again, even during a flood.
         _invalidToken = new ClientBudget(this, "invalid tokens") { ErrorOverride = EtcdError.InvalidAuthToken };
         _overflow = new ClientBudget(this, "clients that share the default entry");
+        _failedLogins = new ClientBudget(this, "failed logins");
         _sweptAt = time.GetTimestamp();
         _leases.Removed = OnLeaseRemoved;
     }
@@ -65,11 +67,11 @@ public sealed class ClientLimiter
     {
         AuthView auth = _auth.View;
         if (!auth.Enabled || call.Token is not { } token)
-            return string.IsNullOrEmpty(certificateName) ? _anonymous.Enter() : Enter(certificateName);
+            return Enter(certificateName);
         try
         {
             Caller? caller = await _tokens.IdentifyAsync(token, auth.Revision, call.Cancellation).ConfigureAwait(false);
-            return caller is { } verified ? Enter(verified.Name) : _invalidToken.Enter();
+            return caller is { } verified ? EnterNamed(verified.Name) : _invalidToken.Enter();
         }
         catch (EtcdException)
         {
@@ -77,6 +79,16 @@ public sealed class ClientLimiter
             return _anonymous.Enter();
         }
     }
+
+    /// <summary>
+    /// Returns the budget of a verified name, or the anonymous budget if there is none. Call
+    /// <see cref="ClientBudget.Leave"/> when the call ends.
+    /// </summary>
+    public ClientBudget Enter(string? name) => string.IsNullOrEmpty(name) ? _anonymous.Enter() : EnterNamed(name);
+
+    /// <summary>Delays the error of a login like a rejection. All failed logins count as one client.</summary>
+    public Task PaceFailedLoginAsync(long bytes, TimeSpan? timeLeft) =>
+        _failedLogins.PaceRejectionAsync(bytes, timeLeft);
 
     internal void Apply(Policy policy)
     {
@@ -106,7 +118,7 @@ public sealed class ClientLimiter
         owner?.RemoveLease();
     }
 
-    private ClientBudget Enter(string name)
+    private ClientBudget EnterNamed(string name)
     {
         lock (_gate)
         {

@@ -10,13 +10,12 @@ namespace EtcdNet.Server.Policies;
 /// <summary>Classifies the requests that the client limits must not starve.</summary>
 public static class ExemptRequests
 {
-    /// <summary>Returns whether a request is a health check, or a login, whose caller is not yet verified.</summary>
+    /// <summary>Returns whether a request is a health check.</summary>
     public static bool IsUnlimited(IMessage request) => request switch
     {
         // "etcdctl endpoint health" reads this key.
         RangeRequest range => range.RangeEnd.IsEmpty && range.Key.Span.SequenceEqual("health"u8),
-        _ => request is HealthCheckRequest or HealthListRequest or StatusRequest or MemberListRequest
-            or AuthenticateRequest,
+        _ => request is HealthCheckRequest or HealthListRequest or StatusRequest or MemberListRequest,
     };
 
     /// <summary>Returns whether the purpose of a request is to free resources.</summary>

@@ -236,8 +236,14 @@ public sealed class AuthService
         User? user = auth.UserOf(request.Name);
         if (user is { NoPassword: true })
             throw new EtcdException(GrpcStatus.Unknown, "auth: authentication failed, password was given for no password user");
-        if (user is not null && await _passwords.VerifyAsync(request.Password, user.PasswordHash, call.Cancellation).ConfigureAwait(false))
-            return auth.Revision;
+        if (user is not null)
+        {
+            string client = Passwords.ClientOf(request.Name, call.Remote);
+            bool matches = await _passwords.VerifyAsync(client, request.Password, user.PasswordHash, call.Cancellation)
+                .ConfigureAwait(false);
+            if (matches)
+                return auth.Revision;
+        }
         _log.Warning("invalid authentication was requested; user {User}, client {Remote}", request.Name[..Math.Min(request.Name.Length, LoggedNameMax)], call.Remote);
         throw EtcdError.AuthFailed.ToException();
     }

@@ -22,8 +22,8 @@ public sealed class PolicyClusterTests
         string path = directory.At("policy.yml");
         await File.WriteAllTextAsync(path, Quota + "anonymous: {watches: 1, leases: 1}\n");
         // The writes cannot be retried, so the long timeout prevents unplanned elections on a busy machine.
-        await using ProcessCluster cluster =
-            await ProcessCluster.OnLoopbackAsync(3, "--etcdnet-policy-file", path, "--election-timeout=5000");
+        await using ProcessCluster cluster = await ProcessCluster.OnLoopbackAsync(
+            3, "--etcdnet-policy-file", path, "--enable-v2", "--election-timeout=5000");
         ClusterMember first = await cluster.LeaderAsync();
         ClusterMember second = cluster.Members.First(member => member != first);
         using var client = new EtcdClient(first.Server.ClientUrl);
@@ -84,8 +84,10 @@ public sealed class PolicyClusterTests
         using HttpResponseMessage json = await s_http.PostAsync(new Uri(member.Server.ClientUrl, "v3/kv/put"), body);
         Assert.Equal(HttpStatusCode.TooManyRequests, json.StatusCode);
         Assert.Contains("bytes-per-second", await json.Content.ReadAsStringAsync());
+        using HttpResponseMessage v2 = await s_http.PutAsync(new Uri(member.Server.ClientUrl, "v2/keys/a"), null);
+        Assert.Equal(HttpStatusCode.TooManyRequests, v2.StatusCode);
         await UntilMetricAsync(
-            member, "etcdnet_policy_rejections_total{limit=\"bytes-per-second\",entry=\"anonymous\"} 2");
+            member, "etcdnet_policy_rejections_total{limit=\"bytes-per-second\",entry=\"anonymous\"} 3");
 
         Assert.Equal(1, (await client.DeleteAsync(new() { Key = Bytes("large") })).Answer.Deleted);
         Assert.Equal(GrpcStatus.OK, (await client.RangeAsync("health")).Status);

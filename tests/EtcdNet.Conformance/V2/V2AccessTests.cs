@@ -1,14 +1,11 @@
 using EtcdNet.Testing.Processes;
+using static EtcdNet.Conformance.V2.V2AuthScenario;
 
 namespace EtcdNet.Conformance.V2;
 
 /// <summary>Tests the access checks that etcd does not have.</summary>
 public sealed class V2AccessTests
 {
-    private const string Root = "root:r";
-    private const string Ann = "ann:a";
-    private const string AppPatterns = """{"kv":{"read":["/app/*"],"write":["/app/*"]}}""";
-
     [Fact]
     public async Task Waits_and_streams_end_when_their_permission_is_revoked()
     {
@@ -82,30 +79,5 @@ public sealed class V2AccessTests
         await server.StartAsync();
         await Deadline.UntilAsync(
             () => Task.FromResult(server.Log.Contains(Warning, StringComparison.Ordinal)), V2Connection.Limit);
-    }
-
-    private static Task<ServerProcess> StartAsync() =>
-        ServerProcess.StartAsync(ServerTarget.EtcdNet, null, "--enable-v2", "--unsafe-no-fsync", "--bcrypt-cost=4");
-
-    /// <summary>Enables v2 authentication with a user who can access only /app/*.</summary>
-    private static async Task RestrictAsync(V2Connection v2)
-    {
-        await ExpectAsync(v2, 201, null, """PUT /v2/auth/users/root {"user":"root","password":"r"}""");
-        await ExpectAsync(v2, 201, null, $$"""PUT /v2/auth/roles/app {"role":"app","permissions":{{AppPatterns}}}""");
-        await ExpectAsync(v2, 200, null, """PUT /v2/auth/users/ann {"user":"ann","password":"a","roles":["app"]}""");
-        await ExpectAsync(v2, 200, null, "PUT /v2/auth/enable");
-    }
-
-    /// <summary>Parses a method, a target and an optional JSON body.</summary>
-    private static V2Call Call(string? credentials, string line)
-    {
-        var parts = line.Split(' ', 3);
-        return new(parts[0], parts[1], parts.ElementAtOrDefault(2), "application/json") { Credentials = credentials };
-    }
-
-    private static async Task ExpectAsync(V2Connection v2, int status, string? credentials, string line)
-    {
-        var reply = await v2.SendAsync(Call(credentials, line));
-        Assert.True(reply.Status == status, $"{credentials} {line}: {reply.Status} {reply.Body}");
     }
 }

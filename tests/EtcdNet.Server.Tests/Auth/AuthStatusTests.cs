@@ -21,7 +21,7 @@ public sealed class AuthStatusTests
         machine.Members.SetClusterVersion("3.7.0");
         var reads = new FakeConsensus();
         var tokens = new NoTokens();
-        using var passwords = new Passwords(4);
+        var passwords = new Passwords(4);
         var service = new AuthService(
             machine, new DenyingProposer(), reads, new HeaderSource(new ConsensusState(1, 7)),
             new AuthGuard(machine.Auth, machine.Leases, tokens), tokens, passwords, new AuditLog(Logger.None),

@@ -78,13 +78,14 @@ public sealed class BcryptTests
     [InlineData("$2y$21$CCCCCCCCCCCCCCCCCCCCC.7uG0VCzI2bS7j6ymqJi9CdcdxiRTWNy", 20, 21)]
     public async Task A_hash_that_takes_hours_takes_no_place(string hash, int own, int cost)
     {
-        using var passwords = new Passwords(own);
+        var passwords = new Passwords(own);
         byte[] bytes = Encoding.ASCII.GetBytes(hash);
         Assert.Equal(cost, Bcrypt.CostOf(bytes));
-        EtcdException refused = await Assert.ThrowsAsync<EtcdException>(() => passwords.VerifyAsync("x", bytes, CancellationToken.None).WaitAsync(Deadline.Limit));
+        EtcdException refused = await Assert.ThrowsAsync<EtcdException>(
+            () => passwords.VerifyAsync("client", "x", bytes, CancellationToken.None).WaitAsync(Deadline.Limit));
         Assert.Contains($"bcrypt cost {cost} would take too long", refused.Message, StringComparison.Ordinal);
         Assert.Throws<EtcdException>(() => passwords.RejectExpensiveHash(bytes));
-        using var same = new Passwords(cost);
+        var same = new Passwords(cost);
         same.RejectExpensiveHash(bytes);
         passwords.RejectExpensiveHash(
             Encoding.ASCII.GetBytes("$2a$16$CCCCCCCCCCCCCCCCCCCCC.7uG0VCzI2bS7j6ymqJi9CdcdxiRTWNy"));
@@ -94,21 +95,21 @@ public sealed class BcryptTests
     [Fact]
     public async Task Passwords_that_bcrypt_would_cut_are_refused()
     {
-        using var passwords = new Passwords(Bcrypt.CostMin);
+        var passwords = new Passwords(Bcrypt.CostMin);
         EtcdException tooLong = await Assert.ThrowsAsync<EtcdException>(() => passwords.HashAsync(new string('x', 73), CancellationToken.None));
         Assert.Equal("bcrypt: password length exceeds 72 bytes", tooLong.Message);
         await Assert.ThrowsAsync<EtcdException>(() => passwords.HashAsync("a\0b", CancellationToken.None));
         byte[] hash = Encoding.ASCII.GetBytes(await passwords.HashAsync("a", CancellationToken.None));
-        Assert.True(await passwords.VerifyAsync("a", hash, CancellationToken.None));
-        Assert.False(await passwords.VerifyAsync("a\0b", hash, CancellationToken.None));
-        Assert.False(await passwords.VerifyAsync("a\0a", hash, CancellationToken.None));
+        Assert.True(await passwords.VerifyAsync("client", "a", hash, CancellationToken.None));
+        Assert.False(await passwords.VerifyAsync("client", "a\0b", hash, CancellationToken.None));
+        Assert.False(await passwords.VerifyAsync("client", "a\0a", hash, CancellationToken.None));
     }
 
     [Fact]
     public async Task A_thread_that_cannot_be_had_takes_no_place()
     {
         var threads = new FewThreads();
-        using var passwords = new Passwords(Bcrypt.CostMin, threads);
+        var passwords = new Passwords(Bcrypt.CostMin, threads);
         for (int i = 0; i <= Environment.ProcessorCount; i++)
         {
             EtcdException refused = await Assert.ThrowsAsync<EtcdException>(() => passwords.HashAsync("a", CancellationToken.None).WaitAsync(Deadline.Limit));

@@ -56,7 +56,7 @@ public sealed class ClientLimiterTests : IAsyncLifetime
         ClientBudget budget = await EnterAsync("alice");
         Assert.Equal(1, Admitted(budget));
         Assert.True(budget.AllowsDeletionRead);
-        Assert.True(budget.ChargeEmptyDeletionAsync(0, mayRead: true, null).IsCompleted);
+        Assert.True(budget.PaceAsync(Allowance.DeletionReads, 0, null).IsCompleted);
         Assert.False(budget.AllowsDeletionRead);
         _time.Advance(TimeSpan.FromSeconds(1));
         Assert.True(budget.AllowsDeletionRead);
@@ -69,7 +69,7 @@ public sealed class ClientLimiterTests : IAsyncLifetime
     {
         await ApplyAsync(new ClientLimits { BytesPerSecond = 1000 });
         ClientBudget budget = await EnterAsync("alice");
-        Task delay = budget.ChargeEmptyDeletionAsync(bytes, mayRead: false, null);
+        Task delay = budget.PaceAsync(Allowance.EmptyDeletions, bytes, null);
         _time.Advance(TimeSpan.FromMilliseconds(milliseconds - 10));
         Assert.False(delay.IsCompleted);
         // This debt must not cause the rejection of conditional deletions.
@@ -85,10 +85,10 @@ public sealed class ClientLimiterTests : IAsyncLifetime
         await ApplyAsync(new ClientLimits { RequestsPerSecond = 1, Burst = 1 });
         ClientBudget budget = await EnterAsync("alice");
         Assert.Equal(1, Admitted(budget));
-        await budget.ChargeEmptyDeletionAsync(0, mayRead: false, null);
-        Assert.True(budget.ChargeAlarmAsync(0, null).IsCompleted);
+        await budget.PaceAsync(Allowance.EmptyDeletions, 0, null);
+        Assert.True(budget.PaceAsync(Allowance.Alarms, 0, null).IsCompleted);
 
-        Task[] delays = [.. Enumerable.Range(0, 5).Select(_ => budget.ChargeAlarmAsync(0, null))];
+        Task[] delays = [.. Enumerable.Range(0, 5).Select(_ => budget.PaceAsync(Allowance.Alarms, 0, null))];
         _time.Advance(TimeSpan.FromMilliseconds(990));
         Assert.DoesNotContain(delays, static delay => delay.IsCompleted);
         _time.Advance(TimeSpan.FromMilliseconds(20));
@@ -165,6 +165,18 @@ public sealed class ClientLimiterTests : IAsyncLifetime
         Assert.True((await EnterAsync("bob")).PaceRejectionAsync(0, null).IsCompleted);
         _time.Advance(TimeSpan.FromSeconds(RejectionPacer.DelaySecondsMax));
         await Task.WhenAll(delayed).WaitAsync(Deadline.Limit);
+    }
+
+    [Fact]
+    public async Task Repeated_failed_logins_are_delayed_without_affecting_anonymous_clients()
+    {
+        Assert.False(ExemptRequests.IsUnlimited(new AuthenticateRequest()));
+        Assert.True(_enforcer.Clients.PaceFailedLoginAsync(0, null).IsCompleted);
+        Task delayed = _enforcer.Clients.PaceFailedLoginAsync(0, null);
+        Assert.False(delayed.IsCompleted);
+        Assert.True((await EnterAsync(null)).PaceRejectionAsync(0, null).IsCompleted);
+        _time.Advance(TimeSpan.FromSeconds(RejectionPacer.DelaySecondsMax));
+        await delayed.WaitAsync(Deadline.Limit);
     }
 
     private static int Admitted(ClientBudget budget)

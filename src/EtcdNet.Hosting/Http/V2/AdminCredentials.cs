@@ -26,7 +26,7 @@ internal sealed class AdminCredentials(RunningMember member, bool certificatesAr
     public async ValueTask<CallContext?> AuthorizeAsync(HttpContext context)
     {
         var certificate = context.Features.Get<ITlsConnectionFeature>()?.ClientCertificate;
-        string remote = $"{context.Connection.RemoteIpAddress}:{context.Connection.RemotePort}";
+        string remote = V2Authorizer.RemoteOf(context);
         try
         {
             var call = new CallContext

@@ -1,4 +1,5 @@
 using System.Text;
+using EtcdNet.Hosting.Http.V2.Auth;
 using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Server.V2;
 using Microsoft.AspNetCore.Http;
@@ -17,6 +18,9 @@ internal sealed class EventWriter(HttpContext context, TimeProvider time, Cancel
     private readonly StringBuilder _json = new(256);
     private long _now;
     private WriteDeadline _deadline;
+
+    /// <summary>Is charged for the bytes that are sent.</summary>
+    public V2Admission Admission { get; init; }
 
     /// <summary>Removes the store's internal /1 prefix from a key or from the "cause" field of an error.</summary>
     public static string WithoutPrefix(string path) =>
@@ -123,7 +127,7 @@ internal sealed class EventWriter(HttpContext context, TimeProvider time, Cancel
         if (isLast && !response.HasStarted)
             response.ContentLength = Encoding.UTF8.GetByteCount(text);
         if (!HttpMethods.IsHead(context.Request.Method))
-            Encoding.UTF8.GetBytes(text.AsSpan(), response.BodyWriter);
+            Admission.Charge(Encoding.UTF8.GetBytes(text.AsSpan(), response.BodyWriter));
         await _deadline.FlushAsync(context, cancellation).ConfigureAwait(false);
     }
 }

@@ -32,6 +32,9 @@ internal sealed class KeysEndpoint(
     /// <summary>Limits the number of concurrent large listings.</summary>
     public ListingLimiter Listings { get; init; } = new();
 
+    /// <summary>The client limits; null without a policy file.</summary>
+    public V2LimitGate? Limits { get; init; }
+
     /// <summary>Handles a request for a key, which is the decoded path after /v2/keys.</summary>
     public async Task HandleAsync(HttpContext context, string key)
     {
@@ -45,16 +48,30 @@ internal sealed class KeysEndpoint(
             (Request request, bool omitsNodes) =
                 KeyRequestParser.Parse(context.Request.Method, key, form, time.GetUtcNow());
             V2KeyAccess access = await authorizer.KeyAccessAsync(context, key, request.Recursive).ConfigureAwait(false);
+            using V2Admission admission = Limits is null
+                ? default
+                : await Limits.EnterAsync(context, request, access).ConfigureAwait(false);
+            if (admission.IsPaced)
+            {
+                // A TTL counts from the end of the delay, during which the permissions may also have changed.
+                (request, _) = KeyRequestParser.Parse(context.Request.Method, key, form, time.GetUtcNow());
+                access = await authorizer.KeyAccessAsync(context, key, request.Recursive).ConfigureAwait(false);
+            }
             if (access == V2KeyAccess.Denied)
+            {
                 Deny(context);
+            }
             else if (request.Wait && !request.Quorum)
-                await WaitAsync(context, key, request).ConfigureAwait(false);
-            else if (request.Method is "GET" or "HEAD")
-                await metrics.MeasureAsync(context, request, started, ReadAsync(context, key, request, access))
-                    .ConfigureAwait(false);
+            {
+                await WaitAsync(context, key, request, admission).ConfigureAwait(false);
+            }
             else
-                await metrics.MeasureAsync(context, request, started, WriteAsync(context, request, access, omitsNodes))
-                    .ConfigureAwait(false);
+            {
+                Task handling = request.Method is "GET" or "HEAD"
+                    ? ReadAsync(context, key, request, access, admission)
+                    : WriteAsync(context, request, access, omitsNodes, admission);
+                await metrics.MeasureAsync(context, request, started, handling).ConfigureAwait(false);
+            }
         }
         catch (V2FormException error)
         {
@@ -82,7 +99,8 @@ internal sealed class KeysEndpoint(
 
     private static bool IsPlainKey(V2Node? node, string path) => node is { Dir: false } && node.Key == path;
 
-    private async Task ReadAsync(HttpContext context, string key, Request request, V2KeyAccess access)
+    private async Task ReadAsync(
+        HttpContext context, string key, Request request, V2KeyAccess access, V2Admission admission)
     {
         bool hasSlot = false;
         try
@@ -103,7 +121,7 @@ internal sealed class KeysEndpoint(
             if (request.Quorum || isLarge)
                 access = await authorizer.KeyAccessAsync(context, key, request.Recursive).ConfigureAwait(false);
             if (Permits(access, request, result.Event))
-                await RespondAsync(context, result, omitsNodes: false).ConfigureAwait(false);
+                await RespondAsync(context, result, omitsNodes: false, admission).ConfigureAwait(false);
             else
                 Deny(context);
         }
@@ -114,14 +132,15 @@ internal sealed class KeysEndpoint(
         }
     }
 
-    private async Task WriteAsync(HttpContext context, Request request, V2KeyAccess access, bool omitsNodes)
+    private async Task WriteAsync(
+        HttpContext context, Request request, V2KeyAccess access, bool omitsNodes, V2Admission admission)
     {
         V2Result? result = access == V2KeyAccess.Granted
             ? await service.DoAsync(request, new WaitingWriter(transport.CurrentQueues), context.RequestAborted)
                 .ConfigureAwait(false)
             : await WriteDirectoryAsync(request, context.RequestAborted).ConfigureAwait(false);
         if (result is not null && Permits(access, request, result.Event))
-            await RespondAsync(context, result, omitsNodes).ConfigureAwait(false);
+            await RespondAsync(context, result, omitsNodes, admission).ConfigureAwait(false);
         else
             Deny(context);
     }
@@ -161,11 +180,13 @@ internal sealed class KeysEndpoint(
         return await service.DoAsync(request, cancellation).ConfigureAwait(false);
     }
 
-    private async Task RespondAsync(HttpContext context, V2Result result, bool omitsNodes)
+    private async Task RespondAsync(HttpContext context, V2Result result, bool omitsNodes, V2Admission admission)
     {
         if (result.Error is { } error)
         {
             V2Responses.WriteKeyError(context, error.Code, EventWriter.WithoutPrefix(error.Cause), result.Index);
+            // The error of a failed comparison contains the value.
+            admission.Charge(context.Response.ContentLength ?? 0);
             return;
         }
         V2Event change = result.Event;
@@ -174,10 +195,11 @@ internal sealed class KeysEndpoint(
             context.Response.StatusCode = StatusCodes.Status201Created;
         if (omitsNodes && change.Action is "set" or "create" or "update" or "compareAndSwap")
             change = new V2Event { Action = change.Action };
-        await new EventWriter(context, time, context.RequestAborted).WriteAsync(change).ConfigureAwait(false);
+        var writer = new EventWriter(context, time, context.RequestAborted) { Admission = admission };
+        await writer.WriteAsync(change).ConfigureAwait(false);
     }
 
-    private async Task WaitAsync(HttpContext context, string key, Request request)
+    private async Task WaitAsync(HttpContext context, string key, Request request, V2Admission admission)
     {
         using V2Watch watch = service.Watch(request);
         if (watch.Error is { } error)
@@ -189,8 +211,8 @@ internal sealed class KeysEndpoint(
         SetHeaders(context.Response, watch.StartIndex);
         // Clients take the headers as the sign that the watch is registered.
         await new WriteDeadline(time).FlushAsync(context, context.RequestAborted).ConfigureAwait(false);
-        var writer = new EventWriter(context, time, ended.Token);
-        while (await NextAsync(watch, ended.Token).ConfigureAwait(false) is { } change)
+        var writer = new EventWriter(context, time, ended.Token) { Admission = admission };
+        while (await NextAsync(watch, admission, ended.Token).ConfigureAwait(false) is { } change)
         {
             if (!await MayReceiveAsync(context, key, request, change).ConfigureAwait(false))
                 return;
@@ -222,12 +244,15 @@ internal sealed class KeysEndpoint(
     /// Waits for the next event. Returns null when the watch has ended. The response then ends normally, and clients
     /// retry.
     /// </summary>
-    private static async ValueTask<V2Event?> NextAsync(V2Watch watch, CancellationToken cancellation)
+    private static async ValueTask<V2Event?> NextAsync(
+        V2Watch watch, V2Admission admission, CancellationToken cancellation)
     {
         try
         {
-            return await watch.Events.WaitToReadAsync(cancellation).ConfigureAwait(false)
-                && watch.Events.TryRead(out V2Event? change) ? change : null;
+            if (!await watch.Events.WaitToReadAsync(cancellation).ConfigureAwait(false))
+                return null;
+            await admission.WaitForByteRateAsync(cancellation).ConfigureAwait(false);
+            return watch.Events.TryRead(out V2Event? change) ? change : null;
         }
         catch (OperationCanceledException)
         {

@@ -18,6 +18,9 @@ namespace EtcdNet.Hosting.Http.V2;
 internal sealed class MembersEndpoint(
     RunningMember member, V2Authorizer authorizer, AdminCredentials credentials, ILogger log)
 {
+    /// <summary>The client limits; null without a policy file.</summary>
+    public V2LimitGate? Limits { get; init; }
+
     public void HandleMachines(HttpContext context)
     {
         if (!V2Responses.Allow(context, "GET", "HEAD"))
@@ -35,7 +38,10 @@ internal sealed class MembersEndpoint(
         CallContext? call = null;
         if (context.Request.Method != "GET")
         {
-            if (await authorizer.HasRootAccessAsync(context).ConfigureAwait(false))
+            bool isRoot = await authorizer.HasRootAccessAsync(context).ConfigureAwait(false);
+            if (Limits is not null)
+                await Limits.AdmitAsync(context).ConfigureAwait(false);
+            if (isRoot)
                 call = await credentials.AuthorizeAsync(context).ConfigureAwait(false);
             if (call is null)
             {

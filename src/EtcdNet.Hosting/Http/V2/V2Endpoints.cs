@@ -3,6 +3,7 @@ using EtcdNet.Hosting.Configuration.Options;
 using EtcdNet.Hosting.Http.V2.Auth;
 using EtcdNet.Peer.Transport;
 using EtcdNet.Server;
+using EtcdNet.Server.Policies;
 using EtcdNet.Server.V2;
 using EtcdNet.StateMachine.Errors;
 using Microsoft.AspNetCore.Http;
@@ -25,18 +26,25 @@ internal sealed class V2Endpoints
 
     /// <summary>Creates the endpoints. The token ends waiting requests when the listener shuts down.</summary>
     public V2Endpoints(
-        EtcdOptions options, RunningMember member, V2HttpMetrics metrics, TimeProvider time, ILogger log,
-        CancellationToken stopping)
+        EtcdOptions options, RunningMember member, ClientLimiter? limiter, V2HttpMetrics metrics, TimeProvider time,
+        ILogger log, CancellationToken stopping)
     {
         _member = member;
         _time = time;
         _log = log.ForContext<V2Endpoints>();
         bool certificates = options.ClientTls.ClientCertAuth;
         var authorizer = new V2Authorizer(member.V2, certificates, (int)options.BcryptCost, log);
-        _keys = new KeysEndpoint(member.V2, member.Status, authorizer, options.Transport, time, metrics, stopping);
-        _members = new MembersEndpoint(member, authorizer, new AdminCredentials(member, certificates), _log);
+        V2LimitGate? limits = limiter is null ? null : new V2LimitGate(limiter, authorizer);
+        _keys = new KeysEndpoint(member.V2, member.Status, authorizer, options.Transport, time, metrics, stopping)
+        {
+            Limits = limits,
+        };
+        _members = new MembersEndpoint(member, authorizer, new AdminCredentials(member, certificates), _log)
+        {
+            Limits = limits,
+        };
         _stats = new StatsEndpoint(member, options.Name, time);
-        _auth = new V2AuthEndpoints(member.V2, authorizer, () => member.Status.Current.ClusterId);
+        _auth = new V2AuthEndpoints(member.V2, authorizer, () => member.Status.Current.ClusterId) { Limits = limits };
     }
 
     /// <summary>Collects the peer statistics of /v2/stats.</summary>

@@ -69,9 +69,9 @@ public sealed class V2PermissionTests(ITestOutputHelper output)
     {
         var passwords = new V2Passwords(4);
         string hash = await passwords.HashAsync("first", CancellationToken.None);
-        Assert.False(await passwords.VerifyAsync("second", hash, CancellationToken.None));
+        Assert.False(await passwords.VerifyAsync("client", "second", hash, CancellationToken.None));
         Assert.False(passwords.IsVerified("second", hash));
-        Assert.True(await passwords.VerifyAsync("first", hash, CancellationToken.None));
+        Assert.True(await passwords.VerifyAsync("client", "first", hash, CancellationToken.None));
         Assert.True(passwords.IsVerified("first", hash));
         Assert.False(passwords.IsVerified("second", hash));
         Assert.False(passwords.IsVerified("first", await passwords.HashAsync("second", CancellationToken.None)));

@@ -82,6 +82,38 @@ internal sealed class V2Authorizer(V2Service service, bool clientCertAuth, int b
         }
     }
 
+    /// <summary>
+    /// Returns the user of the request's password if a permission check has already verified it, and otherwise null.
+    /// </summary>
+    /// <exception cref="V2RejectedException">The user could not be read.</exception>
+    public async ValueTask<string?> VerifiedUserAsync(HttpContext context)
+    {
+        try
+        {
+            return V2BasicCredentials.Parse(AuthorizationOf(context)) is { } basic
+                && await _records.IsEnabledAsync(context.RequestAborted).ConfigureAwait(false)
+                && await _records.UserAsync(basic.Name, context.RequestAborted).ConfigureAwait(false) is { } user
+                && Passwords.IsVerified(basic.Password, user.Password) ? basic.Name : null;
+        }
+        catch (Exception error) when (error is EtcdException or V2AuthException)
+        {
+            throw Reject(error);
+        }
+    }
+
+    /// <summary>
+    /// Returns the common name of the client's verified certificate, or null. etcd also accepts the names of its
+    /// issuers as users.
+    /// </summary>
+    public string? CertificateName(HttpContext context) =>
+        clientCertAuth && context.Features.Get<ITlsConnectionFeature>()?.ClientCertificate is { } leaf
+            ? CertificateNames.CommonName(leaf)
+            : null;
+
+    /// <summary>Returns the client's address and port.</summary>
+    public static string RemoteOf(HttpContext context) =>
+        $"{context.Connection.RemoteIpAddress}:{context.Connection.RemotePort}";
+
     private static string AuthorizationOf(HttpContext context) =>
         context.Request.Headers.Authorization is { Count: > 0 } values ? values[0] ?? "" : "";
 
@@ -91,21 +123,22 @@ internal sealed class V2Authorizer(V2Service service, bool clientCertAuth, int b
         if (header.Length > 0)
         {
             return V2BasicCredentials.Parse(header) is { } basic
-                ? await VerifyAsync(basic.Name, basic.Password, context.RequestAborted).ConfigureAwait(false)
+                ? await VerifyAsync(context, basic.Name, basic.Password).ConfigureAwait(false)
                 : null;
         }
-        // Only the client's own certificate identifies a user. etcd also accepts the names of its issuers.
-        return clientCertAuth && context.Features.Get<ITlsConnectionFeature>()?.ClientCertificate is { } leaf
-            ? await _records.UserAsync(CertificateNames.CommonName(leaf), context.RequestAborted).ConfigureAwait(false)
+        return CertificateName(context) is { } name
+            ? await _records.UserAsync(name, context.RequestAborted).ConfigureAwait(false)
             : null;
     }
 
-    private async ValueTask<V2User?> VerifyAsync(string name, string password, CancellationToken cancellation)
+    private async ValueTask<V2User?> VerifyAsync(HttpContext context, string name, string password)
     {
+        CancellationToken cancellation = context.RequestAborted;
         V2User? user = await _records.UserAsync(name, cancellation).ConfigureAwait(false);
         if (user is null || Passwords.IsVerified(password, user.Password))
             return user;
-        if (!await Passwords.VerifyAsync(password, user.Password, cancellation).ConfigureAwait(false))
+        string client = Server.Auth.Passwords.ClientOf(name, RemoteOf(context));
+        if (!await Passwords.VerifyAsync(client, password, user.Password, cancellation).ConfigureAwait(false))
         {
             Log.Warning("incorrect password for v2 user {UserName}", name);
             return null;

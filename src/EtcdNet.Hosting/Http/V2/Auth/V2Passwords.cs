@@ -32,9 +32,10 @@ internal sealed class V2Passwords(int cost)
         _verified.TryGetValue(hash, out byte[]? known) && CryptographicOperations.FixedTimeEquals(known, Mac(password));
 
     /// <summary>Verifies a password with bcrypt and caches a match.</summary>
-    public async Task<bool> VerifyAsync(string password, string hash, CancellationToken cancellation)
+    public async Task<bool> VerifyAsync(string client, string password, string hash, CancellationToken cancellation)
     {
-        if (!await Workers.VerifyAsync(password, Encoding.UTF8.GetBytes(hash), cancellation).ConfigureAwait(false))
+        byte[] bytes = Encoding.UTF8.GetBytes(hash);
+        if (!await Workers.VerifyAsync(client, password, bytes, cancellation).ConfigureAwait(false))
             return false;
         if (_verified.Count >= CachedMax)
             _verified.Clear();
