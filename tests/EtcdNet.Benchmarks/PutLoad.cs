@@ -72,7 +72,9 @@ internal sealed class PutLoad(ServerProcess server, TempDirectory files, int con
         {
             long[] took = [.. puts.Select(put => length(put.Start, put.End)).Order()];
             long[] answers = [began, .. puts.Select(static put => put.End).Order()];
-            return new PutWaits(took[took.Length / 2] / 1e3, took[(int)(took.Length * 0.999)] / 1e3, answers.Zip(answers.Skip(1), length).Max() / 1e3);
+            return new PutWaits(
+                took[took.Length / 2] / 1e3, took[(int)(took.Length * 0.999)] / 1e3, took[^1] / 1e3,
+                answers.Zip(answers.Skip(1), length).Max() / 1e3);
         }
     }
 
@@ -104,4 +106,4 @@ internal sealed class PutLoad(ServerProcess server, TempDirectory files, int con
 }
 
 /// <summary>Put latencies in milliseconds. <c>Gap</c> is the longest time without any response.</summary>
-internal sealed record PutWaits(double P50, double P999, double Gap);
+internal sealed record PutWaits(double P50, double P999, double Max, double Gap);

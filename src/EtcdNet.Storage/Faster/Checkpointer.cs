@@ -93,12 +93,15 @@ public sealed class Checkpointer : IDisposable
         if (until - _aheadUntil < AheadStepBytes)
             return;
         WaitForWorkAhead();
+        long from = _aheadUntil;
         _aheadUntil = until;
         _verifier.WritesSummaries = until >= _backend.Options.SummarizedBytesMin;
         Volatile.Write(ref _running, Task.Factory.StartNew(
             () =>
             {
                 _verifier.ReadUntil(until, static () => false);
+                // Syncing the entire step at once would delay the WAL of another member on the same disk.
+                _backend.Device.WriteOutFrom(from);
                 _backend.Device.Sync();
             },
             CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default));

@@ -203,6 +203,24 @@ internal sealed class StoreDevice : StorageDeviceBase
             file.DropCache(Math.Clamp(address - ((long)segment << SegmentBits), 0, 1L << SegmentBits));
     }
 
+    /// <summary>
+    /// Writes back the data from an address on, in steps without pauses. This includes data that is written meanwhile,
+    /// so that a following <see cref="Sync"/> has little to write. The caller must eventually stop the writer.
+    /// </summary>
+    internal void WriteOutFrom(long address)
+    {
+        const long StepBytes = 1 << 20;
+        long segmentBytes = 1L << SegmentBits;
+        while (WrittenUntil - address is > 0 and var left)
+        {
+            long offset = address & (segmentBytes - 1);
+            long length = Math.Min(Math.Min(StepBytes, left), segmentBytes - offset);
+            if (_files.TryGetValue((int)(address >> SegmentBits), out IDiskFile? file))
+                file.WriteOut(offset, length);
+            address += length;
+        }
+    }
+
     /// <summary>Makes all written data and the files' directory entries durable.</summary>
     internal void Sync()
     {

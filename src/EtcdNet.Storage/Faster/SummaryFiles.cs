@@ -73,20 +73,32 @@ internal sealed class SummaryFiles
         if (_disk.FreeBytes(_directory) < ReservesToWrite * _reserveBytes
             || _disk.FreeFiles(_directory) < 2 * DiskSpaceGuard.ReserveFiles)
             return;
-        lock (_lock)
+        IDiskFile? file = null;
+        try
         {
-            if (_isDiscarded)
-                return;
-            using IDiskFile file = OpenFor(PageSummary.PageAddress(summary));
-            // Reserve the space first, because a failed write would stop the member.
-            if (!file.TryAllocate(_currentBytes + summary.Length))
+            long offset;
+            lock (_lock)
             {
-                // Start a new file for the next summary, because a file must begin with the page that names it.
-                _current = -1;
-                return;
+                if (_isDiscarded)
+                    return;
+                file = OpenFor(PageSummary.PageAddress(summary));
+                // Reserve the space first, because a failed write would stop the member.
+                if (!file.TryAllocate(_currentBytes + summary.Length))
+                {
+                    // Start a new file for the next summary, because a file must begin with the page that names it.
+                    _current = -1;
+                    return;
+                }
+                offset = _currentBytes;
+                file.Write(offset, summary);
+                _currentBytes += summary.Length;
             }
-            file.Write(_currentBytes, summary);
-            _currentBytes += summary.Length;
+            // Otherwise the kernel writes tens of megabytes of summaries at once, which delays WAL syncs.
+            file.WriteOut(offset, summary.Length);
+        }
+        finally
+        {
+            file?.Dispose();
         }
     }
 

@@ -217,7 +217,7 @@ internal sealed class LargeRun
         await _sample.CheckAsync(restored, "the restore");
     }
 
-    /// <summary>Runs a step under the put load, and records the longest time without a response.</summary>
+    /// <summary>Runs a step under the put load, and records the longest put and gap between responses.</summary>
     private async Task UnderPutsAsync(ServerProcess server, string step, Func<Task> work)
     {
         await using var load = new PutLoad(server, _files, Connections, PutsPerSecond) { Limit = _limit };
@@ -225,8 +225,10 @@ internal sealed class LargeRun
         long began = PutLoad.Now;
         await work();
         (PutWaits all, PutWaits own) = await load.EndAsync(began, PutLoad.Now, _machine);
-        _figures.Add($"{step}: longest write stall, ms", all.Gap);
-        _figures.Add($"{step}: longest write stall without machine stalls, ms", own.Gap);
+        _figures.Add($"{step}: longest put, ms", all.Max);
+        _figures.Add($"{step}: longest put without machine stalls, ms", own.Max);
+        _figures.Add($"{step}: p99.9 of puts, ms", all.P999);
+        _figures.Add($"{step}: longest time without a response, ms", all.Gap);
         _figures.Add($"{step}: failed puts, at least", load.FailedPuts);
         if (load.FailedPuts > 0 || all.Gap > SlowStallMilliseconds)
             await PrintLogsAsync($"{step}: puts failed or stalled");

@@ -69,5 +69,33 @@ public sealed class WorkAheadTests : IDisposable
         Assert.Throws<StoreCorruptedException>(_checkpointer.WaitForWorkAhead);
     }
 
+    [Fact]
+    public void Writeback_covers_every_file_in_steps_and_reports_a_failure()
+    {
+        var disk = new Testing.SimDisk();
+        var options = new FasterOptions { PageBits = 21, MemoryBits = 23, SegmentBits = 21 };
+        (_, string directory) = new CheckpointStore(disk, "/checkpoint", "/store").NewGeneration();
+        using FasterBackend backend = FasterBackend.Create(disk, directory, options);
+        for (int i = 0; i < 45; i++)
+            backend.Put(new Revision(2 + i, 0), false, new byte[ValueBytes]);
+        backend.FlushUntil(backend.TailAddress);
+        int caller = Environment.CurrentManagedThreadId;
+        List<string> steps = [];
+        Task? failure = null;
+        disk.FailsWriteOut = path =>
+        {
+            // The store also writes back in the background.
+            if (Environment.CurrentManagedThreadId != caller)
+                return null;
+            steps.Add(Path.GetFileName(path));
+            return failure;
+        };
+
+        backend.Device.WriteOutFrom(3 << 19);
+        Assert.Equal(((int[])[0, 1, 1, 2]).Select(StoreDevice.SegmentName), steps);
+        failure = Task.CompletedTask;
+        Assert.Throws<DiskFailedException>(() => backend.Device.WriteOutFrom(0));
+    }
+
     private void Put() => _crcSum += _backend.Put(new Revision(2 + _records++, 0), false, new byte[ValueBytes]);
 }

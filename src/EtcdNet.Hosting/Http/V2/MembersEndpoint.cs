@@ -18,9 +18,6 @@ namespace EtcdNet.Hosting.Http.V2;
 internal sealed class MembersEndpoint(
     RunningMember member, V2Authorizer authorizer, AdminCredentials credentials, ILogger log)
 {
-    /// <summary>The client limits; null without a policy file.</summary>
-    public V2LimitGate? Limits { get; init; }
-
     public void HandleMachines(HttpContext context)
     {
         if (!V2Responses.Allow(context, "GET", "HEAD"))
@@ -38,10 +35,7 @@ internal sealed class MembersEndpoint(
         CallContext? call = null;
         if (context.Request.Method != "GET")
         {
-            bool isRoot = await authorizer.HasRootAccessAsync(context).ConfigureAwait(false);
-            if (Limits is not null)
-                await Limits.AdmitAsync(context).ConfigureAwait(false);
-            if (isRoot)
+            if (await authorizer.HasRootAccessAsync(context).ConfigureAwait(false))
                 call = await credentials.AuthorizeAsync(context).ConfigureAwait(false);
             if (call is null)
             {

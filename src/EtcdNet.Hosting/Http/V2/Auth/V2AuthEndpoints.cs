@@ -31,9 +31,6 @@ internal sealed class V2AuthEndpoints
         _administration = new V2AuthAdministration(_records, authorizer.Passwords, authorizer.Log);
     }
 
-    /// <summary>The client limits; null without a policy file.</summary>
-    public V2LimitGate? Limits { get; init; }
-
     /// <summary>Handles a request for a path under /v2/auth.</summary>
     public async Task HandleAsync(HttpContext context)
     {
@@ -100,10 +97,7 @@ internal sealed class V2AuthEndpoints
             context.Response.Headers.Allow = methods;
             return new Reply(StatusCodes.Status405MethodNotAllowed, "Method Not Allowed\n", IsText: true);
         }
-        bool isPermitted = isPublic || await _authorizer.HasRootAccessAsync(context).ConfigureAwait(false);
-        if (!isPublic && Limits is not null)
-            await Limits.AdmitAsync(context).ConfigureAwait(false);
-        if (!isPermitted)
+        if (!isPublic && !await _authorizer.HasRootAccessAsync(context).ConfigureAwait(false))
             throw new V2AuthException(StatusCodes.Status401Unauthorized, "Insufficient credentials");
         context.Response.Headers["X-Etcd-Cluster-Id"] = _clusterId().ToString("x");
         return await handler().ConfigureAwait(false);
