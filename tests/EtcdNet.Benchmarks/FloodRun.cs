@@ -15,7 +15,7 @@ internal static class FloodRun
     internal const string PutPath = "/etcdserverpb.KV/Put";
     private const string PolicyText = "default: {requests-per-second: 100}\nclients: {root: unlimited}\n";
     private const int FloodCallers = 256;
-    private const int Rounds = 3;
+    private const int Rounds = 10;
     private static readonly TimeSpan s_period = TimeSpan.FromSeconds(1.5);
 
     public static async Task RunAsync()

@@ -38,7 +38,8 @@ internal sealed class LimitGate(ClientLimiter limiter, bool verifiesCertificates
             return await handler(request, context).ConfigureAwait(false);
         }
         // A deletion that can read loses its exemption with the allowance. Otherwise it would serve unlimited reads.
-        if (ExemptRequests.IsDeletion(request) && (!ExemptRequests.MayRead(request) || budget.AllowsDeletionRead))
+        if (ExemptRequests.IsDeletion(request)
+            && (!ExemptRequests.MayRead(request) || budget.Allows(Allowance.DeletionReads)))
             return await DeleteAsync(request, context, budget, handler).ConfigureAwait(false);
         int size = request.CalculateSize();
         bool watches = request is LockRequest or CampaignRequest;

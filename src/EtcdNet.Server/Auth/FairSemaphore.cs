@@ -2,7 +2,7 @@ namespace EtcdNet.Server.Auth;
 
 /// <summary>
 /// A semaphore with a bounded queue that serves its clients in round-robin order. If the queue is full, the client with
-/// the most waiters loses its newest one, so that no client can keep the others out. Thread-safe.
+/// the most waiters loses its newest one, so that one client cannot fill it for all. Thread-safe.
 /// </summary>
 /// <param name="slots">The number of concurrent holders.</param>
 /// <param name="waitersMax">The number of waiters of all clients together. Operations take time linear in it.</param>

@@ -50,13 +50,17 @@ public sealed class Passwords(int cost, TaskScheduler? threads = null)
     public async Task<string> HashForLogAsync(string password, CancellationToken cancellation) =>
         Convert.ToBase64String(System.Text.Encoding.ASCII.GetBytes(await HashAsync(password, cancellation).ConfigureAwait(false)));
 
-    /// <summary>Returns whether a password matches a hash. Waiting clients take turns.</summary>
+    /// <summary>
+    /// Returns whether a password matches a hash. Waiting clients take turns. If <c>isCached</c> returns true after the
+    /// wait, the password is accepted without hashing it.
+    /// </summary>
     /// <exception cref="EtcdException">The hash's cost is too high, or too many requests are waiting.</exception>
     public Task<bool> VerifyAsync(
-        string client, string password, ReadOnlyMemory<byte> hash, CancellationToken cancellation)
+        string client, string password, ReadOnlyMemory<byte> hash, CancellationToken cancellation,
+        Func<bool>? isCached = null)
     {
         RejectExpensiveHash(hash.Span);
-        return RunAsync(client, () => Bcrypt.Verify(password, hash.Span), cancellation);
+        return RunAsync(client, () => isCached?.Invoke() == true || Bcrypt.Verify(password, hash.Span), cancellation);
     }
 
     /// <summary>

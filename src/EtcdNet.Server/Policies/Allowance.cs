@@ -1,8 +1,8 @@
 namespace EtcdNet.Server.Policies;
 
 /// <summary>
-/// The kinds of requests that are delayed instead of rejected. A client has a separate allowance for each, with the
-/// rates of its policy entry, so that no other kind of request can starve them.
+/// The kinds of requests that other requests must not starve. A client has a separate allowance for each, with the
+/// rates of its policy entry.
 /// </summary>
 public enum Allowance
 {
@@ -15,9 +15,6 @@ public enum Allowance
     /// <summary>Alarm requests, which health checks send.</summary>
     Alarms,
 
-    /// <summary>Deletions of v2 keys.</summary>
-    V2Deletions,
-
-    /// <summary>TTL refreshes of v2 keys, which correspond to lease renewals.</summary>
+    /// <summary>TTL refreshes of v2 keys. Beyond the allowance, the normal limits apply.</summary>
     V2Refreshes,
 }

@@ -29,12 +29,15 @@ public sealed class ClientBudget : IClientBudget
 
     internal ClientBudget(ClientLimiter owner, string subject)
     {
-        (_owner, _subject) = (owner, subject);
+        (_owner, _subject, Pacer) = (owner, subject, owner.Pacer);
         _refilledAt = owner.Time.GetTimestamp();
     }
 
     /// <summary>The error to return instead of one that names the limit, or null.</summary>
     internal EtcdError? ErrorOverride { get; init; }
+
+    /// <summary>Delays calls, within a memory limit that most budgets share.</summary>
+    internal RejectionPacer Pacer { get; init; }
 
     /// <summary>How long a stream must pause to stay within the byte rate.</summary>
     public TimeSpan ByteDebt
@@ -45,19 +48,6 @@ public sealed class ClientBudget : IClientBudget
             {
                 Refill();
                 return TimeSpan.FromSeconds(_bytes.DebtSeconds);
-            }
-        }
-    }
-
-    /// <summary>Whether the allowance for conditional deletions that read a key is not yet used up.</summary>
-    public bool AllowsDeletionRead
-    {
-        get
-        {
-            lock (_gate)
-            {
-                Refill();
-                return _allowances[(int)Allowance.DeletionReads] is { Calls.Balance: >= 1, Bytes.Balance: > 0 };
             }
         }
     }
@@ -104,15 +94,39 @@ public sealed class ClientBudget : IClientBudget
         }
     }
 
-    /// <summary>Charges the bytes of a response to an allowance.</summary>
-    public void Charge(Allowance allowance, long bytes) => Take(allowance, calls: 0, bytes);
+    /// <summary>Returns whether an allowance is not yet used up.</summary>
+    public bool Allows(Allowance allowance)
+    {
+        lock (_gate)
+        {
+            Refill();
+            return _allowances[(int)allowance] is { Calls.Balance: >= 1, Bytes.Balance: > 0 };
+        }
+    }
+
+    /// <summary>Charges an allowance, and returns its debt in seconds.</summary>
+    public double Charge(Allowance allowance, int calls, long bytes)
+    {
+        // The debt of requests that are never rejected would grow without bound, so it is capped.
+        double debtSecondsMax = allowance is Allowance.DeletionReads or Allowance.V2Refreshes
+            ? double.PositiveInfinity
+            : RejectionPacer.DelaySecondsMax;
+        Buckets buckets = _allowances[(int)allowance];
+        lock (_gate)
+        {
+            Refill();
+            buckets.Calls.Take(calls, debtSecondsMax);
+            buckets.Bytes.Take(bytes, debtSecondsMax);
+            return Math.Max(buckets.Calls.DebtSeconds, buckets.Bytes.DebtSeconds);
+        }
+    }
 
     /// <summary>Charges a call to an allowance, and waits a bounded time for the debt to be repaid.</summary>
     /// <param name="allowance">The kind of call.</param>
     /// <param name="bytes">The size of the request, and of the response if there is one yet.</param>
     /// <param name="timeLeft">The time until the deadline of the call, or null.</param>
-    public Task PaceAsync(Allowance allowance, long bytes, TimeSpan? timeLeft) => _owner.Pacer.DelayAsync(
-        Math.Min(Take(allowance, calls: 1, bytes), RejectionPacer.DelaySecondsMax), bytes, timeLeft);
+    public Task PaceAsync(Allowance allowance, long bytes, TimeSpan? timeLeft) => Pacer.DelayAsync(
+        Math.Min(Charge(allowance, calls: 1, bytes), RejectionPacer.DelaySecondsMax), bytes, timeLeft);
 
     /// <summary>Waits until the <see cref="ByteDebt"/> is repaid.</summary>
     public async Task WaitForByteRateAsync(CancellationToken cancellation)
@@ -178,7 +192,7 @@ public sealed class ClientBudget : IClientBudget
             _rejectionBacklogSeconds =
                 Math.Min(seconds + RejectionPacer.IntervalSeconds, RejectionPacer.DelaySecondsMax);
         }
-        return _owner.Pacer.DelayAsync(seconds, bytes, timeLeft);
+        return Pacer.DelayAsync(seconds, bytes, timeLeft);
     }
 
     /// <summary>Ends the call for which the <see cref="ClientLimiter"/> returned this budget.</summary>
@@ -210,22 +224,6 @@ public sealed class ClientBudget : IClientBudget
                 buckets.Calls.Configure(limits.RequestsPerSecond, limits.Burst);
                 buckets.Bytes.Configure(limits.BytesPerSecond, limits.BytesPerSecond);
             }
-        }
-    }
-
-    /// <summary>Takes tokens from an allowance, and returns its debt in seconds.</summary>
-    private double Take(Allowance allowance, int calls, long bytes)
-    {
-        // The debt of requests that are never rejected would grow without bound, so it is capped.
-        double debtSecondsMax =
-            allowance == Allowance.DeletionReads ? double.PositiveInfinity : RejectionPacer.DelaySecondsMax;
-        Buckets buckets = _allowances[(int)allowance];
-        lock (_gate)
-        {
-            Refill();
-            buckets.Calls.Take(calls, debtSecondsMax);
-            buckets.Bytes.Take(bytes, debtSecondsMax);
-            return Math.Max(buckets.Calls.DebtSeconds, buckets.Bytes.DebtSeconds);
         }
     }
 

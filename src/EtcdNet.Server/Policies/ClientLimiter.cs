@@ -39,7 +39,8 @@ public sealed class ClientLimiter
         // A client whose token has expired must learn that it has to log in again, even during a flood.
         _invalidToken = new ClientBudget(this, "invalid tokens") { ErrorOverride = EtcdError.InvalidAuthToken };
         _overflow = new ClientBudget(this, "clients that share the default entry");
-        _failedLogins = new ClientBudget(this, "failed logins");
+        // Anyone can send large logins, which must not use up the memory for delaying other calls.
+        _failedLogins = new ClientBudget(this, "failed logins") { Pacer = new RejectionPacer(time) };
         _sweptAt = time.GetTimestamp();
         _leases.Removed = OnLeaseRemoved;
     }

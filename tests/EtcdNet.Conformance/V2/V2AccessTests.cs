@@ -27,6 +27,24 @@ public sealed class V2AccessTests
     }
 
     [Fact]
+    public async Task A_wait_survives_another_callers_wrong_password_but_not_a_password_change()
+    {
+        await using var server = await StartAsync();
+        using var v2 = new V2Connection(server);
+        await RestrictAsync(v2);
+        using var before = await v2.OpenAsync(Call(Ann, "GET /v2/keys/app/j?wait=true"));
+        using var after = await v2.OpenAsync(Call(Ann, "GET /v2/keys/app/k?wait=true"));
+
+        await ExpectAsync(v2, 401, "ann:wrong", "GET /v2/keys/app/j");
+        await ExpectAsync(v2, 201, Root, "PUT /v2/keys/app/j?value=public");
+        Assert.Contains("public", (await V2Connection.ReadAsync(before)).Body, StringComparison.Ordinal);
+
+        await ExpectAsync(v2, 200, Root, """PUT /v2/auth/users/ann {"user":"ann","password":"new"}""");
+        await ExpectAsync(v2, 201, Root, "PUT /v2/keys/app/k?value=secret");
+        Assert.Empty((await V2Connection.ReadAsync(after)).Body);
+    }
+
+    [Fact]
     public async Task A_trailing_slash_reaches_a_directory_but_not_a_plain_key()
     {
         await using var server = await StartAsync();

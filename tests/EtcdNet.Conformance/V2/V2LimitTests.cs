@@ -37,7 +37,15 @@ public sealed class V2LimitTests : IDisposable
         await ExpectAsync(v2, 429, Ann, "DELETE /v2/keys/forbidden");
         await ExpectAsync(v2, 401, "ann:wrong", "GET /v2/keys/app/small");
         await ExpectAsync(v2, 200, Ann, "PUT /v2/keys/app/small?refresh=true&ttl=600&prevExist=true");
-        await ExpectAsync(v2, 200, Ann, "DELETE /v2/keys/app/small");
+        await ExpectAsync(v2, 200, Ann, "DELETE /v2/keys/app/small?prevValue=1");
+
+        // These requests return the value, so they must not serve as unlimited reads.
+        await ExpectAsync(v2, 200, Ann, "PUT /v2/keys/app/large?refresh=true&ttl=600");
+        await ExpectAsync(v2, 429, Ann, "PUT /v2/keys/app/large?refresh=true&ttl=600");
+        await ExpectAsync(v2, 412, Ann, "DELETE /v2/keys/app/large?prevValue=wrong");
+        await ExpectAsync(v2, 429, Ann, "DELETE /v2/keys/app/large?prevValue=wrong");
+        await ExpectAsync(v2, 200, Ann, "DELETE /v2/keys/app/large");
+        await ExpectAsync(v2, 404, Ann, "DELETE /v2/keys/app/large");
     }
 
     [Fact]
@@ -87,10 +95,13 @@ public sealed class V2LimitTests : IDisposable
             await v2.OpenAsync(Call(Ann, "GET /v2/keys/app/?wait=true&stream=true&recursive=true"));
         await PutLargeAsync(v2, Root);
         await ExpectAsync(v2, 201, Root, "PUT /v2/keys/app/last?value=1");
+        using var events = new StreamReader(await stream.Content.ReadAsStreamAsync());
+        Assert.Contains("/app/large", await events.ReadLineAsync().WaitAsync(V2Connection.Limit));
+        await ExpectAsync(v2, 429, Ann, "GET /v2/keys/app/last");
 
         // The second event must wait for the reload, after which reads succeed too.
         await File.WriteAllTextAsync(PolicyFile, "{}");
-        Assert.Contains("/app/last", (await V2Connection.ReadUntilAsync(stream, "/app/last")).Body);
+        Assert.Contains("/app/last", await events.ReadLineAsync().WaitAsync(V2Connection.Limit));
         await ExpectAsync(v2, 200, Ann, "GET /v2/keys/app/last");
     }
 

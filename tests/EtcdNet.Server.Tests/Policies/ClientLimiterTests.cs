@@ -55,11 +55,11 @@ public sealed class ClientLimiterTests : IAsyncLifetime
         await ApplyAsync(new ClientLimits { RequestsPerSecond = 1, Burst = 1 });
         ClientBudget budget = await EnterAsync("alice");
         Assert.Equal(1, Admitted(budget));
-        Assert.True(budget.AllowsDeletionRead);
+        Assert.True(budget.Allows(Allowance.DeletionReads));
         Assert.True(budget.PaceAsync(Allowance.DeletionReads, 0, null).IsCompleted);
-        Assert.False(budget.AllowsDeletionRead);
+        Assert.False(budget.Allows(Allowance.DeletionReads));
         _time.Advance(TimeSpan.FromSeconds(1));
-        Assert.True(budget.AllowsDeletionRead);
+        Assert.True(budget.Allows(Allowance.DeletionReads));
     }
 
     [Theory]
@@ -73,7 +73,7 @@ public sealed class ClientLimiterTests : IAsyncLifetime
         _time.Advance(TimeSpan.FromMilliseconds(milliseconds - 10));
         Assert.False(delay.IsCompleted);
         // This debt must not cause the rejection of conditional deletions.
-        Assert.True(budget.AllowsDeletionRead);
+        Assert.True(budget.Allows(Allowance.DeletionReads));
         _time.Advance(TimeSpan.FromMilliseconds(20));
         await delay.WaitAsync(Deadline.Limit);
     }
@@ -172,9 +172,11 @@ public sealed class ClientLimiterTests : IAsyncLifetime
     {
         Assert.False(ExemptRequests.IsUnlimited(new AuthenticateRequest()));
         Assert.True(_enforcer.Clients.PaceFailedLoginAsync(0, null).IsCompleted);
-        Task delayed = _enforcer.Clients.PaceFailedLoginAsync(0, null);
+        Task delayed = _enforcer.Clients.PaceFailedLoginAsync(20 << 20, null);
         Assert.False(delayed.IsCompleted);
-        Assert.True((await EnterAsync(null)).PaceRejectionAsync(0, null).IsCompleted);
+        ClientBudget anonymous = await EnterAsync(null);
+        Assert.True(anonymous.PaceRejectionAsync(0, null).IsCompleted);
+        Assert.False(anonymous.PaceRejectionAsync(20 << 20, null).IsCompleted);
         _time.Advance(TimeSpan.FromSeconds(RejectionPacer.DelaySecondsMax));
         await delayed.WaitAsync(Deadline.Limit);
     }

@@ -32,9 +32,6 @@ internal sealed class KeysEndpoint(
     /// <summary>Limits the number of concurrent large listings.</summary>
     public ListingLimiter Listings { get; init; } = new();
 
-    /// <summary>The client limits; null without a policy file.</summary>
-    public V2LimitGate? Limits { get; init; }
-
     /// <summary>Handles a request for a key, which is the decoded path after /v2/keys.</summary>
     public async Task HandleAsync(HttpContext context, string key)
     {
@@ -47,30 +44,30 @@ internal sealed class KeysEndpoint(
             V2Form form = await V2Form.ReadAsync(context, _bodyBytesMax).ConfigureAwait(false);
             (Request request, bool omitsNodes) =
                 KeyRequestParser.Parse(context.Request.Method, key, form, time.GetUtcNow());
-            V2KeyAccess access = await authorizer.KeyAccessAsync(context, key, request.Recursive).ConfigureAwait(false);
-            using V2Admission admission = Limits is null
-                ? default
-                : await Limits.EnterAsync(context, request, access).ConfigureAwait(false);
-            if (admission.IsPaced)
-            {
-                // A TTL counts from the end of the delay, during which the permissions may also have changed.
-                (request, _) = KeyRequestParser.Parse(context.Request.Method, key, form, time.GetUtcNow());
-                access = await authorizer.KeyAccessAsync(context, key, request.Recursive).ConfigureAwait(false);
-            }
+            (V2KeyAccess access, V2User? user) =
+                await authorizer.KeyAccessAsync(context, key, request.Recursive).ConfigureAwait(false);
+            using V2Admission admission = await authorizer
+                .AdmitAsync(context, user, access == V2KeyAccess.Denied ? null : request, key.Length + form.Bytes)
+                .ConfigureAwait(false);
             if (access == V2KeyAccess.Denied)
             {
                 Deny(context);
             }
             else if (request.Wait && !request.Quorum)
             {
-                await WaitAsync(context, key, request, admission).ConfigureAwait(false);
+                await WaitAsync(context, key, request, user, admission).ConfigureAwait(false);
             }
             else
             {
                 Task handling = request.Method is "GET" or "HEAD"
-                    ? ReadAsync(context, key, request, access, admission)
+                    ? ReadAsync(context, key, request, access, user, admission)
                     : WriteAsync(context, request, access, omitsNodes, admission);
-                await metrics.MeasureAsync(context, request, started, handling).ConfigureAwait(false);
+                Task measured = metrics.MeasureAsync(context, request, started, handling);
+                await measured.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                // An error response is still buffered. After a failed comparison, it contains the value.
+                if (measured.IsFaulted || context.Response.StatusCode >= StatusCodes.Status400BadRequest)
+                    await admission.ChargeErrorAsync(context.Response.ContentLength ?? 0).ConfigureAwait(false);
+                await measured.ConfigureAwait(false);
             }
         }
         catch (V2FormException error)
@@ -100,7 +97,7 @@ internal sealed class KeysEndpoint(
     private static bool IsPlainKey(V2Node? node, string path) => node is { Dir: false } && node.Key == path;
 
     private async Task ReadAsync(
-        HttpContext context, string key, Request request, V2KeyAccess access, V2Admission admission)
+        HttpContext context, string key, Request request, V2KeyAccess access, V2User? user, V2Admission admission)
     {
         bool hasSlot = false;
         try
@@ -119,7 +116,10 @@ internal sealed class KeysEndpoint(
             result ??= await service.DoAsync(request, context.RequestAborted).ConfigureAwait(false);
             // Check the permissions again. They may have changed during a quorum read or the wait for a listing slot.
             if (request.Quorum || isLarge)
-                access = await authorizer.KeyAccessAsync(context, key, request.Recursive).ConfigureAwait(false);
+            {
+                (access, _) =
+                    await authorizer.KeyAccessAsync(context, key, request.Recursive, user).ConfigureAwait(false);
+            }
             if (Permits(access, request, result.Event))
                 await RespondAsync(context, result, omitsNodes: false, admission).ConfigureAwait(false);
             else
@@ -185,8 +185,6 @@ internal sealed class KeysEndpoint(
         if (result.Error is { } error)
         {
             V2Responses.WriteKeyError(context, error.Code, EventWriter.WithoutPrefix(error.Cause), result.Index);
-            // The error of a failed comparison contains the value.
-            admission.Charge(context.Response.ContentLength ?? 0);
             return;
         }
         V2Event change = result.Event;
@@ -199,7 +197,7 @@ internal sealed class KeysEndpoint(
         await writer.WriteAsync(change).ConfigureAwait(false);
     }
 
-    private async Task WaitAsync(HttpContext context, string key, Request request, V2Admission admission)
+    private async Task WaitAsync(HttpContext context, string key, Request request, V2User? user, V2Admission admission)
     {
         using V2Watch watch = service.Watch(request);
         if (watch.Error is { } error)
@@ -214,7 +212,7 @@ internal sealed class KeysEndpoint(
         var writer = new EventWriter(context, time, ended.Token) { Admission = admission };
         while (await NextAsync(watch, admission, ended.Token).ConfigureAwait(false) is { } change)
         {
-            if (!await MayReceiveAsync(context, key, request, change).ConfigureAwait(false))
+            if (!await MayReceiveAsync(context, key, request, user, change).ConfigureAwait(false))
                 return;
             await writer.WriteAsync(change).ConfigureAwait(false);
             if (!request.Stream)
@@ -226,11 +224,13 @@ internal sealed class KeysEndpoint(
     /// Whether a watching client may still receive this event. Its permissions are checked again, because they can be
     /// revoked during the watch.
     /// </summary>
-    private async ValueTask<bool> MayReceiveAsync(HttpContext context, string key, Request request, V2Event change)
+    private async ValueTask<bool> MayReceiveAsync(
+        HttpContext context, string key, Request request, V2User? user, V2Event change)
     {
         try
         {
-            V2KeyAccess access = await authorizer.KeyAccessAsync(context, key, request.Recursive).ConfigureAwait(false);
+            (V2KeyAccess access, _) =
+                await authorizer.KeyAccessAsync(context, key, request.Recursive, user).ConfigureAwait(false);
             return Permits(access, request, change);
         }
         catch (V2RejectedException)

@@ -33,18 +33,14 @@ internal sealed class V2Endpoints
         _time = time;
         _log = log.ForContext<V2Endpoints>();
         bool certificates = options.ClientTls.ClientCertAuth;
-        var authorizer = new V2Authorizer(member.V2, certificates, (int)options.BcryptCost, log);
-        V2LimitGate? limits = limiter is null ? null : new V2LimitGate(limiter, authorizer);
-        _keys = new KeysEndpoint(member.V2, member.Status, authorizer, options.Transport, time, metrics, stopping)
+        var authorizer = new V2Authorizer(member.V2, certificates, (int)options.BcryptCost, log)
         {
-            Limits = limits,
+            Limits = limiter is null ? null : new V2LimitGate(limiter),
         };
-        _members = new MembersEndpoint(member, authorizer, new AdminCredentials(member, certificates), _log)
-        {
-            Limits = limits,
-        };
+        _keys = new KeysEndpoint(member.V2, member.Status, authorizer, options.Transport, time, metrics, stopping);
+        _members = new MembersEndpoint(member, authorizer, new AdminCredentials(member, certificates), _log);
         _stats = new StatsEndpoint(member, options.Name, time);
-        _auth = new V2AuthEndpoints(member.V2, authorizer, () => member.Status.Current.ClusterId) { Limits = limits };
+        _auth = new V2AuthEndpoints(member.V2, authorizer, () => member.Status.Current.ClusterId);
     }
 
     /// <summary>Collects the peer statistics of /v2/stats.</summary>

@@ -25,6 +25,9 @@ internal sealed class V2Form
 
     private readonly Dictionary<string, string> _values = new(StringComparer.Ordinal);
 
+    /// <summary>The encoded size of all parameters, including unknown ones.</summary>
+    public long Bytes { get; private set; }
+
     /// <summary>The value of a parameter, or null if it is absent.</summary>
     public string? this[string name] => _values.GetValueOrDefault(name);
 
@@ -49,6 +52,7 @@ internal sealed class V2Form
     /// <exception cref="V2FormException">The parameters are malformed.</exception>
     public void Add(ReadOnlySpan<byte> encoded)
     {
+        Bytes += encoded.Length;
         if (encoded.Contains((byte)';'))
             throw Invalid("invalid semicolon separator in query");
         foreach (Range range in encoded.Split((byte)'&'))

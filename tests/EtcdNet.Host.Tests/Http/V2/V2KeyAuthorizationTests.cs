@@ -107,7 +107,7 @@ public sealed class V2KeyAuthorizationTests
     }
 
     /// <summary>Starts a member with v2 authentication and a user who may access only /app/*.</summary>
-    private static async Task<RunningMember> StartAsync(TempDirectory directory)
+    internal static async Task<RunningMember> StartAsync(TempDirectory directory)
     {
         var options = new MemberOptions
         {

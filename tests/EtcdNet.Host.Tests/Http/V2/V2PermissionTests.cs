@@ -70,11 +70,12 @@ public sealed class V2PermissionTests(ITestOutputHelper output)
         var passwords = new V2Passwords(4);
         string hash = await passwords.HashAsync("first", CancellationToken.None);
         Assert.False(await passwords.VerifyAsync("client", "second", hash, CancellationToken.None));
-        Assert.False(passwords.IsVerified("second", hash));
+        Assert.False(passwords.IsVerified("client", "second", hash));
         Assert.True(await passwords.VerifyAsync("client", "first", hash, CancellationToken.None));
-        Assert.True(passwords.IsVerified("first", hash));
-        Assert.False(passwords.IsVerified("second", hash));
-        Assert.False(passwords.IsVerified("first", await passwords.HashAsync("second", CancellationToken.None)));
+        Assert.True(passwords.IsVerified("client", "first", hash));
+        Assert.False(
+            passwords.IsVerified("client", "first", await passwords.HashAsync("second", CancellationToken.None)));
+        Assert.False(passwords.IsVerified("client", "second", hash));
     }
 
     private Random Seeded(int seed)
@@ -85,4 +86,18 @@ public sealed class V2PermissionTests(ITestOutputHelper output)
 
     private static string Text(Random random, string alphabet, int lengthMax) =>
         new(random.GetItems(alphabet.AsSpan(), random.Next(lengthMax + 1)));
+
+    [Fact]
+    public async Task The_password_cache_cannot_be_used_to_test_guesses()
+    {
+        var passwords = new V2Passwords(4);
+        string hash = await passwords.HashAsync("secret", CancellationToken.None);
+        Assert.True(await passwords.VerifyAsync("owner", "secret", hash, CancellationToken.None));
+
+        Assert.False(passwords.IsVerified("other", "secret", hash));
+        Assert.False(passwords.IsVerified("other", "guess", hash));
+        Assert.True(passwords.IsVerified("owner", "secret", hash));
+        Assert.False(passwords.IsVerified("owner", "guess", hash));
+        Assert.False(passwords.IsVerified("owner", "secret", hash));
+    }
 }

@@ -3,18 +3,25 @@ using EtcdNet.Server.Policies;
 namespace EtcdNet.Hosting.Http.V2.Auth;
 
 /// <summary>An admitted v2 request's hold on its client's budget. The default value has no limits.</summary>
-internal readonly struct V2Admission(ClientBudget? budget, Allowance? allowance, bool isWatch) : IDisposable
+internal readonly struct V2Admission(ClientBudget? budget, Allowance? allowance, bool isWatch, long requestBytes)
+    : IDisposable
 {
-    /// <summary>Whether the request is of a kind that may have waited for its admission.</summary>
-    public bool IsPaced => allowance is not null;
-
-    /// <summary>Charges bytes of the response.</summary>
+    /// <summary>Charges bytes of the response. A successful deletion is free.</summary>
     public void Charge(long bytes)
     {
-        if (allowance is { } kind)
-            budget?.Charge(kind, bytes);
-        else
+        if (allowance is null)
             budget?.Charge(bytes);
+        else if (allowance is Allowance.V2Refreshes)
+            budget?.Charge(Allowance.V2Refreshes, calls: 0, bytes);
+    }
+
+    /// <summary>Charges an error response, and delays it if too many of the client's deletions fail.</summary>
+    public Task ChargeErrorAsync(long bytes)
+    {
+        if (allowance is Allowance.EmptyDeletions or Allowance.DeletionReads)
+            return budget!.PaceAsync(allowance.Value, requestBytes + bytes, timeLeft: null);
+        Charge(bytes);
+        return Task.CompletedTask;
     }
 
     /// <summary>Waits until the client is within its byte rate.</summary>

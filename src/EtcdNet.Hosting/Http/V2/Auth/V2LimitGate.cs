@@ -6,49 +6,43 @@ using Request = EtcdNet.Protocol.Etcdserverpb.Request;
 namespace EtcdNet.Hosting.Http.V2.Auth;
 
 /// <summary>
-/// Applies the client limits of the policy file to v2 requests. Call it only after a permission check, whatever its
-/// result. Otherwise the client name in a rejection would let callers test passwords without the cost of bcrypt.
+/// Applies the client limits of the policy file to v2 requests. It runs after the permission check, which names the
+/// client, and also counts denied requests.
 /// </summary>
-internal sealed class V2LimitGate(ClientLimiter limiter, V2Authorizer authorizer)
+internal sealed class V2LimitGate(ClientLimiter limiter)
 {
-    // v2 users are managed separately, by anyone until v2 authentication is enabled. Without the prefix, a client could
-    // use the budget of a v3 user or a certificate by creating a v2 user with that name.
-    private const string UserPrefix = "v2:";
+    /// <summary>Delays the rejection of a request whose password could not be checked.</summary>
+    public Task PaceFailedLoginAsync(long bytes) => limiter.PaceFailedLoginAsync(bytes, timeLeft: null);
 
-    /// <summary>Admits an administrative request, which counts toward the request rate.</summary>
+    /// <summary>Admits a request. Dispose the result when the response is complete.</summary>
+    /// <param name="client">The client's verified name, if any.</param>
+    /// <param name="permitted">A permitted request for a key; null for any other request.</param>
+    /// <param name="bytes">The size of the request.</param>
     /// <exception cref="V2RejectedException">The client has exceeded a limit.</exception>
-    public async ValueTask AdmitAsync(HttpContext context) =>
-        (await EnterAsync(context, bytes: 0, allowance: null, isWatch: false).ConfigureAwait(false)).Dispose();
-
-    /// <summary>Admits a request for a key. Dispose the result when the response is complete.</summary>
-    /// <exception cref="V2RejectedException">The client has exceeded a limit.</exception>
-    public ValueTask<V2Admission> EnterAsync(HttpContext context, Request request, V2KeyAccess access) =>
-        access == V2KeyAccess.Denied
-            ? EnterAsync(context, request.CalculateSize(), allowance: null, isWatch: false)
-            : EnterAsync(context, request.CalculateSize(), AllowanceOf(request), request.Wait && !request.Quorum);
-
-    private static Allowance? AllowanceOf(Request request) => request switch
+    public async ValueTask<V2Admission> EnterAsync(string? client, Request? permitted, long bytes)
     {
-        { Method: "DELETE" } => Allowance.V2Deletions,
-        // With prevExist=false, a refresh creates a key.
-        { Method: "PUT", Refresh: true } and not { HasPrevExist: true, PrevExist: false } => Allowance.V2Refreshes,
-        _ => null,
-    };
-
-    private async ValueTask<V2Admission> EnterAsync(HttpContext context, long bytes, Allowance? allowance, bool isWatch)
-    {
-        string? user = await authorizer.VerifiedUserAsync(context).ConfigureAwait(false);
-        ClientBudget budget = limiter.Enter(user is null ? authorizer.CertificateName(context) : UserPrefix + user);
-        if (allowance is { } kind)
-        {
-            await budget.PaceAsync(kind, bytes, timeLeft: null).ConfigureAwait(false);
-        }
-        else if ((budget.TryAdmit(bytes) ?? (isWatch ? budget.TryAddWatch() : null)) is { } error)
+        ClientBudget budget = limiter.Enter(client);
+        bool isWatch = permitted is { Wait: true, Quorum: false };
+        Allowance? allowance = AllowanceOf(permitted, budget);
+        if (allowance is Allowance.V2Refreshes)
+            budget.Charge(Allowance.V2Refreshes, calls: 1, bytes);
+        if (allowance is null && (budget.TryAdmit(bytes) ?? (isWatch ? budget.TryAddWatch() : null)) is { } error)
         {
             budget.Leave();
             await budget.PaceRejectionAsync(bytes, timeLeft: null).ConfigureAwait(false);
             throw new V2RejectedException(StatusCodes.Status429TooManyRequests, error.Message);
         }
-        return new V2Admission(budget, allowance, isWatch);
+        return new V2Admission(budget, allowance, isWatch, bytes);
     }
+
+    // Refreshes and failed comparisons return the value, so they are exempt only within their allowance.
+    private static Allowance? AllowanceOf(Request? request, ClientBudget budget) => request switch
+    {
+        { Method: "DELETE", PrevIndex: 0, PrevValue: "" } => Allowance.EmptyDeletions,
+        { Method: "DELETE" } when budget.Allows(Allowance.DeletionReads) => Allowance.DeletionReads,
+        // With prevExist=false, even a refresh creates a key.
+        { HasPrevExist: true, PrevExist: false } => null,
+        { Method: "PUT", Refresh: true } when budget.Allows(Allowance.V2Refreshes) => Allowance.V2Refreshes,
+        _ => null,
+    };
 }
