@@ -1,8 +1,8 @@
 namespace EtcdNet.Server.Auth;
 
 /// <summary>
-/// A semaphore with a bounded queue that serves its clients in round-robin order. If the queue is full, the client with
-/// the most waiters loses its newest one, so that one client cannot fill it for all. Thread-safe.
+/// A semaphore with a bounded queue that serves its clients in round-robin order. If the queue is full, it rejects the
+/// newest waiter of the client that has the most, so that one client cannot block the others. Thread-safe.
 /// </summary>
 /// <param name="slots">The number of concurrent holders.</param>
 /// <param name="waitersMax">The number of waiters of all clients together. Operations take time linear in it.</param>
@@ -40,7 +40,7 @@ internal sealed class FairSemaphore(int slots, int waitersMax)
             return await waiter.Task.ConfigureAwait(false);
     }
 
-    /// <summary>Passes a slot to the next client, or frees it if nobody is waiting.</summary>
+    /// <summary>Passes a slot to the next client, or frees it if no client is waiting.</summary>
     public void Release()
     {
         lock (_gate)

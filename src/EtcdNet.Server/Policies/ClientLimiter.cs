@@ -82,7 +82,7 @@ public sealed class ClientLimiter
     }
 
     /// <summary>
-    /// Returns the budget of a verified name, or the anonymous budget if there is none. Call
+    /// Returns the budget of a verified name, or the anonymous budget if the name is null or empty. Call
     /// <see cref="ClientBudget.Leave"/> when the call ends.
     /// </summary>
     public ClientBudget Enter(string? name) => string.IsNullOrEmpty(name) ? _anonymous.Enter() : EnterNamed(name);

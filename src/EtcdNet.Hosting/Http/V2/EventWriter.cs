@@ -19,7 +19,7 @@ internal sealed class EventWriter(HttpContext context, TimeProvider time, Cancel
     private long _now;
     private WriteDeadline _deadline;
 
-    /// <summary>Is charged for the bytes that are sent.</summary>
+    /// <summary>Charges the bytes of the response to the client's budget.</summary>
     public V2Admission Admission { get; init; }
 
     /// <summary>Removes the store's internal /1 prefix from a key or from the "cause" field of an error.</summary>

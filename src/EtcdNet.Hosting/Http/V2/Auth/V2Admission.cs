@@ -2,7 +2,7 @@ using EtcdNet.Server.Policies;
 
 namespace EtcdNet.Hosting.Http.V2.Auth;
 
-/// <summary>An admitted v2 request's hold on its client's budget. The default value has no limits.</summary>
+/// <summary>Charges an admitted v2 request to its client's budget. The default value has no limits.</summary>
 internal readonly struct V2Admission(ClientBudget? budget, Allowance? allowance, bool isWatch, long requestBytes)
     : IDisposable
 {

@@ -73,9 +73,7 @@ internal sealed class V2Authorizer(V2Service service, bool clientCertAuth, int b
         }
     }
 
-    /// <summary>
-    /// Admits a request for a key under the client limits, after <see cref="KeyAccessAsync"/> has returned its user.
-    /// </summary>
+    /// <summary>Admits a request under the client limits, after a permission check has identified its user.</summary>
     /// <exception cref="V2RejectedException">The client has exceeded a limit.</exception>
     public ValueTask<V2Admission> AdmitAsync(HttpContext context, V2User? user, Request? permitted, long bytes) =>
         Limits?.EnterAsync(PolicyName(context, user), permitted, bytes) ?? default;

@@ -47,7 +47,7 @@ internal sealed class V2Passwords(int cost)
     public async Task<bool> VerifyAsync(string client, string password, string hash, CancellationToken cancellation)
     {
         byte[] bytes = Encoding.UTF8.GetBytes(hash);
-        // After a cache miss, all concurrent requests of a client wait here, but only the first needs bcrypt.
+        // After a cache miss, all concurrent requests of a client wait here. Most then find the password cached.
         if (!await Workers.VerifyAsync(client, password, bytes, cancellation, () => IsVerified(client, password, hash))
             .ConfigureAwait(false))
             return false;
