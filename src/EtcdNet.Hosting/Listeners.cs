@@ -58,7 +58,7 @@ internal sealed class Listeners : IAsyncDisposable
     {
         ILogger log = serverLog.Logger;
         _policy = MemberPolicy.Start(options, member, registry, log);
-        var gate = new CallGate(metrics, member.Status, member.Divergence)
+        var gate = new CallGate(metrics, member.Status, member.Divergence, member.Progress)
         {
             LacksKnownData = () => member.History.LacksKnownData,
             CertificatesAreUsers = options.ClientTls.ClientCertAuth,

@@ -26,6 +26,7 @@ internal static class MemberOptionsFactory
             CorruptCheckInterval = options.CorruptCheckTime,
             CompactHashCheckInterval = options.FeatureGates.Enabled["CompactHashCheck"] ? options.CompactHashCheckTime : TimeSpan.Zero,
             StateCheckInterval = options.StateCheckInterval,
+            LeaderPriority = options.LeaderPriority,
             MaxLearners = checked((int)options.MaxLearners),
             Name = options.Name,
             DataDirectory = options.DataDir,

@@ -6,6 +6,7 @@ using EtcdNet.Server.Compaction;
 using EtcdNet.Server.Consensus;
 using EtcdNet.Server.Consensus.Loop;
 using EtcdNet.Server.Consensus.Peers;
+using EtcdNet.Server.Consensus.Stalls;
 using EtcdNet.Server.Inspection;
 using EtcdNet.Server.Leases;
 using EtcdNet.Server.Locks;
@@ -86,7 +87,9 @@ internal sealed class MemberComponents : IDisposable
         if (options.Root is { } root)
             RootUserBootstrap = new RootUserBootstrap(root, machine, core.Proposer, core.Reads, _passwords, time, log);
         var own = new RootProposer(core.Proposer, machine.Auth);
-        Leases = new LeaseExpirer(machine.Leases, own, core.Reads, core.State, time, new LeaseExpirerOptions { Checkpoints = options.LeaseCheckpoints }, log);
+        var expiry = new LeaseExpirerOptions
+        { Checkpoints = options.LeaseCheckpoints, Timestamps = core.Progress.GetLeaseTimestamp };
+        Leases = new LeaseExpirer(machine.Leases, own, core.Reads, core.State, time, expiry, log);
         var leaseOptions = new LeaseServiceOptions { RequestTimeout = options.Proposals.RequestTimeout, ElectionTimeout = options.ElectionTimeout };
         _leaseRouter = new LeaseRouter(Leases, core.Reads, core.State, () => core.Client, time, leaseOptions);
         var check = new ReconfigurationCheck(storage.MemberId, members, () => core.Client, time);
@@ -228,8 +231,13 @@ internal sealed class MemberComponents : IDisposable
             TtlMin = options.LeaseTtlMin,
         };
         var queue = new LockQueue(kv, watch, lease, Guard);
-        var health = new HealthService(options.StopServingOnDefragmentation, log);
-        core.State.Divergence.Found.Register(health.StopServing);
+        var health = new HealthService(options.StopServingOnDefragmentation, log)
+        {
+            IsWorking = () =>
+                !core.State.Divergence.IsFound && core.Progress is { Stall: null, Redirect: Redirect.None },
+        };
+        core.State.Divergence.Found.Register(health.Refresh);
+        core.Progress.Changed = health.Refresh;
         core.State.Divergence.Found.Register(Leases.StopExpiring);
         return new MemberServices(
             kv,
@@ -238,7 +246,8 @@ internal sealed class MemberComponents : IDisposable
             new ClusterService(machine.Members, core.Reads, Guard, Headers, _changes, audit),
             new MaintenanceService(
                 machine, machine.Backend, core.State, core.Proposer, core.Reads, Guard, Headers, Quota,
-                core.Applier.Run, Housekeeping.DefragmentAsync, Leadership, health, Snapshots, audit, core.Stopped),
+                core.Applier.Run, Housekeeping.DefragmentAsync, Leadership, health, Snapshots, audit, core.Stopped)
+            { FindStall = () => core.Progress.Stall },
             new AuthService(machine, core.Proposer, core.Reads, Headers, Guard, _tokens, _passwords, audit, log),
             new LockService(kv, Headers, queue),
             new ElectionService(Headers, queue),

@@ -41,6 +41,7 @@ public static class MemberMetrics
             metrics.Disk.ReceivedSave.Observe(took);
         };
         HistoryMetrics.Bind(registry, member.History);
+        ProgressMetrics.Bind(registry, member.Progress, member.Handover);
         BindStateCheck(registry, member);
         var scrub = new ScrubMetrics(registry);
         registry.AddBeforeCollectCallback(() =>

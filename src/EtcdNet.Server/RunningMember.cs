@@ -9,6 +9,7 @@ using EtcdNet.Server.Consensus.Loop;
 using EtcdNet.Server.Consensus.Peers;
 using EtcdNet.Server.Consensus.Proposals;
 using EtcdNet.Server.Consensus.Reads;
+using EtcdNet.Server.Consensus.Stalls;
 using EtcdNet.Server.Corruption;
 using EtcdNet.Server.History;
 using EtcdNet.Server.Inspection;
@@ -92,6 +93,9 @@ public sealed class RunningMember : IAsyncDisposable, ICoreOwner
     /// <summary>Whether this member's state differs from that of a majority, so that it must not serve it.</summary>
     public Divergence Divergence => _core.State.Divergence;
 
+    /// <summary>Whether this member makes progress.</summary>
+    public MemberProgress Progress => _core.Progress;
+
     /// <summary>The replicated state.</summary>
     public StateMachine.StateMachine Machine => _storage.Machine;
 
@@ -142,6 +146,8 @@ public sealed class RunningMember : IAsyncDisposable, ICoreOwner
     internal FasterBackend RecordStore => _storage.Backend;
 
     internal FollowerCatchUps CatchUps => _core.CatchUps;
+
+    internal LeaderHandover Handover => _core.Handover;
 
     internal PeerInbox Peers => _core.Inbox;
 

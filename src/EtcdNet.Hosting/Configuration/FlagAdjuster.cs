@@ -19,6 +19,7 @@ internal sealed class FlagAdjuster(FlagValues values, ILogger log)
     [
         ("max-txn-ops", 1, int.MaxValue), ("max-request-bytes", 1, WalOptions.EntryBytesMaxDefault),
         ("max-learners", 0, int.MaxValue), ("compaction-batch-limit", 0, 1_000_000),
+        ("etcdnet-leader-priority", -100, 100),
     ];
 
     private static readonly string[] s_durations =
@@ -36,7 +37,7 @@ internal sealed class FlagAdjuster(FlagValues values, ILogger log)
         foreach ((string flag, long min, long max) in s_ranges)
         {
             if (values.Integer(flag) < min)
-                Replace(flag, FlagTable.ByName[flag].Default, $"the minimum is {min}");
+                Replace(flag, min < 0 ? $"{min}" : FlagTable.ByName[flag].Default, $"the minimum is {min}");
             else if (values.Integer(flag) > max)
                 Replace(flag, $"{max}", $"the maximum is {max}");
         }

@@ -112,6 +112,7 @@ public static class OptionsReader
             MemoryQuotaBytes = values.Integer("etcdnet-memory-quota-bytes"),
             AutoCompaction = CompactionRetention.Parse(values.Text("auto-compaction-mode"), values.Text("auto-compaction-retention")),
             CorruptCheckTime = values.Duration("corrupt-check-time"),
+            LeaderPriority = (sbyte)values.Integer("etcdnet-leader-priority"),
             StateCheckInterval = values.Duration("etcdnet-state-check-interval"),
             CompactHashCheckTime = values.Duration("compact-hash-check-time"),
             WatchProgressNotifyInterval = values.Duration("watch-progress-notify-interval"),

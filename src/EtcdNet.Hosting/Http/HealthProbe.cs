@@ -1,5 +1,8 @@
+using EtcdNet.Protocol;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Server;
+using EtcdNet.Server.Consensus.Stalls;
+using EtcdNet.StateMachine.Errors;
 using Google.Protobuf;
 
 namespace EtcdNet.Hosting.Http;
@@ -8,6 +11,7 @@ namespace EtcdNet.Hosting.Http;
 internal sealed class HealthProbe(RunningMember member) : IHealthProbe
 {
     private static readonly ByteString ProbedKey = ByteString.CopyFromUtf8("health");
+    private static readonly TimeSpan s_loopPoll = TimeSpan.FromMilliseconds(100);
 
     public IReadOnlyCollection<string> Alarms =>
         [.. member.Machine.Alarms.Get(AlarmType.None).Select(alarm => alarm.Alarm == AlarmType.Nospace ? "NOSPACE" : "CORRUPT").Distinct()];
@@ -24,6 +28,14 @@ internal sealed class HealthProbe(RunningMember member) : IHealthProbe
 
     private async ValueTask ReadAsync(bool serializable, CancellationToken cancellation)
     {
+        // A restart helps only if the Raft loop has stopped. After a pause of the process, it runs again at once.
+        while (member.Progress.Stall is { Stage: Stage.Raft })
+            await Task.Delay(s_loopPoll, cancellation).ConfigureAwait(false);
+        // A read alone proves too little: it needs no disk, and on a sole member no Raft either.
+        if (!serializable && member.Progress.Stall is { } stall)
+            throw new EtcdException(GrpcStatus.Unavailable, stall.Message);
+        if (!serializable && member.Progress.Redirect != Redirect.None)
+            throw EtcdError.NoLeader.ToException();
         // Read the store directly, because the KV service would require a user.
         if (!serializable)
             await member.Reads.WaitAsync(cancellation).ConfigureAwait(false);

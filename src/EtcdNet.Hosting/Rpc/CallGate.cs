@@ -6,6 +6,7 @@ using EtcdNet.Protocol.Health;
 using EtcdNet.Server.Calls;
 using EtcdNet.Server.Consensus;
 using EtcdNet.Server.Consensus.Proposals;
+using EtcdNet.Server.Consensus.Stalls;
 using EtcdNet.Server.Metrics;
 using EtcdNet.StateMachine.Errors;
 using Google.Protobuf;
@@ -13,11 +14,13 @@ using Google.Protobuf;
 namespace EtcdNet.Hosting.Rpc;
 
 /// <summary>Runs the checks that precede every service call, like etcd's interceptors.</summary>
-internal sealed class CallGate(ServerMetrics metrics, IConsensusStatus status, Divergence divergence)
+internal sealed class CallGate(
+    ServerMetrics metrics, IConsensusStatus status, Divergence divergence, MemberProgress progress)
 {
     private const string UnknownVersion = "unknown";
     private static readonly UTF8Encoding s_utf8 = new(encoderShouldEmitUTF8Identifier: false, throwOnInvalidBytes: true);
     private static readonly HashSet<string> s_learnerStreams = ["/etcdserverpb.Maintenance/Snapshot", "/grpc.health.v1.Health/Watch"];
+    private readonly ReturningCalls _returning = new(TimeProvider.System);
 
     /// <summary>Returns whether the member is new and has seen a peer with other data.</summary>
     public Func<bool> LacksKnownData { get; init; } = static () => false;
@@ -42,19 +45,28 @@ internal sealed class CallGate(ServerMetrics metrics, IConsensusStatus status, D
                 path, parser, (request, call) => handler(request, Enter(call, request)), reader);
 
     /// <summary>
-    /// Counts a unary call by client version. Rejects it if this learner or diverged member cannot serve it, or if it
-    /// requires a leader and there is none.
+    /// Counts a unary call by client version. Rejects it if this learner, diverged or stalled member cannot serve it,
+    /// or if it requires a leader and there is none.
     /// </summary>
     /// <exception cref="EtcdException">
-    /// InvalidClientAPIVersion, NotSupportedForLearner, NoLeader, or the member has diverged.
+    /// InvalidClientAPIVersion, NotSupportedForLearner, NoLeader, or the member has diverged or is stalled.
     /// </exception>
     public CallContext Enter(GrpcCall call, IMessage request)
     {
-        metrics.CountClientRequest(VersionOf(call), stream: false);
-        var context = new GrpcCallContext(call, CertificatesAreUsers) { Request = request };
+        string version = VersionOf(call);
+        bool isGoClient = version != UnknownVersion;
+        metrics.CountClientRequest(version, stream: false);
+        var context = new GrpcCallContext(call, CertificatesAreUsers)
+        {
+            Request = request, Redirected = progress.NextRedirect(isGoClient),
+        };
         call.State = context;
-        if ((divergence.IsFound ? Divergence.Error : LacksKnownData() ? DivergedCalls.NotAdmitted : null) is { } error)
-            DivergedCalls.ThrowUnlessServed(request, isGoClient: VersionOf(call) != UnknownVersion, error);
+        if ((divergence.IsFound ? Divergence.Error : LacksKnownData() ? RejectedCalls.NotAdmitted : null) is { } error
+            && !RejectedCalls.IsInspection(request) && request is not (AuthenticateRequest or AuthStatusRequest))
+            throw RejectedCalls.Retriable(request, isGoClient, error);
+        if (Redirects(isGoClient) && RejectedCalls.IsRedirected(request)
+            && !(isGoClient && _returning.IsRetry(call.Peer, HashCode.Combine(request.Descriptor, request), call.TimeLeft)))
+            throw Counted(RejectedCalls.Retriable(request, isGoClient, MemberProgress.Error));
         if (status.IsLearner && !IsServedByLearner(request))
             throw EtcdError.NotSupportedForLearner.ToException();
         if (status.Leader == 0 && context.RequireLeader)
@@ -63,20 +75,41 @@ internal sealed class CallGate(ServerMetrics metrics, IConsensusStatus status, D
     }
 
     /// <summary>
-    /// Counts a stream, and rejects it if this learner or diverged member cannot serve it. The stream itself handles
-    /// leader loss.
+    /// Counts a stream, and rejects it if this learner, diverged or stalled member cannot serve it. The stream itself
+    /// handles leader loss.
     /// </summary>
     /// <exception cref="EtcdException">InvalidClientAPIVersion, NotSupportedForLearner, or a divergence.</exception>
     public CallContext EnterStream(GrpcCall call, string path)
     {
-        metrics.CountClientRequest(VersionOf(call), stream: true);
-        if (LacksKnownData() && !DivergedCalls.IsReflection(path))
-            throw DivergedCalls.NotAdmitted.ToException();
-        if (divergence.IsFound && !s_learnerStreams.Contains(path) && !DivergedCalls.IsReflection(path))
+        string version = VersionOf(call);
+        bool isGoClient = version != UnknownVersion;
+        metrics.CountClientRequest(version, stream: true);
+        if (LacksKnownData() && !RejectedCalls.IsReflection(path))
+            throw RejectedCalls.NotAdmitted.ToException();
+        if (divergence.IsFound && !s_learnerStreams.Contains(path) && !RejectedCalls.IsReflection(path))
             throw Divergence.Error.ToException();
         if (status.IsLearner && !s_learnerStreams.Contains(path))
             throw EtcdError.NotSupportedForLearner.ToException();
-        return new GrpcCallContext(call, CertificatesAreUsers);
+        var context = new GrpcCallContext(call, CertificatesAreUsers) { Redirected = progress.NextRedirect(isGoClient) };
+        if (!Redirects(isGoClient) || s_learnerStreams.Contains(path) || RejectedCalls.IsReflection(path))
+            return context;
+        if (!isGoClient || !_returning.IsReopened(call.Peer, path))
+            throw Counted(MemberProgress.Error.ToException());
+        // A client that requires a leader prefers an error to a stream without events.
+        return context.RequireLeader ? throw Counted(EtcdError.NoLeader.ToException()) : context;
+    }
+
+    private bool Redirects(bool isGoClient) => progress.Redirect switch
+    {
+        Redirect.None => false,
+        Redirect.Isolated => isGoClient,
+        _ => true,
+    };
+
+    private EtcdException Counted(EtcdException error)
+    {
+        progress.CountRedirectedCall();
+        return error;
     }
 
     private static bool IsServedByLearner(IMessage request) =>

@@ -6,6 +6,7 @@ using EtcdNet.Server.Consensus.Peers;
 using EtcdNet.Server.Consensus.Proposals;
 using EtcdNet.Server.Consensus.Reads;
 using EtcdNet.Server.Consensus.Snapshots;
+using EtcdNet.Server.Consensus.Stalls;
 using EtcdNet.Server.Threading;
 using EtcdNet.StateMachine.Cluster;
 using EtcdNet.StateMachine.Errors;
@@ -22,7 +23,7 @@ internal sealed class MemberCore : IDisposable
 {
     private readonly TimeProvider _time;
     private readonly MembershipStore _members;
-    private readonly ILogger _log;
+    private readonly RaftEntryLog _entries;
     private readonly TimeSpan _electionTimeout;
     private readonly TimeSpan _requestTimeout;
     private readonly CancellationTokenSource _stopped = new();
@@ -43,7 +44,7 @@ internal sealed class MemberCore : IDisposable
         var inlineThread = new InlineThread();
         _members = parts.Machine.Members;
         _time = time;
-        _log = log.ForContext<MemberCore>();
+        _entries = parts.Entries;
         _electionTimeout = settings.ElectionTicks * settings.TickInterval;
         _requestTimeout = settings.Proposals.RequestTimeout;
         StateMachine.StateMachine machine = parts.Machine;
@@ -63,7 +64,7 @@ internal sealed class MemberCore : IDisposable
         // Like request IDs, the numbers of ReadIndex rounds start at a random value, so that responses meant for a
         // previous process or another member are not mistaken for ours.
         Reads = new ReadIndexGate(BitOperations.RotateLeft(settings.FirstRequestId, 32), State, Loop.ReadIndex, settings.Proposals.RequestTimeout, time);
-        Writer = new WalWriter(parts.Wal, parts.Entries, Loop.Incoming, router, inlineThread, time);
+        Writer = new WalWriter(parts.Wal, parts.Entries, Loop.Incoming, router, inlineThread);
         ulong committed = parts.Entries.InitialState().HardState.Commit;
         Applier = new Applier(machine, State, Pending, Loop, router, inlineThread, committed, time, log)
         {
@@ -78,10 +79,19 @@ internal sealed class MemberCore : IDisposable
         {
             IsApplyBacklogFull = new ApplyBacklog(parts.Entries, State, settings.ApplyBacklogBytesMax).IsFull,
         };
+        Progress = new MemberProgress(State, settings.ProgressUnit, time, log) { FailWaitingCalls = FailWaitingCalls };
+        Monitor = new ProgressMonitor(State, settings, Progress, time);
+        Handover = new LeaderHandover(Monitor, State, settings.LeaderPriority, router.Send, log);
         parts.Entries.SetSnapshotSource(Outgoing.Offer);
     }
 
     public ConsensusState State { get; }
+
+    public MemberProgress Progress { get; }
+
+    public ProgressMonitor Monitor { get; }
+
+    public LeaderHandover Handover { get; }
 
     public PendingProposals Pending { get; } = new();
 
@@ -152,7 +162,7 @@ internal sealed class MemberCore : IDisposable
     public void OnMembersChanged() => Transport.MembersChanged(
         _members.Members, [.. _members.Removed.Except(Applier.Configuration.VotersOutgoing)]);
 
-    /// <summary>Expires proposals, reads and snapshots. Called by the Raft loop once per tick.</summary>
+    /// <summary>Expires waits and checks the progress. Called by the Raft loop once per tick.</summary>
     public void OnTick()
     {
         Outgoing.Tick();
@@ -161,13 +171,15 @@ internal sealed class MemberCore : IDisposable
         Pending.ForgetLost(now, (long)(_requestTimeout.TotalSeconds * _time.TimestampFrequency), Loop.Node.LastIndex, State.AppliedIndex);
         Reads.Tick();
         CatchUps.Tick(Loop.Node);
-        TransferLeadershipWhenStalled();
-        TransferLeadershipWhenDiverged();
+        Monitor.Tick(new ProgressSample(
+            Writer.Requested, Writer.Completed, Loop.Node.LastIndex, _entries.LastIndex, CountLinks()));
+        Handover.Tick(Loop.Node);
     }
 
     /// <summary>Retries the waiting reads and notes when the new term began. Called by the Raft loop.</summary>
     public void OnLeaderChanged(LeaderChange change)
     {
+        Monitor.OnLeaderChanged();
         if (change.Leader != 0)
         {
             Reads.LeaderChanged();
@@ -189,39 +201,14 @@ internal sealed class MemberCore : IDisposable
             Pending.FailUpTo(start.LastProposed, EtcdError.TimeoutDueToLeaderFail.ToException());
     }
 
-    /// <summary>
-    /// Transfers leadership if a WAL write has stalled. Such a leader still sends heartbeats, so it would otherwise
-    /// never be replaced.
-    /// </summary>
-    private void TransferLeadershipWhenStalled()
-    {
-        long since = Writer.WritingSince;
-        if (since == 0 || !State.IsLeader || Loop.Node.LeadTransferee != 0 || _time.GetElapsedTime(since) < _electionTimeout)
-            return;
-        // Transfer only to a member that has persisted more. If all disks are stalled, a transfer does not help.
-        if (LeaderSuccessor.Choose(Loop.Node.Status, mustBeAhead: true) is not { } successor)
-            return;
-        _log.Warning(
-            "a WAL write has stalled for {Elapsed}; transferring the leadership to {RemotePeerId:x}",
-            _time.GetElapsedTime(since), successor);
-        Loop.TransferLeader(successor);
-    }
+    private byte CountLinks() => (byte)State.Configuration.Voters.Count(
+        id => id != State.MemberId && Client?.ActiveSince(id) is not null);
 
-    /// <summary>
-    /// Transfers leadership away from a diverged member. Such a member still campaigns, because it may be the only one
-    /// whose log is long enough to win an election.
-    /// </summary>
-    private void TransferLeadershipWhenDiverged()
+    /// <summary>Times out the waiting calls early, so that their clients can use another member.</summary>
+    private void FailWaitingCalls()
     {
-        if (!State.Divergence.IsFound || !State.IsLeader || Loop.Node.LeadTransferee != 0)
-            return;
-        // Prefer the majority, or two diverged members could pass the leadership back and forth.
-        RaftStatus status = Loop.Node.Status;
-        if ((LeaderSuccessor.Choose(status, among: State.Divergence.Majority) ?? LeaderSuccessor.Choose(status))
-            is not { } successor)
-            return;
-        _log.Warning("this member has diverged; transferring the leadership to {RemotePeerId:x}", successor);
-        Loop.TransferLeader(successor);
+        _expired += Pending.ExpireAll(EtcdError.Timeout.ToException());
+        Reads.ExpireAll();
     }
 
     /// <summary>
@@ -274,6 +261,18 @@ internal sealed record CoreSettings
 
     /// <summary>Ticks of silence after which a follower campaigns.</summary>
     public required int ElectionTicks { get; init; }
+
+    /// <summary>
+    /// The least unit of the time limits for stalls. A short election timeout does not make disks or clients faster.
+    /// </summary>
+    public TimeSpan ProgressUnitMin { get; init; }
+
+    /// <summary>The unit of the time limits for stalls.</summary>
+    public TimeSpan ProgressUnit =>
+        ElectionTicks * TickInterval is var election && election > ProgressUnitMin ? election : ProgressUnitMin;
+
+    /// <summary>A leader hands over to a healthy member with a higher priority.</summary>
+    public sbyte LeaderPriority { get; init; }
 
     public bool PreVote { get; init; } = true;
 

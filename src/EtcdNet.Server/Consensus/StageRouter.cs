@@ -22,7 +22,11 @@ internal class StageRouter(MemberCore core, ICoreOwner owner) : IRaftLoopOutput,
     public virtual void Apply(Message work) => core.Applier.Apply(work);
 
     /// <inheritdoc/>
-    public void Send(Message message) => core.Transport.Send(message);
+    public void Send(Message message) => core.Transport.Send(
+        message.Type is MessageType.Heartbeat or MessageType.HeartbeatResp ? core.Monitor.AddReport(message) : message);
+
+    /// <inheritdoc/>
+    public void OnHeartbeat(Message message) => core.Monitor.OnHeartbeat(message);
 
     /// <inheritdoc/>
     public void SendSnapshot(Message message, Snapshot snapshot)

@@ -1,12 +1,12 @@
 namespace EtcdNet.Server.Leases;
 
 /// <summary>Timestamp arithmetic that cannot overflow. A TTL can be as long as 285 years.</summary>
-internal sealed class LeaseClock(TimeProvider time)
+internal sealed class LeaseClock(TimeProvider time, Func<long>? timestamps)
 {
     private readonly long _frequency = time.TimestampFrequency;
 
     /// <summary>The current timestamp.</summary>
-    public long Now => time.GetTimestamp();
+    public long Now => timestamps?.Invoke() ?? time.GetTimestamp();
 
     /// <summary>Adds seconds to a timestamp, saturating just below <see cref="TimedLease.Never"/>.</summary>
     public long After(long moment, long seconds)

@@ -39,7 +39,7 @@ public sealed partial class LeaseExpirer : ILeaseObserver, IDisposable
         _proposer = proposer;
         _readIndex = readIndex;
         _status = status;
-        _clock = new LeaseClock(time);
+        _clock = new LeaseClock(time, options.Timestamps);
         _options = options;
         _log = log;
         Store = store;

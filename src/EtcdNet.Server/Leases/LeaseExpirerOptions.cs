@@ -3,6 +3,12 @@ namespace EtcdNet.Server.Leases;
 /// <summary>Intervals and limits for lease expiry. The defaults match etcd's.</summary>
 public sealed class LeaseExpirerOptions
 {
+    /// <summary>
+    /// Returns the timestamps against which leases expire, if they differ from the clock's. They may run slower, but
+    /// never faster.
+    /// </summary>
+    public Func<long>? Timestamps { get; init; }
+
     /// <summary>The time between scans for expired leases. Default 500 ms.</summary>
     public TimeSpan ScanInterval { get; init; } = TimeSpan.FromMilliseconds(500);
 

@@ -62,7 +62,11 @@ public sealed class LeaseRouter(
         if (!now.IsLeader)
             throw EtcdError.NotLeader.ToException();
         long asked = time.GetTimestamp();
-        await readIndex.WaitAsync(cancellation);
+        ValueTask confirmed = readIndex.WaitAsync(cancellation);
+        if (confirmed.IsCompleted)
+            await confirmed;
+        else
+            await UntilReplacedAsync(confirmed.AsTask(), now);
         return status.Current is { IsLeader: true } still && still.Term == now.Term
             ? new Confirmation(now.Term, asked)
             : throw EtcdError.NotLeader.ToException();
@@ -93,6 +97,16 @@ public sealed class LeaseRouter(
         foreach (ReadOnlyMemory<byte> key in expirer.Store.KeysOf(id))
             yield return key;
     }
+
+    /// <summary>
+    /// Waits for a confirmation until this leader is replaced. With a stalled disk, it would never apply the read index.
+    /// </summary>
+    private static ValueTask<bool> UntilReplacedAsync(Task confirmed, ConsensusStatus leader) =>
+        LeaderForwarder.AskAsync(leader, async replaced =>
+        {
+            await confirmed.WaitAsync(replaced);
+            return true;
+        }, CancellationToken.None);
 
     private ValueTask ConfirmReadAsync(CancellationToken cancellation) => readIndex.WaitAsync(cancellation);
 

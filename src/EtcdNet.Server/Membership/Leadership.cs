@@ -1,6 +1,4 @@
-using EtcdNet.Raft;
 using EtcdNet.Server.Consensus;
-using EtcdNet.Server.Consensus.Loop;
 using EtcdNet.Server.Options;
 using EtcdNet.StateMachine.Cluster;
 using EtcdNet.StateMachine.Errors;
@@ -9,7 +7,7 @@ using Serilog;
 namespace EtcdNet.Server.Membership;
 
 /// <summary>
-/// Transfers leadership to another member (Raft thesis §3.10): on request, before shutdown, or when the disk stalls.
+/// Transfers leadership to another member (Raft thesis §3.10): on request or before shutdown.
 /// </summary>
 internal sealed class Leadership(MemberCore core, MembershipStore members, MemberOptions options, TimeProvider time, ILogger log)
 {
@@ -37,15 +35,16 @@ internal sealed class Leadership(MemberCore core, MembershipStore members, Membe
     }
 
     /// <summary>
-    /// Transfers leadership to the most up-to-date voter before shutdown. Failures are only logged, because the
+    /// Transfers leadership to the best voter before shutdown. Failures are only logged, because the
     /// remaining members can elect a leader.
     /// </summary>
     public async Task LeaveAsync(CancellationToken cancellation)
     {
         try
         {
-            RaftStatus status = await core.Loop.InspectAsync(static node => node.Status, cancellation).ConfigureAwait(false);
-            if (LeaderSuccessor.Choose(status) is { } target)
+            ulong? successor = await core.Loop.InspectAsync(node => core.Handover.Leave(node.Status), cancellation)
+                .ConfigureAwait(false);
+            if (successor is { } target)
                 await MoveAsync(target, 2 * options.ElectionTimeout, cancellation).ConfigureAwait(false);
         }
         catch (Exception error) when (error is EtcdException or OperationCanceledException)

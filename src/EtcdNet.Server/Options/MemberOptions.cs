@@ -89,6 +89,9 @@ public sealed record MemberOptions
     /// </summary>
     public TimeSpan StateCheckInterval { get; init; } = TimeSpan.FromSeconds(5);
 
+    /// <summary>A leader hands over to a healthy member with a higher value (<c>--etcdnet-leader-priority</c>).</summary>
+    public sbyte LeaderPriority { get; init; }
+
     /// <summary>
     /// How often the leader checks whether a downgrade is complete (<c>--downgrade-check-time</c>). With zero, a
     /// downgrade never completes automatically.
@@ -272,6 +275,8 @@ public sealed record MemberOptions
         TickInterval = HeartbeatInterval,
         ElectionTicks = ElectionTicks,
         PreVote = PreVote,
+        ProgressUnitMin = TimeSpan.FromSeconds(1),
+        LeaderPriority = LeaderPriority,
         // The first request ID must differ between members and restarts. A Guid serves as the random source: all but
         // six bits of a new Guid come from the system's random generator, which does not need OpenSSL.
         FirstRequestId = BitConverter.ToUInt64(Guid.NewGuid().ToByteArray(), sizeof(ulong)) >> 1,

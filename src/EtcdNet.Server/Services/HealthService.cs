@@ -11,7 +11,7 @@ namespace EtcdNet.Server.Services;
 /// <summary>
 /// Implements grpc.health.v1.Health for the empty service name, which stands for the entire server. The status is
 /// SERVING from startup to shutdown, except during defragmentation with the feature gate StopGRPCServiceOnDefrag and
-/// after the member has diverged. Thread-safe.
+/// while the member is not working. Thread-safe.
 /// </summary>
 public sealed class HealthService
 {
@@ -19,7 +19,6 @@ public sealed class HealthService
     private readonly ILogger _log;
     private readonly Lock _gate = new();
     private int _defragmentations;
-    private bool _hasStopped;
     private TaskCompletionSource _changed = New();
 
     /// <param name="stopsForDefragmentation">Whether to report NOT_SERVING during defragmentation.</param>
@@ -29,6 +28,9 @@ public sealed class HealthService
         _stopsForDefragmentation = stopsForDefragmentation;
         _log = log.ForContext<HealthService>();
     }
+
+    /// <summary>Returns false while the member is stalled, redirects its clients or has diverged.</summary>
+    internal Func<bool> IsWorking { get; init; } = static () => true;
 
     /// <summary>Returns the server's status.</summary>
     /// <exception cref="EtcdException">NotFound for any other service name.</exception>
@@ -74,16 +76,16 @@ public sealed class HealthService
     /// <summary>Reports that a defragmentation has finished or failed.</summary>
     internal void DefragmentationEnds() => Change(-1);
 
-    /// <summary>Reports NOT_SERVING from now on.</summary>
-    internal void StopServing()
+    /// <summary>Notifies the streams that <see cref="IsWorking"/> may have changed.</summary>
+    internal void Refresh()
     {
         TaskCompletionSource before;
         lock (_gate)
-            (_hasStopped, before, _changed) = (true, _changed, New());
+            (before, _changed) = (_changed, New());
         before.SetResult();
     }
 
-    private bool IsServing => _defragmentations == 0 && !_hasStopped;
+    private bool IsServing => _defragmentations == 0 && IsWorking();
 
     private static TaskCompletionSource New() => new(TaskCreationOptions.RunContinuationsAsynchronously);
 

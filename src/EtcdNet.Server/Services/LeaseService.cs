@@ -3,6 +3,7 @@ using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Server.Auth;
 using EtcdNet.Server.Calls;
 using EtcdNet.Server.Consensus.Proposals;
+using EtcdNet.Server.Consensus.Stalls;
 using EtcdNet.Server.Leases;
 using EtcdNet.Server.Watch;
 using EtcdNet.StateMachine.Errors;
@@ -105,7 +106,8 @@ public sealed class LeaseService(
         if (context.RequireLeader && !leader.HasLeader)
             throw EtcdError.NoLeader.ToException();
         var lost = new CancellationTokenSource(); // not disposed: the monitor may cancel it while the stream ends
-        using var ended = CancellationTokenSource.CreateLinkedTokenSource(context.Cancellation, stopping, lost.Token);
+        using var ended = CancellationTokenSource.CreateLinkedTokenSource(
+            context.Cancellation, stopping, lost.Token, context.Redirected);
         using IDisposable? registration = context.RequireLeader ? leader.Register(lost.Cancel) : null;
         try
         {
@@ -132,6 +134,10 @@ public sealed class LeaseService(
         catch (OperationCanceledException) when (stopping.IsCancellationRequested)
         {
             throw EtcdError.Stopped.ToException();
+        }
+        catch (OperationCanceledException) when (context.Redirected.IsCancellationRequested)
+        {
+            throw MemberProgress.Error.ToException();
         }
         catch (OperationCanceledException) when (lost.IsCancellationRequested)
         {

@@ -6,6 +6,7 @@ using EtcdNet.Server.Calls;
 using EtcdNet.Server.Consensus;
 using EtcdNet.Server.Consensus.Apply;
 using EtcdNet.Server.Consensus.Proposals;
+using EtcdNet.Server.Consensus.Stalls;
 using EtcdNet.Server.Membership;
 using EtcdNet.Server.Versioning;
 using EtcdNet.StateMachine;
@@ -64,6 +65,9 @@ public sealed class MaintenanceService
         _downgrade = new DowngradeJob(machine.Members, proposer, reads);
     }
 
+    /// <summary>Returns the member's stalled stage, or null.</summary>
+    internal Func<Stall?> FindStall { get; init; } = static () => null;
+
     /// <summary>Returns this member's status without contacting other members.</summary>
     public async ValueTask<StatusResponse> StatusAsync(StatusRequest request, CallContext call)
     {
@@ -94,6 +98,8 @@ public sealed class MaintenanceService
             response.Errors.Add(EtcdError.NoLeader.Message);
         if (_state.Divergence.IsFound)
             response.Errors.Add(Divergence.Error.Message);
+        if (FindStall() is { } stall)
+            response.Errors.Add(stall.Message);
         foreach (AlarmMember alarm in _machine.Alarms.Get(AlarmType.None))
             response.Errors.Add($"{(alarm.MemberID == 0 ? "" : $"memberID:{alarm.MemberID} ")}alarm:{AlarmName(alarm.Alarm)} ");
         return response;

@@ -1,6 +1,7 @@
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Server.Auth;
 using EtcdNet.Server.Calls;
+using EtcdNet.Server.Consensus.Stalls;
 using EtcdNet.Server.Watch;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.StateMachine.Mvcc;
@@ -35,7 +36,8 @@ public sealed class WatchService(
         if (context.RequireLeader && !leader.HasLeader)
             throw EtcdError.NoLeader.ToException();
         var lost = new CancellationTokenSource(); // not disposed: the monitor may cancel it while the stream ends
-        using var ended = CancellationTokenSource.CreateLinkedTokenSource(context.Cancellation, stopping, lost.Token);
+        using var ended = CancellationTokenSource.CreateLinkedTokenSource(
+            context.Cancellation, stopping, lost.Token, context.Redirected);
         using IDisposable? registration = context.RequireLeader ? leader.Register(lost.Cancel) : null;
         using var session = new WatchSession(hub, headers, guard, time, context);
         context.WatchStreamOpened(session);
@@ -48,6 +50,10 @@ public sealed class WatchService(
         catch (Exception) when (stopping.IsCancellationRequested)
         {
             throw EtcdError.Stopped.ToException();
+        }
+        catch (Exception) when (context.Redirected.IsCancellationRequested)
+        {
+            throw MemberProgress.Error.ToException();
         }
         catch (Exception) when (lost.IsCancellationRequested)
         {

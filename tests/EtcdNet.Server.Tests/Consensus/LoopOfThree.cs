@@ -89,6 +89,10 @@ internal sealed class LoopOfThree : IRaftLoopOutput
     {
     }
 
+    public void OnHeartbeat(Message message)
+    {
+    }
+
     public void Apply(Message work)
     {
     }

@@ -189,6 +189,9 @@ public sealed record EtcdOptions
     /// <summary>The interval between comparisons of state summaries; zero disables them.</summary>
     public required TimeSpan StateCheckInterval { get; init; }
 
+    /// <summary>A leader hands over to a healthy member with a higher value.</summary>
+    public sbyte LeaderPriority { get; init; }
+
     /// <summary>Time between progress notifications of an idle watch.</summary>
     public required TimeSpan WatchProgressNotifyInterval { get; init; }
 

@@ -29,6 +29,9 @@ internal sealed class KeysEndpoint(
     // Percent-encoding can triple the size of a value.
     private readonly int _bodyBytesMax = (int)Math.Min(FormBytesMax, (3L * service.RequestBytesMax) + 4096);
 
+    /// <summary>Returns a token that ends a watch when the member falls behind its peers.</summary>
+    public Func<CancellationToken> NextRedirect { get; init; } = static () => default;
+
     /// <summary>Limits the number of concurrent large listings.</summary>
     public ListingLimiter Listings { get; init; } = new();
 
@@ -205,7 +208,8 @@ internal sealed class KeysEndpoint(
             V2Responses.WriteKeyError(context, error.Code, error.Cause, service.Store.Index);
             return;
         }
-        using var ended = CancellationTokenSource.CreateLinkedTokenSource(context.RequestAborted, stopping);
+        using var ended = CancellationTokenSource.CreateLinkedTokenSource(
+            context.RequestAborted, stopping, NextRedirect());
         SetHeaders(context.Response, watch.StartIndex);
         // Clients take the headers as the sign that the watch is registered.
         await new WriteDeadline(time).FlushAsync(context, context.RequestAborted).ConfigureAwait(false);

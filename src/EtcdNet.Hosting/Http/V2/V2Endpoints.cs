@@ -4,6 +4,7 @@ using EtcdNet.Hosting.Http.V2.Auth;
 using EtcdNet.Peer.Transport;
 using EtcdNet.Server;
 using EtcdNet.Server.Consensus;
+using EtcdNet.Server.Consensus.Stalls;
 using EtcdNet.Server.Policies;
 using EtcdNet.Server.V2;
 using EtcdNet.StateMachine.Errors;
@@ -41,7 +42,10 @@ internal sealed class V2Endpoints
         // The source is not disposed, because it lives as long as the member and the listener.
         CancellationToken ended =
             CancellationTokenSource.CreateLinkedTokenSource(stopping, member.Divergence.Found).Token;
-        _keys = new KeysEndpoint(member.V2, member.Status, authorizer, options.Transport, time, metrics, ended);
+        _keys = new KeysEndpoint(member.V2, member.Status, authorizer, options.Transport, time, metrics, ended)
+        {
+            NextRedirect = () => member.Progress.NextRedirect(retries: false),
+        };
         _members = new MembersEndpoint(member, authorizer, new AdminCredentials(member, certificates), _log);
         _stats = new StatsEndpoint(member, options.Name, time);
         _auth = new V2AuthEndpoints(member.V2, authorizer, () => member.Status.Current.ClusterId);
@@ -98,7 +102,7 @@ internal sealed class V2Endpoints
         if (DecodePath(context.Features.Get<IHttpRequestFeature>()!.RawTarget) is not { } path)
             HttpResponseWriter.Plain(context, StatusCodes.Status400BadRequest, "400 Bad Request");
         else if (Below(path, "/v2/keys") is { } key)
-            return _keys.HandleAsync(context, key);
+            return _member.Progress.Redirect == Redirect.Behind ? RedirectAsync(context) : _keys.HandleAsync(context, key);
         else if (Below(path, "/v2/members") is { } name)
             return _members.HandleAsync(context, name.TrimStart('/'));
         else if (path is "/v2/stats/self" or "/v2/stats/leader" or "/v2/stats/store")
@@ -110,6 +114,12 @@ internal sealed class V2Endpoints
         else
             HttpResponseWriter.NotFound(context);
         return Task.CompletedTask;
+    }
+
+    private Task RedirectAsync(HttpContext context)
+    {
+        _member.Progress.CountRedirectedCall();
+        return V2Responses.WriteErrorAsync(context, StatusCodes.Status503ServiceUnavailable, MemberProgress.Error.Message);
     }
 
     /// <summary>

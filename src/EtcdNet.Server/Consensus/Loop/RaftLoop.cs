@@ -295,6 +295,8 @@ public sealed class RaftLoop
                     _heldMessages.Add(message);
                 else
                     _node.Step(message);
+                if (message.Type is MessageType.Heartbeat or MessageType.HeartbeatResp && message.Term == _node.Term)
+                    _output.OnHeartbeat(message);
                 break;
             case RaftInputKind.ReadIndex:
                 _node.ReadIndex(ReadContext(input.Number));

@@ -26,9 +26,8 @@ internal sealed class WalWriter
     private readonly Mailbox<LogWork> _inbox;
     private readonly List<Entry> _toWrite = [];
     private readonly List<Message> _responses = [];
-    private readonly TimeProvider _time;
     private List<LogWork> _batch = [];
-    private long _writingSince;
+    private ulong _completed;
     private long _reportedBytes;
     private int _releases;
     private (ulong Term, ulong Vote) _promised;
@@ -39,12 +38,9 @@ internal sealed class WalWriter
     /// <param name="snapshots">Holds the state of an accepted snapshot.</param>
     /// <param name="output">Receives the responses and installs snapshots.</param>
     /// <param name="inlineThread">The thread that may run this stage inline.</param>
-    /// <param name="time">The clock.</param>
     public WalWriter(
-        Wal wal, RaftEntryLog entries, IncomingSnapshots snapshots, IWalWriterOutput output, InlineThread inlineThread,
-        TimeProvider time)
+        Wal wal, RaftEntryLog entries, IncomingSnapshots snapshots, IWalWriterOutput output, InlineThread inlineThread)
     {
-        _time = time;
         _inbox = new Mailbox<LogWork>(inlineThread);
         _wal = wal;
         _promised = (wal.HardState.Term, wal.HardState.Vote);
@@ -59,11 +55,20 @@ internal sealed class WalWriter
         };
     }
 
-    /// <summary>The timestamp at which the current write began, or 0 if there is none. Thread-safe.</summary>
-    public long WritingSince => Volatile.Read(ref _writingSince);
+    /// <summary>The number of writes that the Raft loop has requested and waits for. Raft loop only.</summary>
+    public ulong Requested { get; private set; }
+
+    /// <summary>The number of those writes that are durable. Thread-safe.</summary>
+    public ulong Completed => Volatile.Read(ref _completed);
 
     /// <summary>Queues a write requested by the Raft core. Called by the Raft loop.</summary>
-    public void Append(Message work) => _inbox.Post(new LogWork(work, 0), MovesOnlyCommit(work) ? Urgency.Lazy : Urgency.Now);
+    public void Append(Message work)
+    {
+        bool isLazy = MovesOnlyCommit(work);
+        if (!isLazy)
+            Requested++;
+        _inbox.Post(new LogWork(work, 0, Requested), isLazy ? Urgency.Lazy : Urgency.Now);
+    }
 
     /// <summary>Whether WAL segments are being removed or are queued for removal. Thread-safe.</summary>
     public bool IsReleasing => Volatile.Read(ref _releases) > 0 || _wal.IsReleasing;
@@ -125,18 +130,16 @@ internal sealed class WalWriter
 
     private void Work()
     {
-        Volatile.Write(ref _writingSince, _time.GetTimestamp());
         int begin = 0;
         for (int i = 0; i < _batch.Count; i++)
         {
             if (_batch[i].Append?.Snapshot is not { IsEmpty: false })
                 continue;
             Write(begin, i);
-            WriteSnapshot(_batch[i].Append!);
+            WriteSnapshot(_batch[i]);
             begin = i + 1;
         }
         Write(begin, _batch.Count);
-        Volatile.Write(ref _writingSince, 0);
     }
 
     /// <summary>
@@ -187,8 +190,9 @@ internal sealed class WalWriter
     /// Writes the snapshot's state, then the WAL marker that activates it, then the following entries. The marker is
     /// always synced, because the response promises that the state is durable (Raft paper §7).
     /// </summary>
-    private void WriteSnapshot(Message message)
+    private void WriteSnapshot(in LogWork work)
     {
+        Message message = work.Append!;
         SnapshotMetadata snapshot = message.Snapshot!.Metadata;
         IReceivedState state = _snapshots.Take(snapshot);
         state.MakeDurable();
@@ -200,7 +204,7 @@ internal sealed class WalWriter
         _entries.Reset(new EntryId(snapshot.Term, snapshot.Index));
         // Queue the install before responding: the entries that Raft then commits must be applied after it.
         _output.Install(state);
-        Finish(new LogWork(message, 0));
+        Finish(work);
         Respond();
     }
 
@@ -225,7 +229,8 @@ internal sealed class WalWriter
         if (message.Entries.Count > 0)
             _entries.Append(message.Entries);
         _responses.AddRange(message.Responses);
+        Volatile.Write(ref _completed, work.Number);
     }
 
-    private readonly record struct LogWork(Message? Append, ulong ReleaseBefore);
+    private readonly record struct LogWork(Message? Append, ulong ReleaseBefore, ulong Number = 0);
 }

@@ -103,6 +103,9 @@ internal sealed class PendingProposals
     public int Expire(long now, Func<long, Exception> error) =>
         FailAll(pending => !pending.IsClientDeadline && pending.Deadline <= now, TakeAbandoned, pending => error(pending.Deadline));
 
+    /// <summary>Fails all waiting proposals before their deadlines. They may still be applied. Thread-safe.</summary>
+    public int ExpireAll(Exception error) => FailAll(static _ => true, TakeAbandoned, _ => error);
+
     /// <summary>Fails the proposals whose client deadline has passed. Thread-safe.</summary>
     public int ExpireClients(long now) =>
         FailAll(pending => pending.IsClientDeadline && pending.Deadline <= now, TakeAbandoned, static _ => EtcdError.DeadlineExceeded.ToException());

@@ -1,0 +1,271 @@
+using EtcdNet.Raft;
+using EtcdNet.Server.Consensus.Stalls;
+using EtcdNet.Testing;
+
+namespace EtcdNet.Server.Tests.Stalls;
+
+/// <summary>What members report and do when one of them is sick. All times are simulated.</summary>
+public sealed class StallTests
+{
+    [Theory]
+    [InlineData(1, Stage.Wal)]
+    [InlineData(2, Stage.Wal)]
+    [InlineData(1, Stage.Apply)]
+    [InlineData(2, Stage.Apply)]
+    [InlineData(1, Stage.Commit)]
+    [InlineData(2, Stage.Commit)]
+    public void A_stalled_member_stops_leading_and_redirects_until_it_has_caught_up(ulong id, Stage stage)
+    {
+        var world = new StallWorld();
+        StallWorld.Member sick = world[id];
+        CancellationToken streams = sick.Progress.NextRedirect(retries: false);
+        sick.Disk.Duration = stage == Stage.Wal ? StallWorld.Forever : 0;
+        sick.Applier.Duration = stage == Stage.Apply ? StallWorld.Forever : 0;
+        // With a wrong MTU, heartbeats pass and entries do not.
+        if (stage == Stage.Commit)
+            world.Delay = m => m.Entries.Count > 0 && (m.From == id || m.To == id) ? StallWorld.Forever : 0;
+
+        world.RunUntil(() => sick.Progress.Redirect == Redirect.Behind && world.Leader is not 0 && world.Leader != id, 4700);
+
+        Assert.Equal(stage, sick.Progress.Stall?.Stage);
+        Assert.True(streams.IsCancellationRequested);
+        ulong applied = world[3].State.AppliedIndex;
+        world.Run(30_000);
+        Assert.InRange(world[3].State.AppliedIndex, applied + 590, applied + 610);
+        Assert.Equal(id == 1 ? 1UL : 0UL, world.Elections);
+        Assert.Equal(1, world.Members.Sum(static member => member.Redirections));
+        (sick.Disk.Duration, sick.Applier.Duration) = (0, 0);
+        world.Heal();
+        world.RunUntil(() => sick.Progress is { Stall: null, Redirect: Redirect.None }, 1000);
+        Assert.False(sick.Progress.NextRedirect(retries: false).IsCancellationRequested);
+    }
+
+    [Theory]
+    [InlineData(1, true, true)]
+    [InlineData(1, true, false)]
+    [InlineData(1, false, true)]
+    [InlineData(2, true, true)]
+    [InlineData(2, true, false)]
+    [InlineData(2, false, true)]
+    public void A_partitioned_member_redirects_clients_that_retry(ulong id, bool cannotSend, bool cannotReceive)
+    {
+        var world = new StallWorld { HasWrites = false };
+        MemberProgress sick = world[id].Progress;
+        (CancellationToken retrying, CancellationToken others) = (sick.NextRedirect(true), sick.NextRedirect(false));
+        world.Delay = m => (cannotSend && m.From == id) || (cannotReceive && m.To == id) ? null : 0;
+
+        // A former leader that can still receive starts over when it hears from its successor.
+        world.RunUntil(() => sick.Redirect == Redirect.Isolated, id == 1 && !cannotReceive ? 5300 : 3300);
+
+        Assert.Equal((true, false), (retrying.IsCancellationRequested, others.IsCancellationRequested));
+        world.RunUntil(() => world.Leader is not 0 && world.Leader != id, 5000);
+        world.Heal();
+        world.RunUntil(() => world.Members.All(static member => member.Progress.Redirect == Redirect.None), 500);
+    }
+
+    [Fact]
+    public void A_leader_with_lossy_links_hands_over()
+    {
+        var world = new StallWorld(TestSeed.Next());
+        world.Delay = m => m.From == 1 || m.To == 1 ? Retransmissions(world.Random) : 0;
+
+        world.RunUntil(() => world.Leader > 1, 30_000);
+
+        world.Run(1000);
+        Assert.Equal(1, world[1].Handover.CountOf(HandoverReason.Network));
+        world.Run(60_000);
+        Assert.Equal(1UL, world.Elections);
+    }
+
+    [Fact]
+    public void The_member_that_reaches_both_others_becomes_the_leader()
+    {
+        var world = new StallWorld(1, 100, 0, -100) { IsConnected = static (a, b) => a + b != 3 };
+
+        world.Run(60_000);
+
+        Assert.Equal((3UL, 1UL), (world.Leader, world.Elections));
+        Assert.All(world.Members, static member => Assert.Equal(Redirect.None, member.Progress.Redirect));
+    }
+
+    [Fact]
+    public void Members_that_are_all_stalled_report_it_but_keep_their_leader_and_clients()
+    {
+        var world = new StallWorld();
+        foreach (StallWorld.Member member in world.Members)
+            member.Disk.Duration = StallWorld.Forever;
+
+        world.Run(4500);
+        Assert.All(world.Members, static member => Assert.Null(member.Progress.Stall));
+        world.Run(1000);
+
+        Assert.All(world.Members, static member => Assert.Equal(Stage.Wal, member.Progress.Stall?.Stage));
+        Assert.Equal("etcdnet: stalled: writes have been waiting for the WAL disk for 5s", world[1].Progress.Stall!.Message);
+        AssertUnharmed(world);
+    }
+
+    [Fact]
+    public void Members_that_are_equally_slow_keep_their_leader_and_clients()
+    {
+        var random = new Random(TestSeed.Next());
+        for (int run = 0; run < 40; run++)
+        {
+            var world = new StallWorld(random.Next());
+            (int disk, int apply, int latency) = (random.Next(3) * random.Next(1500), random.Next(2) * random.Next(2000), random.Next(100));
+            world.Delay = _ => latency;
+            for (int second = 0; second < 30; second++)
+            {
+                foreach (StallWorld.Member member in world.Members)
+                {
+                    member.Disk.Duration = disk * random.Next(85, 115) / 100;
+                    member.Applier.Duration = apply * random.Next(85, 115) / 100;
+                }
+                world.HasWrites = random.Next(4) > 0;
+                world.Run(1000);
+            }
+            AssertUnharmed(world, $"disk {disk} ms, apply {apply} ms, latency {latency} ms");
+        }
+    }
+
+    [Fact]
+    public void Two_slow_followers_do_not_take_over_from_a_fast_leader()
+    {
+        var world = new StallWorld();
+        (world[2].Disk.Duration, world[3].Disk.Duration) = (2500, 2700);
+
+        world.Run(60_000);
+
+        AssertUnharmed(world);
+    }
+
+    [Fact]
+    public void The_leadership_does_not_circle_when_all_links_are_lossy()
+    {
+        var world = new StallWorld(TestSeed.Next());
+        // Every link stops for half of each second, which is too short for an election.
+        world.Delay = _ => Math.Max(0, 600 - (int)(world.Now % 1000));
+
+        world.Run(300_000);
+
+        Assert.InRange(world.Elections, 0UL, 5UL);
+    }
+
+    [Fact]
+    public void A_pause_of_all_members_is_no_stall_and_costs_leases_one_election_timeout()
+    {
+        var world = new StallWorld();
+        long before = world[1].Progress.GetLeaseTimestamp();
+        foreach (StallWorld.Member member in world.Members)
+            member.IsPaused = true;
+
+        world.Run(15_000);
+
+        Assert.Equal(Stage.Raft, world[1].Progress.Stall?.Stage);
+        Assert.InRange(world.Time.GetElapsedTime(before, world[1].Progress.GetLeaseTimestamp()).TotalSeconds, 0.8, 1);
+        foreach (StallWorld.Member member in world.Members)
+            member.IsPaused = false;
+        world.Run(5000);
+        Assert.InRange(world.Time.GetElapsedTime(before, world[1].Progress.GetLeaseTimestamp()).TotalSeconds, 5.8, 6);
+        Assert.Null(world[1].Progress.Stall);
+        AssertUnharmed(world);
+    }
+
+    [Fact]
+    public void The_lease_clock_stands_still_while_the_leader_cannot_apply()
+    {
+        var world = new StallWorld();
+        long before = world[1].Progress.GetLeaseTimestamp();
+        foreach (StallWorld.Member member in world.Members)
+            member.Applier.Duration = StallWorld.Forever;
+
+        world.Run(15_000);
+
+        Assert.InRange(world.Time.GetElapsedTime(before, world[1].Progress.GetLeaseTimestamp()).TotalSeconds, 1, 1.4);
+    }
+
+    [Fact]
+    public void Priority_moves_the_leadership_but_health_comes_first()
+    {
+        var world = new StallWorld(1, 0, -5, 5);
+        world.RunUntil(() => world.Leader == 3, 10_000);
+
+        world[3].Disk.Duration = StallWorld.Forever;
+        world.RunUntil(() => world.Leader == 1, 2000);
+        world[3].Disk.Duration = 0;
+        world.Run(60_000);
+        Assert.Equal(1UL, world.Leader);
+        world.RunUntil(() => world.Leader == 3, 12_000);
+
+        // The fault returns, so the member waits twice as long.
+        world[3].Disk.Duration = StallWorld.Forever;
+        world.RunUntil(() => world.Leader == 1, 2000);
+        world[3].Disk.Duration = 0;
+        world.Run(120_000);
+        Assert.Equal(1UL, world.Leader);
+        Assert.Equal(2, world[1].Handover.CountOf(HandoverReason.Priority));
+        Assert.Equal(2, world[3].Handover.CountOf(HandoverReason.Wal));
+    }
+
+    [Fact]
+    public void A_member_that_shuts_down_does_not_get_the_leadership_back()
+    {
+        var world = new StallWorld(1, 9, 0, 1);
+
+        ulong? successor = world[1].Handover.Leave(world[1].Loop.Node.Status);
+
+        Assert.Equal(3UL, successor);
+        world[1].Loop.TransferLeader(3);
+        world.Run(30_000);
+        Assert.Equal(3UL, world.Leader);
+    }
+
+    [Theory]
+    [InlineData(1)]
+    [InlineData(2)]
+    public void A_stalled_disk_is_handled_among_etcd_members(ulong id)
+    {
+        var world = new StallWorld();
+        foreach (StallWorld.Member member in world.Members)
+            member.IsEtcd = member != world[id];
+        world.Run(500);
+
+        world[id].Disk.Duration = StallWorld.Forever;
+
+        world.RunUntil(() => world[id].Progress.Redirect == Redirect.Behind && world.Leader != id, 5500);
+    }
+
+    [Fact]
+    public void A_report_survives_the_heartbeat_and_leaves_its_fields_alone()
+    {
+        var random = new Random(TestSeed.Next());
+        var heartbeat = new Message { Type = MessageType.Heartbeat, From = 1, To = 2, Term = 3, Commit = 4, Context = new byte[] { 5 } };
+        Assert.Null(ProgressReport.Of(heartbeat));
+        for (int i = 0; i < 1000; i++)
+        {
+            var report = new ProgressReport
+            {
+                Applied = (ulong)random.NextInt64(), Received = (ulong)random.NextInt64(),
+                Pace = TimeSpan.FromMilliseconds(random.Next(1 << 24)), Priority = (sbyte)random.Next(-100, 101),
+                Links = (byte)random.Next(256), IsUnfit = random.Next(2) == 0, IsUnheard = random.Next(2) == 0,
+            };
+            Message sent = report.AddTo(heartbeat);
+            Assert.Equal(report, ProgressReport.Of(sent));
+            Assert.Equal((1UL, 2UL, 3UL, 4UL, heartbeat.Context), (sent.From, sent.To, sent.Term, sent.Commit, sent.Context));
+        }
+    }
+
+    /// <summary>Returns the delay of a TCP segment on a link that loses a fifth of its packets.</summary>
+    private static int Retransmissions(Random random)
+    {
+        int delay = 0;
+        for (int timeout = 200; random.Next(5) == 0 && timeout < 1000; timeout *= 2)
+            delay += timeout;
+        return delay;
+    }
+
+    private static void AssertUnharmed(StallWorld world, string what = "")
+    {
+        Assert.True(world.Elections == 0, $"the leader changed; {what}");
+        Assert.True(world.Members.All(static member => member.Redirections == 0), $"clients were redirected; {what}");
+    }
+}
