@@ -11,9 +11,9 @@ namespace EtcdNet.Server.Compaction;
 /// </summary>
 internal sealed class CheckpointScheduler
 {
-    // The disk space to allow for a checkpoint's manifest file, excluding the v2 store. It is an upper bound for any
-    // store that fits on a small disk.
+    // The disk space to allow for a checkpoint's manifest file, excluding the leases and the v2 store.
     private const long BaseManifestBytes = 1 << 20;
+    private const long LeaseBytesMax = 36;
 
     private readonly MemberStorage _storage;
     private readonly MemberCore _core;
@@ -77,7 +77,7 @@ internal sealed class CheckpointScheduler
 
     /// <summary>Returns the disk space to allow for the manifest of a state. Thread-safe.</summary>
     public static long ManifestBytesMax(StateMachine.StateMachine machine) =>
-        BaseManifestBytes + machine.V2.Store.SizeWithHistoryInBytes;
+        BaseManifestBytes + (machine.Store.Footprint.Leases * LeaseBytesMax) + machine.V2.Store.SizeWithHistoryInBytes;
 
     /// <summary>Begins a checkpoint, unless there is nothing to store or no space for it.</summary>
     public bool TryBegin()
@@ -113,7 +113,9 @@ internal sealed class CheckpointScheduler
             result.Duration);
     }
 
-    /// <summary>Waits for the running checkpoint, and writes a last one if entries were applied since.</summary>
+    /// <summary>
+    /// Waits for the running checkpoint, and writes a last one if entries were applied since and there is space.
+    /// </summary>
     public void Finish()
     {
         _storage.Checkpointer.IsUrgent = true;
@@ -121,7 +123,11 @@ internal sealed class CheckpointScheduler
         Poll();
         if (_storage.Machine.ConsistentIndex == _index)
             return;
-        Begin();
+        if (!TryBegin())
+        {
+            _log.Warning("skipped the final checkpoint because the disk is full; the next startup replays the WAL");
+            return;
+        }
         _running!.Wait();
         Poll();
     }

@@ -23,6 +23,7 @@ internal sealed class Defragmentation(StoreCollector collector, MaintenanceThrot
     private readonly TaskCompletionSource _done = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly long _started = Stopwatch.GetTimestamp();
     private long _bytesLeft = -1;
+    private bool _isPadded;
 
     /// <summary>Completes when the pass is over.</summary>
     public Task Done => _done.Task;
@@ -39,6 +40,8 @@ internal sealed class Defragmentation(StoreCollector collector, MaintenanceThrot
             return Begin();
         if (_bytesLeft > 0 && !collector.MayMove)
             return (collector.CheckpointsDue > 0 && beginCheckpoint()) || Fail();
+        if (_bytesLeft > 0 && !_isPadded)
+            return Pad();
         if (_bytesLeft > 0)
         {
             long scanned = collector.Collect(pace);
@@ -61,10 +64,18 @@ internal sealed class Defragmentation(StoreCollector collector, MaintenanceThrot
             return true;
         // Request checkpoints that release the WAL, because moving records may need the disk space that it occupies.
         collector.ReleaseAll();
+        _bytesLeft = collector.SizeBytes;
+        return true;
+    }
+
+    // The padding is as large as a page, so it needs disk space just as moving records does.
+    private bool Pad()
+    {
+        _isPadded = true;
+        collector.ReleaseAll();
         collector.EndPage();
         _bytesLeft = collector.SizeBytes;
-        beginCheckpoint();
-        return true;
+        return beginCheckpoint() || Fail();
     }
 
     private bool Finish()

@@ -1,4 +1,5 @@
 using EtcdNet.StateMachine;
+using EtcdNet.StateMachine.Errors;
 using Serilog;
 
 namespace EtcdNet.Server.Compaction;
@@ -29,7 +30,15 @@ internal sealed class DefragmentationAtStart(long thresholdMegabytes, IBackend b
 
         line.Information("defragmenting at startup");
         var done = new TaskCompletionSource<Task>(TaskCreationOptions.RunContinuationsAsynchronously);
-        if (runOnApplier(() => done.SetResult(defragmentAsync())))
-            await (await done.Task.WaitAsync(cancellation).ConfigureAwait(false)).WaitAsync(cancellation).ConfigureAwait(false);
+        if (!runOnApplier(() => done.SetResult(defragmentAsync())))
+            return;
+        try
+        {
+            await done.Task.Unwrap().WaitAsync(cancellation).ConfigureAwait(false);
+        }
+        catch (EtcdException error)
+        {
+            line.ForContext("error", error.Message).Warning("failed to defragment at startup");
+        }
     }
 }

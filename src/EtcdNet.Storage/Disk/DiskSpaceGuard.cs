@@ -22,6 +22,9 @@ public sealed class DiskSpaceGuard(IDisk disk, IReadOnlyList<DiskReserve> reserv
     /// </summary>
     public const long ReserveFiles = 32;
 
+    // The files that may be created during one step of maintenance: a store file, a manifest, a marker, a WAL segment.
+    private const int StepFilesMax = 4;
+
     // The file system is queried again after 1/16 of a reserve has been written.
     private const int UnseenShare = 16;
 
@@ -87,10 +90,14 @@ public sealed class DiskSpaceGuard(IDisk disk, IReadOnlyList<DiskReserve> reserv
     /// <summary>Returns the current free space on the file system of a reserve.</summary>
     public long FreeBytes(DiskReserve reserve) => disk.FreeBytes(reserve.Directory);
 
+    /// <summary>Returns the current free inodes on the file system of a reserve.</summary>
+    public long FreeFiles(DiskReserve reserve) => disk.FreeFiles(reserve.Directory);
+
     /// <summary>
-    /// Returns whether the given number of bytes is free for the store right now, ignoring the reserve.
+    /// Returns whether the given number of bytes, and the inodes to write them, are free for the store right now,
+    /// ignoring the reserve. Optional work must check this first, because a failed write stops the member.
     /// </summary>
-    public bool HasBytes(long count) => disk.FreeBytes(reserves[0].Directory) >= count;
+    public bool HasBytes(long count) => FreeBytes(reserves[0]) >= count && FreeFiles(reserves[0]) >= StepFilesMax;
 
     /// <summary>
     /// Returns the reserve that would fall short if <paramref name="bytesInFlight"/> more bytes were written, or null

@@ -27,16 +27,38 @@ public sealed class FullDiskTests
         await AssertServesAsync(client, acknowledged);
         Assert.Equal(AlarmType.Nospace, Assert.Single((await AlarmAsync(client, new AlarmRequest())).Alarms).Alarm);
 
-        // Use up the reserve too. The member must still serve reads, and must report that it cannot shut down cleanly.
+        // Use up the reserve too. The member must still serve reads, and shuts down without a checkpoint.
         disk.FillWithBytes();
         await AssertServesAsync(client, acknowledged);
-        Assert.Equal(1, await server.TerminateAsync());
-        Assert.Contains("No space left on device", server.Log, StringComparison.Ordinal);
+        Assert.Equal(0, await server.TerminateAsync());
+        Assert.Contains("skipped the final checkpoint", server.Log, StringComparison.Ordinal);
 
         await disk.ResizeAsync("size=1200m");
         await server.StartAsync();
         await AssertServesAsync(client, acknowledged);
         await DisarmAndWriteAsync(client);
+    }
+
+    [Fact]
+    public async Task Defragmentation_on_a_nearly_full_disk_fails_without_stopping_the_member()
+    {
+        await using var disk = await SmallDisk.MountAsync("size=100m");
+        await using var server = await ServerProcess.StartAsync(ServerTarget.EtcdNet, disk.DataDirectory);
+        using var client = new EtcdClient(server.ClientUrl);
+        long revision = 0;
+        for (var i = 0; i < 20; i++)
+            revision = (await PutAsync(client, 0, 5000)).Answer.Header.Revision;
+        disk.FillWithBytes(left: 3_000_000);
+        var compaction = new CompactionRequest { Revision = revision, Physical = true };
+        _ = (await client.Grpc.CallAsync<CompactionResponse>("/etcdserverpb.KV/Compact", compaction)).Answer;
+        const string Defragment = "/etcdserverpb.Maintenance/Defragment";
+        var refused = await client.Grpc.CallAsync<DefragmentResponse>(Defragment, new DefragmentRequest());
+        Assert.Contains("no space left on device to defragment", refused.Message, StringComparison.Ordinal);
+
+        disk.Free();
+        _ = (await client.Grpc.CallAsync<DefragmentResponse>(Defragment, new DefragmentRequest())).Answer;
+        Assert.Equal(ValueOf(0, 5000), (await client.RangeAsync(Key(0))).Answer.Kvs.Single().Value);
+        Assert.Equal(0, await server.TerminateAsync());
     }
 
     [Fact]

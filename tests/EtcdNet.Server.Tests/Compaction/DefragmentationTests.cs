@@ -1,5 +1,6 @@
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Server.Calls;
+using EtcdNet.Server.Compaction;
 using EtcdNet.Server.Options;
 using EtcdNet.Server.Tests.Damage;
 using EtcdNet.StateMachine.Errors;
@@ -58,21 +59,62 @@ public sealed class DefragmentationTests
         Assert.InRange(disk.Changes, before, before + 5); // the WAL may still record its synced position
     }
 
-    [Fact]
-    public async Task On_a_full_disk_it_moves_nothing_and_says_so()
+    [Theory]
+    [InlineData(0, long.MaxValue)]
+    [InlineData(3_000_000, long.MaxValue)]
+    [InlineData(long.MaxValue, 1)]
+    public async Task On_a_full_disk_it_moves_nothing_and_says_so(long freeBytes, long freeFiles)
     {
         var disk = new SimDisk();
         await using RunningMember member = await StartAsync(disk);
         for (int i = 0; i < 10; i++)
             await PutAsync(member, "a", 300_000);
         await member.Services.Kv.CompactAsync(new CompactionRequest { Revision = member.Machine.Store.CurrentRevision, Physical = true }, new CallContext());
-        disk.Free = 0;
+        long appended = member.RecordStore.AppendedBytes;
+        (disk.Free, disk.FilesLeft) = (freeBytes, freeFiles);
         var refused = await Assert.ThrowsAsync<EtcdException>(() => DefragmentAsync(member));
         Assert.Contains("no space left on device", refused.Message, StringComparison.Ordinal);
         Assert.Null(disk.StoppedBy);
-        disk.Free = long.MaxValue;
+        Assert.Equal(appended, member.RecordStore.AppendedBytes);
+        (disk.Free, disk.FilesLeft) = (long.MaxValue, long.MaxValue);
         await DefragmentAsync(member);
         Assert.InRange(member.Backend.SizeInBytes, 300_000, 301_000);
+    }
+
+    [Fact]
+    public async Task A_failure_at_startup_does_not_stop_the_member()
+    {
+        var disk = new SimDisk();
+        await using RunningMember member = await StartAsync(disk);
+        for (int i = 0; i < 10; i++)
+            await PutAsync(member, "a", 300_000);
+        var compaction = new CompactionRequest { Revision = member.Machine.Store.CurrentRevision, Physical = true };
+        await member.Services.Kv.CompactAsync(compaction, new CallContext());
+        disk.Free = 0;
+        await new DefragmentationAtStart(
+                1, member.Backend, member.RunOnApplier, member.Housekeeping.DefragmentAsync, Logger.None)
+            .RunAsync(CancellationToken.None).WaitAsync(s_limit);
+        Assert.InRange(member.Backend.SizeInBytes, 3_000_000, long.MaxValue);
+    }
+
+    [Theory]
+    [InlineData(0, long.MaxValue)]
+    [InlineData(long.MaxValue, 0)]
+    public async Task On_a_full_disk_a_shutdown_writes_no_checkpoint_and_loses_nothing(long freeBytes, long freeFiles)
+    {
+        var disk = new SimDisk();
+        int checkpoints = 0;
+        await using (RunningMember member = await StartAsync(disk))
+        {
+            await PutAsync(member, "a", 1000);
+            member.Checkpointed = _ => checkpoints++;
+            (disk.Free, disk.FilesLeft) = (freeBytes, freeFiles);
+        }
+        Assert.Equal(0, checkpoints);
+
+        (disk.Free, disk.FilesLeft) = (long.MaxValue, long.MaxValue);
+        await using RunningMember again = await StartAsync(disk);
+        Assert.Equal(1, again.Machine.Store.LiveKeys);
     }
 
     [Fact]
