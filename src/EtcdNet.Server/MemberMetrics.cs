@@ -43,6 +43,10 @@ public static class MemberMetrics
         HistoryMetrics.Bind(registry, member.History);
         ProgressMetrics.Bind(registry, member.Progress, member.Handover);
         BindStateCheck(registry, member);
+        FreeSpaceMetrics.Bind(registry, member.Space, TimeProvider.System);
+        registry.GaugeFrom(
+            "etcdnet_mvcc_revisions", "Versions and deletions of keys that no compaction has removed yet.",
+            () => member.Machine.Store.Footprint.Revisions);
         var scrub = new ScrubMetrics(registry);
         registry.AddBeforeCollectCallback(() =>
         {

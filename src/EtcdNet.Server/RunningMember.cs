@@ -145,6 +145,8 @@ public sealed class RunningMember : IAsyncDisposable, ICoreOwner
     /// <summary>The current record store, which a snapshot from the leader replaces.</summary>
     internal FasterBackend RecordStore => _storage.Backend;
 
+    internal DiskSpaceGuard Space => _storage.Space;
+
     internal FollowerCatchUps CatchUps => _core.CatchUps;
 
     internal LeaderHandover Handover => _core.Handover;
