@@ -17,7 +17,7 @@ public delegate T? GrpcMessageReader<out T>(in ReadOnlySequence<byte> message)
 
 /// <summary>
 /// One RPC method: its path and its handler. Instances come from the static factories and are shared by all calls. They
-/// are immutable except for <see cref="Tag"/>.
+/// are immutable once the host has started.
 /// </summary>
 public abstract class GrpcMethod
 {
@@ -31,6 +31,7 @@ public abstract class GrpcMethod
         Service = path[1..slash];
         Name = path[(slash + 1)..];
         Kind = kind;
+        IsLongLived = kind != MethodType.Unary;
     }
 
     /// <summary>The path, <c>/etcdserverpb.KV/Put</c>.</summary>
@@ -50,7 +51,7 @@ public abstract class GrpcMethod
     /// Unary calls never count, even if they wait: the client's retry at another server would race with the cleanup
     /// of the cancelled call.
     /// </summary>
-    public bool IsLongLived => Kind != MethodType.Unary;
+    public bool IsLongLived { get; private set; }
 
     /// <summary>The type of the request messages.</summary>
     public abstract MessageDescriptor Request { get; }
@@ -102,6 +103,15 @@ public abstract class GrpcMethod
         where TRequest : class, IMessage<TRequest>, new()
         where TResponse : class, IMessage<TResponse>, new() =>
         new BidirectionalMethod<TRequest, TResponse>(path, parser, handler, reader);
+
+    /// <summary>
+    /// Declares that this stream ends by itself, so that a shutdown lets it finish like a unary call. Returns this.
+    /// </summary>
+    public GrpcMethod Finite()
+    {
+        IsLongLived = false;
+        return this;
+    }
 
     /// <summary>Registers the method with Grpc.AspNetCore.</summary>
     internal abstract void AddTo(ServiceMethodProviderContext<GrpcCall> methods, HostState host);

@@ -32,7 +32,7 @@ internal sealed class RpcTable(CallGate gate)
         GrpcMethod.LargeUnary<RangeRequest, RangeResponse>(
             "/etcdserverpb.KV/Range", RangeRequest.Parser, RangeHandler(services.Kv), ReaderOf<RangeRequest>()),
         ServerStreaming("/etcdserverpb.KV/RangeStream", RangeRequest.Parser, (RangeRequest request, IResponseStream<RangeStreamResponse> responses, CallContext call) =>
-            services.Kv.RangeStreamAsync(request, responses, call)),
+            services.Kv.RangeStreamAsync(request, responses, call)).Finite(),
         Unary("/etcdserverpb.KV/Put", PutRequest.Parser, services.Kv.PutAsync, LargePutParser.TryRead),
         Unary("/etcdserverpb.KV/DeleteRange", DeleteRangeRequest.Parser, services.Kv.DeleteRangeAsync),
         Unary("/etcdserverpb.KV/Txn", TxnRequest.Parser, services.Kv.TxnAsync),
@@ -56,7 +56,7 @@ internal sealed class RpcTable(CallGate gate)
         Unary("/etcdserverpb.Maintenance/Hash", HashRequest.Parser, services.Maintenance.HashAsync),
         Unary("/etcdserverpb.Maintenance/HashKV", HashKVRequest.Parser, services.Maintenance.HashKvAsync),
         ServerStreaming("/etcdserverpb.Maintenance/Snapshot", SnapshotRequest.Parser, (SnapshotRequest request, IResponseStream<SnapshotResponse> responses, CallContext call) =>
-            services.Maintenance.SnapshotAsync(request, responses, call)),
+            services.Maintenance.SnapshotAsync(request, responses, call)).Finite(),
         Unary("/etcdserverpb.Maintenance/MoveLeader", MoveLeaderRequest.Parser, services.Maintenance.MoveLeaderAsync),
         Unary("/etcdserverpb.Maintenance/Downgrade", DowngradeRequest.Parser, services.Maintenance.DowngradeAsync),
         Unary("/etcdserverpb.Auth/AuthEnable", AuthEnableRequest.Parser, services.Auth.AuthEnableAsync),
