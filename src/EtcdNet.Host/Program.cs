@@ -1,6 +1,7 @@
 using System.Collections;
 using System.Runtime;
 using System.Runtime.InteropServices;
+using System.Text;
 using EtcdNet.Host.Commands;
 using EtcdNet.Host.Migration;
 using EtcdNet.Host.Terminal;
@@ -32,7 +33,10 @@ CommandLineResult result = ReadCommandLine(args, environment);
 if (result.Options is not { } options)
     return result.ExitCode;
 using ServerLog? log = OpenLog(options);
-if (log is null || !await StartupFence.AdmitsAsync(options, environment, log.Logger))
+if (log is null)
+    return 1;
+AppDomain.CurrentDomain.UnhandledException += (_, _) => log.FlushAsync().Wait(ServerLog.DrainTimeout);
+if (!await StartupFence.AdmitsAsync(options, environment, log.Logger))
     return 1;
 using var signals = new ShutdownSignals(environment.ContainsKey(ShutdownSignals.ParentVariable) ? Console.OpenStandardInput() : null);
 using PosixSignalRegistration? hangup = log.ReopenOnHangup();
@@ -40,7 +44,7 @@ using Timer? collections = BackgroundGcKeepAlive.Keep(GCSettings.LatencyMode);
 var daemon = new Daemon(options, log)
 {
     ImportObserver = new ImportProgress(options, environment),
-    Ready = () => ReadySummary.Print(options, log.Logger),
+    Ready = () => ReadySummary.Print(options, log),
 };
 return await daemon.RunAsync(new ServiceProcess(signals));
 
@@ -57,8 +61,25 @@ static CommandTerminal OpenTerminal(Dictionary<string, string> variables) =>
 static CommandLineResult ReadCommandLine(string[] arguments, Dictionary<string, string> variables)
 {
     using var stdout = new StreamWriter(StandardStream.OpenOutput()) { AutoFlush = true };
-    using var stderr = new StreamWriter(StandardStream.OpenError()) { AutoFlush = true };
-    return CommandLine.Run(arguments, variables, stdout, stderr, CommandHelp.Overview);
+    using var stderr = new StringWriter();
+    CommandLineResult parsed = CommandLine.Run(arguments, variables, stdout, stderr, CommandHelp.Overview);
+    WriteError(stderr.ToString());
+    return parsed;
+}
+
+// Writes the lines that precede the log. A reader that hangs must not keep the member from starting or exiting.
+static void WriteError(string text)
+{
+    if (text.Length == 0)
+        return;
+    Task writing = Task.Factory.StartNew(
+        () =>
+        {
+            using Stream stderr = StandardStream.OpenError();
+            stderr.Write(Encoding.UTF8.GetBytes(text));
+        },
+        CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+    _ = Task.WaitAny([writing], ServerLog.DrainTimeout);
 }
 
 static ServerLog? OpenLog(EtcdOptions options)
@@ -69,9 +90,10 @@ static ServerLog? OpenLog(EtcdOptions options)
     }
     catch (Exception error) when (error is ConfigurationException or IOException or UnauthorizedAccessException)
     {
-        using var writer = new StreamWriter(StandardStream.OpenError()) { AutoFlush = true };
+        using var writer = new StringWriter();
         using var stderr = ServerLog.ToWriter(writer, LogEventLevel.Information);
         stderr.Logger.ForContext("log-outputs", options.LogOutputs).ForContext("error", error.Message).Fatal("failed to open the log");
+        WriteError(writer.ToString());
         return null;
     }
 }

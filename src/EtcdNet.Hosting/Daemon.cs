@@ -30,6 +30,7 @@ namespace EtcdNet.Hosting;
 internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
 {
     private static readonly TimeSpan ReadyTimeout = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan s_rejoinTimeout = TimeSpan.FromMinutes(1);
 
     private readonly ILogger _log = serverLog.Logger.ForContext<Daemon>();
     private readonly TaskCompletionSource<Exception> _fatal = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -38,6 +39,9 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
 
     /// <summary>Shows an import of etcd's data to the user; null for an embedded member.</summary>
     public IImportObserver? ImportObserver { get; init; }
+
+    /// <summary>The clock of the waits for readiness.</summary>
+    public TimeProvider Time { get; init; } = TimeProvider.System;
 
     /// <summary>The cause of a nonzero exit code.</summary>
     public Exception? Failure { get; private set; }
@@ -130,7 +134,7 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
             Task started = member.StartAsync(owner.Token);
             // If no leader appears in time, serve clients anyway, so that they get status, local reads and useful
             // errors. The exceptions include a joining member, which has no data yet, and the initial corruption check.
-            Task patience = Task.Delay(ReadyTimeout, owner.Token);
+            Task patience = Task.Delay(ReadyTimeout, Time, owner.Token);
             Task first = await FirstAsync(started, removed, _fatal.Task, patience).ConfigureAwait(false);
             WarnIfClusterIsIgnored(settings, member);
             bool early = first == patience && settings.Joins is null && !settings.InitialCorruptCheck && !member.AwaitsRoot && !owner.Token.IsCancellationRequested;
@@ -142,9 +146,8 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
             }
             if (first == patience)
             {
-                // Report readiness early, or systemd would time out the startup and restart the service indefinitely.
-                owner.Notify(SystemdNotifier.Ready);
-                first = await FirstAsync(started, removed, _fatal.Task).ConfigureAwait(false);
+                Task<Task> outcome = FirstAsync(started, removed, _fatal.Task);
+                first = await WaitForClusterAsync(outcome, settings.IsFirstStart, owner).ConfigureAwait(false);
             }
             if (first == started)
             {
@@ -164,6 +167,29 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
         {
             await EndAsync(member, hasFailed, owner).ConfigureAwait(false);
         }
+    }
+
+    /// <summary>
+    /// Waits for the outcome of a slow startup. Meanwhile it reports readiness, or systemd would time out the startup
+    /// and restart the service indefinitely. A restarted member delays that report, so that a rolling restart does not
+    /// stop the next member too early. A new member does not, because its peers may be started only afterwards.
+    /// </summary>
+    private async Task<Task> WaitForClusterAsync(Task<Task> outcome, bool isFirstStart, IMemberHost owner)
+    {
+        if (!isFirstStart && !owner.Token.IsCancellationRequested)
+        {
+            owner.Notify(SystemdNotifier.StillStarting);
+            owner.Notify(SystemdNotifier.Rejoining);
+            Task limit = ((Task)outcome).WaitAsync(s_rejoinTimeout - ReadyTimeout, Time, owner.Token);
+            await limit.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            if (limit.Exception?.InnerException is TimeoutException)
+                _log.Warning("the member has not rejoined its cluster after {Timeout}; still trying", s_rejoinTimeout);
+        }
+        if (!outcome.IsCompleted && !owner.Token.IsCancellationRequested)
+            owner.Notify(SystemdNotifier.Ready);
+        Task first = await outcome.ConfigureAwait(false);
+        owner.Notify(SystemdNotifier.NoStatus);
+        return first;
     }
 
     private Task<MemberOptions> BootstrapAsync(MemberTls tls, CancellationToken cancellation)
@@ -271,11 +297,14 @@ internal sealed class Daemon(EtcdOptions options, ServerLog serverLog)
         }
     }
 
-    private static (CollectorRegistry Registry, ServerMetrics Metrics) NewMetrics()
+    private (CollectorRegistry Registry, ServerMetrics Metrics) NewMetrics()
     {
         var registry = new CollectorRegistry();
         var metrics = new ServerMetrics(registry.Factory());
         ProcessMetrics.Define(registry);
+        registry.CounterFrom(
+            "etcdnet_log_dropped_lines_total", "Log lines that were dropped because an output was blocked or failed.",
+            () => serverLog.Dropped);
         PlaceholderMetrics.Define(registry.Factory());
         return (registry, metrics);
     }

@@ -57,6 +57,8 @@ internal sealed class MemberRun : IMemberHost, IAsyncDisposable
         var run = new MemberRun(plan, options, ServerLog.ToSink(sink, options));
         await using (cancellation.UnsafeRegister(static stop => ((CancellationTokenSource)stop!).Cancel(), run._stop))
             await Task.WhenAny(run._serving.Task, run.Completion).ConfigureAwait(false);
+        await run._log.FlushAsync().WaitAsync(ServerLog.DrainTimeout, cancellation)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (run._serving.Task.IsCompletedSuccessfully && !cancellation.IsCancellationRequested)
             return run;
         // The token may have been cancelled after the registration above was disposed.
@@ -130,10 +132,11 @@ internal sealed class MemberRun : IMemberHost, IAsyncDisposable
     {
         foreach (ReservedPort port in _ports)
             port.Lend();
-        using (_log)
-            await _daemon.RunAsync(this).ConfigureAwait(false);
+        await _daemon.RunAsync(this).ConfigureAwait(false);
         foreach (ReservedPort port in _ports)
             port.Reclaim();
+        await _log.CloseAsync().WaitAsync(ServerLog.DrainTimeout)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (_daemon.Failure is { } reason and not MemberKilledException)
             throw Failed(_name, _serving.Task.IsCompleted ? "could not continue" : "cannot start", reason);
     }

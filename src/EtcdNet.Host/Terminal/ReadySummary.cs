@@ -1,6 +1,7 @@
 using System.Net;
 using EtcdNet.Hosting.Configuration;
 using EtcdNet.Hosting.Configuration.Options;
+using EtcdNet.Hosting.Observability;
 using Serilog;
 
 namespace EtcdNet.Host.Terminal;
@@ -16,17 +17,19 @@ internal static class ReadySummary
     /// Prints the summary if standard output is a terminal and does not carry the log. If the terminal also shows a
     /// JSON log, the summary is a line of that log instead.
     /// </summary>
-    public static void Print(EtcdOptions options, ILogger log)
+    public static void Print(EtcdOptions options, ServerLog serverLog)
     {
         if (Console.IsOutputRedirected || options.LogOutputs.Any(IsStandardOutput))
             return;
         if (LogTerminal.CarriesJson(options))
         {
+            ILogger log = serverLog.Logger;
             foreach ((string label, string value) in Rows(options))
                 log = log.ForContext(label.ToLowerInvariant().Replace(' ', '-'), value);
             log.ForContext(typeof(ReadySummary)).Information(Title);
             return;
         }
+        serverLog.FlushAsync().Wait(BackgroundWriter.TerminalTimeout);
         // A terminal does not interleave a single write with the log lines of other threads.
         using BackgroundWriter output = BackgroundWriter.OpenOutput();
         output.Write(Text(options));

@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.Buffers.Binary;
+using System.Diagnostics;
 using System.Net.Sockets;
 using System.Text;
 using Serilog.Core;
@@ -9,8 +10,8 @@ namespace EtcdNet.Hosting.Logging;
 
 /// <summary>
 /// Sends log lines to the systemd journal in its native protocol (<c>--log-outputs=systemd/journal</c>), which
-/// preserves their level. Lines go to <paramref name="fallback"/> if the journal is restarting or they exceed the
-/// datagram size.
+/// preserves their level. Lines go to <paramref name="fallback"/> if the journal is restarting or stalled, or if they
+/// exceed the datagram size. Not thread-safe: it runs behind a <see cref="LogQueue"/>.
 /// </summary>
 /// <remarks>
 /// As in etcd, MESSAGE is the complete line, PRIORITY is the syslog level and PACKAGE is the caller's folder. The
@@ -28,10 +29,13 @@ internal sealed class JournalSink(string socketPath, LogFormat format, Stream fa
     /// <summary>Where journald listens.</summary>
     public const string SocketPath = "/run/systemd/journal/socket";
 
-    // Non-blocking, so that a stalled journal cannot block the server.
+    // Non-blocking, so that lines reach the fallback while the journal is stalled.
     private readonly Socket _socket = new(AddressFamily.Unix, SocketType.Dgram, ProtocolType.Unspecified) { Blocking = false };
     private readonly UnixDomainSocketEndPoint _journal = new(socketPath);
-    private readonly Lock _gate = new();
+    private bool _isStalled;
+
+    /// <summary>How long the journal may accept nothing before lines go to the fallback.</summary>
+    public TimeSpan StallTimeout { get; init; } = TimeSpan.FromSeconds(2);
 
     /// <summary>Returns why the journal is unreachable, or null if it is reachable.</summary>
     public static string? Missing(string socketPath)
@@ -53,40 +57,38 @@ internal sealed class JournalSink(string socketPath, LogFormat format, Stream fa
     {
         var line = new ArrayBufferWriter<byte>(512);
         ZapFormatter.Write(logEvent, format, line);
-        byte[] datagram = Datagram(logEvent, line.WrittenSpan);
-        lock (_gate)
-        {
-            try
-            {
-                _socket.SendTo(datagram, _journal);
-            }
-            catch (SocketException)
-            {
-                WriteFallback(line.WrittenSpan);
-            }
-        }
+        if (TrySend(Datagram(logEvent, line.WrittenSpan)))
+            return;
+        fallback.Write(line.WrittenSpan);
+        fallback.Flush();
     }
 
     /// <inheritdoc/>
     public void Dispose()
     {
-        lock (_gate)
-        {
-            _socket.Dispose();
-            fallback.Dispose();
-        }
+        _socket.Dispose();
+        fallback.Dispose();
     }
 
-    private void WriteFallback(ReadOnlySpan<byte> line)
+    // A burst fills the socket of a healthy journal too. Waiting for it keeps the lines in order, with their fields.
+    private bool TrySend(byte[] datagram)
     {
-        try
+        long began = Stopwatch.GetTimestamp();
+        while (true)
         {
-            fallback.Write(line);
-            fallback.Flush();
-        }
-        catch (IOException)
-        {
-            // A logging failure must not stop the server.
+            try
+            {
+                _socket.SendTo(datagram, _journal);
+                _isStalled = false;
+                return true;
+            }
+            catch (SocketException error)
+            {
+                _isStalled |= Stopwatch.GetElapsedTime(began) >= StallTimeout;
+                if (_isStalled || error.SocketErrorCode != SocketError.WouldBlock)
+                    return false;
+                Thread.Sleep(1);
+            }
         }
     }
 

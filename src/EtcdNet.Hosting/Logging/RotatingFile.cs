@@ -5,8 +5,8 @@ namespace EtcdNet.Hosting.Logging;
 
 /// <summary>
 /// A log file that rotates by size: <c>etcd.log</c> is renamed to <c>etcd-2026-01-31T12-00-00.000.log</c> and
-/// recreated. Old files are compressed and deleted in the background. Not thread-safe. Each write is one line and is
-/// never split across files.
+/// recreated. Old files are compressed and deleted in the background. Not thread-safe. Each write holds whole lines and
+/// is never split across files.
 /// </summary>
 /// <remarks>
 /// Serilog.Sinks.File is not used because it switches to new names (<c>etcd_001.log</c>) and does not compress.
@@ -130,7 +130,8 @@ internal sealed class RotatingFile : Stream
 
     private string Prefix => Path.GetFileNameWithoutExtension(_path) + "-";
 
-    private void Tidy() => Volatile.Write(ref _tidying, Task.Run(() =>
+    // A frozen disk must not block a thread of the pool.
+    private void Tidy() => Volatile.Write(ref _tidying, Task.Factory.StartNew(() =>
     {
         lock (_tidyGate)
         {
@@ -143,7 +144,7 @@ internal sealed class RotatingFile : Stream
                 // Compressing or deleting old files failed. The next rotation tries again.
             }
         }
-    }));
+    }, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default));
 
     private void TidyNow()
     {

@@ -9,18 +9,32 @@ using Serilog.Events;
 
 namespace EtcdNet.Hosting.Observability;
 
-/// <summary>The log of one server process. Disposing it closes the files.</summary>
+/// <summary>
+/// The log of one server process. Each output has a <see cref="LogQueue"/>. Disposing the log waits up to
+/// <see cref="DrainTimeout"/> for the queued lines, and closes the files.
+/// </summary>
 public sealed class ServerLog : IDisposable
 {
     private readonly Logger logger;
-    private StreamSink? _files;
+    private readonly LogQueue[] _queues;
+    private readonly List<(RotatingFile File, LogQueue Queue)> _files = [];
 
-    private ServerLog(Logger logger, LoggingLevelSwitch level, OtlpQueue<LogEvent>? forwarded)
+    private ServerLog(IReadOnlyList<ILogEventSink> sinks, LogEventLevel level, OtlpQueue<LogEvent>? forwarded = null)
     {
-        this.logger = logger;
-        Level = level;
+        _queues = [.. sinks.OfType<LogQueue>()];
+        Level = new LoggingLevelSwitch(level);
         Forwarded = forwarded;
+        LoggerConfiguration configuration = new LoggerConfiguration().MinimumLevel.ControlledBy(Level);
+        foreach (ILogEventSink sink in forwarded is null ? sinks : [.. sinks, new ForwardingSink(forwarded)])
+            configuration.WriteTo.Sink(sink);
+        logger = configuration.CreateLogger();
     }
+
+    /// <summary>How long a process that exits waits for outputs that are blocked.</summary>
+    public static TimeSpan DrainTimeout => TimeSpan.FromSeconds(5);
+
+    /// <summary>The number of lines that were not written, summed over the outputs.</summary>
+    public long Dropped => _queues.Sum(static queue => queue.Dropped);
 
     /// <summary>The root logger. Use <c>ForContext&lt;T&gt;()</c> so that lines have a caller field.</summary>
     public ILogger Logger => logger;
@@ -42,7 +56,8 @@ public sealed class ServerLog : IDisposable
         {
             if (JournalSink.Missing(JournalSink.SocketPath) is { } reason)
                 throw new ConfigurationException(reason);
-            return Create(new JournalSink(JournalSink.SocketPath, options.LogFormat, Console.OpenStandardError()), options.LogLevel, forwarded);
+            var journal = new JournalSink(JournalSink.SocketPath, options.LogFormat, StandardStream.OpenError());
+            return new ServerLog([new LogQueue(journal)], options.LogLevel, forwarded);
         }
 
         var streams = new List<Stream>();
@@ -55,9 +70,13 @@ public sealed class ServerLog : IDisposable
                 _ => new RotatingFile(output, options.LogRotation ?? LogRotation.None, TimeProvider.System),
             });
         }
-        var sink = new StreamSink(streams, options.LogFormat);
-        ServerLog log = Create(sink, options.LogLevel, forwarded);
-        log._files = streams.Exists(static stream => stream is RotatingFile) ? sink : null;
+        LogQueue[] queues = [.. streams.Select(stream => new LogQueue(stream, options.LogFormat))];
+        var log = new ServerLog(queues, options.LogLevel, forwarded);
+        for (int i = 0; i < queues.Length; i++)
+        {
+            if (streams[i] is RotatingFile file)
+                log._files.Add((file, queues[i]));
+        }
         return log;
     }
 
@@ -67,45 +86,52 @@ public sealed class ServerLog : IDisposable
     /// </summary>
     /// <remarks>On Windows, SIGHUP means that the console was closed.</remarks>
     public PosixSignalRegistration? ReopenOnHangup() =>
-        _files is null || OperatingSystem.IsWindows() ? null : HangupSignal.Register(Reopen);
+        _files.Count == 0 || OperatingSystem.IsWindows() ? null : HangupSignal.Register(() => _ = ReopenAsync());
 
     /// <summary>Reopens the log files by their paths. If one cannot be opened, the old file stays in use.</summary>
-    public void Reopen()
+    public async Task ReopenAsync()
     {
-        if (_files is null)
-            return;
         ILogger log = logger.ForContext<ServerLog>();
-        IReadOnlyList<string> failures = _files.Reopen();
-        if (failures.Count == 0)
+        try
+        {
+            await Task.WhenAll(_files.Select(static each => each.Queue.RunAsync(each.File.Reopen)))
+                .ConfigureAwait(false);
             log.Information("reopened the log files");
-        else
-            log.With(("error", string.Join("; ", failures))).Error("failed to reopen a log file; still writing to the old one");
+        }
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+        {
+            log.With(("error", error.Message)).Error("failed to reopen a log file; still writing to the old one");
+        }
     }
 
-    /// <summary>A log on <paramref name="stream"/>.</summary>
-    public static ServerLog ToStream(Stream stream, LogFormat format, LogEventLevel level) =>
-        Create(new StreamSink([stream], format), level);
+    /// <summary>Completes when the lines logged so far are written. It is pending while an output is blocked.</summary>
+    public Task FlushAsync() => Task.WhenAll(_queues.Select(static queue => queue.RunAsync(static () => { })));
 
-    /// <summary>A log of JSON lines on a text writer.</summary>
-    public static ServerLog ToWriter(TextWriter writer, LogEventLevel level) => Create(new TextWriterSink(writer), level);
+    /// <summary>Writes the queued lines and closes the outputs. It is pending while an output is blocked.</summary>
+    public Task CloseAsync() => Task.WhenAll(_queues.Select(static queue => queue.CloseAsync()));
+
+    /// <summary>A log on <paramref name="streams"/>.</summary>
+    public static ServerLog ToStreams(LogFormat format, LogEventLevel level, params Stream[] streams) =>
+        new([.. streams.Select(stream => new LogQueue(stream, format))], level);
+
+    /// <summary>A log of JSON lines on a text writer, without a queue.</summary>
+    public static ServerLog ToWriter(TextWriter writer, LogEventLevel level) =>
+        new([new TextWriterSink(writer)], level);
 
     /// <summary>Creates the log of an embedded member. The options are null while they are still being read.</summary>
-    internal static ServerLog ToSink(ILogEventSink sink, EtcdOptions? options) =>
-        options is null ? Create(sink, LogEventLevel.Information) : Create(sink, options.LogLevel, Forwarding(options));
+    internal static ServerLog ToSink(ILogEventSink sink, EtcdOptions? options) => options is null
+        ? new ServerLog([sink], LogEventLevel.Information)
+        : new ServerLog([new LogQueue(sink)], options.LogLevel, Forwarding(options));
 
     /// <inheritdoc/>
-    public void Dispose() => logger.Dispose();
+    public void Dispose()
+    {
+        logger.Dispose();
+        CloseAsync().Wait(DrainTimeout);
+    }
 
     private static OtlpQueue<LogEvent>? Forwarding(EtcdOptions options) =>
         options.Telemetry.Logs ? new OtlpQueue<LogEvent>(OtlpLogEncoder.Service, new OtlpLogEncoder(OtlpText.ResourceOf(options.Telemetry)).Encode) : null;
-
-    private static ServerLog Create(ILogEventSink sink, LogEventLevel level, OtlpQueue<LogEvent>? forwarded = null)
-    {
-        var levelSwitch = new LoggingLevelSwitch(level);
-        var configuration = new LoggerConfiguration().MinimumLevel.ControlledBy(levelSwitch).WriteTo.Sink(sink);
-        if (forwarded is not null) configuration = configuration.WriteTo.Sink(new ForwardingSink(forwarded));
-        return new ServerLog(configuration.CreateLogger(), levelSwitch, forwarded);
-    }
 
     private sealed class ForwardingSink(OtlpQueue<LogEvent> queue) : ILogEventSink
     {

@@ -66,6 +66,21 @@ public sealed class JournalTests : IDisposable
     }
 
     [Fact]
+    public async Task A_burst_that_fills_the_socket_stays_in_the_journal()
+    {
+        const int Lines = 1000;
+        using var journal = Listen();
+        var queue = new LogQueue(new JournalSink(Path, LogFormat.Json, _fallback) { StallTimeout = TimeSpan.MaxValue });
+        using var log = new LoggerConfiguration().WriteTo.Sink(queue).CreateLogger();
+        for (int i = 0; i < Lines; i++)
+            log.Information("line {Number}", i);
+        for (int i = 0; i < Lines; i++)
+            Assert.Contains($"ETCD_NUMBER={i}", Receive(journal).Fields);
+        await queue.CloseAsync();
+        Assert.Empty(_fallback.ToArray());
+    }
+
+    [Fact]
     public void Other_outputs_cannot_stand_beside_it()
     {
         Assert.Equal(["systemd/journal"], Starter.Run("--log-outputs=systemd/journal").Options.LogOutputs);

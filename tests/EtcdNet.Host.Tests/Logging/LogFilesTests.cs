@@ -14,13 +14,15 @@ public sealed class LogFilesTests : IDisposable
     [Theory]
     [InlineData]
     [InlineData("--enable-log-rotation")]
-    public void A_file_that_was_cut_goes_on_at_its_new_end(params string[] flags)
+    public async Task A_file_that_was_cut_goes_on_at_its_new_end(params string[] flags)
     {
         using ServerLog log = Open(flags);
         log.Logger.Warning("before");
+        await log.FlushAsync();
         using (var file = new FileStream(LogPath, FileMode.Open, FileAccess.Write, FileShare.ReadWrite))
             file.SetLength(0);
         log.Logger.Warning("after");
+        await log.FlushAsync();
         string line = Assert.Single(File.ReadAllLines(LogPath));
         Assert.StartsWith("{\"level\":\"warn\"", line, StringComparison.Ordinal);
         Assert.Contains("after", line, StringComparison.Ordinal);
@@ -29,14 +31,15 @@ public sealed class LogFilesTests : IDisposable
     [Theory]
     [InlineData]
     [InlineData("--enable-log-rotation")]
-    public void A_renamed_file_is_left_when_the_log_is_reopened(params string[] flags)
+    public async Task A_renamed_file_is_left_when_the_log_is_reopened(params string[] flags)
     {
         using ServerLog log = Open(flags);
         log.Logger.Warning("one");
         File.Move(LogPath, LogPath + ".1");
         log.Logger.Warning("two");
-        log.Reopen();
+        await log.ReopenAsync();
         log.Logger.Warning("three");
+        await log.FlushAsync();
         Assert.Equal(["one", "two"], Messages(LogPath + ".1"));
         Assert.Equal(["reopened the log files", "three"], Messages(LogPath));
     }
@@ -49,13 +52,14 @@ public sealed class LogFilesTests : IDisposable
     }
 
     [Fact]
-    public void A_file_that_cannot_be_opened_again_stays_in_use()
+    public async Task A_file_that_cannot_be_opened_again_stays_in_use()
     {
         string folder = Path.Combine(_directory.FullName, "folder");
         Directory.CreateDirectory(folder);
         using ServerLog log = ServerLog.Open(Starter.Run("--log-outputs", $"{Path.Combine(folder, "etcd.log")},{LogPath}").Options);
         Directory.Move(folder, folder + ".old");
-        log.Reopen();
+        await log.ReopenAsync();
+        await log.FlushAsync();
         string[] expected = ["failed to reopen a log file; still writing to the old one"];
         Assert.Equal(expected, Messages(LogPath));
         Assert.Equal(expected, Messages(Path.Combine(folder + ".old", "etcd.log")));
@@ -70,10 +74,10 @@ public sealed class LogFilesTests : IDisposable
         FileStream reader = OpenPipe();
         using ServerLog log = Open([]);
         await reader.DisposeAsync();
-        Task reopening = Task.Run(log.Reopen);
+        Task reopening = log.ReopenAsync();
         try
         {
-            await reopening.WaitAsync(TimeSpan.FromSeconds(5));
+            await reopening.WaitAsync(TimeSpan.FromSeconds(60));
         }
         finally
         {

@@ -72,10 +72,10 @@ public sealed class LogTests
     }
 
     [Fact]
-    public void The_level_can_be_changed_while_running_and_a_disabled_line_allocates_nothing()
+    public async Task The_level_can_be_changed_while_running_and_a_disabled_line_allocates_nothing()
     {
         var stream = new MemoryStream();
-        using var log = ServerLog.ToStream(stream, LogFormat.Json, LogEventLevel.Information);
+        using var log = ServerLog.ToStreams(LogFormat.Json, LogEventLevel.Information, stream);
         var logger = log.Logger;
         logger.Debug("warm {Up}", 1);
         long AllocatedBytes()
@@ -90,6 +90,7 @@ public sealed class LogTests
 
         log.Level.MinimumLevel = LogEventLevel.Debug;
         logger.Debug("now");
+        await log.FlushAsync();
         Assert.Contains("\"level\":\"debug\"", Encoding.UTF8.GetString(stream.ToArray()), StringComparison.Ordinal);
     }
 
@@ -116,8 +117,8 @@ public sealed class LogTests
     private static string Write(Action<ILogger> write, LogFormat format = LogFormat.Json)
     {
         var stream = new MemoryStream();
-        using var log = ServerLog.ToStream(stream, format, LogEventLevel.Debug);
-        write(log.Logger);
+        using (var log = ServerLog.ToStreams(format, LogEventLevel.Debug, stream))
+            write(log.Logger);
         return Encoding.UTF8.GetString(stream.ToArray());
     }
 }

@@ -1,0 +1,173 @@
+using System.Collections.Concurrent;
+using System.Net;
+using System.Net.Http.Headers;
+using EtcdNet.Grpc;
+using EtcdNet.Hosting;
+using EtcdNet.Hosting.Observability;
+using EtcdNet.Hosting.Platform;
+using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Server;
+using EtcdNet.Server.Calls;
+using EtcdNet.Testing;
+using EtcdNet.Testing.Processes;
+using Google.Protobuf;
+using Serilog.Events;
+
+namespace EtcdNet.Host.Tests;
+
+/// <summary>Tests when a member reports readiness, and what its shutdown does to streams.</summary>
+public sealed class DaemonTests : IDisposable
+{
+    private static readonly TimeSpan s_limit = TimeSpan.FromSeconds(90);
+
+    private readonly TempDirectory _directory = new();
+    private readonly int[] _ports = FreePorts.Take(4);
+
+    public void Dispose() => _directory.Dispose();
+
+    [Fact]
+    public async Task A_restarted_member_is_ready_when_it_has_rejoined_or_after_a_minute()
+    {
+        await using (Run first = Start(0, members: 2), second = Start(1, members: 2))
+            await Task.WhenAll(first.UntilReadyAsync(), second.UntilReadyAsync());
+
+        Run stopped = await RestartAloneAsync();
+        await stopped.DisposeAsync();
+        Assert.DoesNotContain(SystemdNotifier.Ready, stopped.States);
+
+        await using (Run alone = await RestartAloneAsync())
+        {
+            alone.Clock.Advance(TimeSpan.FromSeconds(1));
+            await alone.UntilReadyAsync();
+        }
+
+        await using Run waiting = await RestartAloneAsync();
+        await using Run peer = Start(1, members: 2);
+        await waiting.UntilReadyAsync();
+        Assert.Equal([SystemdNotifier.NoStatus, SystemdNotifier.Ready], waiting.States.TakeLast(2));
+    }
+
+    [SkippableTheory]
+    [InlineData("epoll")]
+    [InlineData("kestrel")]
+    public async Task A_shutdown_lets_finite_streams_finish_and_ends_the_others(string transport)
+    {
+        const int Keys = 10, ValueBytes = 100_000;
+        Skip.IfNot(GrpcTransport.Find(transport)!.IsSupported, "needs Linux");
+        await using Run run = Start(0, members: 1, $"--etcdnet-transport={transport}");
+        await run.UntilReadyAsync();
+        RunningMember member = await run.Member.Task;
+        for (byte i = 1; i <= Keys; i++)
+        {
+            var put = new PutRequest { Key = ByteString.CopyFrom(i), Value = ByteString.CopyFrom(new byte[ValueBytes]) };
+            await member.Services.Kv.PutAsync(put, new CallContext());
+        }
+        // Flow control holds back the responses until the test reads them.
+        using var client = new HttpClient(new SocketsHttpHandler { InitialHttp2StreamWindowSize = 65_535 });
+        var all = new RangeRequest { Key = ByteString.CopyFrom(0), RangeEnd = ByteString.CopyFrom(0) };
+        using HttpResponseMessage range = await CallAsync(client, "etcdserverpb.KV/RangeStream", all.ToByteArray());
+        using HttpResponseMessage snapshot = await CallAsync(client, "etcdserverpb.Maintenance/Snapshot", []);
+        using HttpResponseMessage endless = await CallAsync(client, "grpc.health.v1.Health/Watch", []);
+
+        await run.Stop.CancelAsync();
+        Assert.Equal("14", (await ReadAsync(endless)).Status);
+        foreach ((int bytes, string status) in await Task.WhenAll(ReadAsync(range), ReadAsync(snapshot)))
+        {
+            Assert.Equal("0", status);
+            Assert.InRange(bytes, Keys * ValueBytes, int.MaxValue);
+        }
+    }
+
+    /// <summary>Restarts the first of two members, and advances its clock to one second before the minute.</summary>
+    private async Task<Run> RestartAloneAsync()
+    {
+        Run run = Start(0, members: 2);
+        await UntilAsync(() => run.Clock.ActiveTimers == 1);
+        run.Clock.Advance(TimeSpan.FromSeconds(5));
+        await run.Member.Task.WaitAsync(s_limit);
+        await UntilAsync(() => run.Clock.ActiveTimers == 1);
+        run.Clock.Advance(TimeSpan.FromSeconds(54));
+        Assert.Equal(1, run.Clock.ActiveTimers);
+        Assert.Equal([SystemdNotifier.StillStarting, SystemdNotifier.Rejoining], run.States.Distinct());
+        return run;
+    }
+
+    private Run Start(int number, int members, params string[] flags)
+    {
+        string cluster = string.Join(',', Enumerable.Range(0, members).Select(i => $"m{i}={Url(2 + i)}"));
+        return new Run(
+        [
+            $"--name=m{number}", $"--data-dir={_directory.At($"m{number}")}", $"--initial-cluster={cluster}",
+            $"--listen-client-urls={Url(number)}", $"--advertise-client-urls={Url(number)}",
+            $"--listen-peer-urls={Url(2 + number)}", $"--initial-advertise-peer-urls={Url(2 + number)}", .. flags,
+        ]);
+    }
+
+    private string Url(int port) => $"http://127.0.0.1:{_ports[port]}";
+
+    private async Task<HttpResponseMessage> CallAsync(HttpClient client, string path, byte[] message)
+    {
+        using var request = new HttpRequestMessage(HttpMethod.Post, $"{Url(0)}/{path}")
+        {
+            Version = HttpVersion.Version20,
+            VersionPolicy = HttpVersionPolicy.RequestVersionExact,
+            Content = new ByteArrayContent([0, 0, 0, 0, (byte)message.Length, .. message]),
+        };
+        request.Content.Headers.ContentType = new MediaTypeHeaderValue("application/grpc");
+        request.Headers.Add("te", "trailers");
+        return await client.SendAsync(request, HttpCompletionOption.ResponseHeadersRead).WaitAsync(s_limit);
+    }
+
+    private static async Task<(int Bytes, string Status)> ReadAsync(HttpResponseMessage response)
+    {
+        byte[] body = await response.Content.ReadAsByteArrayAsync().WaitAsync(s_limit);
+        return (body.Length, Assert.Single(response.TrailingHeaders.GetValues("grpc-status")));
+    }
+
+    private static Task UntilAsync(Func<bool> condition) =>
+        Deadline.UntilAsync(() => Task.FromResult(condition()), s_limit);
+
+    /// <summary>A member in this process, which records what it would tell systemd.</summary>
+    private sealed class Run : IMemberHost, IAsyncDisposable
+    {
+        private readonly StringWriter _lines = new();
+        private readonly ServerLog _log;
+        private readonly Task<int> _exitCode;
+
+        public Run(string[] flags)
+        {
+            _log = ServerLog.ToWriter(_lines, LogEventLevel.Fatal);
+            var daemon = new Daemon(Starter.Run(flags).Options, _log) { Time = Clock };
+            _exitCode = Task.Run(() => daemon.RunAsync(this));
+        }
+
+        public ManualTimeProvider Clock { get; } = new();
+
+        public CancellationTokenSource Stop { get; } = new();
+
+        public ConcurrentQueue<string> States { get; } = new();
+
+        public TaskCompletionSource<RunningMember> Member { get; } =
+            new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+        public CancellationToken Token => Stop.Token;
+
+        public string? Received => "stop";
+
+        public bool OutlivesMember => true;
+
+        public void Notify(string state) => States.Enqueue(state);
+
+        public void Serving(RunningMember member) => Member.TrySetResult(member);
+
+        public Task UntilReadyAsync() => UntilAsync(() => States.Contains(SystemdNotifier.Ready));
+
+        public async ValueTask DisposeAsync()
+        {
+            await Stop.CancelAsync();
+            Assert.True(await _exitCode.WaitAsync(s_limit) == 0, _lines.ToString());
+            _log.Dispose();
+            await _lines.DisposeAsync();
+        }
+    }
+}
