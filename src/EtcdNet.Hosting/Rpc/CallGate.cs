@@ -1,8 +1,11 @@
+using System.Runtime.CompilerServices;
 using System.Text;
 using EtcdNet.Grpc;
 using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Health;
+using EtcdNet.Protocol.V3electionpb;
+using EtcdNet.Protocol.V3lockpb;
 using EtcdNet.Server.Calls;
 using EtcdNet.Server.Consensus;
 using EtcdNet.Server.Consensus.Proposals;
@@ -58,14 +61,16 @@ internal sealed class CallGate(
         metrics.CountClientRequest(version, stream: false);
         var context = new GrpcCallContext(call, CertificatesAreUsers)
         {
-            Request = request, Redirected = progress.NextRedirect(isGoClient),
+            Request = request,
+            // A waiter would lose its place in the queue, so it does not leave for what may only be a slow election.
+            Redirected = progress.NextRedirect(isGoClient && request is not (LockRequest or CampaignRequest)),
         };
         call.State = context;
         if ((divergence.IsFound ? Divergence.Error : LacksKnownData() ? RejectedCalls.NotAdmitted : null) is { } error
             && !RejectedCalls.IsInspection(request) && request is not (AuthenticateRequest or AuthStatusRequest))
             throw RejectedCalls.Retriable(request, isGoClient, error);
         if (Redirects(isGoClient) && RejectedCalls.IsRedirected(request)
-            && !(isGoClient && _returning.IsRetry(call.Peer, HashCode.Combine(request.Descriptor, request), call.TimeLeft)))
+            && !(isGoClient && _returning.IsRetry(KeyOf(call, request), call.TimeLeft)))
             throw Counted(RejectedCalls.Retriable(request, isGoClient, MemberProgress.Error));
         if (status.IsLearner && !IsServedByLearner(request))
             throw EtcdError.NotSupportedForLearner.ToException();
@@ -93,11 +98,17 @@ internal sealed class CallGate(
         var context = new GrpcCallContext(call, CertificatesAreUsers) { Redirected = progress.NextRedirect(isGoClient) };
         if (!Redirects(isGoClient) || s_learnerStreams.Contains(path) || RejectedCalls.IsReflection(path))
             return context;
-        if (!isGoClient || !_returning.IsReopened(call.Peer, path))
+        // Renewals may still work here. The service ends the stream if they do not.
+        if (path == "/etcdserverpb.Lease/LeaseKeepAlive")
+            return new GrpcCallContext(call, CertificatesAreUsers) { Redirected = new CancellationToken(canceled: true) };
+        if (!isGoClient || !_returning.IsReopened(KeyOf(call, path)))
             throw Counted(MemberProgress.Error.ToException());
         // A client that requires a leader prefers an error to a stream without events.
         return context.RequireLeader ? throw Counted(EtcdError.NoLeader.ToException()) : context;
     }
+
+    private static int KeyOf(GrpcCall call, object what) =>
+        HashCode.Combine(RuntimeHelpers.GetHashCode(call.Connection), what.GetType(), what);
 
     private bool Redirects(bool isGoClient) => progress.Redirect switch
     {

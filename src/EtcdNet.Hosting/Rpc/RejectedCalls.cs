@@ -2,6 +2,7 @@ using EtcdNet.Protocol;
 using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Health;
+using EtcdNet.Server.Consensus.Stalls;
 using EtcdNet.StateMachine.Errors;
 using Google.Protobuf;
 
@@ -14,10 +15,6 @@ internal static class RejectedCalls
     public static readonly EtcdError NotAdmitted = new(
         GrpcStatus.Unavailable,
         "etcdnet: this member does not have the data of its peers; use another endpoint and see its log");
-
-    // etcd's Go client retries a read on its next endpoint after any Unavailable error, but a write only after an error
-    // with exactly this message, which says that the request was not executed.
-    private static readonly EtcdError s_retryWrite = new(GrpcStatus.Unavailable, "there is no connection available");
 
     /// <summary>Returns whether an operator needs a call to inspect a member that cannot serve clients.</summary>
     public static bool IsInspection(IMessage request) =>
@@ -35,10 +32,10 @@ internal static class RejectedCalls
     /// <summary>Returns the form of an error that makes the client try its next endpoint.</summary>
     public static EtcdException Retriable(IMessage request, bool isGoClient, EtcdError error)
     {
-        bool isRepeatable = request is RangeRequest or AuthenticateRequest or AuthStatusRequest or LeaseGrantRequest
-            or LeaseRevokeRequest or LeaseTimeToLiveRequest or LeaseLeasesRequest or MemberListRequest or AlarmRequest
-            or DefragmentRequest;
-        return (isGoClient && !isRepeatable ? s_retryWrite : error).ToException();
+        // The calls that every version of the Go client repeats can keep the descriptive message.
+        bool isRepeatable = request is RangeRequest or LeaseGrantRequest or LeaseRevokeRequest or LeaseTimeToLiveRequest
+            or LeaseLeasesRequest or MemberListRequest or AlarmRequest;
+        return (isGoClient && !isRepeatable ? MemberProgress.NotExecuted : error).ToException();
     }
 
     /// <summary>Returns whether a path belongs to gRPC reflection.</summary>

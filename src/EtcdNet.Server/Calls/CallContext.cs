@@ -11,7 +11,7 @@ public class CallContext : IProposalClient
     /// <summary>Cancelled when the client disconnects, the deadline passes, or the server stops.</summary>
     public virtual CancellationToken Cancellation { get; init; }
 
-    /// <summary>Cancelled when a stream or a long wait must end so that the client uses another member.</summary>
+    /// <inheritdoc/>
     public virtual CancellationToken Redirected { get; init; }
 
     /// <inheritdoc/>

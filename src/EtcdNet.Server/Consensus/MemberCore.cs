@@ -205,10 +205,19 @@ internal sealed class MemberCore : IDisposable
         id => id != State.MemberId && Client?.ActiveSince(id) is not null);
 
     /// <summary>Times out the waiting calls early, so that their clients can use another member.</summary>
-    private void FailWaitingCalls()
+    private void FailWaitingCalls(Redirect redirect)
     {
-        _expired += Pending.ExpireAll(EtcdError.Timeout.ToException());
         Reads.ExpireAll();
+        if (redirect == Redirect.Behind)
+        {
+            _expired += Pending.ExpireEarly(static _ => true);
+            return;
+        }
+        // An election may only be slow, so writes keep waiting unless they went to the lost leader or can be retried.
+        Loop.Queued.RejectRedirected(MemberProgress.NotExecuted);
+        ulong sent = Loop.LastProposed;
+        _expired += Pending.ExpireEarly(
+            pending => pending.Id <= sent && pending.Client?.Redirected.IsCancellationRequested != false);
     }
 
     /// <summary>

@@ -28,6 +28,8 @@ public sealed class LeaseService(
     IProposer proposer, IReadIndexGate readIndex, LeaseExpirer expirer, LeaseRouter router, IHistory history,
     IHeaderSource headers, LeaderMonitor leader, ILeaseGuard? guard, CancellationToken stopping)
 {
+    private const int RedirectedWaitMs = 500;
+
     /// <summary>Called before a grant is proposed. Throws NoSpace if a quota is exhausted.</summary>
     internal Func<CallContext, ValueTask> CheckQuota { get; init; } = static _ => ValueTask.CompletedTask;
 
@@ -106,16 +108,16 @@ public sealed class LeaseService(
         if (context.RequireLeader && !leader.HasLeader)
             throw EtcdError.NoLeader.ToException();
         var lost = new CancellationTokenSource(); // not disposed: the monitor may cancel it while the stream ends
-        using var ended = CancellationTokenSource.CreateLinkedTokenSource(
-            context.Cancellation, stopping, lost.Token, context.Redirected);
+        using var ended = CancellationTokenSource.CreateLinkedTokenSource(context.Cancellation, stopping, lost.Token);
         using IDisposable? registration = context.RequireLeader ? leader.Register(lost.Cancel) : null;
         try
         {
+            var inner = new InnerCall(context, ended.Token);
             Queue<LeaseKeepAliveRequest> following = [];
             List<LeaseKeepAliveResponse> answers = [];
             while (await requests.ReadAsync(following, ended.Token) is { } request)
             {
-                var batch = new RenewalBatch(guard, context);
+                var batch = new RenewalBatch(guard, inner);
                 do
                 {
                     // Read the header's revision before renewing. Otherwise the response could report a live lease at a
@@ -124,7 +126,10 @@ public sealed class LeaseService(
                     ValueTask<long> renewal = router.RenewAsync(request.ID, batch, ended.Token);
                     // Send the buffered responses now, so that a renewal that waits or fails does not delay them.
                     if (!renewal.IsCompletedSuccessfully)
+                    {
                         await SendAsync(answers, responses, ended.Token);
+                        renewal = UnlessRedirectedAsync(renewal, ended, context.Redirected);
+                    }
                     answers.Add(new LeaseKeepAliveResponse { Header = header, ID = request.ID, TTL = await renewal });
                 }
                 while (following.TryDequeue(out request));
@@ -135,7 +140,8 @@ public sealed class LeaseService(
         {
             throw EtcdError.Stopped.ToException();
         }
-        catch (OperationCanceledException) when (context.Redirected.IsCancellationRequested)
+        catch (OperationCanceledException)
+            when (context.Redirected.IsCancellationRequested && !context.Cancellation.IsCancellationRequested)
         {
             throw MemberProgress.Error.ToException();
         }
@@ -176,6 +182,21 @@ public sealed class LeaseService(
         var answer = new LeaseLeasesResponse { Header = headers.Header(history.CurrentRevision) };
         answer.Leases.AddRange(ids.Select(static id => new LeaseStatus { ID = id }));
         return answer;
+    }
+
+    /// <summary>
+    /// Waits for a renewal, but only briefly once clients are redirected. A stream whose renewals succeed stays open:
+    /// forwarding them needs no disk, and its client may have no other endpoint.
+    /// </summary>
+    private static async ValueTask<long> UnlessRedirectedAsync(
+        ValueTask<long> renewal, CancellationTokenSource ended, CancellationToken redirected)
+    {
+        long ttl;
+        using (redirected.Register(static source => ((CancellationTokenSource)source!).CancelAfter(RedirectedWaitMs), ended))
+            ttl = await renewal;
+        if (redirected.IsCancellationRequested)
+            ended.CancelAfter(Timeout.Infinite);
+        return ttl;
     }
 
     private async ValueTask<IMessage> ProposeAsync(InternalRaftRequest proposal, CallContext context)

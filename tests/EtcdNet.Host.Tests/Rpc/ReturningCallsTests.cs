@@ -8,7 +8,7 @@ public sealed class ReturningCallsTests
     private readonly ManualTimeProvider _time = new();
 
     [Theory]
-    [InlineData(true, true, 4)]
+    [InlineData(true, true, 5)]
     [InlineData(false, true, 0)]
     [InlineData(true, false, 0)]
     public void Only_attempts_with_one_request_and_one_deadline_are_retries(
@@ -17,7 +17,7 @@ public sealed class ReturningCallsTests
         var calls = new ReturningCalls(_time);
 
         int attempt = FirstRecognized(25, i => calls.IsRetry(
-            "client", sharesRequest ? 1 : i, TimeSpan.FromMilliseconds(5000 - (sharesDeadline ? 25 * i : 0))));
+            sharesRequest ? 1 : i, TimeSpan.FromMilliseconds(5000 - (sharesDeadline ? 25 * i : 0))));
 
         Assert.Equal(recognizedAt, attempt);
     }
@@ -27,19 +27,18 @@ public sealed class ReturningCallsTests
     {
         var calls = new ReturningCalls(_time);
 
-        Assert.Equal(0, FirstRecognized(25, _ => calls.IsRetry("client", 1, null)));
+        Assert.Equal(0, FirstRecognized(25, _ => calls.IsRetry(1, null)));
     }
 
     [Theory]
-    [InlineData(50, 1, 21)]
-    [InlineData(500, 1, 8)]
-    [InlineData(1000, 1, 0)]
-    [InlineData(500, 2, 0)]
+    [InlineData(100, 1, 21)]
+    [InlineData(300, 1, 0)]
+    [InlineData(100, 3, 0)]
     public void A_stream_must_return_often_and_on_the_same_connection(int pause, int connections, int recognizedAt)
     {
         var calls = new ReturningCalls(_time);
 
-        Assert.Equal(recognizedAt, FirstRecognized(pause, i => calls.IsReopened($"client{i % connections}", "/watch")));
+        Assert.Equal(recognizedAt, FirstRecognized(pause, i => calls.IsReopened(i % connections)));
     }
 
     /// <summary>Returns the number of the first of 100 attempts that is recognized, or 0.</summary>

@@ -33,7 +33,7 @@ public sealed class StallTests
         world.Run(30_000);
         Assert.InRange(world[3].State.AppliedIndex, applied + 590, applied + 610);
         Assert.Equal(id == 1 ? 1UL : 0UL, world.Elections);
-        Assert.Equal(1, world.Members.Sum(static member => member.Redirections));
+        Assert.Equal([sick], world.Members.Where(static member => member.Redirections > 0));
         (sick.Disk.Duration, sick.Applier.Duration) = (0, 0);
         world.Heal();
         world.RunUntil(() => sick.Progress is { Stall: null, Redirect: Redirect.None }, 1000);
@@ -124,6 +124,24 @@ public sealed class StallTests
                 world.Run(1000);
             }
             AssertUnharmed(world, $"disk {disk} ms, apply {apply} ms, latency {latency} ms");
+        }
+    }
+
+    [Fact]
+    public void A_member_that_is_as_slow_as_the_others_again_accepts_clients()
+    {
+        var world = new StallWorld();
+        foreach (StallWorld.Member member in world.Members)
+            member.Disk.Duration = 1200;
+        for (int stall = 1; stall <= 2; stall++)
+        {
+            world[2].Disk.Duration = StallWorld.Forever;
+            world.RunUntil(() => world[2].Progress.Redirect == Redirect.Behind, 10_000);
+            CancellationToken admitted = world[2].Progress.NextRedirect(retries: false);
+            world.RunUntil(() => admitted.IsCancellationRequested, 10_100);
+            world[2].Disk.Duration = 1200;
+            world.RunUntil(() => world[2].Progress.Redirect == Redirect.None, 10_000);
+            world.Run(200);
         }
     }
 

@@ -127,7 +127,7 @@ internal sealed class StallWorld
                 new InlineThread(), settings.TickInterval, world.Time, Logger.None);
             Progress = new MemberProgress(State, settings.ProgressUnit, world.Time, Logger.None)
             {
-                FailWaitingCalls = () => Redirections++,
+                FailWaitingCalls = _ => Redirections++,
             };
             _monitor = new ProgressMonitor(State, settings, Progress, world.Time);
             Handover = new LeaderHandover(_monitor, State, priority, Send, Logger.None);
@@ -152,7 +152,7 @@ internal sealed class StallWorld
         /// <summary>Whether the member neither sends nor reads reports, like etcd.</summary>
         public bool IsEtcd { get; set; }
 
-        /// <summary>How often the member has begun to redirect its clients.</summary>
+        /// <summary>How often the member has redirected its clients.</summary>
         public int Redirections { get; private set; }
 
         public void Run()

@@ -25,8 +25,8 @@ public sealed class StalledMemberTests
         var call = new CallContext { Redirected = sick.Progress.NextRedirect(retries: false) };
         Task watch = sick.Services.Watch.WatchAsync(
             new FakeRequests<WatchRequest>(), new FakeResponses<WatchResponse>(), call);
-        Task keepAlive = sick.Services.Lease.LeaseKeepAliveAsync(
-            new FakeRequests<LeaseKeepAliveRequest>(), new FakeResponses<LeaseKeepAliveResponse>(), call);
+        var (renewals, renewed) = (new FakeRequests<LeaseKeepAliveRequest>(), new FakeResponses<LeaseKeepAliveResponse>());
+        Task keepAlive = sick.Services.Lease.LeaseKeepAliveAsync(renewals, renewed, call);
 
         using var thawed = new ManualResetEventSlim();
         world.DiskOf(world.NumberOf(sick)).BeforeChange = (_, _) => thawed.Wait(TimeSpan.FromMinutes(2));
@@ -38,11 +38,9 @@ public sealed class StalledMemberTests
             await world.UntilAsync(() => sick.Status.Current is { IsLeader: false, Leader: not 0 }, "another leader");
             await Assert.ThrowsAsync<EtcdException>(() => renewal.WaitAsync(Deadline.Limit));
 
-            foreach (Task stream in new[] { watch, keepAlive })
-            {
-                EtcdException ended = await Assert.ThrowsAsync<EtcdException>(() => stream.WaitAsync(Deadline.Limit));
-                Assert.Equal(MemberProgress.Error.Message, ended.Message);
-            }
+            EtcdException ended = await Assert.ThrowsAsync<EtcdException>(() => watch.WaitAsync(Deadline.Limit));
+            Assert.Equal(MemberProgress.Error.Message, ended.Message);
+            Assert.False(keepAlive.IsCompleted, "a keep-alive stream stays open until a renewal waits");
             await Assert.ThrowsAsync<EtcdException>(() => put.WaitAsync(Deadline.Limit));
             Assert.Contains(sick.Services.Maintenance.LocalStatus().Errors, static error => error.Contains("WAL disk"));
             Assert.Equal(ServingStatus.NotServing, await HealthAsync(sick));
@@ -54,6 +52,33 @@ public sealed class StalledMemberTests
         await world.UntilAsync(() => sick.Progress is { Stall: null, Redirect: Redirect.None }, "the recovery");
         Assert.Equal(ServingStatus.Serving, await HealthAsync(sick));
         world.DiskOf(world.NumberOf(sick)).BeforeChange = null;
+    }
+
+    [Fact]
+    public async Task An_isolated_member_returns_unsent_writes_to_clients_that_retry_and_keeps_the_others()
+    {
+        await using var world = new ClusterWorld(3) { RequestTimeout = TimeSpan.FromMinutes(5) };
+        await world.StartAllAsync();
+        RunningMember leader = await world.LeaderAsync();
+        RunningMember sick = world.Running.First(member => member != leader);
+        world.Network.Cut(sick.Status.Current.MemberId);
+        await world.UntilAsync(() => sick.Status.Current.Leader == 0, "the loss of the leader");
+        var retrying = new CallContext { Redirected = sick.Progress.NextRedirect(retries: true) };
+        Task returned = sick.Services.Kv.PutAsync(new PutRequest { Key = s_key }, retrying).AsTask();
+        Task kept = ClusterWorld.PutOnceAsync(sick, "kept", "v");
+        var renewals = new FakeRequests<LeaseKeepAliveRequest>();
+        renewals.Send(new LeaseKeepAliveRequest { ID = 1 });
+        Task keepAlive = sick.Services.Lease.LeaseKeepAliveAsync(
+            renewals, new FakeResponses<LeaseKeepAliveResponse>(), retrying);
+
+        EtcdException rejected = await Assert.ThrowsAsync<EtcdException>(() => returned.WaitAsync(Deadline.Limit));
+        EtcdException ended = await Assert.ThrowsAsync<EtcdException>(() => keepAlive.WaitAsync(Deadline.Limit));
+
+        Assert.Equal((MemberProgress.NotExecuted.Message, MemberProgress.Error.Message), (rejected.Message, ended.Message));
+        Assert.False(kept.IsCompleted);
+        world.Network.Heal();
+        await world.UntilAsync(() => kept.IsCompleted, "the write of the other client");
+        Assert.Null(await ClusterWorld.GetAsync(sick, "k"));
     }
 
     private static async Task<ServingStatus> HealthAsync(RunningMember member) =>

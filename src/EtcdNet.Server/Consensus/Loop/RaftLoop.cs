@@ -79,6 +79,9 @@ public sealed class RaftLoop
     /// </summary>
     internal ulong LastProposed => _proposals.LastProposed;
 
+    /// <summary>The proposals that wait for a leader. Access it only on the loop's thread.</summary>
+    internal ProposalQueue Queued => _proposals;
+
     /// <summary>The Raft node. Access it only between calls of <see cref="RunOnce"/>.</summary>
     internal RaftNode Node => _node;
 

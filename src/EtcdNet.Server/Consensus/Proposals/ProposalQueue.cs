@@ -73,6 +73,15 @@ internal sealed class ProposalQueue(RaftNode node, PendingProposals pending)
             DropAbandoned();
     }
 
+    /// <summary>Fails the queued requests of redirected clients. Raft has not seen them, so a retry is safe.</summary>
+    public void RejectRedirected(EtcdError error) => RemoveWhere(id =>
+    {
+        if (!pending.IsRedirected(id))
+            return false;
+        pending.Remove(id)?.Fail(error.ToException());
+        return true;
+    });
+
     /// <summary>Passes all queued proposals to the node.</summary>
     public void Propose()
     {

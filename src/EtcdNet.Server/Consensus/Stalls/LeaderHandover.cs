@@ -153,7 +153,8 @@ internal sealed class LeaderHandover(
                 && report.Pace < Unit / 2 && (report.Links, report.Priority).CompareTo((monitor.Links, priority)) > 0;
             follower.BetterSince = isBetter ? follower.BetterSince ?? Now : null;
         }
-        if (Choose(status, (peer, _) => Now - monitor.Followers[peer.Id].BetterSince >= 10 * Unit) is not { } target)
+        if (Choose(status, (peer, _) => Now - monitor.Followers.GetValueOrDefault(peer.Id)?.BetterSince >= 10 * Unit)
+            is not { } target)
             return null;
         FollowerProgress chosen = monitor.Followers[target];
         chosen.BetterSince = null;
@@ -168,8 +169,8 @@ internal sealed class LeaderHandover(
     /// <summary>Returns the best of the replicating voters that qualify: by health, then priority, then log.</summary>
     private ulong? Choose(RaftStatus status, Func<ProgressStatus, ProgressReport?, bool> qualifies) => (
         from peer in status.Progress
-        let follower = monitor.Followers.GetValueOrDefault(peer.Id)
-        where follower is not null && Now - follower.HeardAt < Unit && peer.State == ProgressState.Replicate
+        let follower = monitor.Followers.GetValueOrDefault(peer.Id) ?? new FollowerProgress(Now, Unit)
+        where peer.Id != status.Id && Now - follower.HeardAt < Unit && peer.State == ProgressState.Replicate
             && status.Config.Voters.Contains(peer.Id) && qualifies(peer, follower.Report)
         let report = follower.Report.GetValueOrDefault()
         orderby report.IsUnfit || report.Pace >= Unit || follower.HasBadLink, report.Priority descending,

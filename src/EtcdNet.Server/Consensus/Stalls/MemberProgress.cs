@@ -20,6 +20,12 @@ public sealed class MemberProgress
         GrpcStatus.Unavailable,
         "etcdnet: this member is stalled or has no contact with a leader; use another endpoint and see its log");
 
+    /// <summary>
+    /// The error for a write of the Go client that was not executed. That client retries a read on its next endpoint
+    /// after any Unavailable error, but a write only after an error with exactly this message.
+    /// </summary>
+    public static readonly EtcdError NotExecuted = new(GrpcStatus.Unavailable, "there is no connection available");
+
     private static readonly TimeSpan s_logInterval = TimeSpan.FromSeconds(30);
 
     private readonly ConsensusState _state;
@@ -31,6 +37,7 @@ public sealed class MemberProgress
     private volatile CancellationTokenSource _retrying = new();
     private volatile CancellationTokenSource _all = new();
     private long _redirectedCalls;
+    private long _redirectedAt;
     private long _loggedAt;
     private bool _hasHadLeader;
 
@@ -75,11 +82,11 @@ public sealed class MemberProgress
     /// <summary>Called on the Raft loop when a stall or a redirection has begun or ended.</summary>
     internal Action Changed { get; set; } = static () => { };
 
-    /// <summary>Called on the Raft loop when a redirection begins, to fail the calls that are waiting.</summary>
-    internal Action FailWaitingCalls { get; init; } = static () => { };
+    /// <summary>Called on the Raft loop whenever clients are redirected, to fail the calls that are waiting.</summary>
+    internal Action<Redirect> FailWaitingCalls { get; init; } = static _ => { };
 
     /// <summary>
-    /// Returns a token that is cancelled when the next redirection begins. Get it before reading
+    /// Returns a token that is cancelled when clients are next redirected. Get it before reading
     /// <see cref="Redirect"/>, so that no redirection is missed.
     /// </summary>
     /// <param name="retries">Whether the client is known to retry on its other endpoints.</param>
@@ -120,8 +127,10 @@ public sealed class MemberProgress
         if (old.Timestamp is { } tick && _time.GetElapsedTime(tick, now) >= StallLimit)
             _stalls[(int)Stage.Raft]++;
         _hasHadLeader |= _state.Leader != 0;
-        if (result.Redirect > old.Redirect)
-            BeginRedirect(result.Redirect);
+        // A client without a better endpoint was admitted anyway, but it may have one by now.
+        if (result.Redirect > old.Redirect
+            || (result.Redirect != Redirect.None && _time.GetElapsedTime(_redirectedAt, now) >= 2 * StallLimit))
+            EndCalls(result.Redirect, now);
         if (result.Stall is { } stall && stall.Stage != old.Stall?.Stage)
             _stalls[(int)stall.Stage]++;
         bool hasChanged = result.Redirect != old.Redirect || result.Stall?.Stage != old.Stall?.Stage;
@@ -141,14 +150,15 @@ public sealed class MemberProgress
     private long LostUntil(ProgressResult result, long now) => result.Timestamp is not { } tick ? 0
         : result.LostTime + Math.Max(0, now - tick - (result.RenewsLeases ? _pauseLimit : 0));
 
-    private void BeginRedirect(Redirect redirect)
+    private void EndCalls(Redirect redirect, long now)
     {
+        _redirectedAt = now;
         // Cancel asynchronously, because thousands of streams may end.
         _ = Interlocked.Exchange(ref _retrying, new CancellationTokenSource()).CancelAsync();
         if (redirect == Redirect.Behind)
             _ = Interlocked.Exchange(ref _all, new CancellationTokenSource()).CancelAsync();
         if (_hasHadLeader)
-            FailWaitingCalls();
+            FailWaitingCalls(redirect);
     }
 
     private void Log(ProgressResult result, ProgressResult old)

@@ -179,12 +179,13 @@ internal sealed class ProgressMonitor
         Stage stage = peak < Unit ? (_state.CommitIndex > applied ? Stage.Apply : Stage.Commit)
             : 2 * Wal.Peak >= peak ? Stage.Wal : 2 * Apply.Peak >= peak ? Stage.Apply : Stage.Commit;
         bool isStalled = wait >= Progress.StallLimit;
-        TimeSpan lagLimit = (peak >= Unit ? 2 * Unit : Progress.StallLimit) + (2 * _clusterPace.GetValueOrDefault());
+        TimeSpan allowance = 2 * _clusterPace.GetValueOrDefault();
+        TimeSpan lagLimit = (peak >= Unit ? 2 * Unit : Progress.StallLimit) + allowance;
         // A leader that sends no reports gives no evidence of its progress, other than that it remains the leader.
         bool isLate = lag >= lagLimit || (isStalled && _clusterPace is null && silence < Unit);
         // Without a leader, missing entries are no sign that the others are better off.
         bool isLeaderless = silence >= Unit && stage == Stage.Commit;
-        UpdateBehind(isLate && !isLeaderless, isLeaderless || (lag < Unit / 2 && wait < Unit));
+        UpdateBehind(isLate && !isLeaderless, isLeaderless || (lag < (Unit / 2) + allowance && wait < Unit + allowance));
         Progress.Publish(new ProgressResult
         {
             Timestamp = timestamp,

@@ -1,6 +1,4 @@
-using EtcdNet.Server.Calls;
-
-namespace EtcdNet.Server.Locks;
+namespace EtcdNet.Server.Calls;
 
 /// <summary>
 /// A call from one service to another, with the identity of the original caller and a separate cancellation token.
