@@ -26,6 +26,30 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "member {{ $labels.instance }} saw {{ $value }} leaders in 15 minutes: look at its disk and network"
+      - alert: EtcdMemberStalled
+        # A stalled member still answers scrapes, so EtcdQuorumAtRisk counts it as up.
+        expr: etcdnet_server_stalled{job="etcd"} == 1
+        for: 30s
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} is stalled in its {{ $labels.stage }} stage: run etcdnet doctor"
+      - alert: EtcdRepeatedStalls
+        expr: increase(etcdnet_server_stalls_total{job="etcd"}[1h]) > 3.5
+        labels: { severity: warning }
+        annotations:
+          summary: "the {{ $labels.stage }} stage of {{ $labels.instance }} stalls repeatedly: its log says why"
+      - alert: EtcdClientsRedirected
+        expr: etcdnet_server_redirecting_clients{job="etcd"} == 1
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} sends its clients to other members: run etcdnet doctor"
+      - alert: EtcdRepeatedHandovers
+        # A handover to a preferred member follows each of its restarts, and is not a fault.
+        expr: sum by (reason) (increase(etcdnet_server_leader_handovers_total{job="etcd", reason!="priority"}[1h])) > 3.5
+        labels: { severity: warning }
+        annotations:
+          summary: "leaders repeatedly hand over the leadership for the reason {{ $labels.reason }}: read their logs"
       - alert: EtcdSlowFsync
         expr: histogram_quantile(0.99, sum by (instance, le) (rate(etcd_disk_wal_fsync_duration_seconds_bucket{job="etcd"}[5m]))) > 0.5
         for: 5m
@@ -62,6 +86,29 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} uses more than 70 % of its memory quota: compact, or give it more memory"
+      - alert: EtcdDiskFillingUp
+        expr: predict_linear(etcdnet_disk_free_bytes{job="etcd"}[6h], 4 * 3600) < etcdnet_disk_reserve_bytes
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: "at this rate, the {{ $labels.dir }} volume of {{ $labels.instance }} is full within 4 hours"
+      - alert: EtcdDiskNearlyFull
+        expr: etcdnet_disk_free_bytes{job="etcd"} < 2 * etcdnet_disk_reserve_bytes or etcdnet_disk_free_inodes{job="etcd"} < 10 * etcdnet_disk_reserve_inodes
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "the {{ $labels.dir }} volume of {{ $labels.instance }} is low on space or inodes: run etcdnet doctor"
+      - alert: EtcdDiskFull
+        expr: etcdnet_disk_free_bytes{job="etcd"} < etcdnet_disk_reserve_bytes or etcdnet_disk_free_inodes{job="etcd"} < etcdnet_disk_reserve_inodes
+        for: 30s
+        labels: { severity: critical }
+        annotations:
+          summary: "the {{ $labels.dir }} volume of {{ $labels.instance }} is full, so writes fail: run etcdnet doctor"
+      - alert: EtcdLogLinesDropped
+        expr: increase(etcdnet_log_dropped_lines_total{job="etcd"}[15m]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} drops log lines: check its log collector, or the disk of its log file"
       - alert: EtcdStoreCorrupted
         expr: etcdnet_store_corrupted{job="etcd"} == 1
         labels: { severity: critical }

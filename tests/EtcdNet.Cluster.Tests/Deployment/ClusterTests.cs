@@ -18,6 +18,11 @@ public sealed class ClusterTests
         "etcd_disk_backend_commit_duration_seconds_bucket", "etcd_disk_wal_fsync_duration_seconds_bucket", "etcd_mvcc_db_total_size_in_bytes",
         "etcd_network_peer_round_trip_time_seconds_bucket",
         "etcd_server_has_leader", "etcd_server_leader_changes_seen_total", "etcd_server_proposals_failed_total", "etcd_server_quota_backend_bytes",
+        "etcdnet_disk_free_bytes", "etcdnet_disk_free_inodes", "etcdnet_disk_reserve_bytes",
+        "etcdnet_disk_reserve_inodes", "etcdnet_log_dropped_lines_total", "etcdnet_server_diverged",
+        "etcdnet_server_history_conflicts", "etcdnet_server_leader_handovers_total",
+        "etcdnet_server_redirecting_clients", "etcdnet_server_stalled", "etcdnet_server_stalls_total",
+        "etcdnet_server_state_mismatches_total",
         "process_max_fds", "process_open_fds",
     ];
 

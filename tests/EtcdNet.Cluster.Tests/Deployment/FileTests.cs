@@ -74,6 +74,46 @@ public sealed partial class FileTests
         AssertFiringAsync($"{metric}{{job=\"etcd\"}}", value, firing);
 
     [Theory]
+    [InlineData("etcdnet_server_stalled", "0x70", "")]
+    [InlineData("etcdnet_server_stalled", "0x64 1", "")]
+    [InlineData("etcdnet_server_stalled", "1x70", "EtcdMemberStalled")]
+    [InlineData("etcdnet_server_stalls_total", "0x30 3x40", "")]
+    [InlineData("etcdnet_server_stalls_total", "0x30 4x40", "EtcdRepeatedStalls")]
+    [InlineData("etcdnet_server_redirecting_clients", "0x64 1", "")]
+    [InlineData("etcdnet_server_redirecting_clients", "1x70", "EtcdClientsRedirected")]
+    [InlineData("etcdnet_log_dropped_lines_total", "9x70", "")]
+    [InlineData("etcdnet_log_dropped_lines_total", "0x60 1x10", "EtcdLogLinesDropped")]
+    public Task Stalls_redirects_and_dropped_lines_raise_alerts(string metric, string values, string firing) =>
+        AssertFiringAsync(firing, ($"{metric}{{job=\"etcd\"}}", values));
+
+    [Theory]
+    [InlineData("wal", 1, "")]
+    [InlineData("wal", 2, "EtcdRepeatedHandovers")]
+    [InlineData("priority", 9, "")]
+    public Task Handovers_after_faults_are_counted_across_members(string reason, int each, string firing)
+    {
+        return AssertFiringAsync(firing, Of("a"), Of("b"));
+
+        (string, string) Of(string member) => (
+            $"etcdnet_server_leader_handovers_total{{job=\"etcd\",instance=\"{member}\",reason=\"{reason}\"}}",
+            $"0x30 {each}x40");
+    }
+
+    [Theory]
+    [InlineData("bytes", "200x70", "")]
+    [InlineData("bytes", "199x70", "EtcdDiskNearlyFull")]
+    [InlineData("bytes", "5000-1x70", "")]
+    [InlineData("bytes", "5000-30x70", "EtcdDiskFillingUp")]
+    [InlineData("bytes", "99x70", "EtcdDiskFillingUp EtcdDiskNearlyFull EtcdDiskFull")]
+    [InlineData("inodes", "1000x70", "")]
+    [InlineData("inodes", "999x70", "EtcdDiskNearlyFull")]
+    [InlineData("inodes", "99x70", "EtcdDiskNearlyFull EtcdDiskFull")]
+    public Task Disk_alerts_compare_the_free_space_with_the_reserve(string unit, string free, string firing) =>
+        AssertFiringAsync(
+            firing, ($"etcdnet_disk_free_{unit}{{job=\"etcd\",dir=\"data\"}}", free),
+            ($"etcdnet_disk_reserve_{unit}{{job=\"etcd\",dir=\"data\"}}", "100x70"));
+
+    [Theory]
     [MemberData(nameof(ComposeFiles))]
     public async Task Compose_takes_its_files(string file)
     {
@@ -166,8 +206,14 @@ public sealed partial class FileTests
     }
 
     /// <summary>Asserts which alerts fire after a series has had the same value for over an hour.</summary>
-    private static async Task AssertFiringAsync(string series, int value, string firing)
+    private static Task AssertFiringAsync(string series, int value, string firing) =>
+        AssertFiringAsync(firing, (series, $"{value}+0x70"));
+
+    /// <summary>Asserts which alerts fire after 65 minutes, given one value per minute in promtool's notation.</summary>
+    private static async Task AssertFiringAsync(string firing, params (string Series, string Values)[] inputs)
     {
+        IEnumerable<string> series =
+            inputs.Select(static input => $"{{series: '{input.Series}', values: '{input.Values}'}}");
         IEnumerable<string> samples = firing.Split(' ', StringSplitOptions.RemoveEmptyEntries)
             .Select(static name => $"{{labels: '{{alertname=\"{name}\"}}', value: 1}}");
         using var directory = new TempDirectory();
@@ -175,9 +221,7 @@ public sealed partial class FileTests
             rule_files: ['{{DockerFolder.PathOf("alerts.yml")}}']
             tests:
             - interval: 1m
-              input_series:
-              - series: '{{series}}'
-                values: '{{value}}+0x70'
+              input_series: [{{string.Join(", ", series)}}]
               promql_expr_test:
               - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
                 eval_time: 65m
@@ -214,7 +258,7 @@ public sealed partial class FileTests
     [GeneratedRegex("^\\| `([A-Z_]+)` \\|", RegexOptions.Multiline)]
     private static partial Regex TableRow();
 
-    [GeneratedRegex(@"\b(etcd|process)_[a-z_]+")]
+    [GeneratedRegex(@"\b(etcd|process|etcdnet_disk|etcdnet_log|etcdnet_server)_[a-z_]+")]
     private static partial Regex Series();
 
     [GeneratedRegex(@"\betcdnet:(?:\$\{ETCD_VERSION:-)?([\w.]+)")]
