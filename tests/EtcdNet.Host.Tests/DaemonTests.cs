@@ -57,9 +57,10 @@ public sealed class DaemonTests : IDisposable
         await using Run run = Start(0, members: 1, $"--etcdnet-transport={transport}");
         await run.UntilReadyAsync();
         RunningMember member = await run.Member.Task;
+        ByteString value = ByteString.CopyFrom(new byte[ValueBytes]);
         for (byte i = 1; i <= Keys; i++)
         {
-            var put = new PutRequest { Key = ByteString.CopyFrom(i), Value = ByteString.CopyFrom(new byte[ValueBytes]) };
+            var put = new PutRequest { Key = ByteString.CopyFrom(i), Value = value };
             await member.Services.Kv.PutAsync(put, new CallContext());
         }
         // Flow control holds back the responses until the test reads them.

@@ -209,7 +209,7 @@ public sealed partial class FileTests
     private static Task AssertFiringAsync(string series, int value, string firing) =>
         AssertFiringAsync(firing, (series, $"{value}+0x70"));
 
-    /// <summary>Asserts which alerts fire after 65 minutes, given one value per minute in promtool's notation.</summary>
+    /// <summary>Asserts which alerts fire after 65 minutes, given a value per minute in promtool's notation.</summary>
     private static async Task AssertFiringAsync(string firing, params (string Series, string Values)[] inputs)
     {
         IEnumerable<string> series =
