@@ -16,13 +16,13 @@ internal static class DoctorCommand
 
     public static Command Definition { get; } = new("doctor", "", """
         Checks a running EtcdNet or etcd cluster for problems and suggests fixes.
-        It checks that the members share one history and agree on its data. It also checks quorum, fault tolerance,
-        alarms, latencies, clocks, leader changes, certificates, quotas, compaction, watchers, versions, backups and
-        open access. It changes no keys or settings.
+        It checks that the members share one history and agree on its data. It also checks quorum, progress, peer
+        links, fault tolerance, alarms, latencies, clocks, leader changes, certificates, space, compaction, watchers,
+        versions, backups and open access. It changes no keys or settings.
 
         Exit codes:
-          0  no finding has the severity error
-          1  at least one finding has the severity error, or the login failed
+          0  the essential checks ran, and no finding has the severity error
+          1  at least one finding has the severity error, an essential check could not run, or the login failed
           2  invalid flags
         """,
     [

@@ -45,9 +45,9 @@ internal static class ProbeCommand
         Add("cacert", options.TrustedCaFile);
         Add("cert", options.CertFile);
         Add("key", options.KeyFile);
-        Add("user", options.User);
         if (options.SkipVerify && !HasVariable(call, "insecure-skip-tls-verify"))
             words.Add("--insecure-skip-tls-verify");
+        Add("user", options.User);
         return words;
 
         // etcdctl rejects a flag whose variable is also set.

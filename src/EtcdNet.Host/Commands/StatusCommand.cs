@@ -13,7 +13,8 @@ internal static class StatusCommand
     public static Command Definition { get; } = new("status", "", """
         Shows the members of a running EtcdNet or etcd cluster.
         One responding endpoint is enough to find all members. The table has their role, version, lag in Raft entries,
-        size against the quota, alarms and last backup. Separate or diverged clusters are reported below it.
+        size against the quota, alarms and last backup. Below it are stalled members, the lack of a leader, and separate
+        or diverged clusters.
 
         Exit codes:
           0  at least one member provided its status, and the members do not contradict each other
@@ -30,7 +31,9 @@ internal static class StatusCommand
             table.Add(
                 NameOf(member),
                 member.Id == 0 ? None : $"{member.Id:x}",
-                new Cell(member.Role, ToneOf(member.Role)),
+                member.StalledStages.Count > 0
+                    ? new Cell($"{member.Role} (stalled)", Tone.Error)
+                    : new Cell(member.Role, ToneOf(member.Role)),
                 member.Version.Length > 0 ? member.Version : None,
                 member.HasLag ? $"{member.Lag}" : None,
                 SizeOf(member),
@@ -50,7 +53,8 @@ internal static class StatusCommand
         ClusterReport report =
             await ProbeCommand.MeasureAsync(call, Definition.Flags, ClusterProbe.CompareAsync).ConfigureAwait(false);
         IReadOnlyList<MemberSummary> members = ClusterSummary.Of(report);
-        IReadOnlyList<DoctorFinding> errors = Doctor.Disagreements(report);
+        IReadOnlyList<DoctorFinding> disagreements = Doctor.Disagreements(report);
+        IReadOnlyList<DoctorFinding> errors = [.. disagreements, .. Doctor.Outages(report)];
         if (ClientCommand.WantsJson(call))
         {
             JsonOutput.Write(call.Terminal.Output,
@@ -67,7 +71,7 @@ internal static class StatusCommand
         bool hasStatus = report.Members.Any(static member => member.Status is not null);
         if (hasStatus && report.MemberListError is { } error)
             call.Terminal.ErrorStream.WriteLine(new Cell("Warning: ", Tone.Warning), $"cannot list members: {error}");
-        return hasStatus && errors.Count == 0 ? 0 : 1;
+        return hasStatus && disagreements.Count == 0 ? 0 : 1;
     }
 
     private static string NameOf(MemberSummary member) => member switch
@@ -97,6 +101,6 @@ internal static class StatusCommand
             return size <= 0 ? None : Wording.Size(size);
         return new Cell(
             $"{Wording.Size(size)} / {Wording.Size(quota)} ({Wording.Percent(size, quota)})",
-            size * 100 >= quota * StoreChecks.QuotaWarningPercent ? Tone.Warning : Tone.Normal);
+            size * 100 >= quota * SpaceChecks.QuotaWarningPercent ? Tone.Warning : Tone.Normal);
     }
 }

@@ -57,7 +57,7 @@ internal sealed class ClientConnection : IDisposable
     public CallInvoker Calls { get; }
 
     /// <summary>The headers to send with every call, which hold the auth token.</summary>
-    public Metadata Headers { get; private set; } = [];
+    public Metadata Headers { get; set; } = [];
 
     /// <summary>Creates the descriptor of a gRPC method.</summary>
     public static Method<TRequest, TResponse> Define<TRequest, TResponse>(MethodType type, string service, string name)

@@ -57,11 +57,24 @@ internal sealed class ClusterProbe : IDisposable
         EndpointProbe[] members = probe.Responders();
         EndpointProbe[] voters = Array.FindAll(members, static member => member.Status is not { IsLearner: true });
         await Task.WhenAll(members.Select(static member => member.TryAnonymousAsync())
-            .Append(probe.ConfirmQuorumAsync(voters)).Append(probe.RecheckAsync())).ConfigureAwait(false);
+            .Concat(probe.Members().Select(each => probe.ProbeOf(each)?.ReadPeerCertificateAsync(each)).OfType<Task>())
+            .Append(probe.ConfirmQuorumAsync(voters))).ConfigureAwait(false);
+        // A stalled member would use up the long timeouts that follow. A diverged one rejects only reads.
+        EndpointProbe[] working = Array.FindAll(voters, static voter => voter.Report(new Member()) is var member
+            && !member.IsStalled() && (member.CanRead != false || member.IsDiverged()));
         string? hashError = "--skip-hash is set";
         if (hashTimeout is { } timeout)
-            hashError = await probe.HashAsync(voters, timeout).ConfigureAwait(false);
-        return probe.Report() with { HashError = hashError };
+            hashError = await probe.HashAsync(working, timeout).ConfigureAwait(false);
+        ClusterReport report = probe.Report() with { HashError = hashError };
+        if (!SpaceChecks.IsShort(report) || Array.Find(working, static one => one.CanRead == true) is not { } reader)
+            return report;
+        // During an alarm, there are no writes that a replay could delay.
+        return report with
+        {
+            HistoryShare = await reader.MeasureHistoryAsync(
+                mayReplay: report.Alarms.Count > 0 && hashTimeout is not null, hashTimeout ?? options.RequestTimeout)
+                .ConfigureAwait(false),
+        };
     }
 
     /// <summary>
@@ -143,18 +156,10 @@ internal sealed class ClusterProbe : IDisposable
 
     private async Task ConfirmQuorumAsync(EndpointProbe[] voters)
     {
-        using var done = new CancellationTokenSource();
-        bool failed = false;
-        await Task.WhenAll(voters.Select(async voter =>
-        {
-            bool? confirmed = await voter.ReadAsync(done.Token).ConfigureAwait(false);
-            if (confirmed == true)
-                await done.CancelAsync().ConfigureAwait(false);
-            else if (confirmed == false)
-                failed = true;
-        })).ConfigureAwait(false);
-        if (done.IsCancellationRequested || failed)
-            _hasQuorum = done.IsCancellationRequested;
+        await Task.WhenAll(voters.Select(static voter => voter.ReadAsync())).ConfigureAwait(false);
+        if (voters.Any(static voter => voter.CanRead is not null))
+            _hasQuorum = voters.Any(static voter => voter.CanRead == true);
+        await RecheckAsync().ConfigureAwait(false);
     }
 
     /// <summary>Hashes all voters at one revision, and returns why a hash is missing.</summary>
@@ -233,6 +238,8 @@ internal sealed class ClusterProbe : IDisposable
         EndpointProbe[] responders = Responders();
         bool? isAuthEnabled = Array.Find(responders, static probe => probe.IsAuthEnabled is not null)?.IsAuthEnabled;
         MemberReport[] reports = [.. members.Select(member => ProbeOf(member)?.Report(member) ?? Unmatched(member))];
+        List<EndpointProbe> unused =
+            _probes.FindAll(probe => _options.Endpoints.Contains(probe.Url) && !IsUsed(probe, members));
         return new ClusterReport(_time, ClusterId, reports)
         {
             Alarms =
@@ -249,11 +256,9 @@ internal sealed class ClusterProbe : IDisposable
                     probe.MemberList?.Members.FirstOrDefault(member => member.ID == probe.MemberId)
                     ?? new Member { ID = probe.MemberId, IsLearner = probe.Status is { IsLearner: true } })),
             ],
-            UnusedEndpoints =
-            [
-                .. _probes.Where(probe => _options.Endpoints.Contains(probe.Url) && !IsUsed(probe, members))
-                    .Select(probe => probe.MemberId == 0 ? $"{probe.Url}: {probe.Error}" : Responder(probe)),
-            ],
+            UnusedEndpoints = [.. unused.Select(Describe)],
+            SilentEndpoints = [.. unused.Where(static probe => probe.MemberId == 0).Select(Describe)],
+            ClientCertificate = _probes is [{ ClientCertificate: { } own }, ..] ? CertificateExpiry.Of(own) : null,
         };
     }
 
@@ -266,10 +271,12 @@ internal sealed class ClusterProbe : IDisposable
         if (member.ClientURLs.Count == 0)
             return new MemberReport(member);
         EndpointProbe? other = _probes.Find(probe => member.ClientURLs.Contains(probe.Url.Text));
-        return new MemberReport(member) { Error = other is null ? "its client URL is invalid" : Responder(other) };
+        return other is null
+            ? new MemberReport(member) { Error = "its client URL is invalid" }
+            : new MemberReport(member) { Error = Describe(other), IsDisplaced = true };
     }
 
-    private string Responder(EndpointProbe probe) => IsInCluster(probe)
-        ? $"{probe.Url} leads to a different member, {probe.MemberId:x}"
+    private string Describe(EndpointProbe probe) => probe.MemberId == 0 ? $"{probe.Url}: {probe.Error}"
+        : IsInCluster(probe) ? $"{probe.Url} leads to a different member, {probe.MemberId:x}"
         : $"{probe.Url} leads to a different cluster, {probe.ClusterId:x}";
 }

@@ -4,6 +4,7 @@ using System.Security.Cryptography.X509Certificates;
 using EtcdNet.Hosting.Common;
 using EtcdNet.Hosting.Configuration.Options;
 using EtcdNet.Hosting.Diagnostics;
+using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.StateMachine.Errors;
 using Google.Protobuf;
@@ -40,6 +41,9 @@ internal sealed class EndpointProbe : IDisposable
     private CertificateExpiry? _certificate;
     private bool _hasGrpcResponse;
     private bool? _requiresCertificate;
+    private bool? _isV2Open = false;
+    private string? _readError;
+    private CertificateExpiry? _peerCertificate;
     private Recheck? _recheck;
 
     /// <exception cref="ConfigurationException">A TLS file or the URL's host is invalid.</exception>
@@ -51,7 +55,7 @@ internal sealed class EndpointProbe : IDisposable
         {
             // Record the certificate first, because verification throws if it has expired.
             if (certificate is X509Certificate2 leaf)
-                _certificate = new CertificateExpiry(leaf.Subject, leaf.NotAfter.ToUniversalTime());
+                _certificate = CertificateExpiry.Of(leaf);
             return verify(sender, certificate, chain, errors);
         };
         _connection = new ClientConnection(url, options, _tls);
@@ -80,6 +84,12 @@ internal sealed class EndpointProbe : IDisposable
 
     /// <summary>Whether authentication is enabled; null if no response has shown that.</summary>
     public bool? IsAuthEnabled { get; private set; }
+
+    /// <summary>Whether a quorum confirmed a read in time; null if no response has shown that.</summary>
+    public bool? CanRead { get; private set; }
+
+    /// <summary>The certificate that this client presents; null if it has none.</summary>
+    public X509Certificate2? ClientCertificate => _tls.ClientCertificateContext?.TargetCertificate;
 
     /// <summary>Whether an etcd or EtcdNet server responded, even with an error.</summary>
     public bool Responds => _hasGrpcResponse || _http.Metrics is not null;
@@ -138,7 +148,9 @@ internal sealed class EndpointProbe : IDisposable
         {
             using CancellationTokenSource limit = Limit(_options.RequestTimeout, CancellationToken.None);
             using CancellationTokenSource shorter = Limit(s_recheckReadTimeout, limit.Token);
-            read = (await CallAsync(s_range, Read(false), shorter.Token).ConfigureAwait(false)).Response?.Header;
+            Reply<RangeResponse> reply = await CallAsync(s_range, Read(false), shorter.Token).ConfigureAwait(false);
+            read = reply.Response?.Header;
+            CanRead ??= reply.Error is null || IsDenied(reply.Error) ? true : IsTimeout(reply.Error) ? false : null;
         }
         using var again = new EndpointProbe(Url, _options) { Headers = Headers };
         await again.ObserveAsync().ConfigureAwait(false);
@@ -148,21 +160,21 @@ internal sealed class EndpointProbe : IDisposable
             _recheck = new Recheck(read?.Revision, again.Report(new Member { ID = MemberId }));
     }
 
-    /// <summary>Returns whether a quorum confirms a read in time; null if the response does not show that.</summary>
-    public async Task<bool?> ReadAsync(CancellationToken cancellation)
+    /// <summary>Sets <see cref="CanRead"/>. It retries until the timeout, because an election may be running.</summary>
+    public async Task ReadAsync()
     {
-        using CancellationTokenSource limit = Limit(_options.RequestTimeout, cancellation);
+        using CancellationTokenSource limit = Limit(_options.RequestTimeout, CancellationToken.None);
         while (!limit.IsCancellationRequested)
         {
             RpcException? error = (await CallAsync(s_range, Read(false), limit.Token).ConfigureAwait(false)).Error;
             // Permissions are checked after the quorum has confirmed the read.
-            if (error is null || IsDenied(error))
-                return true;
-            if (!IsTimeout(error) && error.StatusCode != StatusCode.Unavailable)
-                return null;
+            CanRead = error is null || IsDenied(error) ? true
+                : IsTimeout(error) || error.StatusCode == StatusCode.Unavailable ? false : null;
+            _readError = Explain(error, _options.RequestTimeout);
+            if (CanRead != false)
+                return;
             await Task.Delay(s_retryDelay, CancellationToken.None).ConfigureAwait(false);
         }
-        return false;
     }
 
     /// <summary>Tries a read without a token or a client certificate, to learn what the member requires.</summary>
@@ -170,6 +182,7 @@ internal sealed class EndpointProbe : IDisposable
     {
         using CancellationTokenSource limit = Limit(_options.RequestTimeout, CancellationToken.None);
         ClientOptions options = _options with { CertFile = "", KeyFile = "" };
+        Task<bool?> v2 = HttpProbe.CanReadV2Async(Url, ClientTls.Load(options), limit.Token);
         using var anonymous = new ClientConnection(Url, options, ClientTls.Load(options));
         try
         {
@@ -187,6 +200,42 @@ internal sealed class EndpointProbe : IDisposable
             {
                 _requiresCertificate = true;
             }
+        }
+        _isV2Open = await v2.ConfigureAwait(false) ?? (_requiresCertificate == true ? false : null);
+    }
+
+    /// <summary>Reads the certificate at a member's peer URL, unless its metrics list its certificates.</summary>
+    public async Task ReadPeerCertificateAsync(Member member)
+    {
+        if (!SecurityChecks.NeedsPeerCertificate(Report(member))
+            || !Uri.TryCreate(member.PeerURLs[0], UriKind.Absolute, out Uri? url))
+        {
+            return;
+        }
+        using CancellationTokenSource limit = Limit(_options.RequestTimeout, CancellationToken.None);
+        _peerCertificate = await HttpProbe.ReadCertificateAsync(url, limit.Token).ConfigureAwait(false);
+    }
+
+    /// <summary>Returns the fraction of the stored bytes that is history; null if it cannot be measured.</summary>
+    /// <param name="mayReplay">Whether to replay the history of an etcd member, which can delay its writes.</param>
+    /// <param name="timeout">The time limit.</param>
+    public async Task<double?> MeasureHistoryAsync(bool mayReplay, TimeSpan timeout)
+    {
+        using CancellationTokenSource limit = Limit(timeout, CancellationToken.None);
+        _connection.Headers = Headers;
+        var client = new UsageClient(_connection, new UsageRequest { Depth = 1, Top = 1 });
+        try
+        {
+            UsageResponse? usage = await client.RequestAsync(null, limit.Token).ConfigureAwait(false)
+                ?? (mayReplay ? await client.ScanAsync(withHistory: true, limit.Token).ConfigureAwait(false) : null);
+            // The usage omits the keys that the user may not read.
+            return usage?.Total is { } total && total.Keys >= 0.9 * _http.Metrics?.Value(MetricNames.Keys)
+                ? total.HistoryBytes / Math.Max(total.HistoryBytes + (double)total.LiveBytes, 1)
+                : null;
+        }
+        catch (Exception error) when (error is RpcException or IOException or OperationCanceledException)
+        {
+            return null;
         }
     }
 
@@ -216,6 +265,10 @@ internal sealed class EndpointProbe : IDisposable
             Metrics = http?.Metrics,
             Clock = Responds ? http?.Clock : null,
             Certificates = _certificate is null ? [] : [_certificate],
+            PeerCertificate = _peerCertificate,
+            CanRead = CanRead,
+            ReadError = CanRead is null ? _readError : null,
+            IsV2Open = _isV2Open,
             Hash = Hash,
             RequiresClientCertificate = _requiresCertificate,
             MemberList = MemberList,

@@ -1,8 +1,13 @@
+using System.Net;
 using System.Net.Security;
+using System.Net.Sockets;
+using System.Security.Authentication;
+using System.Security.Cryptography.X509Certificates;
 using System.Text;
 using System.Text.Json;
 using EtcdNet.Hosting.Configuration;
 using EtcdNet.Hosting.Diagnostics;
+using EtcdNet.Hosting.Tls;
 using EtcdNet.Peer.Transport;
 
 namespace EtcdNet.Hosting.Client;
@@ -35,23 +40,7 @@ internal sealed class HttpProbe
     public async Task ReadAsync(
         EtcdUrl endpoint, SslClientAuthenticationOptions tls, TimeSpan connectTimeout, CancellationToken cancellation)
     {
-        var handler = new SocketsHttpHandler
-        {
-            ConnectTimeout = connectTimeout,
-            SslOptions = tls,
-            UseProxy = false,
-            UseCookies = false,
-            AllowAutoRedirect = false,
-            ActivityHeadersPropagator = null,
-        };
-        if (endpoint.IsUnix)
-            handler.ConnectCallback = (_, token) => BoundDialer.ConnectSocketAsync(endpoint.UnixPath, token);
-        using var http = new HttpClient(handler)
-        {
-            BaseAddress = EndpointAddress.Of(endpoint),
-            Timeout = Timeout.InfiniteTimeSpan,
-            MaxResponseContentBufferSize = ResponseBytesMax,
-        };
+        using HttpClient http = NewClient(endpoint, tls, connectTimeout);
         try
         {
             // The second request measures the clock more precisely, because the connection is already open.
@@ -68,6 +57,79 @@ internal sealed class HttpProbe
         {
             // The checks that need the remaining values are skipped.
         }
+    }
+
+    /// <summary>Returns whether a v2 key can be read with the given TLS settings; null if that is unknown.</summary>
+    public static async Task<bool?> CanReadV2Async(
+        EtcdUrl endpoint, SslClientAuthenticationOptions tls, CancellationToken cancellation)
+    {
+        using HttpClient http = NewClient(endpoint, tls, Timeout.InfiniteTimeSpan);
+        try
+        {
+            using HttpResponseMessage response =
+                await http.GetAsync(new Uri("/v2/keys/health", UriKind.Relative), cancellation).ConfigureAwait(false);
+            // Without the v2 API, the status is the same as for a missing key, but the header is absent.
+            return response.StatusCode switch
+            {
+                HttpStatusCode.OK or HttpStatusCode.NotFound => response.Headers.Contains("X-Etcd-Index"),
+                HttpStatusCode.Unauthorized => false,
+                _ => null,
+            };
+        }
+        catch (Exception error) when (error is HttpRequestException or IOException or OperationCanceledException)
+        {
+            return null;
+        }
+    }
+
+    /// <summary>Returns the certificate that a server presents, and ends the handshake; null on failure.</summary>
+    public static async Task<CertificateExpiry?> ReadCertificateAsync(Uri url, CancellationToken cancellation)
+    {
+        CertificateExpiry? presented = null;
+        var tls = new SslClientAuthenticationOptions
+        {
+            TargetHost = url.IdnHost,
+            CertificateChainPolicy = OfflineChainPolicy.Create(),
+            RemoteCertificateValidationCallback = (_, certificate, _, _) =>
+            {
+                presented = certificate is X509Certificate2 leaf ? CertificateExpiry.Of(leaf) : null;
+                return false;
+            },
+        };
+        try
+        {
+            using var client = new TcpClient();
+            await client.ConnectAsync(url.IdnHost, url.Port, cancellation).ConfigureAwait(false);
+            using var stream = new SslStream(client.GetStream());
+            await stream.AuthenticateAsClientAsync(tls, cancellation).ConfigureAwait(false);
+        }
+        catch (Exception error) when (error is AuthenticationException or IOException or SocketException
+            or OperationCanceledException or ArgumentException)
+        {
+            // The handshake always fails, and peer ports are often closed to clients.
+        }
+        return presented;
+    }
+
+    private static HttpClient NewClient(EtcdUrl endpoint, SslClientAuthenticationOptions tls, TimeSpan connectTimeout)
+    {
+        var handler = new SocketsHttpHandler
+        {
+            ConnectTimeout = connectTimeout,
+            SslOptions = tls,
+            UseProxy = false,
+            UseCookies = false,
+            AllowAutoRedirect = false,
+            ActivityHeadersPropagator = null,
+        };
+        if (endpoint.IsUnix)
+            handler.ConnectCallback = (_, token) => BoundDialer.ConnectSocketAsync(endpoint.UnixPath, token);
+        return new HttpClient(handler)
+        {
+            BaseAddress = EndpointAddress.Of(endpoint),
+            Timeout = Timeout.InfiniteTimeSpan,
+            MaxResponseContentBufferSize = ResponseBytesMax,
+        };
     }
 
     private static string? ReadField(string text, string name)

@@ -13,18 +13,20 @@ internal static class AgreementChecks
         if (known.All(member => known.All(other => RunSameVersion(member, other))))
         {
             string version = (Array.Find(known, MemberFacts.IsEtcdNet) ?? known[0]).Version();
-            return [Finding.Pass($"{Wording.Count(known.Length, "member")} reported {version}.")];
+            return [Finding.Pass($"{Wording.Count(known.Length, "member")} reported {version}.",
+                report.Members.Except(known).Where(static member => !member.IsUnstarted()))];
         }
         string versions = string.Join("; ", known.GroupBy(MemberFacts.Version)
             .Select(static group => $"{group.Key} on {Wording.Names(group)}"));
         if (known.Any(MemberFacts.IsEtcdNet) && known.Any(static m => IsProductKnown(m) && !m.IsEtcdNet()))
         {
-            return [Finding.Problem(Finding.Warning, $"The members run different versions: {versions}.",
+            return [Finding.Problem("mixed-products",
+                Finding.Warning, $"The members run different versions: {versions}.",
                 "Mixing etcd and EtcdNet is meant for migrations. Only EtcdNet members have EtcdNet's features.",
                 "Migrate the remaining members one at a time. Add --to etcd to return to etcd.",
                 ShellCommand.Etcdnet(report, "migrate plan"))];
         }
-        return [Finding.Problem(Finding.Warning, $"The members run different versions: {versions}.",
+        return [Finding.Problem("mixed-versions", Finding.Warning, $"The members run different versions: {versions}.",
             "Mixed versions are meant for rolling upgrades. The cluster has only the features of its oldest member.",
             "Save a snapshot, then upgrade the remaining members one at a time.",
             ShellCommand.Etcdnet(report, "snapshot save before-upgrade.db"))];
@@ -49,9 +51,9 @@ internal static class AgreementChecks
         ];
         if (findings.Count > 0)
             return findings;
-        MemberReport[] omitted = [.. report.Members.Except(groups.SelectMany(static group => group))];
-        return [Finding.Pass($"The hashes of {report.Members.Count - omitted.Length} members agree."
-            + (omitted.Length > 0 ? $" Not compared: {Wording.Names(omitted)}." : ""))];
+        MemberReport[] compared = [.. groups.SelectMany(static group => group)];
+        return [Finding.Pass($"The hashes of {compared.Length} members agree.",
+            report.Members.Except(compared).Where(static member => !member.Member.IsLearner))];
     }
 
     private static string WhyNotCompared(ClusterReport report, int hashes)
@@ -71,7 +73,7 @@ internal static class AgreementChecks
             .GroupBy(HashOf).Select(static group => $"{group.Key} on {Wording.Names(group)}")) + ".";
         if (!members.Any(one => members.Any(other => RunSameVersion(one, other) && HashOf(one) != HashOf(other))))
         {
-            return Finding.Problem(Finding.Warning, measured,
+            return Finding.Problem("hash-across-versions", Finding.Warning, measured,
                 "Either the data has diverged, or these versions hash compacted history differently.",
                 "Bring all members to the same version, then compare again.", ShellCommand.Etcdnet(report, "doctor"));
         }
@@ -81,14 +83,14 @@ internal static class AgreementChecks
             members, one => members.Count(other => HashOf(one) == HashOf(other)) * 2 > voters);
         if (trusted is null)
         {
-            return Finding.Problem(Finding.Error, measured, Why,
+            return Finding.Problem("hash-without-majority", Finding.Error, measured, Why,
                 "No majority agrees. Save a snapshot of every member, decide which is correct, and restore the cluster "
                 + "from it. Data that only the other members have is lost.",
                 string.Join(" && ", members.Select(
                     member => ShellCommand.Etcdnet(report, $"snapshot save {member.HexId()}.db", member))));
         }
         MemberReport odd = members.First(member => HashOf(member) != HashOf(trusted));
-        return Finding.Problem(Finding.Error, measured, Why,
+        return Finding.Problem("hash-of-one-member", Finding.Error, measured, Why,
             $"{odd.Name()} differs from the majority. Save its data, remove it, then add it again with an empty data "
             + "directory. Data that only this member has is lost from the cluster.",
             ShellCommand.Etcdnet(report, $"snapshot save {odd.HexId()}.db", odd) + " && "

@@ -36,7 +36,7 @@ internal static class ArchivedLogCheck
         double age = Math.Max(member.SecondsSince(found, report), 0);
         if (found <= 0 || age >= RecentGapSeconds)
             return;
-        findings.Add(Finding.Problem(Finding.Warning,
+        findings.Add(Finding.Problem("archive-gap", Finding.Warning,
             $"{member.Name()} found a gap in its archived log ({target}) {Wording.Duration(age)} ago.",
             "The revisions between the gap and the next backup cannot be restored from this member's files.",
             "The member starts a new backup automatically, and its log names the cause. The command shows whether "
@@ -50,7 +50,7 @@ internal static class ArchivedLogCheck
         double lag = copied.Value > 0 ? member.SecondsSince(copied.Value, report) : member.Uptime(report) ?? 0;
         if (lag <= LagSecondsMax)
             return;
-        findings.Add(Finding.Problem(Finding.Warning,
+        findings.Add(Finding.Problem("archive-behind", Finding.Warning,
             $"The archived log of {member.Name()} ({copied.Label("target")}) is {Wording.Duration(lag)} behind.",
             "Later writes cannot be restored from this destination yet, and the member's WAL grows meanwhile.",
             "The member's log names the cause, such as a full or unwritable destination.", ShellCommand.Log(member)));

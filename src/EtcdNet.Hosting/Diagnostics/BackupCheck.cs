@@ -54,7 +54,8 @@ internal static class BackupCheck
         measured += $", but the interval is {Wording.Duration(schedule.Interval)}.";
         if (schedule.Failures > 0)
             measured += $" {Wording.Count(schedule.Failures, "attempt")} failed since startup.";
-        return Finding.Problem(schedule.Failures > 0 && !hasCurrentBackup ? Finding.Error : Finding.Warning, measured,
+        return Finding.Problem("backup-overdue",
+            schedule.Failures > 0 && !hasCurrentBackup ? Finding.Error : Finding.Warning, measured,
             hasCurrentBackup
                 ? "Another backup is current, but this destination would restore older data."
                 : "If the cluster's data is lost, so are the writes since the last backup.",
@@ -68,7 +69,7 @@ internal static class BackupCheck
             return Finding.Skip("etcd does not report backups.");
         if (report.Members.Any(static member => member.Metrics?.All(MetricNames.BackupFailures).Count > 0))
             return Finding.Skip("The members do not report their backup interval.");
-        return Finding.Problem(Finding.Info, "No responding member has scheduled backups.",
+        return Finding.Problem("no-backups", Finding.Info, "No responding member has scheduled backups.",
             "Replication does not protect against an accidental deletion or the loss of all members.",
             "Unless another tool saves snapshots, set --backup-interval and either --backup-dir or --backup-s3-bucket. "
             + "The command saves one snapshot now.", ShellCommand.Etcdnet(report, "snapshot save backup.db"));

@@ -1,3 +1,4 @@
+using System.Security.Cryptography.X509Certificates;
 using EtcdNet.Protocol.Etcdserverpb;
 
 namespace EtcdNet.Hosting.Diagnostics;
@@ -25,6 +26,18 @@ internal sealed record ClusterReport(DateTimeOffset Time, ulong ClusterId, IRead
 
     /// <summary>Describes each given endpoint that could not be matched with a member.</summary>
     public IReadOnlyList<string> UnusedEndpoints { get; init; } = [];
+
+    /// <summary>Describes each of the <see cref="UnusedEndpoints"/> at which no member identified itself.</summary>
+    public IReadOnlyList<string> SilentEndpoints { get; init; } = [];
+
+    /// <summary>Whether a member took the measurements for its console, instead of a client.</summary>
+    public bool IsFromPeerPorts { get; init; }
+
+    /// <summary>The fraction of the stored bytes that a compaction would remove; null if not measured.</summary>
+    public double? HistoryShare { get; init; }
+
+    /// <summary>The certificate that the observer itself presents.</summary>
+    public CertificateExpiry? ClientCertificate { get; init; }
 
     /// <summary>
     /// Endpoints that responded but are not in <see cref="Members"/>: those of other clusters, unlisted members, and
@@ -70,6 +83,21 @@ internal sealed record MemberReport(Member Member)
     /// <summary>The certificates that the member presented in a TLS handshake. Its metrics may name more.</summary>
     public IReadOnlyList<CertificateExpiry> Certificates { get; init; } = [];
 
+    /// <summary>The certificate at the peer URL, which is read only if the metrics list no certificates.</summary>
+    public CertificateExpiry? PeerCertificate { get; init; }
+
+    /// <summary>Whether a linearizable read on this member completed in time.</summary>
+    public bool? CanRead { get; init; }
+
+    /// <summary>Why an attempted read does not show whether the member <see cref="CanRead"/>.</summary>
+    public string? ReadError { get; init; }
+
+    /// <summary>Whether a server with another member or cluster ID responds at this member's URL.</summary>
+    public bool IsDisplaced { get; init; }
+
+    /// <summary>Whether a client without credentials can read v2 keys.</summary>
+    public bool? IsV2Open { get; init; } = false;
+
     /// <summary>The hash of the store, at the same revision for all members.</summary>
     public HashKVResponse? Hash { get; init; }
 
@@ -95,4 +123,14 @@ internal sealed record Recheck(long? ReadRevision, MemberReport Again);
 internal readonly record struct ClockOffset(TimeSpan Value, TimeSpan Uncertainty);
 
 /// <summary>The subject or file name of a certificate, and when it expires.</summary>
-internal sealed record CertificateExpiry(string Name, DateTimeOffset NotAfter);
+internal sealed record CertificateExpiry(string Name, DateTimeOffset NotAfter)
+{
+    /// <summary>Whether the certificate had expired when it was read.</summary>
+    public bool IsExpired { get; init; }
+
+    public static CertificateExpiry Of(X509Certificate2 certificate) =>
+        new(certificate.Subject, certificate.NotAfter.ToUniversalTime())
+        {
+            IsExpired = certificate.NotAfter.ToUniversalTime() < DateTime.UtcNow,
+        };
+}

@@ -9,22 +9,19 @@ internal static class ClusterSummary
     /// <summary>Returns one row per member, ordered by name. Members without a name come last.</summary>
     public static IReadOnlyList<MemberSummary> Of(ClusterReport report)
     {
-        (ulong committed, ulong term) = (0, 0);
+        ulong term = 0;
         foreach (MemberReport member in report.Members)
-        {
-            committed = Math.Max(committed, member.Status?.RaftIndex ?? 0);
             term = Math.Max(term, member.Status is { Leader: not 0 } status ? status.RaftTerm : 0);
-        }
         return
         [
             .. report.Members
                 .OrderBy(static member => member.Member.Name.Length > 0 ? "0" + member.Member.Name : "1",
                     StringComparer.Ordinal)
-                .Select(member => Summarize(member, report, committed, term)),
+                .Select(member => Summarize(member, report, term)),
         ];
     }
 
-    private static MemberSummary Summarize(MemberReport member, ClusterReport report, ulong committed, ulong term)
+    private static MemberSummary Summarize(MemberReport member, ClusterReport report, ulong term)
     {
         var summary = new MemberSummary
         {
@@ -36,9 +33,10 @@ internal static class ClusterSummary
             SizeBytes = member.SizeBytes(),
             QuotaBytes = member.QuotaBytes(),
             Error = member.Error ?? "",
+            StalledStages = { member.StalledStages() },
         };
-        if (member.Status is { } status)
-            summary.Lag = committed - Math.Min(committed, status.RaftAppliedIndex);
+        if (member.Lag(report) is { } lag)
+            summary.Lag = lag;
         foreach (AlarmMember alarm in report.Alarms)
         {
             // An alarm of a removed member still affects the cluster, so show it on every member.

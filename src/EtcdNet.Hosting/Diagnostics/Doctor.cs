@@ -9,32 +9,48 @@ internal static class Doctor
     public static IReadOnlyList<DoctorFinding> Examine(ClusterReport report)
     {
         List<DoctorFinding> findings = [];
-        Run("history", HistoryChecks.History(report));
-        Run("divergence", HistoryChecks.Divergence(report));
-        Run("quorum", QuorumChecks.Quorum(report));
-        Run("fault-tolerance", QuorumChecks.FaultTolerance(report));
+        List<DoctorFinding> history = HistoryChecks.History(report);
+        bool isSplit = history[0].Severity == Finding.Error;
+        List<DoctorFinding> divergence = UnlessSplit(HistoryChecks.Divergence(report));
+        isSplit |= divergence[0].Problem == "split";
+        Run("history", history);
+        Run("divergence", divergence);
+        Run("quorum", QuorumChecks.Quorum(report, isSplit));
+        Run("progress", ProgressChecks.Progress(report));
+        Run("fault-tolerance", QuorumChecks.FaultTolerance(report, isSplit));
+        Run("peer-links", UnlessSplit(LinkChecks.Links(report, QuorumChecks.Spare(report) > 0)), needsMetrics: true);
+        Run("coverage", CoverageCheck.Measurements(report));
         Run("learners", RecoveryChecks.Learners(report));
         Run("alarms", StoreChecks.Alarms(report));
-        Run("store-integrity", IntegrityCheck.Stores(report));
-        Run("peer-latency", TimingChecks.PeerLatency(report));
-        Run("fsync-latency", TimingChecks.FsyncLatency(report));
+        Run("store-integrity", IntegrityCheck.Stores(report), needsMetrics: true);
+        Run("peer-latency", TimingChecks.PeerLatency(report), needsMetrics: true);
+        Run("fsync-latency", TimingChecks.FsyncLatency(report), needsMetrics: true);
         Run("clock-offset", TimingChecks.Clocks(report));
         Run("leader-changes", TimingChecks.LeaderChanges(report));
-        Run("certificate-expiry", SecurityChecks.Certificates(report));
-        Run("quota", StoreChecks.Quota(report));
-        Run("limits", PolicyCheck.Limits(report));
+        Run("certificate-expiry", SecurityChecks.Certificates(report), needsMetrics: true);
+        Run("quota", SpaceChecks.Quota(report));
+        Run("limits", PolicyCheck.Limits(report), needsMetrics: true);
         Run("compaction", StoreChecks.Compaction(report));
-        Run("slow-watchers", StoreChecks.SlowWatchers(report));
+        Run("slow-watchers", StoreChecks.SlowWatchers(report), needsMetrics: true);
         Run("version-skew", AgreementChecks.Versions(report));
-        Run("hash", AgreementChecks.Hashes(report));
+        Run("hash", UnlessSplit(AgreementChecks.Hashes(report)));
         Run("backup-age", BackupCheck.Age(report));
-        Run("backup-log", ArchivedLogCheck.Continuity(report));
+        Run("backup-log", ArchivedLogCheck.Continuity(report), needsMetrics: true);
         Run("open-access", SecurityChecks.OpenAccess(report));
         string[] order = [Finding.Error, Finding.Warning, Finding.Info, Finding.Skipped, Finding.Ok];
         return [.. order.SelectMany(severity => findings.Where(finding => finding.Severity == severity))];
 
-        void Run(string check, List<DoctorFinding> results)
+        List<DoctorFinding> UnlessSplit(List<DoctorFinding> results) =>
+            isSplit ? [Finding.Skip(Finding.SplitFirst)] : results;
+
+        // A check that reads the metrics of each member passes only if it had all of them.
+        void Run(string check, List<DoctorFinding> results, bool needsMetrics = false)
         {
+            if (needsMetrics && results is [{ Severity: Finding.Ok } passed])
+            {
+                results[0] = Finding.Pass(passed.Measured,
+                    report.Members.Where(static member => member.Metrics is null && !member.IsUnstarted()));
+            }
             results.ForEach(finding => finding.Check = check);
             findings.AddRange(results);
         }
@@ -46,4 +62,16 @@ internal static class Doctor
         .. Examine(report)
             .Where(static finding => finding is { Severity: Finding.Error, Check: "history" or "divergence" }),
     ];
+
+    /// <summary>Returns the errors that a status table does not explain: stalls, and the lack of a leader.</summary>
+    public static IReadOnlyList<DoctorFinding> Outages(ClusterReport report)
+    {
+        bool hasNoLeader = report.Members.Any(static member => member.HasLeader() == false)
+            && report.Members.All(static member => member.HasLeader() != true);
+        return
+        [
+            .. Examine(report).Where(finding => finding.Severity == Finding.Error
+                && (finding.Check == "progress" || (finding.Check == "quorum" && hasNoLeader))),
+        ];
+    }
 }

@@ -11,8 +11,15 @@ internal static class Finding
     public const string Skipped = "skipped";
     public const string Ok = "ok";
 
+    /// <summary>Why the checks that assume one history are skipped. Their advice could destroy the only copy.</summary>
+    public const string SplitFirst = "The members do not share one history; resolve that first.";
+
     /// <summary>Creates the finding of a check that found no problem.</summary>
     public static DoctorFinding Pass(string measured) => new() { Severity = Ok, Measured = measured };
+
+    /// <summary>Creates the finding of a check that found no problem, which passes only if it omits nobody.</summary>
+    public static DoctorFinding Pass(string measured, IEnumerable<MemberReport> omitted) =>
+        Wording.Names(omitted) is { Length: > 0 } names ? Skip($"{measured} Not checked: {names}.") : Pass(measured);
 
     /// <summary>Creates the finding of a check that had no data.</summary>
     public static DoctorFinding Skip(string reason) => new() { Severity = Skipped, Measured = reason };
@@ -29,7 +36,11 @@ internal static class Finding
             ? Skip(Wording.Sentence($"No member provided its status: {failed.Error}"))
             : Missing(report, "its status");
 
-    /// <summary>Creates a finding that needs attention.</summary>
-    public static DoctorFinding Problem(string severity, string measured, string why, string fix, string command) =>
-        new() { Severity = severity, Measured = measured, Why = why, Fix = fix, Command = command };
+    /// <summary>
+    /// Creates a finding that needs attention. The ID of the problem must be a literal, because a repository rule looks
+    /// for the test that applies its fix.
+    /// </summary>
+    public static DoctorFinding Problem(
+        string id, string severity, string measured, string why, string fix, string command) =>
+        new() { Problem = id, Severity = severity, Measured = measured, Why = why, Fix = fix, Command = command };
 }

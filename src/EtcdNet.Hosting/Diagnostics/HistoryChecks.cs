@@ -12,10 +12,12 @@ internal static class HistoryChecks
     private const string Split = "What a client reads depends on the endpoint that it asks.";
 
     // A member of the wrong side can have the ID of a member of the right side, so the peer URL identifies it.
-    private const string Repair = "Keep the data of both sides, and decide which history is the right one. Replace "
-        + "each other member: in the cluster that you keep, run 'etcdctl member remove' if its peer URL is listed, "
-        + "then 'etcdctl member add', and start it with an empty data directory. See \"Members belong to "
-        + "different histories\" in docs/operations/troubleshooting.md.";
+    private const string Repair = "Keep the data of both sides, and decide which is right: the side with a quorum may "
+        + "be the empty one. If the right side has a quorum, replace each other member there: run 'etcdctl member "
+        + "remove' if its peer URL is listed, then 'etcdctl member add', and start it with an empty data directory. If "
+        + "it has none, remove no member: stop all of them, run 'etcdnet recover' on one with the right data (in etcd, "
+        + "--force-new-cluster), start it and add the others. See \"Members belong to different histories\" in "
+        + "docs/operations/troubleshooting.md.";
 
     /// <summary>Whether the first measurements differ in a way that only a <see cref="Recheck"/> can explain.</summary>
     public static bool NeedsRecheck(ClusterReport report) => Pairs(report).Any(static pair =>
@@ -27,35 +29,25 @@ internal static class HistoryChecks
     public static List<DoctorFinding> History(ClusterReport report)
     {
         MemberReport[] all = Responders(report);
-        List<DoctorFinding> findings = [];
-        if (Groups(all, static member => ClusterIdOf(member) is not 0 and var id ? $"{id:x}" : null) is { } clusters)
-        {
-            findings.Add(Error($"The endpoints belong to different clusters: {clusters}.", report, all,
-                "If an endpoint is listed by mistake, correct --endpoints. "));
-        }
-        else if (Groups(all, HistoryIdOf) is { } histories)
-        {
-            findings.Add(Error($"The members belong to different histories: {histories}.", report, all));
-        }
-        else if (Pairs(report).Select(Separation).FirstOrDefault(static text => text is not null) is { } evidence)
-        {
-            findings.Add(Error($"Separate clusters run under the same cluster ID: {evidence}.", report, all));
-        }
-        foreach (MemberReport member in all)
-        {
-            if (member.Metrics?.Value(MetricNames.HistoryConflicts) is > 0 and var peers)
-            {
-                findings.Add(Finding.Problem(Finding.Error,
-                    $"{Label(member)} sees {Wording.Count(peers, "peer")} in another history.", Split,
-                    $"Read the log on the host of {member.Name()}. {Repair}", ShellCommand.Log(member)));
-            }
-        }
-        if (findings.Count > 0)
-            return findings;
+        string? evidence =
+            Groups(all, static member => ClusterIdOf(member) is not 0 and var id ? $"{id:x}" : null) is { } clusters
+                ? $"The endpoints belong to different clusters: {clusters}. If an endpoint is listed by mistake, "
+                    + "correct --endpoints."
+            : Groups(all, HistoryIdOf) is { } histories ? $"The members belong to different histories: {histories}."
+            : Pairs(report).Select(Separation).FirstOrDefault(static text => text is not null) is { } separation
+                ? $"Separate clusters run under the same cluster ID: {separation}."
+            : null;
+        string conflicts = string.Join(", ", all.Select(static member =>
+            member.Metrics?.Value(MetricNames.HistoryConflicts) is > 0 and var peers
+                ? $"{Label(member)} sees {Wording.Count(peers, "peer")}"
+                : null).OfType<string>());
+        if (evidence is not null || conflicts.Length > 0)
+            return [Error(evidence ?? $"{conflicts} in another history.", report, all)];
         int known = all.Count(static member => member.Status is not null);
         return known == 0
             ? [Finding.MissingStatus(report)]
-            : [Finding.Pass($"{Wording.Count(known, "member")} showed no sign of a separate cluster or history.")];
+            : [Finding.Pass($"{Wording.Count(known, "member")} showed no sign of a separate cluster or history.",
+                report.Members.Where(static member => member.Status is null && !member.IsUnstarted()))];
     }
 
     /// <summary>Finds members whose state contradicts that of other members.</summary>
@@ -64,18 +56,19 @@ internal static class HistoryChecks
         MemberReport[] all = Responders(report);
         List<DoctorFinding> findings =
         [
-            .. all.Where(static member => member.Metrics?.Value(MetricNames.Diverged) > 0).Select(static member =>
-                Finding.Problem(Finding.Error,
+            .. all.Where(MemberFacts.IsDiverged).Select(static member =>
+                Finding.Problem("diverged", Finding.Error,
                     $"{Label(member)} has stopped serving clients, because its state disagrees with a majority.",
                     "The data of this member has diverged, so the cluster tolerates one failure fewer.",
-                    $"Read the log on the host of {member.Name()}, and keep a copy of its data directory. Then replace "
-                    + $"it: 'etcdctl member remove {member.HexId()}', an empty data directory, 'etcdctl member add'.",
+                    $"Read the log on the host of {member.Name()}, and keep a copy of its data directory. If the "
+                    + $"majority's data is right, replace the member: 'etcdctl member remove {member.HexId()}', an "
+                    + "empty data directory, 'etcdctl member add'. Otherwise restore all members from its snapshot.",
                     ShellCommand.Log(member))),
         ];
-        if (Pairs(report).Select(Contradiction).FirstOrDefault(static text => text is not null) is { } evidence)
-            findings.Add(Error($"The revisions have diverged: {evidence}.", report, all));
         if (findings.Count > 0)
             return findings;
+        if (Pairs(report).Select(Contradiction).FirstOrDefault(static text => text is not null) is { } evidence)
+            return [Error($"The revisions have diverged: {evidence}.", report, all)];
         MemberReport[] known = [.. report.Members.Where(static member => member.Status?.Header is not null)];
         if (known.Length == 0)
             return [Finding.MissingStatus(report)];
@@ -84,9 +77,8 @@ internal static class HistoryChecks
             Math.Max(member.Status!.Header.Revision, member.Recheck?.Again.Status?.Header?.Revision ?? 0) >= newest);
         if (current.Length < 2)
             return [Finding.Skip("Comparing revisions needs two members that have caught up.")];
-        MemberReport[] omitted = [.. report.Members.Except(current)];
-        return [Finding.Pass($"The revisions of {current.Length} members agree."
-            + (omitted.Length > 0 ? $" Not compared: {Wording.Names(omitted)}." : ""))];
+        return [Finding.Pass($"The revisions of {current.Length} members agree.",
+            report.Members.Except(current).Where(static member => !member.Member.IsLearner))];
     }
 
     /// <summary>Returns why two endpoints cannot belong to one Raft group; null if they can.</summary>
@@ -186,8 +178,16 @@ internal static class HistoryChecks
         ? $"{member.Name()} ({url})"
         : member.Endpoint ?? member.Name();
 
-    private static DoctorFinding Error(string measured, ClusterReport report, MemberReport[] all, string advice = "") =>
-        Finding.Problem(Finding.Error, measured, Split, advice + Repair, string.Join(" && ", all
+    private static DoctorFinding Error(string evidence, ClusterReport report, MemberReport[] all)
+    {
+        string states = string.Concat(all.Where(static member => member.Status?.Header is not null).Select(
+            static member => $" {Label(member)} is at revision {member.Status!.Header.Revision}"
+                + (member.HasLeader() == true ? "." : " and has no leader.")));
+        // A member that is kept out has seen no election. It rejects the request, which would end the sequence.
+        return Finding.Problem("split", Finding.Error, evidence + states, Split, Repair, string.Join(" && ", all
+            .Where(static member => HistoryIdOf(member) is not null || member.Status?.RaftTerm > 1
+                || member.Metrics?.Value(MetricNames.HistoryConflicts) is not > 0).DefaultIfEmpty(all[0])
             .OrderBy(static member => member.Member.IsLearner)
             .Select((member, index) => ShellCommand.Etcdnet(report, $"snapshot save copy-{index + 1}.db", member))));
+    }
 }

@@ -14,7 +14,8 @@ internal static class IntegrityCheck
         {
             if (member.Metrics?.Value(MetricNames.StoreCorrupted) is not > 0)
                 continue;
-            findings.Add(Finding.Problem(Finding.Error, $"The store of {member.Name()} is corrupted.",
+            findings.Add(Finding.Problem("store-corrupted",
+                Finding.Error, $"The store of {member.Name()} is corrupted.",
                 "Requests and backups that need the corrupted records fail on this member, and it may exit.",
                 "Check the disk; the log names the file. If other members are intact, restart this member, and it "
                 + "fetches their state. If it is the only member, first copy the readable keys, because it may not "

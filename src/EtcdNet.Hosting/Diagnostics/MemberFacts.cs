@@ -33,6 +33,18 @@ internal static class MemberFacts
         return member.Metrics?.Value(MetricNames.HasLeader) is { } value ? value > 0 : null;
     }
 
+    /// <summary>Whether the member has stopped serving, because its state disagrees with a majority.</summary>
+    public static bool IsDiverged(this MemberReport member) => member.Metrics?.Value(MetricNames.Diverged) > 0;
+
+    /// <summary>Returns the number of committed entries that the member has not applied; null if unknown.</summary>
+    public static ulong? Lag(this MemberReport member, ClusterReport report)
+    {
+        ulong committed = 0;
+        foreach (MemberReport other in report.Members)
+            committed = Math.Max(committed, other.Status?.RaftIndex ?? 0);
+        return member.Status is { } status ? committed - Math.Min(committed, status.RaftAppliedIndex) : null;
+    }
+
     /// <summary>Whether the member runs EtcdNet instead of etcd.</summary>
     public static bool IsEtcdNet(this MemberReport member) =>
         member.EtcdNetVersion is not null || member.Metrics?.Value(MetricNames.MemoryQuota) is not null;

@@ -19,6 +19,16 @@ internal static class MetricNames
     public const string AutoPromoteBlocked = "etcdnet_auto_promote_blocked";
     public const string AutoDisarmWait = "etcdnet_auto_disarm_wait_seconds";
     public const string AutoDisarmBlocked = "etcdnet_auto_disarm_blocked";
+    public const string Keys = "etcd_debugging_mvcc_keys_total";
+    public const string Revisions = "etcdnet_mvcc_revisions";
+    public const string DiskFree = "etcdnet_disk_free_bytes";
+    public const string DiskReserve = "etcdnet_disk_reserve_bytes";
+    public const string InodesFree = "etcdnet_disk_free_inodes";
+    public const string InodeReserve = "etcdnet_disk_reserve_inodes";
+    public const string Stalled = "etcdnet_server_stalled";
+    public const string StageWait = "etcdnet_server_stage_wait_seconds";
+    public const string Redirecting = "etcdnet_server_redirecting_clients";
+    public const string PeerDial = "etcdnet_network_peer_dial_info";
     public const string StoreCorrupted = "etcdnet_store_corrupted";
     public const string History = "etcdnet_server_history_info";
     public const string HistoryConflicts = "etcdnet_server_history_conflicts";

@@ -27,7 +27,8 @@ internal static class PolicyCheck
         List<DoctorFinding> findings = [];
         if (without.Count > 0)
         {
-            findings.Add(Finding.Problem(Finding.Warning, $"No policy file is in force on {Wording.Names(without)}.",
+            findings.Add(Finding.Problem("policy-missing",
+                Finding.Warning, $"No policy file is in force on {Wording.Names(without)}.",
                 "Clients of those members are not subject to any limit or quota.",
                 "Give every member the same --etcdnet-policy-file.",
                 "etcdnet config check --etcdnet-policy-file FILE"));
@@ -46,7 +47,8 @@ internal static class PolicyCheck
     {
         if (member.Metrics!.Value(ReloadSuccessful) != 0)
             return;
-        findings.Add(Finding.Problem(Finding.Warning, $"{member.Name()} cannot reload its policy file.",
+        findings.Add(Finding.Problem("policy-invalid",
+            Finding.Warning, $"{member.Name()} cannot reload its policy file.",
             "The previous policy stays in force, but the member cannot restart until the file is valid.",
             "Correct the file. The member's log names the error.", "etcdnet config check --etcdnet-policy-file FILE"));
     }
@@ -68,7 +70,7 @@ internal static class PolicyCheck
             string amount = resource == "bytes"
                 ? $"{Wording.Size(used.Value)} of {Wording.Size(limit.Value)}"
                 : $"{used.Value:N0} of {Wording.Count(limit.Value, "key")}";
-            findings.Add(Finding.Problem(used.Value >= limit.Value ? Finding.Error : Finding.Warning,
+            findings.Add(Finding.Problem("prefix-full", used.Value >= limit.Value ? Finding.Error : Finding.Warning,
                 $"The prefix \"{prefix}\" uses {amount}.", "Writes that would exceed the quota are rejected.",
                 "Delete keys under the prefix, or raise its quota in the policy file.",
                 ShellCommand.Etcdnet(report, "usage")));
@@ -85,11 +87,11 @@ internal static class PolicyCheck
         ];
         if (limits.Count == 0)
             return;
-        findings.Add(Finding.Problem(Finding.Warning,
+        findings.Add(Finding.Problem("requests-rejected", Finding.Warning,
             $"{member.Name()} rejected requests in the last {Wording.Duration(RecentSeconds)}: "
             + $"{string.Join(", ", limits)}.",
             "The affected clients receive ResourceExhausted.",
             "Fix the client, or raise the limit in the policy file.",
-            $"curl -s {ShellCommand.Quote($"{member.Url()}/metrics")} | grep etcdnet_policy_rejections_total"));
+            $"{ShellCommand.Curl(report, member, "/metrics")} | grep etcdnet_policy_rejections_total"));
     }
 }

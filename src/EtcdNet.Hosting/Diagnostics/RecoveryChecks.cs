@@ -48,7 +48,8 @@ internal static class RecoveryChecks
             }
             return blocker.Label("reason") == "excluded"
                 ? Finding.Pass($"{learner.Name()} is a permanent learner.")
-                : Finding.Problem(Finding.Info, $"Automatic promotion is waiting, because {Describe(blocker, report)}.",
+                : Finding.Problem("promotion-blocked",
+                    Finding.Info, $"Automatic promotion is waiting, because {Describe(blocker, report)}.",
                     Why, $"If this persists, read the log on the host of {leader.Name()}.", ShellCommand.Log(leader));
         }
         if (leader?.Status is not { } leading || learner.Status is not { } status)
@@ -56,7 +57,8 @@ internal static class RecoveryChecks
         ulong lag = leading.RaftIndex - Math.Min(status.RaftAppliedIndex, leading.RaftIndex);
         if (lag > CaughtUpLagMax)
             return Finding.Pass($"The learner {learner.Name()} is catching up, and is {lag:N0} entries behind.");
-        return Finding.Problem(Finding.Info, $"The learner {learner.Name()} has caught up but was not promoted.", Why,
+        return Finding.Problem("learner-ready",
+            Finding.Info, $"The learner {learner.Name()} has caught up but was not promoted.", Why,
             "Promote it, unless it is meant to stay a learner. With --etcdnet-auto-promote on all members, EtcdNet "
             + "does this itself.", promote);
     }

@@ -30,6 +30,8 @@ internal static class SecurityChecks
                     && other.Label("flag") == entry.Label("flag") && Remaining(other.Value) >= WarningSeconds);
                 Measure(member, file, entry.Value, hasSuccessor);
             }
+            if (member.PeerCertificate is { } peer)
+                Measure(member, $"\"{peer.Name}\" of the peer port", peer.NotAfter.ToUnixTimeSeconds(), false);
             foreach (CertificateExpiry presented in member.Certificates)
             {
                 double notAfter = presented.NotAfter.ToUnixTimeSeconds();
@@ -37,36 +39,69 @@ internal static class SecurityChecks
                     Measure(member, $"\"{presented.Name}\"", notAfter, hasSuccessor: false);
             }
         }
+        if (report.ClientCertificate is { } own)
+            Measure(null, $"\"{own.Name}\" in --cert", own.NotAfter.ToUnixTimeSeconds(), hasSuccessor: false);
         if (findings.Count > 0)
             return findings;
         return [double.IsFinite(first)
-            ? Finding.Pass($"The first certificate expires in {Wording.Duration(first)}.")
+            ? Finding.Pass($"The first certificate expires in {Wording.Duration(first)}.",
+                report.Members.Where(static member => NeedsPeerCertificate(member) && member.PeerCertificate is null))
             : Finding.Missing(report, "a certificate")];
 
         double Remaining(double notAfter) => notAfter - report.Time.ToUnixTimeSeconds();
 
-        void Measure(MemberReport member, string name, double notAfter, bool hasSuccessor)
+        void Measure(MemberReport? member, string name, double notAfter, bool hasSuccessor)
         {
             double left = Remaining(notAfter);
             first = Math.Min(first, left);
             if (left >= WarningSeconds)
                 return;
             string when = left > 0 ? $"expires in {Wording.Duration(left)}" : $"expired {Wording.Duration(-left)} ago";
-            findings.Add(Finding.Problem(left < ErrorSeconds && !hasSuccessor ? Finding.Error : Finding.Warning,
-                $"On {member.Name()}, the certificate {name} {when}.",
+            findings.Add(Finding.Problem("certificate-expires",
+                left < ErrorSeconds && !hasSuccessor ? Finding.Error : Finding.Warning,
+                $"{(member is null ? "Your own" : $"On {member.Name()}, the")} certificate {name} {when}.",
                 "New TLS connections that depend on an expired certificate fail.",
-                "Replace the file on the member's host; only etcd's CA files need a restart. Then check again.",
+                member is null
+                    ? "Renew the file, then check again."
+                    : "Replace the file on the member's host; only etcd's CA files need a restart. Then check again.",
                 ShellCommand.Etcdnet(report, "doctor --skip-hash")));
         }
 
-        DoctorFinding ExpiredCrl(MemberReport member, string name) => Finding.Problem(Finding.Warning,
+        DoctorFinding ExpiredCrl(MemberReport member, string name) => Finding.Problem("crl-expired", Finding.Warning,
             $"On {member.Name()}, the CRL of {name} has expired.",
             "The CRL stays in force, but lacks any later revocations.",
             "Replace the file on the member's host, then check again.",
             ShellCommand.Etcdnet(report, "doctor --skip-hash"));
     }
 
+    /// <summary>Whether a member uses peer TLS, but does not report its certificates.</summary>
+    public static bool NeedsPeerCertificate(MemberReport member) =>
+        member.Member.PeerURLs.Any(static url => url.StartsWith("https:", StringComparison.Ordinal))
+        && member.Metrics?.All(MetricNames.CertificateExpiry) is not { Count: > 0 };
+
     public static List<DoctorFinding> OpenAccess(ClusterReport report)
+    {
+        List<DoctorFinding> findings = V3Access(report);
+        MemberReport[] open = [.. report.Members.Where(static member => member.IsV2Open == true)];
+        if (open.Length > 0)
+        {
+            findings.RemoveAll(static finding => finding.Problem.Length == 0);
+            findings.Add(Finding.Problem("v2-open", Finding.Warning,
+                $"The v2 API needs no credentials on {Wording.Names(open)}.",
+                "v3 authentication does not protect v2 keys, and the v2 role guest may read and write all of them.",
+                "If no client needs the v2 API, restart the members without --enable-v2. Otherwise enable v2 "
+                + "authentication and restrict the role guest, as docs/reference/v2-api.md describes. The command "
+                + "shows what anyone can read.", ShellCommand.Curl(report, open[0], "/v2/keys")));
+        }
+        else if (findings is [{ Severity: Finding.Ok } passed]
+            && Wording.Names(report.Members.Where(static member => member.IsV2Open is null)) is { Length: > 0 } names)
+        {
+            return [Finding.Skip($"{passed.Measured} Access to the v2 API was not checked on {names}.")];
+        }
+        return findings;
+    }
+
+    private static List<DoctorFinding> V3Access(ClusterReport report)
     {
         MemberReport[] responding = [.. report.Members.Where(MemberFacts.Responds)];
         if (responding.Length == 0)
@@ -76,7 +111,7 @@ internal static class SecurityChecks
             MemberReport[] plain = [.. report.Members.Where(static m => m.Member.ClientURLs.Any(IsRemotePlaintext))];
             return [plain.Length == 0
                 ? Finding.Pass("Authentication is enabled.")
-                : Finding.Problem(Finding.Warning,
+                : Finding.Problem("plaintext", Finding.Warning,
                     $"Authentication is enabled, but these members serve clients without TLS: {Wording.Names(plain)}.",
                     "Passwords, tokens and data can be read on the network.",
                     "Restart each member with a certificate, and with https in --listen-client-urls and "
@@ -88,7 +123,7 @@ internal static class SecurityChecks
         if (report.IsAuthEnabled is null)
             return [Finding.Skip("It is unknown whether authentication is enabled.")];
         string certificates = open.Length > 0 ? $", and no client certificate is needed on {Wording.Names(open)}" : "";
-        return [Finding.Problem(Finding.Warning, $"Authentication is disabled{certificates}.",
+        return [Finding.Problem("no-authentication", Finding.Warning, $"Authentication is disabled{certificates}.",
             "Any process that can reach a client port can read and delete all keys.",
             "Set --client-cert-auth on all members, or enable authentication. Create users for your applications "
             + "first, because clients without credentials are then rejected.",

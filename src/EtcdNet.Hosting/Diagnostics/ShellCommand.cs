@@ -3,11 +3,27 @@ namespace EtcdNet.Hosting.Diagnostics;
 /// <summary>Builds the commands that findings suggest, for a POSIX shell.</summary>
 internal static class ShellCommand
 {
+    /// <summary>Shows the kernel's recent messages, which include I/O errors and blocked tasks.</summary>
+    public const string KernelLog = "journalctl -k -n 50";
+
     /// <summary>Shows a member's recent log on its host.</summary>
     public static string Log(MemberReport member) => $"journalctl -u {Unit(member)} -n 50";
 
-    /// <summary>Starts the service that a member uses, on any host.</summary>
-    public static string Start(MemberReport member) => $"systemctl start {Unit(member)}";
+    /// <summary>Starts or restarts the service that a member uses, on any host.</summary>
+    public static string Service(string verb, MemberReport member) => $"systemctl {verb} {Unit(member)}";
+
+    /// <summary>Reads an HTTP resource of a member. curl has the same flags for TLS files as etcdctl.</summary>
+    public static string Curl(ClusterReport report, MemberReport member, string path)
+    {
+        IReadOnlyList<string> words = report.ConnectionFlags;
+        string flags = string.Concat(words.Select((word, at) => word switch
+        {
+            "--cacert" or "--cert" or "--key" => $" {word} {Quote(words[at + 1])}",
+            "--insecure-skip-tls-verify" => " -k",
+            _ => "",
+        }));
+        return $"curl -sS{flags} {Quote(member.Url() + path)}";
+    }
 
     /// <summary>Returns an etcdctl command for the given members, or by default for one responding voter.</summary>
     public static string Etcdctl(ClusterReport report, string arguments, params MemberReport[] members) =>
@@ -28,7 +44,10 @@ internal static class ShellCommand
         if (members.Length == 0)
             members = [.. report.Members.Where(static m => m.Responds() && !m.Member.IsLearner).Take(1)];
         string urls = string.Join(',', members.Select(MemberFacts.Url).OfType<string>());
-        string flags = string.Concat(report.ConnectionFlags.Select(static word => " " + Quote(word)));
+        // The user is the last of the flags, and the arguments may name another one.
+        bool hasUser = arguments.Contains(" --user ", StringComparison.Ordinal);
+        string flags = string.Concat(report.ConnectionFlags.TakeWhile(word => !hasUser || word != "--user")
+            .Select(static word => " " + Quote(word)));
         if (urls.Length == 0)
             return $"{program} {arguments}{flags}";
         return report.HasEndpointsVariable

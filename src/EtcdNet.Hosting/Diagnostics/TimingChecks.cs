@@ -49,7 +49,7 @@ internal static class TimingChecks
         if (slow.Count == 0)
             return [Finding.Pass($"The highest mean round trip since startup is {Wording.Duration(worst)}.")];
         double heartbeat = Math.Clamp(Math.Ceiling(worst * 10) * 100, 100, 5000);
-        return [Finding.Problem(Finding.Warning,
+        return [Finding.Problem("slow-link", Finding.Warning,
             $"Most round trips since startup took over {Wording.Duration(RoundTripLimit)}: {string.Join(", ", slow)}.",
             "Every write and linearizable read waits for a round trip, and late heartbeats cause elections.",
             "Check the network and the CPU load. If the distance is intended, restart the members one at a time with "
@@ -76,7 +76,7 @@ internal static class TimingChecks
             bool isError = stalled * 2 > total;
             if (!isError && (slow < SlowFsyncsMin || slow * 100 <= total))
                 continue;
-            findings.Add(Finding.Problem(isError ? Finding.Error : Finding.Warning,
+            findings.Add(Finding.Problem("slow-fsync", isError ? Finding.Error : Finding.Warning,
                 $"On {member.Name()}, {(isError ? stalled : slow):N0} of {total:N0} WAL fsyncs since startup took over "
                 + $"{Wording.Duration(isError ? FsyncErrorLimit : FsyncWarningLimit)} (mean {Wording.Duration(mean)}).",
                 "Every write waits for an fsync on a majority of members. Long fsyncs cause timeouts and elections.",
@@ -107,8 +107,11 @@ internal static class TimingChecks
         }
         (double least, double most) = (Earliest(ahead) - Latest(behind), Latest(ahead) - Earliest(behind));
         if (least <= ClockLimit)
-            return [Finding.Pass($"The members' clocks differ by at most {possible:0.0##} s.")];
-        return [Finding.Problem(Finding.Warning,
+        {
+            return [Finding.Pass($"The members' clocks differ by at most {possible:0.0##} s.",
+                report.Members.Except(members).Where(static member => !member.IsUnstarted()))];
+        }
+        return [Finding.Problem("clock-offset", Finding.Warning,
             $"The clock of {ahead.Name()} is {(least + most) / 2:N1} s (±{(most - least) / 2:N1} s) ahead of the "
             + $"clock of {behind.Name()}.",
             "Members disagree on when certificates and JWTs expire, and their logs and backups are hard to compare.",
@@ -138,7 +141,7 @@ internal static class TimingChecks
             + $"{Wording.Duration(uptime)} ago.";
         if (rate < LeaderChangesPerHour)
             return [Finding.Pass(changes == 0 ? "No member has seen the leader change." : measured)];
-        return [Finding.Problem(Finding.Warning, measured,
+        return [Finding.Problem("leader-changes", Finding.Warning, measured,
             "Requests stall or fail during each election.",
             "Unless restarts or move-leader explain the changes, look for slow disks, packet loss or CPU starvation "
             + "in the members' logs, or raise --election-timeout.", ShellCommand.Log(worst))];

@@ -30,6 +30,7 @@ internal sealed class LocalReporter(EtcdOptions options, RunningMember member, C
             requiresCertificate)
         {
             SpaceShortage = member.DescribeSpaceShortage(),
+            ServesV2 = options.EnableV2,
         };
     }
 }

@@ -65,6 +65,7 @@ internal sealed class OverviewCollector(
             throw EtcdError.Stopped.ToException();
         var report = new ClusterReport(time.GetUtcNow(), member.Status.Current.ClusterId, members)
         {
+            IsFromPeerPorts = true,
             Alarms = [.. member.Machine.Alarms.Get(AlarmType.None)],
             IsAuthEnabled = member.Administration.IsAuthEnabled,
             CompactRevision = member.Machine.Store.CompactRevision,
@@ -97,6 +98,8 @@ internal sealed class OverviewCollector(
             Metrics = seen.Report is { } report ? MetricSet.Parse(report.Metrics) : null,
             Clock = seen.ClockOffset is { } offset ? new ClockOffset(offset, seen.ClockUncertainty) : null,
             RequiresClientCertificate = seen.Report?.RequiresClientCertificate,
+            IsDisplaced = seen.IsOtherServer,
+            IsV2Open = seen.Report is { ServesV2: false } or { RequiresClientCertificate: true } ? false : null,
         };
     }
 
@@ -109,7 +112,7 @@ internal sealed class OverviewCollector(
         long common = member.Machine.Store.CurrentRevision;
         foreach (MemberReport each in members)
         {
-            if (each.Status?.Header.Revision is { } revision && revision > compacted)
+            if (each.Status?.Header.Revision is { } revision && revision > compacted && !each.IsStalled())
                 common = Math.Min(common, revision);
         }
         return common;
@@ -117,7 +120,7 @@ internal sealed class OverviewCollector(
 
     private async Task<MemberReport> AddHashAsync(MemberReport report, long revision)
     {
-        if (!report.IsReachable)
+        if (!report.IsReachable || report.IsStalled())
             return report;
         try
         {

@@ -73,6 +73,7 @@ internal sealed class IncomingStream(PeerLink link, StreamKind kind)
             using var watch = new IdleWatchdog(_options, cancellation);
             using var answer = await DialAsync(url, watch).ConfigureAwait(false);
             attempt = Attempt.Connected;
+            link.DialResult = Prober.Connected;
             link.Connected();
             await ReadAsync(answer, watch).ConfigureAwait(false);
             link.Disconnected($"{Name} stream closed", cancellation.IsCancellationRequested);

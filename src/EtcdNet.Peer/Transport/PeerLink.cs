@@ -25,6 +25,7 @@ internal sealed class PeerLink
     private long? _firstActive;
     private long _activeSince;
     private long _lastNoted;
+    private string? _dialResult;
 
     public PeerLink(ulong id, IReadOnlyList<Uri> urls, PeerTransportOptions options, IPeerReceiver receiver, PeerMetrics metrics, HttpClient http, HttpClient streams, ILogger log)
     {
@@ -79,6 +80,23 @@ internal sealed class PeerLink
         {
             lock (_gate)
                 return _connected > 0 ? new DateTimeOffset(_activeSince, TimeSpan.Zero) : null;
+        }
+    }
+
+    /// <summary>The result of the latest new connection, which is exported as a metric; null to export none.</summary>
+    public string? DialResult
+    {
+        get => Volatile.Read(ref _dialResult);
+        set
+        {
+            lock (_gate)
+            {
+                if (value is not null)
+                    _metrics.DialResults.WithLabels(Name, value).Set(1);
+                if (_dialResult is { } old && old != value)
+                    _metrics.DialResults.RemoveLabelled(Name, old);
+                _dialResult = value;
+            }
         }
     }
 

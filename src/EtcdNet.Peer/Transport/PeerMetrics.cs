@@ -33,6 +33,10 @@ public sealed class PeerMetrics(IMetricFactory factory)
     public Gauge KnownPeers { get; } = factory.CreateGauge("etcd_network_known_peers",
         "The current number of known peers.", ["Local", "Remote"]);
 
+    /// <summary>1 for the result of the latest new connection to each peer.</summary>
+    public Gauge DialResults { get; } = factory.CreateGauge("etcdnet_network_peer_dial_info",
+        "The result of the latest new connection to a peer: ok, dns, connect or tls.", ["To", "result"]);
+
     /// <summary>The bytes sent to each peer.</summary>
     public Counter SentBytes { get; } = factory.CreateCounter("etcd_network_peer_sent_bytes_total",
         "The total number of bytes sent to peers.", ["To"]);

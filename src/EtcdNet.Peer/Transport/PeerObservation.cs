@@ -7,6 +7,9 @@ namespace EtcdNet.Peer.Transport;
 /// <param name="Error">Why the report is missing; null if the peer sent it.</param>
 public sealed record PeerObservation(bool IsReachable, string? Error)
 {
+    /// <summary>Whether a server responded that is not this member of this cluster.</summary>
+    public bool IsOtherServer { get; init; }
+
     /// <summary>The member's report.</summary>
     public PeerReport? Report { get; init; }
 

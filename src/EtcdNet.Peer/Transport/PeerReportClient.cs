@@ -61,13 +61,16 @@ public sealed class PeerReportClient(PeerTransport transport)
             // cluster. In both cases the member itself did not respond.
             bool isMember = response.StatusCode is not
                 (HttpStatusCode.BadGateway or HttpStatusCode.GatewayTimeout or HttpStatusCode.PreconditionFailed);
-            return new PeerObservation(isMember, $"{PeerUri.Text(url)} returned {(int)response.StatusCode}: {reason}");
+            return new PeerObservation(isMember, $"{PeerUri.Text(url)} returned {(int)response.StatusCode}: {reason}")
+            {
+                IsOtherServer = response.StatusCode == HttpStatusCode.PreconditionFailed,
+            };
         }
         if (PeerReport.Parse(body) is not { } report)
             return new PeerObservation(true, $"{PeerUri.Text(url)} returned a malformed report");
         return report.Status.Header.MemberId == link.Id
             ? new PeerObservation(true, null) { Report = report, EtcdNetVersion = report.Version }
-            : new PeerObservation(false, $"{PeerUri.Text(url)} belongs to another member");
+            : new PeerObservation(false, $"{PeerUri.Text(url)} belongs to another member") { IsOtherServer = true };
     }
 
     private static PeerObservation ReadVersion(JsonElement json)

@@ -22,6 +22,7 @@ public sealed class PeerTransport : IPeerTransport, IAsyncDisposable
     private readonly ILogger _log;
     private readonly HttpClient _http;
     private readonly HttpClient _streams;
+    private readonly HttpClient _unpooled;
     private readonly Lock _gate = new();
     private readonly List<Task> _ending = [];
     private volatile Dictionary<ulong, RemotePeer> _peers = [];
@@ -38,6 +39,7 @@ public sealed class PeerTransport : IPeerTransport, IAsyncDisposable
         Metrics = new PeerMetrics(metrics.Factory());
         _http = NewClient(null);
         _streams = NewClient(options.OpenStream);
+        _unpooled = NewClient(null, isPooled: false);
     }
 
     internal PeerTransportOptions Options { get; }
@@ -137,6 +139,7 @@ public sealed class PeerTransport : IPeerTransport, IAsyncDisposable
         await Task.WhenAll(ending).ConfigureAwait(false);
         _http.Dispose();
         _streams.Dispose();
+        _unpooled.Dispose();
     }
 
     /// <summary>
@@ -175,7 +178,7 @@ public sealed class PeerTransport : IPeerTransport, IAsyncDisposable
     /// </summary>
     private const int RemotesMax = 16;
 
-    private HttpClient NewClient(Func<Socket, Stream>? open)
+    private HttpClient NewClient(Func<Socket, Stream>? open, bool isPooled = true)
     {
         SocketsHttpHandler handler = BoundDialer.NewHandler(Options.LocalAddress, Options.Tls, open, Options.Connect);
         handler.AllowAutoRedirect = false;
@@ -184,6 +187,7 @@ public sealed class PeerTransport : IPeerTransport, IAsyncDisposable
         // Keep an idle connection for longer than the probe interval, so that probes reuse it, but for less than the 5
         // s after which the peer closes it, so that a message is not posted on a connection that is being closed.
         handler.PooledConnectionIdleTimeout = TimeSpan.FromSeconds(4.5);
+        handler.PooledConnectionLifetime = isPooled ? Timeout.InfiniteTimeSpan : TimeSpan.Zero;
         return new HttpClient(handler) { Timeout = Timeout.InfiniteTimeSpan, MaxResponseContentBufferSize = ResponseBytesMax };
     }
 
@@ -207,7 +211,7 @@ public sealed class PeerTransport : IPeerTransport, IAsyncDisposable
     private void Begin(Dictionary<ulong, RemotePeer> peers, ulong id, IReadOnlyList<Uri> urls, bool isRemote)
     {
         var link = new PeerLink(id, urls, Options, _receiver, Metrics, _http, _streams, _log);
-        var peer = new RemotePeer(link, Metrics, isRemote);
+        var peer = new RemotePeer(link, Metrics, _unpooled, isRemote);
         peers[id] = peer;
         Metrics.KnownPeers.WithLabels(PeerHeaders.Hex(Options.MemberId), link.Name).Set(1);
         string[] shown = [.. urls.Select(PeerUri.Text)];

@@ -1,12 +1,20 @@
+using System.Net.Sockets;
+using System.Security.Authentication;
 using System.Text.Json;
 using EtcdNet.Server.Metrics;
 using Prometheus;
 
 namespace EtcdNet.Peer.Transport;
 
-/// <summary>Measures the round-trip time to a peer and detects clock drift.</summary>
-internal sealed class Prober(PeerLink link, PeerMetrics metrics)
+/// <summary>Measures the round-trip time to a peer, detects clock drift, and tests new connections.</summary>
+internal sealed class Prober(PeerLink link, PeerMetrics metrics, HttpClient unpooled)
 {
+    /// <summary>The <see cref="PeerLink.DialResult"/> of a successful connection.</summary>
+    public const string Connected = "ok";
+
+    /// <summary>The number of probe intervals between new connections, as long as they succeed.</summary>
+    private const int IntervalsPerDial = 3;
+
     /// <summary>
     /// The clock difference above which etcd logs a warning, because leases and logs become hard to compare.
     /// </summary>
@@ -27,6 +35,64 @@ internal sealed class Prober(PeerLink link, PeerMetrics metrics)
         {
             // Stopped.
         }
+    }
+
+    /// <summary>
+    /// Opens new connections until cancelled. The long-lived streams hide an expired certificate, a lost DNS record or
+    /// a closed port until the next restart.
+    /// </summary>
+    public async Task DialAsync(CancellationToken cancellation)
+    {
+        try
+        {
+            using var timer = new PeriodicTimer(link.Options.ProbeInterval, link.Options.Time);
+            for (long tick = 1; await timer.WaitForNextTickAsync(cancellation).ConfigureAwait(false); tick++)
+            {
+                if (tick % IntervalsPerDial == 0 || link.DialResult != Connected)
+                    link.DialResult = await TryUrlsAsync(cancellation).ConfigureAwait(false);
+            }
+        }
+        catch (OperationCanceledException)
+        {
+            // Stopped.
+        }
+    }
+
+    private static string Classify(Exception error, Uri url) => error switch
+    {
+        SocketException { SocketErrorCode: SocketError.HostNotFound or SocketError.TryAgain or SocketError.NoData } =>
+            "dns",
+        // With TLS 1.3, a peer that rejects this member's certificate only closes the connection.
+        AuthenticationException or IOException when url.Scheme == Uri.UriSchemeHttps => "tls",
+        { InnerException: { } inner } => Classify(inner, url),
+        _ => "connect",
+    };
+
+    private async Task<string> TryUrlsAsync(CancellationToken cancellation)
+    {
+        (Uri Url, Exception Error)? failure = null;
+        foreach (Uri url in link.Urls.All)
+        {
+            try
+            {
+                using var watch = new IdleWatchdog(link.Options, cancellation);
+                watch.Expect(link.Options.ResponseTimeout(url));
+                using HttpRequestMessage request = link.Request(HttpMethod.Get, url, "/raft/probing");
+                using HttpResponseMessage answer = await unpooled.SendAsync(request, watch.Token).ConfigureAwait(false);
+                answer.EnsureSuccessStatusCode();
+                return Connected;
+            }
+            catch (Exception e) when (e is HttpRequestException or IOException or OperationCanceledException)
+            {
+                cancellation.ThrowIfCancellationRequested();
+                failure ??= (url, e);
+            }
+        }
+        (Uri failed, Exception error) = failure!.Value;
+        // Without a connection, the streams log the same failure.
+        if (link.ActiveSince is not null)
+            link.NoteFailure(failed, "test of a new connection", link.Options.Time.GetTimestamp(), error);
+        return Classify(error, failed);
     }
 
     private async Task ProbeAsync(CancellationToken cancellation)

@@ -28,7 +28,7 @@ internal sealed class RemotePeer : IAsyncDisposable
     private readonly CancellationToken _stopped;
     private Task _running = Task.CompletedTask;
 
-    public RemotePeer(PeerLink link, PeerMetrics metrics, bool isRemote)
+    public RemotePeer(PeerLink link, PeerMetrics metrics, HttpClient unpooled, bool isRemote)
     {
         (Link, IsRemote, _stopped) = (link, isRemote, _stop.Token);
         _pipeline = new Pipeline(link);
@@ -37,7 +37,7 @@ internal sealed class RemotePeer : IAsyncDisposable
         _incomingAppends = new IncomingStream(link, StreamKind.Append);
         _messages = new OutgoingStream(link, StreamKind.Message);
         _appends = new OutgoingStream(link, StreamKind.Append);
-        _prober = new Prober(link, metrics);
+        _prober = new Prober(link, metrics, unpooled);
     }
 
     public PeerLink Link { get; }
@@ -55,7 +55,8 @@ internal sealed class RemotePeer : IAsyncDisposable
     {
         var pipeline = Run(_pipeline.RunAsync);
         _running = IsRemote ? pipeline
-            : Task.WhenAll(pipeline, Run(_incomingMessages.RunAsync), Run(_incomingAppends.RunAsync), Run(_prober.RunAsync));
+            : Task.WhenAll(pipeline, Run(_incomingMessages.RunAsync), Run(_incomingAppends.RunAsync),
+                Run(_prober.RunAsync), Run(_prober.DialAsync));
     }
 
     public void ReplaceUrls(IReadOnlyList<Uri> urls) => Link.Urls = new UrlPicker(urls);
@@ -93,6 +94,7 @@ internal sealed class RemotePeer : IAsyncDisposable
         if (!sending.IsCompleted)
             Link.Log.Warning("a snapshot is still being read {Patience} after it was cancelled; the disk may be stalled", s_snapshotStopTimeout);
         await _running.ConfigureAwait(false);
+        Link.DialResult = null;
         _stop.Dispose();
     }
 

@@ -20,6 +20,9 @@ public sealed record PeerReport(StatusResponse Status, string Metrics, string Ve
     /// <inheritdoc cref="Server.Consensus.Peers.MemberCondition.SpaceShortage"/>
     public string? SpaceShortage { get; init; }
 
+    /// <summary>Whether the member serves the v2 API; null if its version does not report that.</summary>
+    public bool? ServesV2 { get; init; }
+
     /// <summary>Parses a report. Returns null if it is malformed. Unknown fields are ignored.</summary>
     internal static PeerReport? Parse(byte[] body)
     {
@@ -33,6 +36,7 @@ public sealed record PeerReport(StatusResponse Status, string Metrics, string Ve
                 json.GetProperty("requiresClientCertificate").GetBoolean())
             {
                 SpaceShortage = json.TryGetProperty("spaceShortage", out JsonElement space) ? space.GetString() : null,
+                ServesV2 = json.TryGetProperty("servesV2", out JsonElement v2) ? v2.GetBoolean() : null,
             };
         }
         catch (Exception error) when (error is JsonException or KeyNotFoundException or InvalidOperationException
@@ -50,6 +54,8 @@ public sealed record PeerReport(StatusResponse Status, string Metrics, string Ve
         json.WriteString("etcdnet", Version);
         json.WriteBoolean("requiresClientCertificate", RequiresClientCertificate);
         json.WriteString("spaceShortage", SpaceShortage);
+        if (ServesV2 is { } servesV2)
+            json.WriteBoolean("servesV2", servesV2);
         json.WriteEndObject();
     }
 }

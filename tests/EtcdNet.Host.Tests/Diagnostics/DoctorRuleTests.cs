@@ -20,20 +20,20 @@ public sealed class DoctorRuleTests(ITestOutputHelper output)
     [InlineData(0, 3, "error", "skipped")]
     public void Quorum_and_tolerance_follow_the_voters(int up, int down, string quorum, string tolerance)
     {
-        ClusterReport report = Of([.. Enumerable.Range(1, up + down).Select(n => n <= up ? Up(n) : Down(n))]);
+        ClusterReport report = Of([.. Mesh(up), .. Enumerable.Range(up + 1, down).Select(Down)]);
         Assert.Equal(quorum, report.Check("quorum").Severity);
         Assert.Equal(tolerance, report.Check("fault-tolerance").Severity);
     }
 
     [Fact]
-    public void Members_that_only_the_observer_cannot_reach_are_not_an_error()
+    public void Members_that_only_the_observer_cannot_reach_are_unchecked_but_not_down()
     {
         ClusterReport forwarded = Of(Up(1), Down(2), Down(3)) with { HasQuorum = true };
         ClusterReport connected = Of(Up(1, "etcd_network_active_peers{Remote=\"a3\"} 1"), Up(2), Down(3));
         foreach (ClusterReport report in new[] { forwarded, connected })
         {
-            Assert.DoesNotContain(Doctor.Examine(report), static finding => finding.Severity == "error");
-            Assert.Contains("from here", report.Check("fault-tolerance").Measured, StringComparison.Ordinal);
+            Assert.Equal("ok", report.Check("quorum").Severity);
+            Assert.True(report.Check("fault-tolerance") is { Problem: "member-hidden", Severity: "error" });
         }
     }
 
@@ -50,15 +50,18 @@ public sealed class DoctorRuleTests(ITestOutputHelper output)
     [Fact]
     public void The_fix_for_a_full_store_has_the_revision_and_quoted_endpoints()
     {
-        ClusterReport report = Of(Up(1) with { Endpoint = "unix://a'; b" }) with
+        ClusterReport report = Of(Up(1, "", static status => status.DbSizeInUse = 990) with
         {
+            Endpoint = "unix://a'; b",
+        }) with
+        {
+            HistoryShare = 0.9,
             Alarms = [new AlarmMember { MemberID = 0xa1, Alarm = AlarmType.Nospace }],
             ConnectionFlags = ["--user", "root"],
         };
         const string Flags = "--endpoints 'unix://a'\\''; b' --user root";
         Assert.Equal(
-            $"etcdctl compaction 100 --physical {Flags} && etcdctl defrag --command-timeout 5m {Flags} && "
-            + $"etcdctl alarm disarm {Flags}",
+            $"etcdctl compaction 100 --physical --command-timeout 5m {Flags} && etcdctl alarm disarm {Flags}",
             report.Check("alarms").Command);
         Assert.StartsWith("ETCDCTL_ENDPOINTS='unix:",
             (report with { HasEndpointsVariable = true }).Check("alarms").Command, StringComparison.Ordinal);
@@ -193,7 +196,8 @@ public sealed class DoctorRuleTests(ITestOutputHelper output)
     {
         static MemberReport Hashed(int number, uint hash, long compacted = 0) =>
             Up(number) with { Hash = new HashKVResponse { Hash = hash, CompactRevision = compacted } };
-        Assert.Equal("ok", Of(Hashed(1, 5), Hashed(2, 5, -1), Hashed(3, 6, 9)).Check("hash").Severity);
+        Assert.Equal("ok", Of(Hashed(1, 5), Hashed(2, 5, -1)).Check("hash").Severity);
+        Assert.Equal("skipped", Of(Hashed(1, 5), Hashed(2, 5), Hashed(3, 6, 9)).Check("hash").Severity);
         Assert.Equal("skipped", Of(Hashed(1, 5), Hashed(2, 6, 9)).Check("hash").Severity);
         Assert.Equal("warning", Of(Hashed(1, 5), Hashed(2, 6) with { EtcdNetVersion = null }).Check("hash").Severity);
         Assert.DoesNotContain("remove", Of(Hashed(1, 5), Hashed(2, 6)).Check("hash").Command, StringComparison.Ordinal);
@@ -254,10 +258,13 @@ public sealed class DoctorRuleTests(ITestOutputHelper output)
             ClusterReport report = Of([.. Enumerable.Range(1, random.Next(1, 6)).Select(n => RandomMember(n, random))]);
             report = report with { HasQuorum = RandomFlag(random), IsAuthEnabled = RandomFlag(random) };
             IReadOnlyList<DoctorFinding> findings = Doctor.Examine(report);
-            Assert.Equal(21, findings.DistinctBy(static finding => finding.Check).Count());
+            Assert.Equal(24, findings.DistinctBy(static finding => finding.Check).Count());
             Assert.All(findings, static finding => Assert.NotEmpty(finding.Measured));
             Assert.All(findings.Where(static finding => finding.Severity is not ("ok" or "skipped")), static finding =>
                 Assert.True(finding is { Why.Length: > 0, Fix.Length: > 0, Command.Length: > 0 }, finding.Check));
+            // Without errors, every responding member was measured.
+            Assert.True(findings[0].Severity == "error"
+                || report.Members.All(static member => !member.Responds() || member.Status is not null));
             Assert.Equal(report.Members.Count, ClusterSummary.Of(report).Count);
         }
     }
@@ -270,7 +277,8 @@ public sealed class DoctorRuleTests(ITestOutputHelper output)
         [
             MetricNames.LeaderChanges, MetricNames.StartTime, MetricNames.SlowWatchers, MetricNames.CertificateExpiry,
             MetricNames.BackupInterval, MetricNames.BackupFailures, MetricNames.MemoryUsed, MetricNames.MemoryQuota,
-            MetricNames.CompactRevision, MetricNames.HasLeader, MetricNames.BackupLogTime,
+            MetricNames.CompactRevision, MetricNames.HasLeader, MetricNames.BackupLogTime, MetricNames.Stalled,
+            MetricNames.DiskFree, MetricNames.DiskReserve, MetricNames.ActivePeers, MetricNames.HistoryConflicts,
         ];
         string metrics = string.Concat(random.GetItems(names, 6).Select(name => $"{name} {random.Next(-1, 9)}\n"));
         MemberReport member = random.Next(5) switch

@@ -35,6 +35,14 @@ internal static class SampleCluster
         };
     }
 
+    /// <summary>Returns members that are all connected, except for the given pairs, such as "12".</summary>
+    public static MemberReport[] Mesh(int count, string broken = "", Func<int, string>? metrics = null) =>
+    [
+        .. Enumerable.Range(1, count).Select(from => Up(from, string.Concat(Enumerable.Range(1, count).Select(to =>
+            $"{MetricNames.ActivePeers}{{Remote=\"a{to}\"}} {(broken.Split(' ').Contains($"{from}{to}") ? 0 : 1)}\n"))
+            + metrics?.Invoke(from))),
+    ];
+
     public static MemberReport Down(int number) =>
         new(new Member { ID = 0xa0 + (ulong)number, Name = $"m{number}", ClientURLs = { $"https://m{number}:2379" } })
         {

@@ -9,8 +9,8 @@ import { badge, button, card, command } from '../../ui/widgets.js';
 const SEVERITIES = ['error', 'warning', 'info', 'skipped', 'ok'];
 const HASH_TIMEOUT_MS = 120_000;
 
-function finding({ check, severity, measured, why, fix, command: text }) {
-  return h('li.finding', { key: `${check} ${severity}`, 'aria-label': `${check}: ${severity}` },
+function finding({ check, severity, problem, measured, why, fix, command: text }) {
+  return h('li.finding', { key: `${check} ${severity} ${problem}`, 'aria-label': `${check}: ${severity}` },
     h(`span.severity.${severity}`, null, icon(severity)),
     h('div', null,
       h('div.finding-title', null, h('h3', null, check), severity !== 'ok' && badge(severity, severity)),

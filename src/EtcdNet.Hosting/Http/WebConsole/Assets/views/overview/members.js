@@ -10,7 +10,7 @@ import { badge, bar, button, card, muted, stat, table, toast } from '../../ui/wi
 
 const ROLE_TONES = { leader: 'info', unreachable: 'error', unstarted: 'warning', unknown: 'warning' };
 const ALARM_ADVICE = {
-  NOSPACE: 'The cluster accepts only reads and deletes. Compact and defragment first, or the alarm will return.',
+  NOSPACE: 'The cluster accepts only reads and deletes. Remove the cause that the findings name, or the alarm returns.',
   CORRUPT: 'The data of this member differs from the others. Replace the member before you disarm the alarm.',
 };
 
@@ -23,12 +23,14 @@ export function summary(members, findings) {
   const [tone, health] = errors ? ['error', 'Unhealthy'] : warnings ? ['warning', 'Check warnings'] : ['ok', 'Healthy'];
   const leader = members.find(member => member.role === 'leader');
   const reachable = members.filter(member => ['leader', 'follower', 'learner'].includes(member.role));
+  const stalled = members.filter(member => member.stalled_stages).length;
   const fullest = members.reduce((a, b) => quotaUsed(b) > quotaUsed(a) ? b : a, reachable[0] ?? {});
   return h('div.stats', null,
     stat('Status', [h(`span.dot.${tone}`), health], `${plural(errors, 'error')}, ${plural(warnings, 'warning')}`),
     stat('Leader', leader ? nameOf(leader) : 'None', leader ? hexId(leader.id) : 'No member reports this role'),
     stat('Members up', `${reachable.length} of ${members.length}`,
-      reachable.length === members.length ? 'All members respond' : `${members.length - reachable.length} down`),
+      reachable.length < members.length ? `${members.length - reachable.length} down`
+        : stalled ? `${stalled} stalled` : 'All members respond'),
     stat('Database size', size(fullest.size_bytes),
       quotaUsed(fullest) > 0 && `${percent(quotaUsed(fullest))} of the ${size(fullest.quota_bytes)} quota`));
 }
@@ -75,7 +77,8 @@ export function membersCard(clusterId, members) {
       key: member.id,
       cells: [
         [h('strong', null, nameOf(member)), h('div.detail.mono', null, hexId(member.id))],
-        badge(member.role, ROLE_TONES[member.role]),
+        [badge(member.role, ROLE_TONES[member.role]),
+          member.stalled_stages && h('div', null, badge(`stalled: ${member.stalled_stages.join(', ')}`, 'error'))],
         member.client_urls?.map(url => h('div.mono', null, url)),
         ...stateCells(member),
         member.alarms?.map(alarm => badge(alarm, 'error')) ?? muted('None'),
