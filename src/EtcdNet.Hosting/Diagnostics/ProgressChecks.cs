@@ -60,11 +60,11 @@ internal static class ProgressChecks
     private static DoctorFinding Stalled(MemberReport member)
     {
         (string name, string[] stages) = (member.Name(), member.StalledStages());
+        string details = string.Join("; ", Explanations(member));
         string waits = string.Join(", ", stages.Select(stage =>
-            member.Metrics!.Value(MetricNames.StageWait, "stage", stage) is { } seconds
+            details.Length == 0 && member.Metrics!.Value(MetricNames.StageWait, "stage", stage) is { } seconds
                 ? $"{stage} for {Wording.Duration(seconds)}"
                 : stage));
-        string details = string.Join("; ", Explanations(member));
         string measured = $"{name} is stalled{(waits.Length > 0 ? $" (stage {waits})" : "")}"
             + (details.Length > 0 ? $": {details}." : ".")
             + (member.Metrics?.Value(MetricNames.Redirecting) > 0 ? " It sends its clients to other members." : "");

@@ -14,8 +14,12 @@ internal sealed class DelayingProxy : IAsyncDisposable
     public DelayingProxy(int port, TimeSpan delay)
     {
         _listener.Start();
-        _accepting = AcceptAsync(port, delay);
+        Delay = delay;
+        _accepting = AcceptAsync(port);
     }
+
+    /// <summary>The delay of new connections.</summary>
+    public TimeSpan Delay { get; set; }
 
     /// <summary>The URL at which the proxy listens.</summary>
     public string Url => $"http://{_listener.LocalEndpoint}";
@@ -29,13 +33,13 @@ internal sealed class DelayingProxy : IAsyncDisposable
         _stop.Dispose();
     }
 
-    private async Task AcceptAsync(int port, TimeSpan delay)
+    private async Task AcceptAsync(int port)
     {
         List<Task> connections = [];
         try
         {
             while (true)
-                connections.Add(ForwardAsync(await _listener.AcceptTcpClientAsync(_stop.Token), port, delay));
+                connections.Add(ForwardAsync(await _listener.AcceptTcpClientAsync(_stop.Token), port, Delay));
         }
         catch (OperationCanceledException)
         {

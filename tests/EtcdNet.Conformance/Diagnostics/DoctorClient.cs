@@ -1,6 +1,5 @@
 using System.Diagnostics;
 using System.Text.RegularExpressions;
-using EtcdNet.Conformance.EtcdCtl;
 using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Testing.Processes;
 using Google.Protobuf;
@@ -27,22 +26,21 @@ internal sealed class DoctorClient(params string[] flags)
     public static DoctorClient Of(ServerProcess member, params string[] flags) =>
         new(["--endpoints", member.Endpoint, .. flags]);
 
-    /// <summary>Runs the command that a finding suggests in a shell, in a temporary directory.</summary>
-    public static async Task<CommandResult> TryFixAsync(DoctorFinding finding, string? input = null)
+    /// <summary>
+    /// Waits until the doctor reports problems, applies their fix, and waits until they are gone. A repository rule
+    /// requires such a call for each problem.
+    /// </summary>
+    /// <param name="problems">A literal with the IDs of the problems, separated by spaces.</param>
+    /// <param name="apply">Does what the fix says and runs its commands. By default, it only runs the commands.</param>
+    public async Task CureAsync(string problems, Func<Fix, Task>? apply = null)
     {
-        using var directory = new TempDirectory();
-        Directory.CreateDirectory(directory.At("work"));
-        string path = string.Join(':', Path.GetDirectoryName(s_etcdNet.Value.Binary),
-            Path.GetDirectoryName(EtcdCtlPrograms.Newer), Environment.GetEnvironmentVariable("PATH"));
-        return await Command.RunAsync("sh", ["-c", $"cd \"$0\" && {finding.Command}", directory.At("work")], input,
-            new Dictionary<string, string> { ["PATH"] = path });
-    }
-
-    /// <summary>Runs the command that a finding suggests, which must succeed.</summary>
-    public static async Task FixAsync(DoctorFinding finding, string? input = null)
-    {
-        CommandResult result = await TryFixAsync(finding, input);
-        Assert.True(result.ExitCode == 0, $"{finding.Command}: {result.Error}{result.Output}");
+        string[] ids = problems.Split(' ');
+        OverviewResponse sick = await UntilAsync(
+            overview => ids.All(id => overview.Findings.Any(finding => finding.Problem == id)));
+        using var fix = new Fix(this, [.. ids.Select(id => sick.Findings.First(finding => finding.Problem == id))]);
+        await (apply?.Invoke(fix) ?? fix.RunAsync());
+        Assert.True(fix.HasRun, "The test must run the suggested commands.");
+        await fix.Doctor.UntilAsync(fix.IsGone);
     }
 
     /// <summary>Runs a command without checking its exit code.</summary>

@@ -1,6 +1,5 @@
 using EtcdNet.Conformance.Commands;
 using EtcdNet.Conformance.EtcdCtl;
-using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance.Diagnostics;
@@ -29,7 +28,13 @@ public sealed class DoctorHistoryTests
         await Task.WhenAll(one.StartAsync(), twin.StartAsync(), other.StartAsync());
 
         await UntilErrorAsync("history", "different clusters", one, other);
-        await DoctorClient.FixAsync(await UntilErrorAsync("history", "", one, twin));
+        await UntilErrorAsync("history", "", one, twin);
+        await new DoctorClient("--endpoints", $"{one.Endpoint},{twin.Endpoint}").CureAsync("split", async fix =>
+        {
+            await fix.RunAsync();
+            await twin.KillAsync();
+            fix.Doctor = DoctorClient.Of(one);
+        });
     }
 
     // EtcdNet members that were restored with different options need not form a cluster at all.
@@ -61,14 +66,13 @@ public sealed class DoctorHistoryTests
     }
 
     /// <summary>Waits until both commands report an error.</summary>
-    private static async Task<DoctorFinding> UntilErrorAsync(string check, string text, params ServerProcess[] members)
+    private static async Task UntilErrorAsync(string check, string text, params ServerProcess[] members)
     {
         var doctor = new DoctorClient("--endpoints", string.Join(',', members.Select(static one => one.Endpoint)));
-        DoctorFinding finding = await doctor.UntilAsync(check, "error", text);
+        await doctor.UntilAsync(check, "error", text);
         await Deadline.UntilAsync(
             async () => await doctor.RunAsync("status") is { ExitCode: 1 } status
                 && status.Lines.Contains($"ERROR    {check}"),
             DoctorClient.Limit);
-        return finding;
     }
 }

@@ -1,5 +1,4 @@
 using EtcdNet.Conformance.EtcdCtl;
-using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Testing.Certificates;
 using EtcdNet.Testing.Processes;
 
@@ -18,14 +17,23 @@ public sealed class DoctorSecurityTests
         string tlsUrl = $"https://127.0.0.1:{FreePorts.Take(1)[0]}";
         await using ServerGroup group = await StartClusterAsync(product, authority, tlsUrl);
         var anonymous = DoctorClient.Of(group[0]);
-        DoctorFinding open = await anonymous.UntilAsync("open-access", "warning", "is needed on m0, m1, m2");
+        await anonymous.UntilAsync("open-access", "warning", "is needed on m0, m1, m2");
         CommandResult added = await Command.RunAsync(
             EtcdCtlPrograms.Newer, ["user", "add", "app:secret", "--endpoints", group[0].Endpoint]);
         Assert.True(added.ExitCode == 0, added.Error);
 
-        await DoctorClient.FixAsync(open, input: "secret\nsecret\n");
-
         var root = DoctorClient.Of(group[0], "--user=root:secret");
+        await anonymous.CureAsync("no-authentication", fix =>
+        {
+            fix.Input = "secret\nsecret\n";
+            return fix.RunAsync();
+        });
+        await anonymous.CureAsync("member-unchecked", fix =>
+        {
+            Assert.Equal("error", fix.Finding.Severity);
+            (fix.Input, fix.Doctor) = ("secret\n", root);
+            return fix.RunAsync();
+        });
         await root.UntilAsync("open-access", "ok", "Authentication is enabled");
         await root.UntilAsync("hash", "ok", "3 members agree");
         await root.UntilHealthyAsync();
@@ -45,7 +53,8 @@ public sealed class DoctorSecurityTests
         foreach (DoctorClient restricted in new[] { app, anonymous })
         {
             await restricted.UntilAsync(static overview => overview.Of("quorum").Severity == "ok"
-                && overview.Of("open-access").Severity == "ok" && overview.Findings[0].Severity != "error");
+                && overview.Of("open-access").Severity == "ok"
+                && overview.Findings.All(static finding => finding.Severity != "error" || finding.Check == "coverage"));
         }
 
         CommandResult rejected = await DoctorClient.Of(group[0], "--user=root:wrong").RunAsync("doctor");
@@ -59,12 +68,15 @@ public sealed class DoctorSecurityTests
     {
         using var authority = new TestCertificates(wishes: ExpiringIn(400));
         (string certificate, string key) = authority.Issue("server", ExpiringIn(90));
-        (string Certificate, string Key) client = authority.Issue("client");
+        (string Certificate, string Key) client = authority.Issue("client", ExpiringIn(90));
+        (string Certificate, string Key) peer = authority.Issue("peer", ExpiringIn(90));
         var place = ServerPlace.OnLoopback("m0");
+        place = new ServerPlace(place.Name, place.Endpoint, "https" + place.PeerUrl["http".Length..]);
         string url = $"https://{place.Endpoint}";
         await using var server = ServerProcess.Create(DoctorClient.Target(product), place, null,
             "--listen-client-urls", url, "--advertise-client-urls", url, "--cert-file", certificate, "--key-file", key,
-            "--trusted-ca-file", authority.Authority, "--client-cert-auth");
+            "--trusted-ca-file", authority.Authority, "--client-cert-auth",
+            "--peer-cert-file", peer.Certificate, "--peer-key-file", peer.Key);
         await server.StartAsync();
         string[] trusting = ["--endpoints", url, "--cacert", authority.Authority];
         var doctor = new DoctorClient([.. trusting, "--cert", client.Certificate, "--key", client.Key]);
@@ -76,17 +88,92 @@ public sealed class DoctorSecurityTests
         await new DoctorClient("--endpoints", url).UntilAsync("quorum", "error", "Set --cacert");
 
         authority.Issue("server", ExpiringIn(20));
-        DoctorFinding finding = await doctor.UntilAsync("certificate-expiry", "warning", "expires in 20 days");
+        await doctor.UntilAsync("certificate-expiry", "warning", "expires in 20 days");
         authority.Issue("server", ExpiringIn(1));
         await doctor.UntilAsync("certificate-expiry", "error", "expires in 24 hours");
         authority.Issue("server", ExpiringIn(-1));
         await doctor.UntilAsync("certificate-expiry", "error", "expired 24 hours ago");
 
-        authority.Issue("server", ExpiringIn(90));
-        await doctor.UntilAsync("certificate-expiry", "ok", "90 days");
+        await RenewAsync("server");
+        authority.Issue("client", ExpiringIn(-1));
+        await doctor.UntilAsync("certificate-expiry", "error", "Your own certificate");
+        await RenewAsync("client");
+        authority.Issue("peer", ExpiringIn(1));
+        await server.KillAsync();
+        await server.StartAsync();
+        await doctor.UntilAsync("certificate-expiry", "error", "CN=peer");
+        await RenewAsync("peer");
+
         // The suggested command works only if it has the TLS flags.
-        await DoctorClient.FixAsync(finding);
+        Task RenewAsync(string name) => doctor.CureAsync("certificate-expires", fix =>
+        {
+            authority.Issue(name, ExpiringIn(90));
+            return fix.RunAsync();
+        });
     }
+
+    [Theory]
+    [MemberData(nameof(DoctorClient.Products), MemberType = typeof(DoctorClient))]
+    public async Task Open_v2_keys_are_reported_although_v3_authentication_is_enabled(string product)
+    {
+        await using var cluster = new DoctorCluster(product, 1);
+        await cluster.StartAsync(0, "--enable-v2", "--bcrypt-cost=4");
+        await cluster.EnableAuthenticationAsync();
+        var root = DoctorClient.Of(cluster[0], "--user=root:secret");
+        await root.CureAsync("v2-open", async fix =>
+        {
+            await fix.RunAsync();
+            await cluster.StartAsync(0);
+        });
+
+        await cluster.StartAsync(0, "--enable-v2", "--bcrypt-cost=4");
+        await root.CureAsync("v2-open", async fix =>
+        {
+            await fix.RunAsync();
+            string curl = $"curl -fsS -u root:secret {cluster[0].ClientUrl}v2/auth";
+            CommandResult result = await Command.RunAsync("sh", ["-ec", $$"""
+                {{curl}}/users/root -X PUT -d '{"user":"root","password":"secret","roles":["root"]}'
+                {{curl}}/enable -X PUT
+                {{curl}}/roles/guest -X DELETE
+                """]);
+            Assert.True(result.ExitCode == 0, result.Error);
+        });
+        await root.UntilAsync("open-access", "ok");
+    }
+
+    [Fact]
+    public async Task Passwords_without_TLS_and_an_expired_CRL_are_reported_until_fixed()
+    {
+        using var authority = new TestCertificates(wishes: ExpiringIn(400)) { CrlLifetime = TimeSpan.FromHours(-1) };
+        (string certificate, string key) = authority.Issue("server", ExpiringIn(90));
+        (string Certificate, string Key) client = authority.Issue("root", ExpiringIn(90));
+        await using var cluster = new DoctorCluster("etcdnet", 1);
+        string endpoint = cluster.Places[0].Endpoint, url = $"https://{endpoint}";
+        await cluster.StartAsync(
+            0, "--bcrypt-cost=4", "--advertise-client-urls", $"http://0.0.0.0:{new Uri(url).Port}");
+        await cluster.EnableAuthenticationAsync();
+        var secure = new DoctorClient(
+            "--endpoints", url, "--cacert", authority.Authority, "--cert", client.Certificate, "--key", client.Key);
+
+        await new DoctorClient("--endpoints", endpoint, "--user=root:secret").CureAsync("plaintext", async fix =>
+        {
+            await fix.RunAsync(("server.crt", certificate), ("server.key", key));
+            cluster.Places[0] = cluster.Places[0] with { Environment = fix.Exported };
+            await cluster.StartAsync(0, "--listen-client-urls", url, "--advertise-client-urls", url,
+                "--client-cert-auth", "--trusted-ca-file", authority.Authority,
+                "--client-crl-file", authority.Revoke());
+            fix.Doctor = secure;
+        });
+        await secure.CureAsync("crl-expired", fix =>
+        {
+            authority.CrlLifetime = TimeSpan.FromDays(1);
+            authority.Revoke();
+            return fix.RunAsync();
+        });
+    }
+
+    internal static CertificateWishes ExpiringIn(int days) =>
+        new() { From = DateTimeOffset.UtcNow.AddDays(-10), To = DateTimeOffset.UtcNow.AddDays(days) };
 
     /// <summary>Starts three members that advertise plaintext URLs. The first also listens on a TLS URL.</summary>
     private static Task<ServerGroup> StartClusterAsync(string product, TestCertificates authority, string tlsUrl)
@@ -104,7 +191,4 @@ public sealed class DoctorSecurityTests
         return ServerGroup.StartAsync(places.Select((place, n) => ServerProcess.Create(
             DoctorClient.Target(product), place with { InitialCluster = peers }, null, n == 0 ? withTls : common)));
     }
-
-    private static CertificateWishes ExpiringIn(int days) =>
-        new() { From = DateTimeOffset.UtcNow.AddDays(-10), To = DateTimeOffset.UtcNow.AddDays(days) };
 }

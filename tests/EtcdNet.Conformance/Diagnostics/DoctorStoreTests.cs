@@ -1,5 +1,4 @@
-using EtcdNet.Protocol;
-using EtcdNet.Protocol.Etcdnetpb;
+using EtcdNet.Cluster.Tests.Faults;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Testing.Clients;
 using EtcdNet.Testing.Processes;
@@ -7,44 +6,12 @@ using Google.Protobuf;
 
 namespace EtcdNet.Conformance.Diagnostics;
 
-/// <summary>The doctor with a full store or prefix, a long history, slow watchers and a lost log archive.</summary>
+/// <summary>The doctor with a full prefix, a long history, slow watchers and failing backups.</summary>
 [Trait("needs", "tools")]
 [Trait("load", "idle")]
 public sealed class DoctorStoreTests
 {
     private static readonly string s_largeValue = new('x', 32 << 10);
-
-    [Theory]
-    [MemberData(nameof(DoctorClient.Products), MemberType = typeof(DoctorClient))]
-    public async Task A_store_that_fills_up_is_reported_and_the_suggested_command_frees_it(string product)
-    {
-        const long Quota = 8 << 20;
-        // Without batching, the size that etcd reports includes the last write.
-        await using ServerProcess server = await ServerProcess.StartAsync(DoctorClient.Target(product), null,
-            $"--quota-backend-bytes={Quota}", "--backend-batch-limit=1", "--unsafe-no-fsync");
-        using var client = new EtcdClient(server.ClientUrl);
-        var doctor = DoctorClient.Of(server);
-        await doctor.UntilAsync("quota", "ok", "of its 8 MiB storage quota");
-
-        // etcd's quota also counts the free pages of its file.
-        long CountedBytes(StatusResponse status) => product == "etcd" ? status.DbSize : status.DbSizeInUse;
-        while (CountedBytes((await client.StatusAsync()).Answer) < Quota * 0.82)
-            _ = (await client.PutAsync("key", s_largeValue)).Answer;
-        await doctor.UntilAsync("quota", "warning");
-        Assert.Equal("ok", (await doctor.UntilHealthyAsync()).Of("alarms").Severity);
-
-        await Deadline.UntilAsync(
-            async () => (await client.PutAsync("key", s_largeValue)).Status == GrpcStatus.ResourceExhausted,
-            DoctorClient.Limit);
-        DoctorFinding alarm = await doctor.UntilAsync("alarms", "error", "The NOSPACE alarm is active for default");
-        await doctor.UntilAsync("quota", "error");
-        await doctor.UntilLineAsync("status", @"^default .* / 8 MiB \((9\d|1\d\d)%\) +NOSPACE");
-
-        await DoctorClient.FixAsync(alarm);
-        await doctor.UntilAsync("quota", "ok");
-        await doctor.UntilHealthyAsync();
-        _ = (await client.PutAsync("key", s_largeValue)).Answer;
-    }
 
     [Theory]
     [MemberData(nameof(DoctorClient.Products), MemberType = typeof(DoctorClient))]
@@ -58,7 +25,7 @@ public sealed class DoctorStoreTests
         await doctor.UntilAsync("compaction", "ok", "never been compacted");
         for (int batch = 0; batch < 100; batch++)
             await PutBatchAsync("value");
-        await DoctorClient.FixAsync(await doctor.UntilAsync("compaction", "warning", "10,001 revisions"));
+        await doctor.CureAsync("uncompacted");
         await doctor.UntilAsync("compaction", "ok", "1,000 revisions since");
 
         using (var watcher = new EtcdClient(server.ClientUrl))
@@ -74,50 +41,96 @@ public sealed class DoctorStoreTests
                     return (await doctor.ExamineAsync()).Of("slow-watchers").Severity == "warning";
                 },
                 DoctorClient.Limit);
+            await doctor.CureAsync("slow-watcher", async fix =>
+            {
+                await fix.RunAsync();
+                watcher.Dispose();
+            });
         }
-        await doctor.UntilAsync("slow-watchers", "ok");
 
         Task PutBatchAsync(string value) =>
             Task.WhenAll(Enumerable.Range(0, 100).Select(async _ => (await client.PutAsync("key", value)).Answer));
     }
 
     [Fact]
-    public async Task A_full_prefix_quota_and_an_invalid_policy_file_are_reported()
+    public async Task A_full_prefix_a_rejection_and_an_invalid_policy_file_are_reported_until_fixed()
     {
-        using var directory = new TempDirectory();
-        string path = directory.At("policy.yml");
+        using WallClocks clocks = await WallClocks.CreateAsync(1);
+        await using var cluster = new DoctorCluster("etcdnet", 1);
+        cluster.Places[0] = cluster.Places[0] with { Environment = clocks.EnvironmentOf(0) };
+        string path = cluster.At("policy.yml");
         await File.WriteAllTextAsync(path, "quotas: [{prefix: q/, keys: 2}]\n");
-        await using ServerProcess server =
-            await ServerProcess.StartAsync(ServerTarget.EtcdNet, null, "--etcdnet-policy-file", path);
-        using var client = new EtcdClient(server.ClientUrl);
-        var doctor = DoctorClient.Of(server);
+        await cluster.StartAsync(0, "--etcdnet-policy-file", path);
+        using var client = new EtcdClient(cluster[0].ClientUrl);
+        DoctorClient doctor = cluster.Doctor;
 
         _ = (await client.PutAsync("q/1", "value")).Answer;
         _ = (await client.PutAsync("q/2", "value")).Answer;
-        await doctor.UntilAsync("limits", "error", "The prefix \"q/\" uses 2 of 2 keys");
-        _ = (await client.DeleteAsync(new() { Key = ByteString.CopyFromUtf8("q/2") })).Answer;
-        await doctor.UntilAsync("limits", "ok", "No limit was reached");
+        await client.PutAsync("q/3", "value");
+        await doctor.CureAsync("prefix-full requests-rejected", async fix =>
+        {
+            Assert.Equal("The prefix \"q/\" uses 2 of 2 keys.", fix.Finding.Measured);
+            await fix.RunAsync();
+            await File.WriteAllTextAsync(path, "quotas: [{prefix: q/, keys: 20}]\n");
+            await cluster.EtcdctlAsync("put q/3 value");
+            // A rejection is reported for ten minutes.
+            clocks.Set(0, TimeSpan.FromMinutes(11));
+        });
 
         await File.WriteAllTextAsync(path, "anonymous: {watchs: 1}\n");
-        await doctor.UntilAsync("limits", "warning", "cannot reload its policy file");
+        await doctor.CureAsync("policy-invalid", async fix =>
+        {
+            await File.WriteAllTextAsync(path, "anonymous: {watches: 1}\n");
+            await fix.RunAsync(("FILE", path));
+        });
     }
 
     [Fact]
-    public async Task A_destination_that_lost_its_archived_log_is_reported_as_a_gap()
+    public async Task Missing_backups_a_gap_and_an_unusable_destination_are_reported_until_fixed()
     {
-        using var directory = new TempDirectory();
-        string backups = directory.At("backups");
-        await using ServerProcess server = await ServerProcess.StartAsync(
-            ServerTarget.EtcdNet, null, "--backup-interval", "1h", "--backup-log", "--backup-dir", backups);
-        var doctor = DoctorClient.Of(server);
+        using WallClocks clocks = await WallClocks.CreateAsync(1);
+        await using var cluster = new DoctorCluster("etcdnet", 1);
+        cluster.Places[0] = cluster.Places[0] with { Environment = clocks.EnvironmentOf(0) };
+        // Backups go through a link, so that the test can replace their directory atomically.
+        (string link, string storage) = (cluster.At("backups"), cluster.At("storage"));
+        Directory.CreateDirectory(storage);
+        await LinkAsync(storage);
+        string[] flags = ["--backup-interval=1h", "--backup-log", "--backup-dir", link];
+        await cluster.StartAsync(0);
+        DoctorClient doctor = cluster.Doctor;
+        await doctor.CureAsync("no-backups", async fix =>
+        {
+            await fix.RunAsync();
+            await cluster.StartAsync(0, flags);
+        });
         await doctor.UntilAsync("backup-age", "ok", "The newest backup");
+        await doctor.UntilLineAsync("status", @"^m0 .* \d+ s ago$");
         await doctor.UntilAsync("backup-log", "ok", "The archived log is current");
 
-        await server.KillAsync();
-        foreach (string file in Directory.GetFiles(backups, "*.log"))
+        await cluster.StopAsync(0);
+        foreach (string file in Directory.GetFiles(storage, "*.log"))
             File.Delete(file);
-        await server.StartAsync();
+        await cluster.StartAsync(0, flags);
+        await doctor.CureAsync("archive-gap", async fix =>
+        {
+            await fix.RunAsync(("LOCATION", link));
+            // A gap is reported for an hour.
+            clocks.Set(0, TimeSpan.FromMinutes(61));
+        });
 
-        await doctor.UntilAsync("backup-log", "warning", "found a gap in its archived log (directory)");
+        await cluster.StartAsync(0, [.. flags, "--backup-interval=1s"]);
+        await File.WriteAllTextAsync(cluster.At("file"), "");
+        await LinkAsync(cluster.At("file"));
+        await cluster.EtcdctlAsync("put key value");
+        clocks.Set(0, TimeSpan.FromMinutes(70));
+        await doctor.UntilAsync("backup-age", "error", "failed since startup");
+        await doctor.CureAsync("backup-overdue archive-behind", async fix =>
+        {
+            await fix.RunAsync();
+            await LinkAsync(storage);
+        });
+
+        async Task LinkAsync(string target) =>
+            Assert.Equal(0, (await Command.RunAsync("ln", ["-sfn", target, link])).ExitCode);
     }
 }

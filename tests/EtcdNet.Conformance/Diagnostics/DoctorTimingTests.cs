@@ -1,12 +1,10 @@
 using EtcdNet.Cluster.Tests.Faults;
-using EtcdNet.Conformance.EtcdCtl;
-using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Testing.Clients;
 using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance.Diagnostics;
 
-/// <summary>The doctor with slow links, slow disks, wrong clocks and late backups.</summary>
+/// <summary>The doctor with slow links, slow disks and wrong clocks.</summary>
 [Trait("needs", "tools")]
 [Trait("load", "idle")]
 public sealed class DoctorTimingTests
@@ -15,18 +13,11 @@ public sealed class DoctorTimingTests
     public async Task A_shifted_clock_and_a_slow_link_are_attributed_to_their_members()
     {
         using WallClocks clocks = await WallClocks.CreateAsync(1);
-        ServerPlace[] places = [.. Enumerable.Range(0, 3).Select(static index => ServerPlace.OnLoopback($"m{index}"))];
+        await using var group = new DoctorCluster("etcdnet", 3);
+        ServerPlace[] places = group.Places;
         await using var proxy = new DelayingProxy(new Uri(places[2].PeerUrl).Port, TimeSpan.FromMilliseconds(80));
-        string cluster = $"{places[0].InitialCluster},{places[1].InitialCluster},m2={proxy.Url}";
-        ServerTarget target = DoctorClient.Target("etcdnet");
-        await using ServerGroup group = await ServerGroup.StartAsync(
-        [
-            ServerProcess.Create(target, places[0] with { InitialCluster = cluster }),
-            ServerProcess.Create(
-                target, places[1] with { InitialCluster = cluster, Environment = clocks.EnvironmentOf(0) }),
-            ServerProcess.Create(
-                target, places[2] with { InitialCluster = cluster }, null, "--initial-advertise-peer-urls", proxy.Url),
-        ]);
+        string cluster = places[0].InitialCluster.Replace(places[2].PeerUrl, proxy.Url, StringComparison.Ordinal);
+        await StartAsync(index => index == 1 ? clocks.EnvironmentOf(0) : places[index].Environment);
         var doctor = DoctorClient.Of(group[0]);
 
         await doctor.UntilAsync("clock-offset", "ok");
@@ -34,12 +25,30 @@ public sealed class DoctorTimingTests
         await doctor.UntilAsync("clock-offset", "warning", "The clock of m1 is");
         clocks.Set(0, TimeSpan.FromSeconds(-10));
         await doctor.UntilAsync("clock-offset", "warning", "ahead of the clock of m1");
-        clocks.Set(0, TimeSpan.Zero);
-        await doctor.UntilAsync("clock-offset", "ok");
+        await doctor.CureAsync("clock-offset", fix =>
+        {
+            clocks.Set(0, TimeSpan.Zero);
+            return fix.RunAsync();
+        });
 
         // Only the two links to m2 pass through the proxy. The other four are the control.
         await doctor.UntilAsync(static overview => overview.Of("peer-latency") is { Severity: "warning" } finding
             && finding.Measured.Split(" to m") is [_, ['2', ..], ['2', ..]]);
+        await doctor.CureAsync("slow-link", async fix =>
+        {
+            await fix.RunAsync();
+            Assert.Equal(2, fix.Exported.Count);
+            proxy.Delay = TimeSpan.Zero;
+            await StartAsync(_ => fix.Exported);
+        });
+        await doctor.UntilAsync("peer-latency", "ok");
+
+        Task StartAsync(Func<int, IReadOnlyDictionary<string, string>> environment) =>
+            Task.WhenAll(Enumerable.Range(0, 3).Select(index =>
+            {
+                places[index] = places[index] with { InitialCluster = cluster, Environment = environment(index) };
+                return group.StartAsync(index, index == 2 ? ["--initial-advertise-peer-urls", proxy.Url] : []);
+            }));
     }
 
     [Theory]
@@ -47,18 +56,14 @@ public sealed class DoctorTimingTests
     public async Task A_disk_that_becomes_slow_is_reported(string product)
     {
         using var directory = new TempDirectory();
-        (string launcher, string latency) = (directory.At("slowdisk"), directory.At("latency"));
-        string source = Path.Combine(AppContext.BaseDirectory, "Diagnostics", "slowdisk.c");
-        Require.Compiler();
-        CommandResult built = await Command.RunAsync("gcc", ["-Wall", "-Werror", "-o", launcher, source]);
-        Assert.True(built.ExitCode == 0, built.Error);
-        await using var server = ServerProcess.Create(
-            DoctorClient.Target(product), ServerPlace.OnLoopback("m0") with { Launcher = [launcher, latency] });
+        string latency = directory.At("latency");
+        await using var server = ServerProcess.Create(DoctorClient.Target(product),
+            ServerPlace.OnLoopback("m0") with { Launcher = await SlowDiskAsync(latency) });
         await server.StartAsync();
         var doctor = DoctorClient.Of(server);
 
         // On a busy machine, the scheduler can delay a few fsyncs. A restart resets the histogram.
-        await Deadline.UntilAsync(
+        Task UntilFastAsync() => Deadline.UntilAsync(
             async () =>
             {
                 await PutAsync(30);
@@ -69,6 +74,7 @@ public sealed class DoctorTimingTests
                 return false;
             },
             DoctorClient.Limit);
+        await UntilFastAsync();
         await File.WriteAllTextAsync(latency, "50");
         await Deadline.UntilAsync(
             async () =>
@@ -77,6 +83,12 @@ public sealed class DoctorTimingTests
                 return (await doctor.ExamineAsync()).Of("fsync-latency").Severity == "warning";
             },
             DoctorClient.Limit);
+        await doctor.CureAsync("slow-fsync", async fix =>
+        {
+            await fix.RunAsync();
+            await File.WriteAllTextAsync(latency, "0");
+            await UntilFastAsync();
+        });
 
         async Task PutAsync(int count)
         {
@@ -86,29 +98,13 @@ public sealed class DoctorTimingTests
         }
     }
 
-    [Fact]
-    public async Task Backups_are_reported_while_their_directory_is_unusable()
+    /// <summary>Builds a launcher whose fsyncs take the number of milliseconds in a file.</summary>
+    internal static async Task<string[]> SlowDiskAsync(string latencyFile)
     {
-        using var directory = new TempDirectory();
-        // Backups go through a link, so that the test can replace their directory atomically.
-        (string link, string storage) = (directory.At("backups"), directory.At("storage"));
-        Directory.CreateDirectory(storage);
-        await File.WriteAllTextAsync(directory.At("file"), "");
-        await LinkAsync(storage);
-        await using ServerProcess server = await ServerProcess.StartAsync(
-            DoctorClient.Target("etcdnet"), null, "--backup-interval=1s", "--backup-dir", link);
-        var doctor = DoctorClient.Of(server);
-        await doctor.UntilAsync("backup-age", "ok");
-        await doctor.UntilLineAsync("status", @"^default .* \d+ s ago$");
-
-        await LinkAsync(directory.At("file"));
-        DoctorFinding finding = await doctor.UntilAsync("backup-age", "error", "failed since startup");
-        await DoctorClient.FixAsync(finding);
-
-        await LinkAsync(storage);
-        await doctor.UntilAsync("backup-age", "ok");
-
-        async Task LinkAsync(string target) =>
-            Assert.Equal(0, (await Command.RunAsync("ln", ["-sfn", target, link])).ExitCode);
+        string source = Path.Combine(AppContext.BaseDirectory, "Diagnostics", "slowdisk.c");
+        Require.Compiler();
+        CommandResult built = await Command.RunAsync("gcc", ["-Wall", "-Werror", "-o", latencyFile + ".run", source]);
+        Assert.True(built.ExitCode == 0, built.Error);
+        return [latencyFile + ".run", latencyFile];
     }
 }

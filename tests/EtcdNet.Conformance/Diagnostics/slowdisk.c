@@ -13,18 +13,26 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+static unsigned latency(const char *path)
+{
+    FILE *file = fopen(path, "r");
+    unsigned milliseconds = 0;
+    if (file && fscanf(file, "%u", &milliseconds) != 1)
+        milliseconds = 0;
+    if (file)
+        fclose(file);
+    return milliseconds;
+}
+
 static void serve(int listener, const char *path)
 {
     for (;;) {
         struct seccomp_notif call = {0};
         if (ioctl(listener, SECCOMP_IOCTL_NOTIF_RECV, &call) != 0)
             continue;
-        FILE *file = fopen(path, "r");
-        unsigned milliseconds;
-        if (file && fscanf(file, "%u", &milliseconds) == 1)
-            usleep(milliseconds * 1000);
-        if (file)
-            fclose(file);
+        /* Read the file again and again, so that a lower latency also releases a call that is waiting. */
+        for (unsigned waited = 0; waited < latency(path); waited += 10)
+            usleep(10000);
         struct seccomp_notif_resp result = {.id = call.id};
         ioctl(listener, SECCOMP_IOCTL_NOTIF_SEND, &result);
     }

@@ -48,6 +48,9 @@ public sealed class TestCertificates : IDisposable
     /// <summary>The CA certificate.</summary>
     public X509Certificate2 Certificate => _authority;
 
+    /// <summary>How long the next CRL is valid; negative for one that has expired.</summary>
+    public TimeSpan CrlLifetime { get; set; } = TimeSpan.FromDays(1);
+
     /// <summary>Returns the path of a file in the CA's directory.</summary>
     public string At(string name) => _directory.At(name);
 
@@ -95,7 +98,9 @@ public sealed class TestCertificates : IDisposable
         var list = new CertificateRevocationListBuilder();
         foreach (string file in certificateFiles)
             list.AddEntry(X509Certificate2.CreateFromPem(File.ReadAllText(file)));
-        byte[] der = list.Build(_authority, new BigInteger(++_revocations), DateTimeOffset.UtcNow.AddDays(1), HashAlgorithmName.SHA256);
+        DateTimeOffset nextUpdate = DateTimeOffset.UtcNow + CrlLifetime;
+        byte[] der = list.Build(_authority, new BigInteger(++_revocations), nextUpdate, HashAlgorithmName.SHA256,
+            thisUpdate: CrlLifetime > TimeSpan.Zero ? null : nextUpdate.AddDays(-1));
         Replace(At("crl.pem"), PemEncoding.WriteString("X509 CRL", der));
         return At("crl.pem");
     }
