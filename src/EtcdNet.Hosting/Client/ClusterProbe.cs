@@ -55,6 +55,9 @@ internal sealed class ClusterProbe : IDisposable
         using var probe = new ClusterProbe(options);
         await probe.DiscoverAsync().ConfigureAwait(false);
         EndpointProbe[] members = probe.Responders();
+        // A member whose file system responds slowly exports the free space that it measured for the previous scrape.
+        if (probe.Report() is { Alarms.Count: > 0 } first && !SpaceChecks.IsShort(first))
+            await Task.WhenAll(members.Select(static member => member.ObserveAsync())).ConfigureAwait(false);
         EndpointProbe[] voters = Array.FindAll(members, static member => member.Status is not { IsLearner: true });
         await Task.WhenAll(members.Select(static member => member.TryAnonymousAsync())
             .Concat(probe.Members().Select(each => probe.ProbeOf(each)?.ReadPeerCertificateAsync(each)).OfType<Task>())
