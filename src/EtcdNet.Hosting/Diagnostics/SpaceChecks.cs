@@ -3,8 +3,8 @@ using EtcdNet.Protocol.Etcdnetpb;
 namespace EtcdNet.Hosting.Diagnostics;
 
 /// <summary>
-/// Checks the limits that raise NOSPACE: disk space, the storage quota and the memory quota. It advises the least
-/// destructive step that frees enough: defragmentation, then compaction, and otherwise a higher limit.
+/// Checks the limits that raise NOSPACE: disk space, the storage quota and the memory quota. It advises defragmentation
+/// or compaction only if that frees enough, and otherwise a higher limit.
 /// </summary>
 internal static class SpaceChecks
 {
@@ -70,17 +70,19 @@ internal static class SpaceChecks
     {
         MemberReport member = limit.Member;
         (double unused, double history) = Reclaimable(limit, report);
+        // A step that only just ends the warning has not removed the cause.
+        double needed = Math.Max(limit.Excess, limit.Quota / 10);
         string severity = limit.IsCritical ? Finding.Error : Finding.Warning, measured = prefix + limit.Text;
         string then = disarm.Length > 0 ? " && " + disarm : "";
         MemberReport[] voters = [.. report.Members.Where(static m => m.Responds() && !m.Member.IsLearner)];
         string defragment = ShellCommand.Etcdctl(report, "defrag --command-timeout 5m", voters);
-        if (unused > limit.Excess)
+        if (unused > needed && unused >= history)
         {
             return Finding.Problem("space-fragmented", severity,
                 $"{measured} The cause is fragmentation: {Wording.Size(unused)} of the store is unused.", why,
                 "Defragment. No data is lost, but an etcd member serves no requests meanwhile.", defragment + then);
         }
-        if (unused + history > limit.Excess && StoreChecks.Revision(report) is { } revision)
+        if (unused + history > needed && StoreChecks.Revision(report) is { } revision)
         {
             bool needsDefragment = limit.Resource == Resource.Disk || !voters.All(MemberFacts.IsEtcdNet);
             return Finding.Problem("space-history", severity,
@@ -162,7 +164,7 @@ internal static class SpaceChecks
         member, resource,
         $"{member.Name()} uses {Wording.Size(used)} of its {Wording.Size(quota)} "
         + $"{(resource == Resource.Memory ? "memory" : "storage")} quota ({Wording.Percent(used, quota)}).",
-        used - (quota * QuotaWarningPercent / 100), used / quota);
+        used - (quota * QuotaWarningPercent / 100), used / quota, quota);
 
     /// <summary>One limit of one member.</summary>
     /// <param name="Member">The member.</param>
@@ -170,7 +172,9 @@ internal static class SpaceChecks
     /// <param name="Text">A sentence with the measurement.</param>
     /// <param name="Excess">The amount to free until there is no warning; negative if there is none.</param>
     /// <param name="Urgency">1 where the member raises the alarm, and lower before that.</param>
-    private sealed record Limit(MemberReport Member, Resource Resource, string Text, double Excess, double Urgency)
+    /// <param name="Quota">The quota; 0 for a disk.</param>
+    private sealed record Limit(
+        MemberReport Member, Resource Resource, string Text, double Excess, double Urgency, double Quota = 0)
     {
         /// <summary>Whether a smaller store relieves the limit.</summary>
         public bool IsReclaimable { get; init; } = true;

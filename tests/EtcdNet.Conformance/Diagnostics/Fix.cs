@@ -53,7 +53,9 @@ internal sealed class Fix(DoctorClient doctor, DoctorFinding[] findings) : IDisp
             for (var watch = Stopwatch.StartNew(); ;)
             {
                 CommandResult result = await Command.RunAsync("sh", arguments, Input, environment);
-                if (result.ExitCode == 0 || (changesMembers && IsGone(await Doctor.ExamineAsync())))
+                // Without the server's other flags, a valid configuration still causes warnings.
+                bool isValid = result.ExitCode == 3 && command.Contains(" config check ", StringComparison.Ordinal);
+                if (result.ExitCode == 0 || isValid || (changesMembers && IsGone(await Doctor.ExamineAsync())))
                     break;
                 Assert.True(watch.Elapsed < DoctorClient.Limit, $"{command}: {result.Error}{result.Output}");
                 using var pause = new PeriodicTimer(TimeSpan.FromMilliseconds(500));
