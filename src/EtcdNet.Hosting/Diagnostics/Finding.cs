@@ -17,7 +17,7 @@ internal static class Finding
     /// <summary>Creates the finding of a check that found no problem.</summary>
     public static DoctorFinding Pass(string measured) => new() { Severity = Ok, Measured = measured };
 
-    /// <summary>Creates the finding of a check that found no problem, which passes only if it omits nobody.</summary>
+    /// <summary>Passes a check that found no problem, or skips it if it omitted members.</summary>
     public static DoctorFinding Pass(string measured, IEnumerable<MemberReport> omitted) =>
         Wording.Names(omitted) is { Length: > 0 } names ? Skip($"{measured} Not checked: {names}.") : Pass(measured);
 
