@@ -32,6 +32,8 @@ switch (args is [var word, ..] ? word : "rows")
     case "failover":
         await FailoverComparison.RunAsync();
         return 0;
+    case "faults":
+        return await FaultComparison.RunAsync(args[1..]);
     case "complexity":
         ComplexityRun.Run();
         return 0;
@@ -52,7 +54,8 @@ switch (args is [var word, ..] ? word : "rows")
     default:
         Console.Error.WriteLine(
             $"usage: [{RowsOptions.Usage} | costs [ROW...] | start | scale [KEYS [etcdnet]] | growth [OVERWRITES [KEYS]] | logins [SECONDS [etcd]] | maintenance [KEYS [etcdnet]] | " +
-            $"failover | complexity | flood | usage [KEYS] | {LargeComparison.Usage} | profile FILE | raft | " +
+            "failover | faults [ROW...] | complexity | flood | usage [KEYS] | " +
+            $"{LargeComparison.Usage} | profile FILE | raft | " +
             $"limits [all|{LimitsComparison.Words} [ROUNDS [etcdnet]]]]");
         return 2;
 }

@@ -1,4 +1,5 @@
 using System.Text.Json;
+using EtcdNet.Testing.Clients;
 using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Cluster.Tests.Deployment;

@@ -1,7 +1,7 @@
-using EtcdNet.Cluster.Tests.Load;
 using EtcdNet.Protocol;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Testing.Clients;
+using EtcdNet.Testing.Load;
 using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Cluster.Tests.Faults;

@@ -1,9 +1,8 @@
-using EtcdNet.Cluster.Tests.Load;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Testing.Clients;
 using EtcdNet.Testing.Histories;
+using EtcdNet.Testing.Load;
 using EtcdNet.Testing.Processes;
-using Google.Protobuf;
 
 namespace EtcdNet.Cluster.Tests.Faults;
 
@@ -90,14 +89,11 @@ internal sealed class FaultSession : IAsyncDisposable
 
     private async Task JudgeAsync(List<ClientOperation> operations)
     {
-        // Write a marker key to end the phase. Later revisions belong to the next phase.
-        long value = Registers.NextValue();
-        string key = $"{Registers.Prefix}end/{_phase}/{value}";
-        var end = new PutRequest { Key = ByteString.CopyFromUtf8(key), Value = ByteString.CopyFromUtf8($"{value}") };
-        long last = (await Cluster.AskAnyAsync(client => PutOnceAsync(client, end))).Kvs[0].ModRevision;
-        List<StoreEvent> truth = await TruthAsync(last);
-        List<StoreEvent> registers = [.. truth.Where(change => change.Key != key)];
-        _judge.Judge(operations, registers);
+        TxnRequest end = Registers.EndMarker();
+        long last = Registers.RevisionOf(await Cluster.AskAnyAsync(client => client.TxnAsync(end)));
+        List<StoreEvent> truth = await EventWatcher.ReadAgreedAsync(
+            [.. Cluster.Members.Select(static member => member.Server.ClientUrl)], _judged + 1, last);
+        _judge.Judge(operations, truth[..^1]);
         foreach (EventWatcher watcher in _watchers)
             await watcher.CatchUpAsync(last, truth);
         foreach (LeaseHolder holder in _holders)
@@ -110,18 +106,6 @@ internal sealed class FaultSession : IAsyncDisposable
             await Cluster.AskAnyAsync(client => CompactAsync(client, last));
     }
 
-    /// <summary>Puts the key only if it does not exist, which makes retries safe.</summary>
-    private static async Task<GrpcReply<RangeResponse>> PutOnceAsync(EtcdClient client, PutRequest put)
-    {
-        var txn = new TxnRequest();
-        txn.Compare.Add(new Compare { Key = put.Key, Target = Compare.Types.CompareTarget.Create, Result = Compare.Types.CompareResult.Equal, CreateRevision = 0 });
-        txn.Success.Add(new RequestOp { RequestPut = put });
-        var done = await client.TxnAsync(txn);
-        return done.Status == Protocol.GrpcStatus.OK
-            ? await client.RangeAsync(new RangeRequest { Key = put.Key })
-            : new GrpcReply<RangeResponse>(done.Status, done.Message, null);
-    }
-
     private static async Task<GrpcReply<CompactionResponse>> CompactAsync(EtcdClient client, long revision)
     {
         var reply = await client.CompactAsync(new CompactionRequest { Revision = revision });
@@ -129,21 +113,6 @@ internal sealed class FaultSession : IAsyncDisposable
         return reply.Message.Contains("required revision has been compacted", StringComparison.Ordinal)
             ? new GrpcReply<CompactionResponse>(Protocol.GrpcStatus.OK, "", new CompactionResponse())
             : reply;
-    }
-
-    /// <summary>Reads the events since the last phase and verifies that all members report the same ones.</summary>
-    private async Task<List<StoreEvent>> TruthAsync(long last)
-    {
-        List<StoreEvent>? truth = null;
-        foreach (ClusterMember member in Cluster.Members)
-        {
-            List<StoreEvent> events = await EventWatcher.ReadAsync(member.Server.ClientUrl, _judged + 1, last);
-            truth ??= events;
-            if (!truth.SequenceEqual(events))
-                throw new HistoryException($"{member} has another history than {Cluster.Members[0]} between revisions {_judged + 1} and {last}");
-        }
-
-        return truth!;
     }
 
     private async Task CompareHashesAsync(long revision)

@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using EtcdNet.Testing;
+using EtcdNet.Testing.Load;
 using EtcdNet.Testing.Processes;
 using Xunit.Abstractions;
 
@@ -27,7 +28,7 @@ public sealed class FaultTests(ITestOutputHelper output)
         using WallClocks clocks = await WallClocks.CreateAsync(Members);
         await using ProcessCluster cluster = await ProcessCluster.IsolatedAsync(Members, clocks.EnvironmentOf, "--snapshot-count", "500");
         await using var session = new FaultSession(cluster, random.Next());
-        (string Name, Func<Load.LoadProgress, Random, Task> Run)[] faults =
+        (string Name, Func<LoadProgress, Random, Task> Run)[] faults =
             [.. new FaultList(cluster, session.Endpoints, clocks).All.Where(fault => fault.Name.Contains(only, StringComparison.Ordinal))];
         var watch = Stopwatch.StartNew();
         string current = "";

@@ -1,8 +1,8 @@
 using System.Globalization;
 using System.Text.RegularExpressions;
 using EtcdNet.Cluster.Tests.Faults;
-using EtcdNet.Cluster.Tests.Load;
 using EtcdNet.Testing;
+using EtcdNet.Testing.Load;
 using EtcdNet.Testing.Processes;
 using Xunit.Abstractions;
 

@@ -1,7 +1,7 @@
-using EtcdNet.Cluster.Tests.Load;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Testing;
 using EtcdNet.Testing.Histories;
+using EtcdNet.Testing.Load;
 using EtcdNet.Testing.Processes;
 using Google.Protobuf;
 using Xunit.Abstractions;

@@ -1,10 +1,8 @@
-using System.Net.Security;
-using System.Security.Cryptography.X509Certificates;
-using EtcdNet.Cluster.Tests.Load;
 using EtcdNet.Protocol;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Testing.Certificates;
 using EtcdNet.Testing.Clients;
+using EtcdNet.Testing.Load;
 using EtcdNet.Testing.Processes;
 using Google.Protobuf;
 
@@ -17,29 +15,13 @@ namespace EtcdNet.Cluster.Tests.Migration;
 internal sealed class SecureCluster : IAsyncDisposable
 {
     private static readonly TimeSpan s_limit = TimeSpan.FromSeconds(60);
-    private readonly TestCertificates _authority = new();
-    private readonly X509Certificate2 _root;
+    private readonly ClusterSecurity _security = new();
 
     public SecureCluster()
     {
-        (string certificate, string key) = _authority.Issue("operator");
-        string[] flags = ["--cacert", _authority.Authority, "--cert", certificate, "--key", key];
+        string[] flags = _security.ToolFlags("operator");
         Members = [new("m0", false, flags), new("m1", true, flags), new("m2", false, flags)];
-        (certificate, key) = _authority.Issue("root");
-        _root = X509Certificate2.CreateFromPemFile(certificate, key);
-        Endpoints = new Endpoints(Members.Select(static member => new Uri(member.ClientUrl)))
-        {
-            Tls = new SslClientAuthenticationOptions
-            {
-                ClientCertificateContext = SslStreamCertificateContext.Create(_root, null, offline: true),
-                CertificateChainPolicy = new X509ChainPolicy
-                {
-                    TrustMode = X509ChainTrustMode.CustomRootTrust,
-                    CustomTrustStore = { _authority.Certificate },
-                    RevocationMode = X509RevocationMode.NoCheck,
-                },
-            },
-        };
+        Endpoints = new Endpoints(Members.Select(static member => new Uri(member.ClientUrl))) { Tls = _security.Root };
     }
 
     /// <summary>The members. The second one has a separate WAL directory.</summary>
@@ -50,23 +32,16 @@ internal sealed class SecureCluster : IAsyncDisposable
     /// <summary>Starts etcd on all members and enables authentication.</summary>
     public async Task StartAsync()
     {
-        (string certificate, string key) = _authority.Issue("server");
         string[] flags =
         [
             "--initial-cluster", string.Join(',', Members.Select(static member => $"{member.Name}={member.PeerUrl}")),
-            "--cert-file", certificate, "--key-file", key, "--trusted-ca-file", _authority.Authority,
-            "--peer-cert-file", certificate, "--peer-key-file", key, "--peer-trusted-ca-file", _authority.Authority,
-            "--client-cert-auth", "--peer-client-cert-auth", "--bcrypt-cost", "4", "--heartbeat-interval", "50",
+            .. _security.ServerFlags("127.0.0.1"), "--heartbeat-interval", "50",
         ];
         foreach (ScriptedMember member in Members)
             await member.StartEtcdAsync(flags);
         for (int i = 0; i < Members.Length; i++)
             await StatusAsync(i);
-        await CallAsync<AuthUserAddResponse>(
-            0, "Auth/UserAdd", new AuthUserAddRequest { Name = "root", Password = "the-password" });
-        await CallAsync<AuthUserGrantRoleResponse>(
-            0, "Auth/UserGrantRole", new AuthUserGrantRoleRequest { User = "root", Role = "root" });
-        await CallAsync<AuthEnableResponse>(0, "Auth/AuthEnable", new AuthEnableRequest());
+        await _security.EnableAuthenticationAsync(Endpoints.Choose(0));
     }
 
     /// <summary>Waits until a member responds, and returns its status.</summary>
@@ -118,7 +93,6 @@ internal sealed class SecureCluster : IAsyncDisposable
     {
         foreach (ScriptedMember member in Members)
             await member.DisposeAsync();
-        _root.Dispose();
-        _authority.Dispose();
+        _security.Dispose();
     }
 }

@@ -1,10 +1,10 @@
 using System.Text.Json;
 using EtcdNet.Cluster.Tests.Faults;
-using EtcdNet.Cluster.Tests.Load;
 using EtcdNet.Protocol;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Testing;
 using EtcdNet.Testing.Clients;
+using EtcdNet.Testing.Load;
 using EtcdNet.Testing.Processes;
 using Google.Protobuf;
 using Xunit.Abstractions;

@@ -1,7 +1,7 @@
 using System.Diagnostics;
 using EtcdNet.Cluster.Tests.Faults;
-using EtcdNet.Cluster.Tests.Load;
 using EtcdNet.Testing;
+using EtcdNet.Testing.Load;
 using EtcdNet.Testing.Processes;
 using Xunit.Abstractions;
 

@@ -1,6 +1,6 @@
 using System.Globalization;
 using EtcdNet.Cluster.Tests.Faults;
-using EtcdNet.Cluster.Tests.Load;
+using EtcdNet.Testing.Load;
 using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Cluster.Tests.Mixed;

@@ -14,8 +14,7 @@ public sealed class NamespaceNetwork : IAsyncDisposable
     private readonly string _name;
     private readonly string _prefix;
     private readonly int _count;
-    private readonly HashSet<(int From, int To)> _cut = [];
-    private readonly HashSet<int> _lossy = [];
+    private readonly HashSet<(int From, int To, string Match)> _drops = [];
 
     private NamespaceNetwork(int count, int number)
     {
@@ -49,6 +48,15 @@ public sealed class NamespaceNetwork : IAsyncDisposable
     public ServerPlace PlaceOf(int member, string name) =>
         new(name, $"{AddressOf(member)}:2379", $"http://{AddressOf(member)}:2380") { Launcher = ["ip", "netns", "exec", SpaceOf(member)] };
 
+    /// <summary>Returns a member's IP address.</summary>
+    public string AddressOf(int member) => string.Create(CultureInfo.InvariantCulture, $"{_prefix}.{member + 1}");
+
+    /// <summary>
+    /// Returns a launcher that ignores <see cref="Name"/> and therefore needs no mount namespace, which would keep the
+    /// disks of other clusters mounted.
+    /// </summary>
+    public string[] NetworkOnlyLauncher(int member) => ["nsenter", $"--net=/run/netns/{SpaceOf(member)}"];
+
     /// <summary>Assigns host names that resolve inside the namespaces, as container names do.</summary>
     public void Name(params string[] names)
     {
@@ -62,18 +70,18 @@ public sealed class NamespaceNetwork : IAsyncDisposable
     }
 
     /// <summary>Drops all packets in the given directions.</summary>
-    public Task CutAsync(params (int From, int To)[] ways)
-    {
-        _cut.UnionWith(ways);
-        return ApplyAsync();
-    }
+    public Task CutAsync(params (int From, int To)[] ways) => DropAsync("", ways);
 
     /// <summary>Drops 10% of the packets that the given members receive from other members.</summary>
-    public Task LoseAsync(params int[] members)
-    {
-        _lossy.UnionWith(members);
-        return ApplyAsync();
-    }
+    public Task LoseAsync(params int[] members) =>
+        LoseAsync(10, [.. members.SelectMany(to => Enumerable.Range(0, _count).Select(from => (from, to)))]);
+
+    /// <summary>Drops a share of the packets in the given directions.</summary>
+    public Task LoseAsync(int percent, (int From, int To)[] ways) =>
+        DropAsync($"numgen random mod 100 < {percent}", ways);
+
+    /// <summary>Drops packets above a size without notice, as a link with a wrong MTU does.</summary>
+    public Task DropLargeAsync(int bytes, (int From, int To)[] ways) => DropAsync($"meta length > {bytes}", ways);
 
     /// <summary>
     /// Delays a member's packets by 40 ± 20 ms with netem. Without netem, limits its link to 1 Mbit/s so that a queue
@@ -100,8 +108,7 @@ public sealed class NamespaceNetwork : IAsyncDisposable
     /// <summary>Removes all partitions and packet loss.</summary>
     public Task HealAsync()
     {
-        _cut.Clear();
-        _lossy.Clear();
+        _drops.Clear();
         return ApplyAsync();
     }
 
@@ -118,7 +125,11 @@ public sealed class NamespaceNetwork : IAsyncDisposable
         await Command.RunAsync("ip", ["link", "del", _name]);
     }
 
-    private string AddressOf(int member) => string.Create(CultureInfo.InvariantCulture, $"{_prefix}.{member + 1}");
+    private Task DropAsync(string match, IEnumerable<(int From, int To)> ways)
+    {
+        _drops.UnionWith(ways.Where(static way => way.From != way.To).Select(way => (way.From, way.To, match)));
+        return ApplyAsync();
+    }
 
     private string SpaceOf(int member) => string.Create(CultureInfo.InvariantCulture, $"{_name}-{member}");
 
@@ -146,13 +157,8 @@ public sealed class NamespaceNetwork : IAsyncDisposable
         for (var to = 0; to < _count; to++)
         {
             var rules = new StringBuilder("flush ruleset\ntable inet faults {\n chain incoming {\n  type filter hook input priority 0; policy accept;\n");
-            for (var from = 0; from < _count; from++)
-            {
-                if (_cut.Contains((from, to)))
-                    rules.Append(CultureInfo.InvariantCulture, $"  ip saddr {AddressOf(from)} drop\n");
-                else if (_lossy.Contains(to) && from != to)
-                    rules.Append(CultureInfo.InvariantCulture, $"  ip saddr {AddressOf(from)} numgen random mod 10 == 0 drop\n");
-            }
+            foreach (var drop in _drops.Where(drop => drop.To == to))
+                rules.Append(CultureInfo.InvariantCulture, $"  ip saddr {AddressOf(drop.From)} {drop.Match} drop\n");
 
             var result = await Command.RunAsync("ip", ["netns", "exec", SpaceOf(to), "nft", "-f", "-"], rules.Append(" }\n}\n").ToString());
             if (result.ExitCode != 0)

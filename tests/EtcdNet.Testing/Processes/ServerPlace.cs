@@ -15,6 +15,9 @@ public sealed record ServerPlace(string Name, string Endpoint, string PeerUrl)
     /// </summary>
     public IReadOnlyList<string> Launcher { get; init; } = [];
 
+    /// <summary>The scheme of the client URL.</summary>
+    public string ClientScheme { get; init; } = "http";
+
     /// <summary>Additional environment variables.</summary>
     public IReadOnlyDictionary<string, string> Environment { get; init; } = new Dictionary<string, string>();
 

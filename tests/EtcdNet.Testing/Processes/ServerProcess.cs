@@ -47,7 +47,7 @@ public sealed partial class ServerProcess : IAsyncDisposable
     public string Endpoint => _place.Endpoint;
 
     /// <summary>URL for clients.</summary>
-    public Uri ClientUrl => new($"http://{Endpoint}");
+    public Uri ClientUrl => new($"{_place.ClientScheme}://{Endpoint}");
 
     /// <summary>URL for other members.</summary>
     public string PeerUrl => _place.PeerUrl;
@@ -121,7 +121,7 @@ public sealed partial class ServerProcess : IAsyncDisposable
     public IReadOnlyList<string> Arguments =>
     [
         "--name", Name, "--data-dir", DataDirectory,
-        "--listen-client-urls", $"http://{Endpoint}", "--advertise-client-urls", $"http://{Endpoint}",
+        "--listen-client-urls", ClientUrl.OriginalString, "--advertise-client-urls", ClientUrl.OriginalString,
         "--listen-peer-urls", PeerUrl, "--initial-advertise-peer-urls", PeerUrl,
         .. _place.InitialCluster.Length > 0 ? ["--initial-cluster", _place.InitialCluster] : Array.Empty<string>(),
         .. _extraArguments,

@@ -6,13 +6,13 @@ using EtcdNet.Testing.Histories;
 using EtcdNet.Testing.Processes;
 using Google.Protobuf;
 
-namespace EtcdNet.Cluster.Tests.Load;
+namespace EtcdNet.Testing.Load;
 
 /// <summary>
 /// Watches all registers like a client library: if the stream closes or goes silent, it resumes on another member from
 /// the revision after its last event.
 /// </summary>
-internal sealed class EventWatcher(string name, int firstTurn, Endpoints endpoints) : IAsyncDisposable
+public sealed class EventWatcher(string name, int firstTurn, Endpoints endpoints) : IAsyncDisposable
 {
     private static readonly TimeSpan _silence = TimeSpan.FromSeconds(3);
     private readonly CancellationTokenSource _stop = new();
@@ -53,6 +53,21 @@ internal sealed class EventWatcher(string name, int firstTurn, Endpoints endpoin
         }
 
         return all;
+    }
+
+    /// <summary>Reads a revision range like <see cref="ReadAsync"/>, from every member.</summary>
+    /// <exception cref="HistoryException">The members report different events.</exception>
+    public static async Task<List<StoreEvent>> ReadAgreedAsync(
+        IReadOnlyList<Uri> members, long first, long last, SslClientAuthenticationOptions? tls = null)
+    {
+        List<StoreEvent> truth = await ReadAsync(members[0], first, last, tls);
+        foreach (Uri member in members.Skip(1))
+        {
+            if (!truth.SequenceEqual(await ReadAsync(member, first, last, tls)))
+                throw new HistoryException($"{member} and {members[0]} differ between revisions {first} and {last}");
+        }
+
+        return truth;
     }
 
     /// <inheritdoc/>
@@ -105,7 +120,7 @@ internal sealed class EventWatcher(string name, int firstTurn, Endpoints endpoin
         }
     }
 
-    private static WatchRequest Request(long first) => new()
+    internal static WatchRequest Request(long first) => new()
     {
         CreateRequest = new WatchCreateRequest
         {
@@ -113,7 +128,7 @@ internal sealed class EventWatcher(string name, int firstTurn, Endpoints endpoin
         },
     };
 
-    private static IEnumerable<StoreEvent> EventsOf(WatchResponse answer) => answer.Events.Select(static change => new StoreEvent(
+    internal static IEnumerable<StoreEvent> EventsOf(WatchResponse answer) => answer.Events.Select(static change => new StoreEvent(
         change.Kv.ModRevision,
         change.Kv.Key.ToStringUtf8(),
         change.Type == Protocol.Mvccpb.Event.Types.EventType.Delete ? 0 : long.Parse(change.Kv.Value.ToStringUtf8(), CultureInfo.InvariantCulture)));

@@ -5,13 +5,13 @@ using EtcdNet.Testing.Clients;
 using EtcdNet.Testing.Histories;
 using Google.Protobuf;
 
-namespace EtcdNet.Cluster.Tests.Load;
+namespace EtcdNet.Testing.Load;
 
 /// <summary>
 /// Repeatedly grants a lease, attaches a key, renews the lease for a while and then waits for the key to disappear. A
 /// lease must last for its TTL from when the last acknowledged renewal was sent, and must expire once renewals stop.
 /// </summary>
-internal sealed class LeaseHolder(int number, int seed, Endpoints endpoints) : IAsyncDisposable
+public sealed class LeaseHolder(int number, int seed, Endpoints endpoints) : IAsyncDisposable
 {
     /// <summary>The time limit for expiry. It is generous, because each leader change resets the TTL.</summary>
     private static readonly TimeSpan _forEver = TimeSpan.FromSeconds(120);

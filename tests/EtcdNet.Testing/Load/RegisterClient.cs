@@ -7,16 +7,15 @@ using EtcdNet.Testing.Histories;
 using EtcdNet.Testing.Simulated;
 using Google.Protobuf;
 
-namespace EtcdNet.Cluster.Tests.Load;
+namespace EtcdNet.Testing.Load;
 
 /// <summary>
 /// A client that runs sequential operations on shared registers and switches members when a call fails. It never
 /// retries a write with an unknown outcome. Not thread-safe.
 /// </summary>
-internal sealed class RegisterClient(string name, int seed, Endpoints endpoints, Registers registers, LoadProgress progress) : IDisposable
+public sealed class RegisterClient(string name, int seed, Endpoints endpoints, Registers registers, LoadProgress progress) : IDisposable
 {
     private static readonly TimeSpan _callLimit = TimeSpan.FromSeconds(4);
-    private static readonly TimeSpan _pace = TimeSpan.FromMilliseconds(8);
     private readonly Random _random = new(seed);
     private int _turn = seed;
     private int _calls;
@@ -25,10 +24,16 @@ internal sealed class RegisterClient(string name, int seed, Endpoints endpoints,
     /// <summary>The recorded operations. Read them only after <see cref="RunAsync"/> completes.</summary>
     public List<ClientOperation> Operations { get; } = [];
 
+    /// <summary>The shortest interval between operations.</summary>
+    public TimeSpan Pace { get; init; } = TimeSpan.FromMilliseconds(8);
+
+    /// <summary>If set, sends the calls, and decides on their members, retries and deadlines.</summary>
+    public GoClient? Through { get; init; }
+
     /// <summary>Runs operations until canceled, and lets the call in progress finish.</summary>
     public async Task RunAsync(CancellationToken stop)
     {
-        using var timer = new PeriodicTimer(_pace);
+        using var timer = new PeriodicTimer(Pace);
         while (!stop.IsCancellationRequested)
         {
             await StepAsync();
@@ -44,7 +49,6 @@ internal sealed class RegisterClient(string name, int seed, Endpoints endpoints,
         // Switch members periodically to spread the load.
         if (++_calls % 100 == 0)
             MoveOn();
-        _client ??= endpoints.Connect(_turn);
         (string key, int slot) = registers.Choose(_random);
         int kind = _random.Next(100);
         long value = kind < 45 ? 0 : Registers.NextValue();
@@ -53,13 +57,12 @@ internal sealed class RegisterClient(string name, int seed, Endpoints endpoints,
         var asked = new RegisterOperation(name, action, value, expected, Stopwatch.GetTimestamp(), long.MaxValue);
         try
         {
-            using var limit = new CancellationTokenSource(_callLimit);
             ClientOperation? done = action switch
             {
-                RegisterAction.Read => await ReadAsync(key, asked, isSerializable: kind < 5, limit.Token),
-                RegisterAction.Write when value == 0 => await DeleteAsync(key, asked, limit.Token),
-                RegisterAction.Write => await PutAsync(key, asked, limit.Token),
-                _ => await SwapAsync(key, asked, limit.Token),
+                RegisterAction.Read => await ReadAsync(key, asked, isSerializable: kind < 5),
+                RegisterAction.Write when value == 0 => await DeleteAsync(key, asked),
+                RegisterAction.Write => await PutAsync(key, asked),
+                _ => await SwapAsync(key, asked),
             };
             if (done is null)
             {
@@ -80,26 +83,28 @@ internal sealed class RegisterClient(string name, int seed, Endpoints endpoints,
         }
     }
 
-    private async Task<ClientOperation?> ReadAsync(string key, RegisterOperation asked, bool isSerializable, CancellationToken cancellation)
+    private async Task<ClientOperation?> ReadAsync(string key, RegisterOperation asked, bool isSerializable)
     {
         var request = new RangeRequest { Key = ByteString.CopyFromUtf8(key), Serializable = isSerializable };
-        RangeResponse? answer = Answer(await _client!.RangeAsync(request, cancellation));
+        RangeResponse? answer = await CallAsync<RangeResponse>("Range", request);
         return answer is null ? null : Done(key, asked with { Value = ValueOf(answer) }, answer.Header) with { IsSerializable = isSerializable };
     }
 
-    private async Task<ClientOperation?> PutAsync(string key, RegisterOperation asked, CancellationToken cancellation)
+    private async Task<ClientOperation?> PutAsync(string key, RegisterOperation asked)
     {
-        PutResponse? answer = Answer(await _client!.PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8(key), Value = Text(asked.Value) }, cancellation));
+        var request = new PutRequest { Key = ByteString.CopyFromUtf8(key), Value = Text(asked.Value) };
+        PutResponse? answer = await CallAsync<PutResponse>("Put", request);
         return answer is null ? null : Done(key, asked, answer.Header);
     }
 
-    private async Task<ClientOperation?> DeleteAsync(string key, RegisterOperation asked, CancellationToken cancellation)
+    private async Task<ClientOperation?> DeleteAsync(string key, RegisterOperation asked)
     {
-        DeleteRangeResponse? answer = Answer(await _client!.DeleteAsync(new DeleteRangeRequest { Key = ByteString.CopyFromUtf8(key) }, cancellation));
+        var request = new DeleteRangeRequest { Key = ByteString.CopyFromUtf8(key) };
+        DeleteRangeResponse? answer = await CallAsync<DeleteRangeResponse>("DeleteRange", request);
         return answer is null ? null : Done(key, answer.Deleted == 0 ? asked with { Action = RegisterAction.Read } : asked, answer.Header);
     }
 
-    private async Task<ClientOperation?> SwapAsync(string key, RegisterOperation asked, CancellationToken cancellation)
+    private async Task<ClientOperation?> SwapAsync(string key, RegisterOperation asked)
     {
         ByteString bytes = ByteString.CopyFromUtf8(key);
         var request = new TxnRequest();
@@ -108,12 +113,22 @@ internal sealed class RegisterClient(string name, int seed, Endpoints endpoints,
             : new Compare { Key = bytes, Target = Compare.Types.CompareTarget.Value, Result = Compare.Types.CompareResult.Equal, Value = Text(asked.Expected) });
         request.Success.Add(new RequestOp { RequestPut = new PutRequest { Key = bytes, Value = Text(asked.Value) } });
         request.Failure.Add(new RequestOp { RequestRange = new RangeRequest { Key = bytes } });
-        TxnResponse? answer = Answer(await _client!.TxnAsync(request, cancellation));
+        TxnResponse? answer = await CallAsync<TxnResponse>("Txn", request);
         if (answer is null)
             return null;
         return answer.Succeeded
             ? Done(key, asked, answer.Header)
             : Done(key, asked with { Action = RegisterAction.Read, Value = ValueOf(answer.Responses[0].ResponseRange) }, answer.Header);
+    }
+
+    private async Task<T?> CallAsync<T>(string method, IMessage request)
+        where T : class, IMessage<T>, new()
+    {
+        if (Through is not null)
+            return Answer(await Through.CallAsync<T>($"KV/{method}", request));
+        _client ??= endpoints.Connect(_turn);
+        using var limit = new CancellationTokenSource(_callLimit);
+        return Answer(await _client.Grpc.CallAsync<T>($"/etcdserverpb.KV/{method}", request, limit.Token));
     }
 
     /// <summary>Returns the response, or null if the call failed or its outcome is unknown.</summary>
@@ -125,6 +140,8 @@ internal sealed class RegisterClient(string name, int seed, Endpoints endpoints,
             GrpcStatus.Unavailable or GrpcStatus.DeadlineExceeded or GrpcStatus.ResourceExhausted or GrpcStatus.Canceled => null,
             // etcd returns these errors for a write during a leadership transfer or member removal.
             GrpcStatus.Unknown when reply.Message is "raft proposal dropped" or "raft: stopped" => null,
+            // etcd returns this error if it notices the deadline before the client does.
+            GrpcStatus.Unknown when reply.Message is "context deadline exceeded" => null,
             _ => throw new HistoryException($"{name} was refused with {reply.Status}: {reply.Message}"),
         };
 

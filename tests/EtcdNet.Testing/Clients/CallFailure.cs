@@ -1,7 +1,7 @@
-namespace EtcdNet.Cluster.Tests;
+namespace EtcdNet.Testing.Clients;
 
 /// <summary>Classifies call failures caused by server crashes and network faults.</summary>
-internal static class CallFailure
+public static class CallFailure
 {
     /// <summary>Returns whether the call failed without a response, so that its outcome is unknown.</summary>
     public static bool IsBroken(Exception error) =>

@@ -1,10 +1,10 @@
 using System.Diagnostics;
 using EtcdNet.Testing.Processes;
 
-namespace EtcdNet.Cluster.Tests.Load;
+namespace EtcdNet.Testing.Load;
 
 /// <summary>Tracks the progress of the load clients. Thread-safe.</summary>
-internal sealed class LoadProgress
+public sealed class LoadProgress
 {
     private static readonly TimeSpan _limit = TimeSpan.FromSeconds(60);
     private long _reads;

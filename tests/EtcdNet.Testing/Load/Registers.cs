@@ -1,12 +1,14 @@
 using System.Globalization;
+using EtcdNet.Protocol.Etcdserverpb;
+using Google.Protobuf;
 
-namespace EtcdNet.Cluster.Tests.Load;
+namespace EtcdNet.Testing.Load;
 
 /// <summary>
 /// The keys that the clients of one phase share. Each key is replaced after a fixed number of operations to keep
 /// verification fast, and each value is written only once. Thread-safe.
 /// </summary>
-internal sealed class Registers(int phase)
+public sealed class Registers(int phase)
 {
     /// <summary>The prefix of all register keys, which the watchers watch.</summary>
     public const string Prefix = "r/";
@@ -19,6 +21,27 @@ internal sealed class Registers(int phase)
 
     /// <summary>Returns a new unique value.</summary>
     public static long NextValue() => Interlocked.Increment(ref _value);
+
+    /// <summary>
+    /// Returns a transaction that ends a phase by creating a new register. Later revisions belong to the next phase.
+    /// It is safe to repeat.
+    /// </summary>
+    public static TxnRequest EndMarker()
+    {
+        long value = NextValue();
+        var key = ByteString.CopyFromUtf8($"{Prefix}end/{value}");
+        var put = new RequestOp { RequestPut = new() { Key = key, Value = ByteString.CopyFromUtf8($"{value}") } };
+        var read = new RequestOp { RequestRange = new() { Key = key } };
+        return new TxnRequest
+        {
+            Compare = { new Compare { Key = key, Target = Compare.Types.CompareTarget.Create, CreateRevision = 0 } },
+            Success = { put, read },
+            Failure = { read },
+        };
+    }
+
+    /// <summary>Returns the revision of a marker from the response to <see cref="EndMarker"/>.</summary>
+    public static long RevisionOf(TxnResponse marker) => marker.Responses[^1].ResponseRange.Kvs[0].ModRevision;
 
     /// <summary>Picks a key and returns it with its slot for <see cref="Saw"/>.</summary>
     public (string Key, int Slot) Choose(Random random)

@@ -1,10 +1,10 @@
 using System.Net.Security;
 using EtcdNet.Testing.Clients;
 
-namespace EtcdNet.Cluster.Tests.Load;
+namespace EtcdNet.Testing.Load;
 
 /// <summary>The set of endpoints that clients use, which can change while they run. Thread-safe.</summary>
-internal sealed class Endpoints
+public sealed class Endpoints
 {
     private volatile Uri[] _all;
 
@@ -12,6 +12,9 @@ internal sealed class Endpoints
 
     /// <summary>The TLS settings of all clients; null for plain HTTP.</summary>
     public SslClientAuthenticationOptions? Tls { get; init; }
+
+    /// <summary>The current endpoints.</summary>
+    public IReadOnlyList<Uri> All => _all;
 
     /// <summary>Creates a client for the endpoint that <see cref="Choose"/> selects.</summary>
     public EtcdClient Connect(int turn) => new(Choose(turn), Tls);

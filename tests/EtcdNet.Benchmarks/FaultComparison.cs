@@ -1,0 +1,81 @@
+using EtcdNet.Testing.Load;
+using EtcdNet.Testing.Matrix;
+using EtcdNet.Testing.Processes;
+
+namespace EtcdNet.Benchmarks;
+
+/// <summary>
+/// Runs the fault matrix on etcd and EtcdNet and prints Markdown tables. The load is light, so both clusters run each
+/// row at the same time.
+/// </summary>
+internal static class FaultComparison
+{
+    private const int Seed = 1;
+
+    /// <summary>Runs the rows whose names contain one of the words. Returns the exit code.</summary>
+    public static async Task<int> RunAsync(string[] words)
+    {
+        MatrixRow[] rows;
+        try
+        {
+            rows = MatrixRow.Matching(words);
+        }
+        catch (ArgumentException error)
+        {
+            await Console.Error.WriteLineAsync(error.Message);
+            return 2;
+        }
+
+        await using var etcd = new FaultMatrix(ServerTarget.Baseline, Seed);
+        await using var etcdNet = new FaultMatrix(ServerTarget.EtcdNet, Seed);
+        bool isComplete = true;
+        foreach (IGrouping<bool, MatrixRow> table in rows.GroupBy(static row => row.Scope == FaultScope.All))
+        {
+            Console.WriteLine(table.Key
+                ? "\n| Condition | New terms: etcd / EtcdNet | Rejected calls | Lost leases | Lost watches |\n"
+                    + "|---|---:|---:|---:|---:|"
+                : "\n| Fault | On | Outage of etcd, s | Outage of EtcdNet, s | Lost leases: etcd / EtcdNet "
+                    + "| Lost watches |\n|---|---|---:|---:|---:|---:|");
+            foreach (MatrixRow row in table)
+            {
+                MatrixResult?[] results = await Task.WhenAll(MeasureAsync(etcd, row), MeasureAsync(etcdNet, row));
+                isComplete &= results.All(static result => result is not null);
+                Console.WriteLine(Line(row, results));
+            }
+        }
+
+        return isComplete ? 0 : 1;
+    }
+
+    private static async Task<MatrixResult?> MeasureAsync(FaultMatrix matrix, MatrixRow row)
+    {
+        try
+        {
+            return await matrix.RunAsync(row, FaultMatrix.FullDuration);
+        }
+        catch (InvalidOperationException error)
+        {
+            await Console.Error.WriteLineAsync(error.Message);
+            return null;
+        }
+    }
+
+    private static string Line(MatrixRow row, MatrixResult?[] results)
+    {
+        string first = row.Scope == FaultScope.All
+            ? $"{Both(static result => result.Terms)} | {Both(static result => result.Rejections)}"
+            : $"{row.Scope} | {string.Join(" | ", results.Select(Outage))}";
+        return $"| {row.Title} | {first} | {Both(static result => result.LostLeases)} "
+            + $"| {Both(static result => result.LostWatches)} |";
+
+        string Both(Func<MatrixResult, int> count) =>
+            string.Join(" / ", results.Select(result => result is null ? "failed" : $"{count(result)}"));
+    }
+
+    private static string Outage(MatrixResult? result) => result switch
+    {
+        null => "failed",
+        _ when result.Duration - result.Outage <= CallLog.SlowLimit => "whole fault",
+        _ => $"{result.Outage.TotalSeconds:0.0}",
+    };
+}

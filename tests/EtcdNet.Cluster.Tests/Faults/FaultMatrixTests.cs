@@ -1,0 +1,96 @@
+using EtcdNet.Testing;
+using EtcdNet.Testing.Matrix;
+using EtcdNet.Testing.Processes;
+using Xunit.Abstractions;
+
+namespace EtcdNet.Cluster.Tests.Faults;
+
+/// <summary>
+/// Runs a selection of the fault matrix, which the benchmark <c>faults</c> shares. ETCDNET_MATRIX selects other rows:
+/// <c>all</c>, or parts of their names, separated by commas.
+/// </summary>
+[Collection(nameof(RunsAlone))]
+public sealed class FaultMatrixTests(ITestOutputHelper output)
+{
+    private const string Selection = "frozen-wal-leader,partition-follower,wrong-mtu-leader,all-paused";
+
+    /// <summary>Outlasts the time after which a member counts as stalled.</summary>
+    private static readonly TimeSpan s_duration = TimeSpan.FromSeconds(6);
+
+    [Fact]
+    public async Task Clients_keep_working_and_health_checks_agree_with_them()
+    {
+        ServerTarget.RequireEtcdNet();
+        int seed = TestSeed.Next();
+        string wanted = Environment.GetEnvironmentVariable("ETCDNET_MATRIX") ?? "";
+        string[] words = wanted switch { "" => Selection.Split(','), "all" => [], _ => wanted.Split(',') };
+        await using var matrix = new FaultMatrix(ServerTarget.UnderTest, seed)
+        {
+            DuringFault = DuringFaultAsync, AfterFault = AfterFaultAsync,
+        };
+        var failures = new List<string>();
+        foreach (MatrixRow row in MatrixRow.Matching(words))
+        {
+            try
+            {
+                MatrixResult result =
+                    await matrix.RunAsync(row, row.Scope == FaultScope.All ? FaultMatrix.FullDuration : s_duration);
+                Tell($"{row.Name}: {result}");
+                if (Violation(row, result, isStrict: wanted.Length > 0) is { } violation)
+                    failures.Add($"{row.Name}: {violation}: {result}\nlogs: {matrix.LogsOf(row)}");
+            }
+            catch (InvalidOperationException error)
+            {
+                Tell(error.Message);
+                failures.Add(error.Message);
+            }
+        }
+
+        Assert.True(failures.Count == 0, $"seed {seed}\n{string.Join('\n', failures)}");
+    }
+
+    /// <summary>
+    /// A watch survives only if its member moves it before reporting that there is no leader. That is a matter of a
+    /// second or two, so it is required only if ETCDNET_MATRIX is set.
+    /// </summary>
+    private static string? Violation(MatrixRow row, MatrixResult result, bool isStrict)
+    {
+        bool isHarmless = row is { Scope: FaultScope.All, IsPause: false };
+        return result switch
+        {
+            { LostLeases: > 0 } => "leases were lost",
+            { LostWatches: > 0 } when isStrict && !row.IsPause => "watches were lost",
+            { LostEarlier: > 0 } when isStrict => "leases or watches were lost without a fault",
+            { Terms: > 0 } when isHarmless => "the leader changed",
+            { Rejections: > 0 } when isHarmless => "calls were rejected",
+            _ => null,
+        };
+    }
+
+    private static async Task DuringFaultAsync(MatrixRun run, Task elapsed)
+    {
+        using var probe = new HealthProbe(run.Cluster);
+        Task settled = run.Row.IsPause ? elapsed : SettleAsync();
+        var answering = run.Cluster.Members.Where((_, member) => run.VerdictOf(member) != Verdict.Silent);
+        await Task.WhenAll(settled, probe.StaysLiveAsync(answering, settled));
+
+        async Task SettleAsync()
+        {
+            await elapsed;
+            await run.Load.WorksAsync();
+            await probe.AgreeAsync(run.VerdictOf, hasFault: true);
+        }
+    }
+
+    private static async Task AfterFaultAsync(MatrixRun run)
+    {
+        using var probe = new HealthProbe(run.Cluster);
+        await probe.AgreeAsync(static _ => Verdict.Works, hasFault: false);
+    }
+
+    private void Tell(string line)
+    {
+        output.WriteLine(line);
+        Console.Error.WriteLine(line);
+    }
+}

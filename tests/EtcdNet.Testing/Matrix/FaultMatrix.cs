@@ -1,0 +1,120 @@
+using System.Diagnostics;
+using EtcdNet.Protocol.Etcdserverpb;
+using EtcdNet.Testing.Histories;
+using EtcdNet.Testing.Load;
+using EtcdNet.Testing.Processes;
+using Xunit;
+
+namespace EtcdNet.Testing.Matrix;
+
+/// <summary>
+/// Runs rows one after the other on one cluster, with new clients for each, and verifies the history of each row. The
+/// cluster is replaced after a row fails. Not thread-safe.
+/// </summary>
+public sealed class FaultMatrix(ServerTarget target, int seed) : IAsyncDisposable
+{
+    private MatrixCluster? _cluster;
+    private HistoryJudge _judge = new();
+    private long _judged;
+    private int _phase;
+
+    /// <summary>A length of a fault that outlasts a lease.</summary>
+    public static TimeSpan FullDuration { get; } = TimeSpan.FromSeconds(15);
+
+    /// <summary>Runs while the fault lasts, and prolongs it. Its task argument completes after the duration.</summary>
+    public Func<MatrixRun, Task, Task> DuringFault { get; init; } = static (_, elapsed) => elapsed;
+
+    /// <summary>Runs after the repair, once the clients work again.</summary>
+    public Func<MatrixRun, Task> AfterFault { get; init; } = static _ => Task.CompletedTask;
+
+    /// <summary>Returns the directory with the logs of the members and the clients during a row.</summary>
+    public string LogsOf(MatrixRow row) =>
+        Path.Combine(ServerTarget.Artifacts(), "cluster-logs", $"matrix-{target.Name.Split(' ')[0]}", row.Name);
+
+    /// <summary>Runs a row, with a fault that lasts for at least the given time.</summary>
+    /// <exception cref="InvalidOperationException">The row failed. The message names the logs.</exception>
+    public async Task<MatrixResult> RunAsync(MatrixRow row, TimeSpan duration)
+    {
+        MatrixCluster cluster = _cluster ??= await MatrixCluster.StartAsync(target);
+        int[] logged = [.. cluster.Members.Select(static member => member.Log.Length)];
+        var log = new CallLog();
+        try
+        {
+            return await RunAsync(cluster, row, duration, log);
+        }
+        catch (Exception error) when (error is not SkipException)
+        {
+            await DisposeAsync();
+            throw new InvalidOperationException($"{row.Name}: {error.Message}\nlogs: {LogsOf(row)}", error);
+        }
+        finally
+        {
+            string folder = Directory.CreateDirectory(LogsOf(row)).FullName;
+            await File.WriteAllLinesAsync(Path.Combine(folder, "clients.log"), log.Notes);
+            foreach ((ServerProcess member, int start) in cluster.Members.Zip(logged))
+                await File.WriteAllTextAsync(Path.Combine(folder, $"{member.Name}.log"), member.Log[start..]);
+        }
+    }
+
+    /// <inheritdoc/>
+    public async ValueTask DisposeAsync()
+    {
+        MatrixCluster? cluster = _cluster;
+        (_cluster, _judge, _judged) = (null, new HistoryJudge(), 0);
+        if (cluster is not null)
+            await cluster.DisposeAsync();
+    }
+
+    private async Task<MatrixResult> RunAsync(MatrixCluster cluster, MatrixRow row, TimeSpan duration, CallLog log)
+    {
+        (int leader, ulong term) = await cluster.HealthyAsync();
+        int victim = row.Scope == FaultScope.Follower ? (leader + 1) % MatrixCluster.Size : leader;
+        // A server cannot help the clients of a member that does not answer, so they use the others.
+        int absent = row is { Verdict: Verdict.Silent, IsPause: false } ? victim : -1;
+        Uri[] urls = [.. cluster.Members.Select(static member => member.ClientUrl)];
+        var endpoints = new Endpoints(urls.Where((_, member) => member != absent)) { Tls = cluster.Security.Root };
+        await using var load = new MatrixLoad(cluster, row, endpoints, log);
+        await load.StartAsync(++_phase, seed, _judged + 1);
+        // Repeat the preparation if an election has changed the roles.
+        if (await cluster.HealthyAsync() != (leader, term))
+        {
+            await JudgeAsync(cluster, load, urls);
+            await load.DisposeAsync();
+            return await RunAsync(cluster, row, duration, log);
+        }
+
+        var run = new MatrixRun(row, cluster, load, victim, (leader + 2) % MatrixCluster.Size);
+        int lostEarlier = load.TakeLosses();
+        log.Note($"fault {row.Name} begins; leader m{leader}, victim m{victim} at {urls[victim].Host}");
+        (long start, int rejections) = (Stopwatch.GetTimestamp(), log.Rejections);
+        await row.InjectAsync(run);
+        Task elapsed = Task.Delay(duration);
+        await Task.WhenAll(elapsed, DuringFault(run, elapsed));
+        (long end, rejections) = (Stopwatch.GetTimestamp(), log.Rejections - rejections);
+        log.Note("fault ends");
+        await load.EndFloodAsync();
+        await cluster.RepairAsync();
+        ulong termAfter = (await cluster.HealthyAsync()).Term;
+        await load.WorksAsync();
+        await AfterFault(run);
+        await JudgeAsync(cluster, load, urls);
+        return new MatrixResult(
+            Stopwatch.GetElapsedTime(start, end),
+            log.Outage(start, end),
+            load.LostLeases,
+            load.LostWatches,
+            lostEarlier,
+            rejections,
+            (int)(termAfter - term));
+    }
+
+    private async Task JudgeAsync(MatrixCluster cluster, MatrixLoad load, Uri[] members)
+    {
+        List<ClientOperation> operations = await load.StopCallsAsync();
+        long last = Registers.RevisionOf(await cluster.CallAsync<TxnResponse>(0, "KV/Txn", Registers.EndMarker()));
+        List<StoreEvent> truth = await EventWatcher.ReadAgreedAsync(members, _judged + 1, last, cluster.Security.Root);
+        _judge.Judge(operations, truth[..^1]);
+        await load.VerifyWatchesAsync(operations, truth);
+        _judged = last;
+    }
+}
