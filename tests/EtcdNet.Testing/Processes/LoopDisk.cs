@@ -116,8 +116,10 @@ public sealed class LoopDisk : IAsyncDisposable
     {
         await ThawAsync();
         // The kernel may hold the last file of a killed process for a moment.
-        foreach (var mounted in new[] { Root, Memory })
-            await Deadline.UntilAsync(async () => (await Command.RunAsync("umount", [mounted])).ExitCode == 0, TimeSpan.FromSeconds(30));
+        await Deadline.UntilAsync(
+            async () => (await Command.RunAsync("umount", [Root])).ExitCode == 0, TimeSpan.FromSeconds(30));
+        // The image stays in use while a mount namespace that another test has created holds a copy of the mount.
+        await RunAsync("umount", "--lazy", Memory);
         _directory.Dispose();
     }
 
