@@ -1,4 +1,3 @@
-using EtcdNet.Testing.Load;
 using EtcdNet.Testing.Matrix;
 using EtcdNet.Testing.Processes;
 
@@ -26,8 +25,7 @@ internal static class FaultComparison
             return 2;
         }
 
-        await using var etcd = new FaultMatrix(ServerTarget.Baseline, Seed);
-        await using var etcdNet = new FaultMatrix(ServerTarget.EtcdNet, Seed);
+        ServerTarget[] servers = [ServerTarget.Baseline, ServerTarget.EtcdNet];
         bool isComplete = true;
         foreach (IGrouping<bool, MatrixRow> table in rows.GroupBy(static row => row.Scope == FaultScope.All))
         {
@@ -38,7 +36,7 @@ internal static class FaultComparison
                     + "| Lost watches |\n|---|---|---:|---:|---:|---:|");
             foreach (MatrixRow row in table)
             {
-                MatrixResult?[] results = await Task.WhenAll(MeasureAsync(etcd, row), MeasureAsync(etcdNet, row));
+                MatrixResult?[] results = await Task.WhenAll(servers.Select(server => MeasureAsync(server, row)));
                 isComplete &= results.All(static result => result is not null);
                 Console.WriteLine(Line(row, results));
             }
@@ -47,8 +45,10 @@ internal static class FaultComparison
         return isComplete ? 0 : 1;
     }
 
-    private static async Task<MatrixResult?> MeasureAsync(FaultMatrix matrix, MatrixRow row)
+    private static async Task<MatrixResult?> MeasureAsync(ServerTarget server, MatrixRow row)
     {
+        // Each row gets a new cluster, because members remember earlier faults when they choose a leader.
+        await using var matrix = new FaultMatrix(server, Seed);
         try
         {
             return await matrix.RunAsync(row, FaultMatrix.FullDuration);
@@ -75,7 +75,6 @@ internal static class FaultComparison
     private static string Outage(MatrixResult? result) => result switch
     {
         null => "failed",
-        _ when result.Duration - result.Outage <= CallLog.SlowLimit => "whole fault",
-        _ => $"{result.Outage.TotalSeconds:0.0}",
+        { Outage: var (length, isUnfinished) } => $"{(isUnfinished ? "> " : "")}{length.TotalSeconds:0.0}",
     };
 }

@@ -80,18 +80,21 @@ public sealed class CallLog
     }
 
     /// <summary>
-    /// Returns the time from the start of a fault until the end of the last call that failed or was overly slow, or of
-    /// the last delayed event, but at most the length of the fault. What overlaps the end of the fault counts only if
-    /// it was overly slow by then, so that a disturbance caused by the repair does not count.
+    /// Returns the part of a fault from the first to the last failed call, overly slow call or delayed event, and
+    /// whether it reaches the fault's last second. What overlaps the end of the fault counts only if it was overly slow
+    /// by then, so that a disturbance caused by the repair does not count.
     /// </summary>
-    public TimeSpan Outage(long start, long end)
+    public (TimeSpan Length, bool IsUnfinished) Outage(long start, long end)
     {
         lock (_gate)
         {
-            long last = _disruptions
-                .Where(entry => entry.End <= end || Stopwatch.GetElapsedTime(entry.Start, end) > SlowLimit)
-                .Select(static entry => entry.End).DefaultIfEmpty().Max();
-            return Stopwatch.GetElapsedTime(start, Math.Clamp(last, start, end));
+            var during = _disruptions.FindAll(entry =>
+                entry.End > start && (entry.End <= end || Stopwatch.GetElapsedTime(entry.Start, end) > SlowLimit));
+            if (during.Count == 0)
+                return (TimeSpan.Zero, false);
+            long first = Math.Max(start, during.Min(static entry => entry.Start));
+            long last = Math.Min(end, during.Max(static entry => entry.End));
+            return (Stopwatch.GetElapsedTime(first, last), Stopwatch.GetElapsedTime(last, end) <= SlowLimit);
         }
     }
 }

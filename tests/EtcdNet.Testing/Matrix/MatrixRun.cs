@@ -36,4 +36,10 @@ public sealed record MatrixRun(MatrixRow Row, MatrixCluster Cluster, MatrixLoad 
 /// <param name="Rejections">Attempts and streams that members rejected during the fault.</param>
 /// <param name="Terms">The number of new Raft terms, including those after the fault.</param>
 public sealed record MatrixResult(
-    TimeSpan Duration, TimeSpan Outage, int LostLeases, int LostWatches, int LostEarlier, int Rejections, int Terms);
+    TimeSpan Duration,
+    (TimeSpan Length, bool IsUnfinished) Outage,
+    int LostLeases,
+    int LostWatches,
+    int LostEarlier,
+    int Rejections,
+    int Terms);
