@@ -158,7 +158,7 @@ internal static class QuorumChecks
                 + "A removed member cannot rejoin with its data.";
         return member.IsUnstarted() || member.Error?.Contains("refused", StringComparison.Ordinal) == true
             ? Finding.Problem("member-down", severity, measured, why,
-                "Start the member on its host. If it runs already, its log says why it has not joined." + replace,
+                "Start the member on its host. If it exits or already runs, its log says why it cannot join." + replace,
                 ShellCommand.Service("start", running))
             : Finding.Problem("member-silent", severity, measured, why,
                 "Check its host and the network. If the process is stopped or hangs, restart it." + replace,

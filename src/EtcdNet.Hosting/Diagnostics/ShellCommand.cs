@@ -43,6 +43,9 @@ internal static class ShellCommand
     {
         if (members.Length == 0)
             members = [.. report.Members.Where(static m => m.Responds() && !m.Member.IsLearner).Take(1)];
+        // Without endpoints, the command would act on whatever listens at the default address.
+        if (members.Length == 0)
+            members = [.. report.Members];
         string urls = string.Join(',', members.Select(MemberFacts.Url).OfType<string>());
         // The user is the last of the flags, and the arguments may name another one.
         bool hasUser = arguments.Contains(" --user ", StringComparison.Ordinal);

@@ -139,9 +139,10 @@ public sealed class DoctorAvailabilityTests
         await using var cluster = new DoctorCluster("etcdnet", 3);
         await cluster.StartAllAsync();
         await cluster.EtcdctlAsync("put key value");
-        for (int index = 1; index < 3; index++)
-            await cluster.StopAsync(index, wipe: true);
-        await Task.WhenAll(cluster.LaunchAsync(1), cluster.LaunchAsync(2));
+        for (int index = 0; index < 3; index++)
+            await cluster.StopAsync(index, wipe: index > 0);
+        await Task.WhenAll(cluster.StartAsync(1), cluster.StartAsync(2));
+        await cluster.LaunchAsync(0);
         var doctor = new DoctorClient("--command-timeout=2s",
             "--endpoints", string.Join(',', cluster.Places.Select(static each => each.Endpoint)));
         await doctor.UntilAsync(static overview => overview.Members.All(static member => member.Error.Length == 0)
@@ -151,7 +152,7 @@ public sealed class DoctorAvailabilityTests
         await doctor.CureAsync("split", async fix =>
         {
             await fix.RunAsync();
-            Assert.True(File.Exists(fix.At("copy-1.db")));
+            Assert.True(File.Exists(fix.At("copy-3.db")));
             await Task.WhenAll(Enumerable.Range(0, 3).Select(index => cluster.StopAsync(index)));
             await EtcdNetCommand.SucceedAsync("recover", "--data-dir", cluster.At("m0"), "--yes");
             await cluster.StartAsync(0);

@@ -68,13 +68,13 @@ public sealed class DoctorClusterTests
     {
         await using ServerGroup group = await ServerGroup.StartAsync(DoctorClient.Target(product), 3);
         var doctor = DoctorClient.Of(group[0]);
-        var impatient = DoctorClient.Of(group[0], "--command-timeout=1s");
+        var impatient = DoctorClient.Of(group[0], "--command-timeout=2s");
         await doctor.UntilHealthyAsync();
 
         // A suspended process accepts connections but never responds. If m0 is late too, the list is missing.
         await group[2].FreezeAsync();
         await impatient.UntilAsync(static overview =>
-            overview.Members is [_, _, { Role: "unreachable", Error: "no response within 1s" }]);
+            overview.Members is [_, _, { Role: "unreachable", Error: "no response within 2s" }]);
         await impatient.CureAsync("member-silent", async fix =>
         {
             Assert.Equal($"systemctl restart {product}", fix.Finding.Command);

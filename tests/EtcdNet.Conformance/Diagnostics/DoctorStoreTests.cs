@@ -44,6 +44,7 @@ public sealed class DoctorStoreTests
             await doctor.CureAsync("slow-watcher", async fix =>
             {
                 await fix.RunAsync();
+                watch.Dispose();
                 watcher.Dispose();
             });
         }

@@ -145,7 +145,9 @@ public sealed class DoctorRuleTests(ITestOutputHelper output)
     public void An_expired_certificate_is_reported_although_the_handshake_failed()
     {
         var expired = new CertificateExpiry("CN=m1", DateTimeOffset.FromUnixTimeSeconds(Now - 60));
-        Assert.Equal("error", Of(Down(1) with { Certificates = [expired] }).Check("certificate-expiry").Severity);
+        DoctorFinding finding = Of(Down(1) with { Certificates = [expired] }).Check("certificate-expiry");
+        Assert.Equal("error", finding.Severity);
+        Assert.EndsWith("--endpoints https://m1:2379", finding.Command, StringComparison.Ordinal);
     }
 
     [Theory]
