@@ -8,21 +8,21 @@ public sealed partial class HygieneTests
     [Fact]
     public void No_todo_markers() => AssertNowhere(Promise(), "src");
 
-    /// <summary>The proxy is exempt, because its delay is the network latency that a test simulates.</summary>
+    /// <summary>Simulated delays are exempt: network latency, a client's backoff and the length of a fault.</summary>
     [Fact]
     public void Tests_wait_for_conditions_and_not_for_time() =>
-        AssertNowhere(Sleep(), "tests", except: "DelayingProxy.cs");
+        AssertNowhere(Sleep(), "tests", except: ["DelayingProxy.cs", "SimulatedDelay.cs"]);
 
     /// <summary>Use <c>CreateDirectoryWithParents</c>: .NET creates missing parents with mode 0755.</summary>
     [Fact]
     public void Directories_are_created_with_a_private_mode() =>
         AssertNowhere(CreateDirectory(), "src", except: "PortableDisk.cs");
 
-    private static void AssertNowhere(Regex pattern, string folder, string except = "HygieneTests.cs")
+    private static void AssertNowhere(Regex pattern, string folder, params string[] except)
     {
         IEnumerable<string> found =
             from path in Repository.SourceFiles(folder)
-            where !path.EndsWith(except, StringComparison.Ordinal)
+            where !except.Contains(Path.GetFileName(path))
             from line in Repository.Lines(path).Select(static (text, index) => (Text: text, Number: index + 1))
             where pattern.IsMatch(line.Text)
             select $"{path}:{line.Number}: {line.Text.Trim()}";

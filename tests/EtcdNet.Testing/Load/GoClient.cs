@@ -43,7 +43,7 @@ public sealed class GoClient(string name, Endpoints endpoints, int firstTurn, Ca
             }
 
             if (attempt % ((_members.Length / 2) + 1) == 0)
-                await Task.Delay(s_backoff);
+                await SimulatedDelay.PassAsync(s_backoff);
         }
     }
 

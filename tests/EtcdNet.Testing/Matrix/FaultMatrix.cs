@@ -88,7 +88,7 @@ public sealed class FaultMatrix(ServerTarget target, int seed) : IAsyncDisposabl
         log.Note($"fault {row.Name} begins; leader m{leader}, victim m{victim} at {urls[victim].Host}");
         (long start, int rejections) = (Stopwatch.GetTimestamp(), log.Rejections);
         await row.InjectAsync(run);
-        Task elapsed = Task.Delay(duration);
+        Task elapsed = SimulatedDelay.PassAsync(duration);
         await Task.WhenAll(elapsed, DuringFault(run, elapsed));
         (long end, rejections) = (Stopwatch.GetTimestamp(), log.Rejections - rejections);
         log.Note("fault ends");

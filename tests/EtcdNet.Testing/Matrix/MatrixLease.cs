@@ -50,7 +50,7 @@ internal sealed class MatrixLease(string name, long id, CallLog log)
                 stream.Dispose();
             }
 
-            await Task.Delay(s_tick, stop);
+            await SimulatedDelay.PassAsync(s_tick, stop);
         }
     }
 
@@ -80,7 +80,7 @@ internal sealed class MatrixLease(string name, long id, CallLog log)
         {
             if (LastRenewal == 0 || Stopwatch.GetElapsedTime(LastRenewal) > s_timeToLive / 3)
                 stream.Send(new LeaseKeepAliveRequest { ID = id });
-            Task tick = Task.Delay(s_tick, stop);
+            Task tick = SimulatedDelay.PassAsync(s_tick, stop);
             while (!HasEnded && await Task.WhenAny(next, tick) == next)
             {
                 if ((await next).TTL > 0)

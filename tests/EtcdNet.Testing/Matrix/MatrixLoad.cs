@@ -142,7 +142,7 @@ public sealed class MatrixLoad : IAsyncDisposable
         while (!stop.IsCancellationRequested)
         {
             await client.CallAsync<PutResponse>("KV/Put", put);
-            await Task.Delay(pause, CancellationToken.None);
+            await SimulatedDelay.PassAsync(pause, CancellationToken.None);
         }
     }
 

@@ -43,7 +43,7 @@ internal sealed class MatrixWatch(string name, long firstRevision, CallLog log)
             (GrpcStatus status, string message) = await ReadAsync(stream, stop);
             log.Rejected($"{name}: the stream at {host} ended with {status}: {message}");
             if (status is GrpcStatus.Unavailable or GrpcStatus.Internal && message != "etcdserver: no leader")
-                await Task.Delay(s_resumeDelay, stop);
+                await SimulatedDelay.PassAsync(s_resumeDelay, stop);
             else
                 await LoseAsync(message, stop);
         }
@@ -139,6 +139,6 @@ internal sealed class MatrixWatch(string name, long firstRevision, CallLog log)
     {
         WasLost = true;
         log.Note($"{name}: LOST: {reason}");
-        return Task.Delay(s_recreateDelay, stop);
+        return SimulatedDelay.PassAsync(s_recreateDelay, stop);
     }
 }
