@@ -81,7 +81,8 @@ internal static class QuorumChecks
         MemberReport[] isolated = [.. report.Members.Where(static m => m.HasLeader() == false && !m.IsStalled())];
         if (isolated.Length > 0 && report.Members.Any(static member => member.HasLeader() == true))
         {
-            findings.Add(Finding.Problem("member-isolated", Finding.Warning,
+            bool isLastSpare = spare <= 0 && isolated.Intersect(voters).Any();
+            findings.Add(Finding.Problem("member-isolated", isLastSpare ? Finding.Error : Finding.Warning,
                 $"Some members have a leader, but these do not: {Wording.Names(isolated)}.",
                 "A member without a leader receives no writes and does not count toward the quorum.",
                 $"Check the peer connections in the log on the host of {isolated[0].Name()}.",

@@ -35,7 +35,7 @@ internal sealed class HealthProbe(RunningMember member) : IHealthProbe
         if (!serializable && member.Progress.Stall is { } stall)
             throw new EtcdException(GrpcStatus.Unavailable, stall.Message);
         if (!serializable && member.Progress.Redirect != Redirect.None)
-            throw EtcdError.NoLeader.ToException();
+            throw (HasLeader ? MemberProgress.Error : EtcdError.NoLeader).ToException();
         // Read the store directly, because the KV service would require a user.
         if (!serializable)
             await member.Reads.WaitAsync(cancellation).ConfigureAwait(false);

@@ -104,7 +104,9 @@ internal sealed class CallGate(
         if (!isGoClient || !_returning.IsReopened(KeyOf(call, path)))
             throw Counted(MemberProgress.Error.ToException());
         // A client that requires a leader prefers an error to a stream without events.
-        return context.RequireLeader ? throw Counted(EtcdError.NoLeader.ToException()) : context;
+        return context.RequireLeader && progress.Redirect != Redirect.Lossy
+            ? throw Counted(EtcdError.NoLeader.ToException())
+            : context;
     }
 
     private static int KeyOf(GrpcCall call, object what) =>
@@ -113,8 +115,8 @@ internal sealed class CallGate(
     private bool Redirects(bool isGoClient) => progress.Redirect switch
     {
         Redirect.None => false,
-        Redirect.Isolated => isGoClient,
-        _ => true,
+        Redirect.Behind => true,
+        _ => isGoClient,
     };
 
     private EtcdException Counted(EtcdException error)

@@ -12,6 +12,7 @@ internal sealed class ReturningCalls(TimeProvider time)
     // watch stream. One with other endpoints would have to open streams here steadily at that rate to look the same.
     private static readonly TimeSpan s_gapMax = TimeSpan.FromMilliseconds(250);
     private static readonly TimeSpan s_unarySpan = TimeSpan.FromMilliseconds(90);
+    private static readonly TimeSpan s_noDeadlineSpan = TimeSpan.FromSeconds(1.5);
     private static readonly TimeSpan s_streamSpan = TimeSpan.FromSeconds(2);
 
     private readonly Lock _gate = new();
@@ -19,14 +20,15 @@ internal sealed class ReturningCalls(TimeProvider time)
 
     /// <summary>
     /// Records an attempt of a unary call, and returns whether it is a repeated retry. Retries share their deadline,
-    /// which distinguishes them from new calls with the same request. A call without a deadline is never recognized.
+    /// which distinguishes them from new calls with the same request. Without a deadline, the call must return for
+    /// most of the client's 100 attempts.
     /// </summary>
     /// <param name="call">A hash of the connection and the request.</param>
     /// <param name="timeLeft">The time until the deadline.</param>
     public bool IsRetry(int call, TimeSpan? timeLeft)
     {
         lock (_gate)
-            return timeLeft is not null && Record(call, timeLeft) >= s_unarySpan && _calls.Remove(call);
+            return Record(call, timeLeft) >= (timeLeft is null ? s_noDeadlineSpan : s_unarySpan) && _calls.Remove(call);
     }
 
     /// <summary>Records an attempt to open a stream, and returns whether the client keeps reopening it here.</summary>

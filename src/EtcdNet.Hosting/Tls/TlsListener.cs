@@ -62,7 +62,14 @@ internal sealed class TlsListener(TransportSecurity security, bool comparesAddre
         finally
         {
             await inner.Input.CompleteAsync().ConfigureAwait(false);
-            await inner.Output.CompleteAsync().ConfigureAwait(false);
+            try
+            {
+                await inner.Output.CompleteAsync().ConfigureAwait(false);
+            }
+            catch (NotSupportedException)
+            {
+                // The connection was aborted during a write, so the remaining bytes cannot be sent.
+            }
             connection.Transport = outer;
         }
     }

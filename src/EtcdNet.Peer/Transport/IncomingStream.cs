@@ -8,7 +8,7 @@ namespace EtcdNet.Peer.Transport;
 /// Receives messages from one peer over a connection that this member opens. It reconnects immediately after a
 /// disconnect, and reports the peer as gone if that connection is refused.
 /// </summary>
-internal sealed class IncomingStream(PeerLink link, StreamKind kind)
+internal sealed class IncomingStream(PeerLink link, StreamKind kind, OutgoingStream reverse)
 {
     private readonly PeerTransportOptions _options = link.Options;
     private readonly string _path = $"/raft/stream/{(kind == StreamKind.Append ? "msgapp" : "message")}/{PeerHeaders.Hex(link.Options.MemberId)}";
@@ -75,7 +75,16 @@ internal sealed class IncomingStream(PeerLink link, StreamKind kind)
             attempt = Attempt.Connected;
             link.DialResult = Prober.Connected;
             link.Connected();
-            await ReadAsync(answer, watch).ConfigureAwait(false);
+            try
+            {
+                await ReadAsync(answer, watch).ConfigureAwait(false);
+            }
+            finally
+            {
+                // Writes into a black hole succeed until the socket's buffer is full, so the peer would look connected.
+                if (watch.Token.IsCancellationRequested && !cancellation.IsCancellationRequested)
+                    reverse.Reset("the peer is silent");
+            }
             link.Disconnected($"{Name} stream closed", cancellation.IsCancellationRequested);
         }
         catch (Exception e)

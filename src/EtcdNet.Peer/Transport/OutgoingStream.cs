@@ -54,6 +54,9 @@ internal sealed class OutgoingStream(PeerLink link, StreamKind kind)
         }
     }
 
+    /// <summary>Closes the current connection. The peer opens a new one if it can.</summary>
+    public void Reset(string why) => Volatile.Read(ref _connection)?.Close(why);
+
     /// <summary>Closes the current connection and every later one.</summary>
     public void Stop()
     {

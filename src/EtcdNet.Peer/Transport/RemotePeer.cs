@@ -33,10 +33,10 @@ internal sealed class RemotePeer : IAsyncDisposable
         (Link, IsRemote, _stopped) = (link, isRemote, _stop.Token);
         _pipeline = new Pipeline(link);
         _snapshots = new SnapshotSender(link, metrics);
-        _incomingMessages = new IncomingStream(link, StreamKind.Message);
-        _incomingAppends = new IncomingStream(link, StreamKind.Append);
         _messages = new OutgoingStream(link, StreamKind.Message);
         _appends = new OutgoingStream(link, StreamKind.Append);
+        _incomingMessages = new IncomingStream(link, StreamKind.Message, _messages);
+        _incomingAppends = new IncomingStream(link, StreamKind.Append, _appends);
         _prober = new Prober(link, metrics, unpooled);
     }
 

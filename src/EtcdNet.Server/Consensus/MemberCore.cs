@@ -82,6 +82,7 @@ internal sealed class MemberCore : IDisposable
         Progress = new MemberProgress(State, settings.ProgressUnit, time, log) { FailWaitingCalls = FailWaitingCalls };
         Monitor = new ProgressMonitor(State, settings, Progress, time);
         Handover = new LeaderHandover(Monitor, State, settings.LeaderPriority, router.Send, log);
+        Loop.DefersElection = () => Handover.DefersElection;
         parts.Entries.SetSnapshotSource(Outgoing.Offer);
     }
 

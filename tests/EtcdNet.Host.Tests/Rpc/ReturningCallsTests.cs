@@ -23,11 +23,11 @@ public sealed class ReturningCallsTests
     }
 
     [Fact]
-    public void A_call_without_a_deadline_is_never_a_retry()
+    public void A_call_without_a_deadline_must_return_for_longer()
     {
         var calls = new ReturningCalls(_time);
 
-        Assert.Equal(0, FirstRecognized(25, _ => calls.IsRetry(1, null)));
+        Assert.Equal(61, FirstRecognized(25, _ => calls.IsRetry(1, null)));
     }
 
     [Theory]

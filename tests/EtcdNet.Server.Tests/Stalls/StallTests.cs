@@ -72,9 +72,79 @@ public sealed class StallTests
         world.RunUntil(() => world.Leader > 1, 30_000);
 
         world.Run(1000);
-        Assert.Equal(1, world[1].Handover.CountOf(HandoverReason.Network));
+        ulong successor = world.Leader;
         world.Run(60_000);
-        Assert.Equal(1UL, world.Elections);
+        Assert.Equal(successor, world.Leader);
+    }
+
+    [Fact]
+    public void A_follower_with_a_lossy_link_redirects_clients_that_retry()
+    {
+        var world = new StallWorld(TestSeed.Next());
+        CancellationToken others = world[2].Progress.NextRedirect(retries: false);
+        world.Delay = m => m.From == 2 || m.To == 2 ? Math.Max(0, 600 - (int)(world.Now % 1000)) : 0;
+
+        world.RunUntil(() => world[2].Progress.Redirect == Redirect.Lossy, 4000);
+
+        world.Run(20_000);
+        Assert.Equal((0, 1, 0), (world[1].Redirections, world[2].Redirections, world[3].Redirections));
+        Assert.False(others.IsCancellationRequested);
+        world.Heal();
+        world.RunUntil(() => world[2].Progress.Redirect == Redirect.None, 7500);
+        Assert.Equal(0UL, world.Elections);
+    }
+
+    [Fact]
+    public void A_rolling_restart_of_the_followers_changes_nothing()
+    {
+        var world = new StallWorld();
+        foreach (ulong id in new ulong[] { 2, 3 })
+        {
+            world[id].IsPaused = true;
+            world.Delay = m => m.To == id ? null : 0;
+            world.Run(6000);
+            world[id].IsPaused = false;
+            world.Heal();
+            world.Run(300);
+        }
+
+        world.Run(20_000);
+
+        AssertUnharmed(world);
+    }
+
+    [Fact]
+    public void Members_that_lack_CPU_time_do_not_blame_their_links()
+    {
+        var world = new StallWorld(TestSeed.Next());
+        for (int slice = 0; slice < 300; slice++)
+        {
+            StallWorld.Member starved = world.Members[world.Random.Next(3)];
+            starved.IsPaused = true;
+            world.Run(10 * world.Random.Next(60));
+            starved.IsPaused = false;
+            world.Run(100);
+        }
+
+        AssertUnharmed(world);
+    }
+
+    [Fact]
+    public void A_leader_that_lost_its_quorum_lets_the_others_campaign_first()
+    {
+        for (int seed = 0; seed < 10; seed++)
+        {
+            var world = new StallWorld(seed);
+            // The followers keep hearing from the leader until it steps down.
+            world.Delay = static m => m.To == 1 ? null : 0;
+            world.RunUntil(() => world[1].State.Leader == 0, 3000);
+            world.Delay = static m => m.Type == MessageType.PreVote && m.From != 1 ? null : 0;
+
+            world.Run(2800);
+
+            Assert.Equal(0UL, world.Elections);
+            world.RunUntil(() => world[1].State.IsLeader, 5000);
+        }
     }
 
     [Fact]
@@ -165,7 +235,7 @@ public sealed class StallTests
 
         world.Run(300_000);
 
-        Assert.InRange(world.Elections, 0UL, 5UL);
+        Assert.InRange(world.Elections, 0UL, 3UL);
     }
 
     [Fact]
@@ -265,6 +335,7 @@ public sealed class StallTests
                 Applied = (ulong)random.NextInt64(), Received = (ulong)random.NextInt64(),
                 Pace = TimeSpan.FromMilliseconds(random.Next(1 << 24)), Priority = (sbyte)random.Next(-100, 101),
                 Links = (byte)random.Next(256), IsUnfit = random.Next(2) == 0, IsUnheard = random.Next(2) == 0,
+                IsStarved = random.Next(2) == 0, IsLossy = random.Next(2) == 0, IsBehind = random.Next(2) == 0,
             };
             Message sent = report.AddTo(heartbeat);
             Assert.Equal(report, ProgressReport.Of(sent));

@@ -125,12 +125,11 @@ internal sealed class StallWorld
             Loop = new RaftLoop(
                 new RaftNode(settings.ForRaft(id, 0, null!), _log), State, new PendingProposals(), this,
                 new InlineThread(), settings.TickInterval, world.Time, Logger.None);
-            Progress = new MemberProgress(State, settings.ProgressUnit, world.Time, Logger.None)
-            {
-                FailWaitingCalls = _ => Redirections++,
-            };
+            Progress = new MemberProgress(State, settings.ProgressUnit, world.Time, Logger.None);
+            Progress.Changed = () => Redirections += Progress.Redirect == Redirect.None ? 0 : 1;
             _monitor = new ProgressMonitor(State, settings, Progress, world.Time);
             Handover = new LeaderHandover(_monitor, State, priority, Send, Logger.None);
+            Loop.DefersElection = () => Handover.DefersElection;
             Disk = new Worker(world, Save);
             Applier = new Worker(world, Execute);
         }

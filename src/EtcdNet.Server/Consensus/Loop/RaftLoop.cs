@@ -74,6 +74,9 @@ public sealed class RaftLoop
     /// <summary>The node does not tick or campaign before this completes. Set it before running the loop.</summary>
     internal Task Admitted { get; set; } = Task.CompletedTask;
 
+    /// <summary>Returns whether the election timer stands still. Set it before running the loop.</summary>
+    internal Func<bool> DefersElection { get; set; } = static () => false;
+
     /// <summary>
     /// The request ID up to which all proposals have been passed to the Raft node. Access it only on the loop's thread.
     /// </summary>
@@ -273,7 +276,7 @@ public sealed class RaftLoop
         if (elapsed > _tickInterval * 5 && _hasTicked)
             _log.Warning("raft loop stalled for {Elapsed} (overloaded CPU?)", elapsed);
         _hasTicked = true;
-        if (Admitted.IsCompleted)
+        if (Admitted.IsCompleted && !DefersElection())
             _node.Tick();
         _output.OnTick();
         return true;

@@ -6,7 +6,8 @@ namespace EtcdNet.Server.Consensus.Stalls;
 internal sealed class FollowerProgress(TimeSpan heardAt, TimeSpan unit)
 {
     private readonly StageTimer _delivery = new(TimeSpan.Zero);
-    private double _trouble;
+    private readonly List<TimeSpan> _gapsAt = [];
+    private bool _isInGap;
 
     /// <summary>The time of the last heartbeat response.</summary>
     public TimeSpan HeardAt { get; set; } = heardAt;
@@ -18,16 +19,32 @@ internal sealed class FollowerProgress(TimeSpan heardAt, TimeSpan unit)
     public TimeSpan? BetterSince { get; set; }
 
     /// <summary>
-    /// Whether the link has been overdue for more than about 15 % of the last few units. That detects heavy packet loss
-    /// as well as a link that has stopped, and ignores a constant latency.
+    /// How often the responses paused in the last ten units. Packet loss causes many gaps, a restart only one, and a
+    /// constant latency none.
     /// </summary>
-    public bool HasBadLink => _trouble > 0.15;
+    public int Gaps => _gapsAt.Count;
 
-    /// <summary>Samples the link. It is overdue while responses are missing, or while entries do not arrive.</summary>
-    public void Tick(TimeSpan now, TimeSpan elapsed, ulong lastIndex)
+    /// <summary>Whether the link loses packets, or delivers heartbeats but no entries.</summary>
+    public bool HasBadLink => Gaps >= 2 || (_delivery.Wait > 1.5 * unit && !_isInGap);
+
+    /// <summary>Returns whether the link has been losing packets for a while, and still does.</summary>
+    public bool IsLossy(TimeSpan now) => Gaps >= 3 && (_isInGap || now - _gapsAt[^1] < 2 * unit);
+
+    /// <summary>Samples the link.</summary>
+    /// <param name="now">The time.</param>
+    /// <param name="gapMin">The shortest silence that counts as a gap.</param>
+    /// <param name="lastIndex">The leader's last index.</param>
+    /// <param name="isStarved">Whether the leader lacks CPU time. Like a starved follower, that explains gaps.</param>
+    public void Tick(TimeSpan now, TimeSpan gapMin, ulong lastIndex, bool isStarved)
     {
         _delivery.Sample(now, Report?.Received < lastIndex, Report?.Received ?? 0);
-        bool isOverdue = now - HeardAt > 0.3 * unit || _delivery.Wait > unit;
-        _trouble += ((isOverdue ? 1 : 0) - _trouble) * Math.Min(1, elapsed / (4 * unit));
+        bool isInGap = now - HeardAt > gapMin;
+        if (isInGap && !_isInGap)
+            _gapsAt.Add(now);
+        _isInGap = isInGap;
+        if (isStarved || Report is { IsStarved: true })
+            _gapsAt.Clear();
+        else if (Gaps > 0 && now - _gapsAt[0] > 10 * unit)
+            _gapsAt.RemoveAt(0);
     }
 }

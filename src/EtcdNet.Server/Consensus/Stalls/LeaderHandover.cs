@@ -32,9 +32,16 @@ internal sealed class LeaderHandover(
     private readonly long[] _counts = new long[Enum.GetValues<HandoverReason>().Length];
     private Attempt? _attempt;
     private int _probations;
+    private TimeSpan? _ledAt;
 
     /// <summary>This member's priority.</summary>
     public sbyte Priority => priority;
+
+    /// <summary>
+    /// Whether this member has just lost its leadership and should let the others campaign first. Its log is usually the
+    /// longest, so it would otherwise win again, with the same fault.
+    /// </summary>
+    public bool DefersElection => state.Leader == 0 && Now - _ledAt < 2 * Unit;
 
     private TimeSpan Now => monitor.Now;
 
@@ -46,6 +53,8 @@ internal sealed class LeaderHandover(
     /// <summary>Starts or continues a transfer if one is needed.</summary>
     public void Tick(RaftNode node)
     {
+        if (state.Leader != 0)
+            _ledAt = state.IsLeader && state.Configuration.Voters.Count > 2 ? Now : null;
         if (_attempt is { } attempt)
             Continue(node, attempt);
         if (_attempt is not null || !state.IsLeader || state.IsOnlyVoter || node.LeadTransferee != 0)
@@ -75,6 +84,8 @@ internal sealed class LeaderHandover(
             _counts[(int)attempt.Reason]++;
             if (attempt.IsFault)
                 BeginProbation();
+            if (attempt is { IsFault: true, Reason: HandoverReason.Network })
+                monitor.ReportBadLinks();
         }
         else if (Now - attempt.At > 2 * Unit)
         {
@@ -127,8 +138,8 @@ internal sealed class LeaderHandover(
     }
 
     /// <summary>
-    /// Checks whether this member's links keep it from a quorum although a quorum of the others is well. After such a
-    /// handover, the probation of the old leader keeps the new one from doing the same if all links are bad.
+    /// Checks whether this member's links keep it from a quorum although a quorum of the others is well. If all
+    /// links are bad, probation keeps the leadership from circling, unless nothing commits at all.
     /// </summary>
     private Attempt? ForLinks(RaftStatus status)
     {
@@ -136,9 +147,16 @@ internal sealed class LeaderHandover(
         var voters = monitor.Followers.Where(follower => status.Config.Voters.Contains(follower.Key)).ToList();
         if (1 + voters.Count(static voter => !voter.Value.HasBadLink) >= quorum)
             return null;
-        bool isStalled = monitor.Progress.Stall is not null;
-        var well = voters.FindAll(voter => Now - voter.Value.HeardAt < Unit && voter.Value.Report is { } report
-            && report.Pace < 0.3 * Unit && (isStalled || !report.IsUnfit));
+        bool isStalled = monitor.Progress.WaitOf(Stage.Commit) >= 2 * Unit;
+        if (!isStalled && Now < monitor.UnfitUntil)
+            return null;
+        // If the previous leader gave way for the same reason, the fault is everywhere, and all members wait longer.
+        if (!isStalled && voters.Exists(static voter => voter.Value.Report is { IsUnfit: true }))
+        {
+            BeginProbation();
+            return null;
+        }
+        var well = voters.FindAll(voter => Now - voter.Value.HeardAt < 3 * Unit && voter.Value.Report?.Pace < 0.3 * Unit);
         return well.Count < quorum ? null : Try(
             well.MaxBy(static voter => (voter.Value.Report?.Received, voter.Value.Report?.Priority)).Key,
             HandoverReason.Network, "the links to the other members lose or delay messages");
@@ -149,8 +167,9 @@ internal sealed class LeaderHandover(
     {
         foreach (FollowerProgress follower in monitor.Followers.Values)
         {
-            bool isBetter = follower is { HasBadLink: false, Report: { IsUnfit: false } report }
-                && report.Pace < Unit / 2 && (report.Links, report.Priority).CompareTo((monitor.Links, priority)) > 0;
+            bool isBetter = follower is { HasBadLink: false, Report: { IsUnfit: false, IsBehind: false } report }
+                && Now - follower.HeardAt < Unit / 2 && report.Pace < Unit / 2
+                && (report.Links, report.Priority).CompareTo((monitor.Links, priority)) > 0;
             follower.BetterSince = isBetter ? follower.BetterSince ?? Now : null;
         }
         if (Choose(status, (peer, _) => Now - monitor.Followers.GetValueOrDefault(peer.Id)?.BetterSince >= 10 * Unit)
@@ -173,8 +192,8 @@ internal sealed class LeaderHandover(
         where peer.Id != status.Id && Now - follower.HeardAt < Unit && peer.State == ProgressState.Replicate
             && status.Config.Voters.Contains(peer.Id) && qualifies(peer, follower.Report)
         let report = follower.Report.GetValueOrDefault()
-        orderby report.IsUnfit || report.Pace >= Unit || follower.HasBadLink, report.Priority descending,
-            peer.Match descending
+        orderby report.IsUnfit || report.IsBehind || report.Pace >= Unit || follower.HasBadLink,
+            report.Priority descending, peer.Match descending
         select (ulong?)peer.Id).FirstOrDefault();
 
     private sealed record Attempt(ulong Target, HandoverReason Reason, string Cause, TimeSpan At, bool IsFault);

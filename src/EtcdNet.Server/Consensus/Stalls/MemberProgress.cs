@@ -18,7 +18,7 @@ public sealed class MemberProgress
     /// </summary>
     public static readonly EtcdError Error = new(
         GrpcStatus.Unavailable,
-        "etcdnet: this member is stalled or has no contact with a leader; use another endpoint and see its log");
+        "etcdnet: this member is stalled or has poor contact with the leader; use another endpoint and see its log");
 
     /// <summary>
     /// The error for a write of the Go client that was not executed. That client retries a read on its next endpoint
@@ -129,7 +129,7 @@ public sealed class MemberProgress
         _hasHadLeader |= _state.Leader != 0;
         // A client without a better endpoint was admitted anyway, but it may have one by now.
         if (result.Redirect > old.Redirect
-            || (result.Redirect != Redirect.None && _time.GetElapsedTime(_redirectedAt, now) >= 2 * StallLimit))
+            || (result.Redirect > Redirect.Lossy && _time.GetElapsedTime(_redirectedAt, now) >= 2 * StallLimit))
             EndCalls(result.Redirect, now);
         if (result.Stall is { } stall && stall.Stage != old.Stall?.Stage)
             _stalls[(int)stall.Stage]++;
@@ -141,10 +141,10 @@ public sealed class MemberProgress
     }
 
     /// <summary>Accepts clients again as soon as a leader is known, instead of on the next tick.</summary>
-    internal void EndIsolation()
+    internal void EndIsolation(Redirect remaining)
     {
         if (_result is { Redirect: Redirect.Isolated } result)
-            Publish(result with { Redirect = Redirect.None });
+            Publish(result with { Redirect = remaining });
     }
 
     private long LostUntil(ProgressResult result, long now) => result.Timestamp is not { } tick ? 0
@@ -157,7 +157,7 @@ public sealed class MemberProgress
         _ = Interlocked.Exchange(ref _retrying, new CancellationTokenSource()).CancelAsync();
         if (redirect == Redirect.Behind)
             _ = Interlocked.Exchange(ref _all, new CancellationTokenSource()).CancelAsync();
-        if (_hasHadLeader)
+        if (_hasHadLeader && redirect != Redirect.Lossy)
             FailWaitingCalls(redirect);
     }
 
@@ -177,6 +177,10 @@ public sealed class MemberProgress
             // It is normal for a member to wait for its first leader.
             if (_hasHadLeader)
                 _log.Warning("member has no contact with a leader and redirects its clients");
+        }
+        else if (result.Redirect == Redirect.Lossy)
+        {
+            _log.Warning("member has a link that loses or delays messages, and redirects its clients");
         }
         else if (old.Stall is not null || old.Redirect != Redirect.None)
         {

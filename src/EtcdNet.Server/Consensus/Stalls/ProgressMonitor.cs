@@ -29,6 +29,8 @@ internal sealed class ProgressMonitor
     private TimeSpan? _recoveredAt;
     private TimeSpan _hold;
     private TimeSpan _lateAt;
+    private TimeSpan _lossyUntil;
+    private bool _hasSoundQuorum;
 
     public ProgressMonitor(ConsensusState state, CoreSettings settings, MemberProgress progress, TimeProvider time)
     {
@@ -63,6 +65,11 @@ internal sealed class ProgressMonitor
 
     private TimeSpan Pace => Max(_loop.Peak, Max(Wal.Peak, Apply.Peak));
 
+    private bool IsStarved => _loop.Peak > TimeSpan.Zero;
+
+    /// <summary>Sends the clients that retry to other members for a while, because of this member's links.</summary>
+    public void ReportBadLinks() => _lossyUntil = Now + (5 * Unit);
+
     /// <summary>Takes one sample of all stages and publishes the result.</summary>
     public void Tick(in ProgressSample sample)
     {
@@ -77,7 +84,7 @@ internal sealed class ProgressMonitor
         Apply.Sample(Now, Math.Min(commit, sample.DurableIndex) > applied, applied);
         _commit.Sample(Now, _state.Leader != 0 && Math.Max(sample.LastIndex, _ahead) > commit, commit);
         if (_state.IsLeader)
-            TickFollowers(elapsed);
+            TickFollowers();
         if (_state.IsOnlyVoter)
             _contactAt = Now;
         Publish(timestamp, applied);
@@ -87,6 +94,8 @@ internal sealed class ProgressMonitor
     public void OnLeaderChanged()
     {
         _followers.Clear();
+        if (_state.IsLeader)
+            _lossyUntil = TimeSpan.Zero;
         if (_state.Leader != 0)
             RecordContact();
     }
@@ -101,6 +110,8 @@ internal sealed class ProgressMonitor
             _clusterPace = report?.Pace;
             if (report is not { IsUnheard: true })
                 RecordContact();
+            if (report is { IsLossy: true })
+                ReportBadLinks();
         }
         else if (_followers.TryGetValue(message.From, out FollowerProgress? follower))
         {
@@ -112,6 +123,7 @@ internal sealed class ProgressMonitor
     public Message AddReport(Message message)
     {
         bool leads = message.Type == MessageType.Heartbeat;
+        FollowerProgress? to = _followers.GetValueOrDefault(message.To);
         return new ProgressReport
         {
             Applied = Math.Max(_state.AppliedIndex, leads ? _ahead : 0),
@@ -119,8 +131,11 @@ internal sealed class ProgressMonitor
             Pace = leads ? _clusterPace ?? Pace : Pace,
             Priority = _settings.LeaderPriority,
             Links = Links,
-            IsUnfit = _isBehind || Now < UnfitUntil || _state.Divergence.IsFound,
-            IsUnheard = _followers.TryGetValue(message.To, out FollowerProgress? to) && Now - to.HeardAt > Unit / 2,
+            IsBehind = _isBehind,
+            IsUnfit = Now < UnfitUntil || _state.Divergence.IsFound,
+            IsUnheard = Now - to?.HeardAt > Unit / 2,
+            IsStarved = IsStarved,
+            IsLossy = _hasSoundQuorum && to?.IsLossy(Now) == true,
         }.AddTo(message);
     }
 
@@ -131,26 +146,30 @@ internal sealed class ProgressMonitor
     private void RecordContact()
     {
         _contactAt = Now;
-        Progress.EndIsolation();
+        Progress.EndIsolation(Now < _lossyUntil ? Redirect.Lossy : Redirect.None);
     }
 
-    private void TickFollowers(TimeSpan elapsed)
+    private void TickFollowers()
     {
         ConfState configuration = _state.Configuration;
         List<TimeSpan> silences = [], paces = [];
+        TimeSpan gapMin = Max(0.3 * Unit, 3 * _settings.TickInterval);
+        int sound = 0;
         foreach (ulong id in configuration.Voters.Concat(configuration.Learners))
         {
             FollowerProgress? follower = null;
             if (id != _state.MemberId && !_followers.TryGetValue(id, out follower))
                 _followers[id] = follower = new FollowerProgress(Now, Unit);
-            follower?.Tick(Now, elapsed, _lastIndex);
+            follower?.Tick(Now, gapMin, _lastIndex, IsStarved);
             if (silences.Count == configuration.Voters.Count)
                 continue;
             TimeSpan silence = Now - (follower?.HeardAt ?? Now);
             silences.Add(silence);
+            sound += follower is null || (follower.Gaps == 0 && silence <= gapMin) ? 1 : 0;
             // A follower that does not report is assumed to be no faster than this member.
             paces.Add(follower?.Report is { } report && silence < Unit ? report.Pace : Pace);
         }
+        _hasSoundQuorum = sound > silences.Count / 2;
         if (silences.Count == 0)
             return;
         silences.Sort();
@@ -185,13 +204,16 @@ internal sealed class ProgressMonitor
         bool isLate = lag >= lagLimit || (isStalled && _clusterPace is null && silence < Unit);
         // Without a leader, missing entries are no sign that the others are better off.
         bool isLeaderless = silence >= Unit && stage == Stage.Commit;
-        UpdateBehind(isLate && !isLeaderless, isLeaderless || (lag < (Unit / 2) + allowance && wait < Unit + allowance));
+        bool isIsolated = silence >= 2.5 * Unit;
+        bool hasCaughtUp = lag < (Unit / 2) + allowance && wait < Unit + allowance;
+        UpdateBehind(isLate && !isLeaderless, hasCaughtUp || (isLeaderless && isIsolated));
         Progress.Publish(new ProgressResult
         {
             Timestamp = timestamp,
             WalWait = Wal.Wait, CommitWait = _commit.Wait, ApplyWait = Apply.Wait,
             Stall = _isBehind || isStalled ? new Stall(stage, Max(Unit, Max(wait, lag))) : null,
-            Redirect = _isBehind ? Redirect.Behind : silence >= 2.5 * Unit ? Redirect.Isolated : Redirect.None,
+            Redirect = _isBehind ? Redirect.Behind : isIsolated ? Redirect.Isolated
+                : Now < _lossyUntil ? Redirect.Lossy : Redirect.None,
             EndsAtIndex = _isBehind && _hold > TimeSpan.Zero ? ulong.MaxValue : Math.Max(_ahead, applied + 1),
             RenewsLeases = wait < Unit && silence < Unit,
         });

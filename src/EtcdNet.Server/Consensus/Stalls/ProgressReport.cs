@@ -8,7 +8,7 @@ namespace EtcdNet.Server.Consensus.Stalls;
 /// </summary>
 internal readonly record struct ProgressReport
 {
-    private const ulong Present = 1, Unfit = 2, Unheard = 4;
+    private const ulong Present = 1, Unfit = 2, Unheard = 4, Starved = 8, Lossy = 16, Behind = 32;
     private const int PriorityShift = 8, LinksShift = 16, PaceShift = 24;
     private const ulong PaceMax = 0xFFFFFF;
 
@@ -36,6 +36,15 @@ internal readonly record struct ProgressReport
     /// <summary>From the leader: whether the receiver's responses have stopped arriving.</summary>
     public bool IsUnheard { get; init; }
 
+    /// <summary>Whether the sender redirects all clients, which may be the fault of the leader's links.</summary>
+    public bool IsBehind { get; init; }
+
+    /// <summary>Whether the sender's Raft loop has recently missed ticks.</summary>
+    public bool IsStarved { get; init; }
+
+    /// <summary>From the leader: whether the link to the receiver loses packets, while a quorum has good links.</summary>
+    public bool IsLossy { get; init; }
+
     /// <summary>Returns the report in a heartbeat or its response, or null if the sender added none.</summary>
     public static ProgressReport? Of(Message message)
     {
@@ -49,6 +58,9 @@ internal readonly record struct ProgressReport
             Links = unchecked((byte)(bits >> LinksShift)),
             IsUnfit = (bits & Unfit) != 0,
             IsUnheard = (bits & Unheard) != 0,
+            IsStarved = (bits & Starved) != 0,
+            IsBehind = (bits & Behind) != 0,
+            IsLossy = (bits & Lossy) != 0,
         };
     }
 
@@ -58,6 +70,7 @@ internal readonly record struct ProgressReport
         Type = message.Type, To = message.To, From = message.From, Term = message.Term, Commit = message.Commit,
         Context = message.Context, Index = Applied, LogTerm = Received,
         RejectHint = Present | (IsUnfit ? Unfit : 0) | (IsUnheard ? Unheard : 0)
+            | (IsStarved ? Starved : 0) | (IsLossy ? Lossy : 0) | (IsBehind ? Behind : 0)
             | ((ulong)unchecked((byte)Priority) << PriorityShift) | ((ulong)Links << LinksShift)
             | (Math.Min((ulong)Pace.TotalMilliseconds, PaceMax) << PaceShift),
     };

@@ -25,6 +25,12 @@ public enum Redirect
     None,
 
     /// <summary>
+    /// The member's links lose packets. It still works, so it finishes the calls in flight and rejects only the clients
+    /// that are known to retry by themselves.
+    /// </summary>
+    Lossy,
+
+    /// <summary>
     /// The member has no contact with a leader. The others may be no better, so it rejects only the clients that are
     /// known to retry by themselves.
     /// </summary>
