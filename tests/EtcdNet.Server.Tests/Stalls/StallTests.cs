@@ -235,7 +235,9 @@ public sealed class StallTests
 
         world.Run(300_000);
 
-        Assert.InRange(world.Elections, 0UL, 3UL);
+        // A handover takes two terms if the first successor lacks entries.
+        Assert.InRange(world.Members.Sum(static member => member.Handover.CountOf(HandoverReason.Network)), 0, 3);
+        Assert.InRange(world.Elections, 0UL, 6UL);
     }
 
     [Fact]

@@ -293,16 +293,7 @@ public sealed class RaftLoop
                 _proposals.Add(input.Number, input.Data, (ulong)input.Subject!);
                 break;
             case RaftInputKind.Message:
-                var message = (Message)input.Subject!;
-                if (message.Type == MessageType.StorageAppendResp)
-                    _writes--;
-                _snapshotPending |= message.Type == MessageType.Snap;
-                if (message.Type == MessageType.Prop && IsTransferringLeadership)
-                    _heldMessages.Add(message);
-                else
-                    _node.Step(message);
-                if (message.Type is MessageType.Heartbeat or MessageType.HeartbeatResp && message.Term == _node.Term)
-                    _output.OnHeartbeat(message);
+                HandleMessage((Message)input.Subject!);
                 break;
             case RaftInputKind.ReadIndex:
                 _node.ReadIndex(ReadContext(input.Number));
@@ -337,6 +328,28 @@ public sealed class RaftLoop
             default:
                 throw new InvalidOperationException($"unknown input {input.Kind}");
         }
+    }
+
+    private void HandleMessage(Message message)
+    {
+        if (message.Type == MessageType.StorageAppendResp)
+            _writes--;
+        _snapshotPending |= message.Type == MessageType.Snap;
+        if (message.Type == MessageType.Prop && IsTransferringLeadership)
+        {
+            _heldMessages.Add(message);
+            return;
+        }
+        bool isFollower = _node.Role == RaftRole.Follower && _node.Leader != 0;
+        _node.Step(message);
+        if (message.Term != _node.Term)
+            return;
+        if (message.Type is MessageType.Heartbeat or MessageType.HeartbeatResp)
+            _output.OnHeartbeat(message);
+        // A leader with bad links chose a successor that lacks entries of ours and cannot win, so run in its place.
+        else if (message is { Type: MessageType.Vote, Context.IsEmpty: false } && isFollower && _node.Leader == 0
+            && message.Index < _node.LastIndex)
+            _node.Campaign();
     }
 
     /// <summary>

@@ -78,7 +78,7 @@ internal sealed class LeaderHandover(
 
     private void Continue(RaftNode node, Attempt attempt)
     {
-        if (state.Leader != 0 && !state.IsLeader)
+        if (!state.IsLeader)
         {
             _attempt = null;
             _counts[(int)attempt.Reason]++;
