@@ -58,6 +58,10 @@ internal static class LinkChecks
     public static bool IsSound(MemberReport one, MemberReport other) => !one.Responds() || !other.Responds()
         || (!IsBroken((one, other)) && DialFailure((one, other)) is null && DialFailure((other, one)) is null);
 
+    /// <summary>Whether a member is connected to another one, and has not failed to connect again.</summary>
+    public static bool Reaches(MemberReport from, MemberReport to) =>
+        IsConnected(from, to) == true && DialResult((from, to)) is null or "ok";
+
     /// <summary>Whether at least one end of every link reports its state.</summary>
     public static bool AreKnown(ClusterReport report) => Pairs(report).All(
         static pair => IsConnected(pair.From, pair.To) is not null || IsConnected(pair.To, pair.From) is not null);

@@ -199,10 +199,10 @@ internal static class QuorumChecks
                 ShellCommand.Etcdctl(report, "member add NAME --learner --peer-urls PEER_URL"));
     }
 
+    // The connections of a frozen process stay open, so they prove nothing about a member that fails to respond.
     private static bool IsConnectedToPeer(MemberReport member, ClusterReport report) =>
-        !member.IsUnstarted() && report.Members.Any(
-            peer => peer.HasLeader() == true
-                && peer.Metrics?.Value(MetricNames.ActivePeers, "Remote", member.HexId()) > 0);
+        !member.IsUnstarted() && member.Error?.StartsWith("no response", StringComparison.Ordinal) != true
+        && report.Members.Any(peer => peer.HasLeader() == true && LinkChecks.Reaches(peer, member));
 
     private static MemberReport[] Voters(ClusterReport report) =>
         [.. report.Members.Where(static member => !member.Member.IsLearner)];

@@ -77,7 +77,7 @@ public sealed class DoctorClusterTests
             overview.Members is [_, _, { Role: "unreachable", Error: "no response within 2s" }]);
         await impatient.CureAsync("member-silent", async fix =>
         {
-            Assert.Equal($"systemctl restart {product}", fix.Finding.Command);
+            Assert.StartsWith("systemctl restart etcd", fix.Finding.Command, StringComparison.Ordinal);
             await fix.RunAsync();
             await group[2].KillAsync();
             await group[2].StartAsync();

@@ -70,6 +70,16 @@ public sealed class AvailabilityRuleTests(ITestOutputHelper output)
         Assert.Equal(tolerance, report.Check("fault-tolerance").Severity);
     }
 
+    [Theory]
+    [InlineData("Connection refused", "ok", "member-hidden")]
+    [InlineData("no response within 5s", "ok", "member-silent")]
+    [InlineData("the connection timed out", "connect", "member-silent")]
+    public void Old_connections_do_not_show_that_a_member_runs(string error, string dial, string problem)
+    {
+        MemberReport[] members = Mesh(3, metrics: _ => $"{MetricNames.PeerDial}{{To=\"a3\",result=\"{dial}\"}} 1");
+        Assert.Equal(problem, Problems(Of(members[0], members[1], Down(3) with { Error = error })));
+    }
+
     [Fact]
     public void The_spare_voters_can_really_fail()
     {
