@@ -208,7 +208,9 @@ internal sealed class EndpointProbe : IDisposable
     public async Task ReadPeerCertificateAsync(Member member)
     {
         if (!SecurityChecks.NeedsPeerCertificate(Report(member))
-            || !Uri.TryCreate(member.PeerURLs[0], UriKind.Absolute, out Uri? url))
+            || !Uri.TryCreate(
+                member.PeerURLs.FirstOrDefault(static url => url.StartsWith("https:", StringComparison.Ordinal)),
+                UriKind.Absolute, out Uri? url))
         {
             return;
         }

@@ -28,15 +28,18 @@ internal static class Doctor
         Run("clock-offset", TimingChecks.Clocks(report));
         Run("leader-changes", TimingChecks.LeaderChanges(report));
         Run("certificate-expiry", SecurityChecks.Certificates(report), needsMetrics: true);
-        Run("quota", SpaceChecks.Quota(report));
+        Run("quota", UnlessSplit(SpaceChecks.Quota(report)));
         Run("limits", PolicyCheck.Limits(report), needsMetrics: true);
-        Run("compaction", StoreChecks.Compaction(report));
+        Run("compaction", UnlessSplit(StoreChecks.Compaction(report)));
         Run("slow-watchers", StoreChecks.SlowWatchers(report), needsMetrics: true);
         Run("version-skew", AgreementChecks.Versions(report));
         Run("hash", UnlessSplit(AgreementChecks.Hashes(report)));
         Run("backup-age", BackupCheck.Age(report));
         Run("backup-log", ArchivedLogCheck.Continuity(report), needsMetrics: true);
         Run("open-access", SecurityChecks.OpenAccess(report));
+        // A compaction would discard the history that is needed to reconcile the members.
+        foreach (DoctorFinding finding in findings.Where(finding => isSplit && finding.Problem == "space-history"))
+            (finding.Fix, finding.Command) = (Finding.SplitFirst, ShellCommand.Etcdctl(report, "alarm list"));
         string[] order = [Finding.Error, Finding.Warning, Finding.Info, Finding.Skipped, Finding.Ok];
         return [.. order.SelectMany(severity => findings.Where(finding => finding.Severity == severity))];
 

@@ -42,11 +42,11 @@ internal static class ShellCommand
     private static string Client(string program, ClusterReport report, string arguments, MemberReport[] members)
     {
         if (members.Length == 0)
-            members = [.. report.Members.Where(static m => m.Responds() && !m.Member.IsLearner).Take(1)];
+            members = [.. report.Members.Where(m => m.Responds() && !m.Member.IsLearner && IsSafe(m)).Take(1)];
         // Without endpoints, the command would act on whatever listens at the default address.
         if (members.Length == 0)
             members = [.. report.Members];
-        string urls = string.Join(',', members.Select(MemberFacts.Url).OfType<string>());
+        string urls = string.Join(',', members.Select(m => IsSafe(m) ? m.Url() : "HTTPS_URL").OfType<string>());
         // The user is the last of the flags, and the arguments may name another one.
         bool hasUser = arguments.Contains(" --user ", StringComparison.Ordinal);
         string flags = string.Concat(report.ConnectionFlags.TakeWhile(word => !hasUser || word != "--user")
@@ -56,7 +56,14 @@ internal static class ShellCommand
         return report.HasEndpointsVariable
             ? $"ETCDCTL_ENDPOINTS={Quote(urls)} {program} {arguments}{flags}"
             : $"{program} {arguments} --endpoints {Quote(urls)}{flags}";
+
+        // A password must not go to a plaintext URL that a member of a cluster with TLS advertises.
+        bool IsSafe(MemberReport member) => !HasScheme(member, "http:") || !report.ConnectionFlags.Contains("--user")
+            || !report.Members.Any(static other => HasScheme(other, "https:"));
     }
+
+    private static bool HasScheme(MemberReport member, string scheme) =>
+        member.Url()?.StartsWith(scheme, StringComparison.Ordinal) == true;
 
     private static string Unit(MemberReport member) =>
         member is { Status: null, Metrics: null } || member.IsEtcdNet() ? "etcdnet" : "etcd";

@@ -57,9 +57,10 @@ internal static class SpaceChecks
                 $"The log of {raisers} names the limit that was reached. If it is the disk, check its free space.",
                 mayDisarm ? disarm : ShellCommand.Etcdctl(report, "alarm list"));
         finding.Severity = Finding.Error;
-        finding.Fix += mayDisarm
-            ? $" The command clears the alarm. {RecoveryChecks.DisarmOutlook(report)}"
-            : " Do not clear the alarms before the CORRUPT alarm is resolved.";
+        if (!mayDisarm)
+            finding.Fix += " Do not clear the alarms before the CORRUPT alarm is resolved.";
+        else if (finding.Command.EndsWith(disarm, StringComparison.Ordinal))
+            finding.Fix += $" The command clears the alarm. {RecoveryChecks.DisarmOutlook(report)}";
         return finding;
     }
 
@@ -76,6 +77,7 @@ internal static class SpaceChecks
         string then = disarm.Length > 0 ? " && " + disarm : "";
         MemberReport[] voters = [.. report.Members.Where(static m => m.Responds() && !m.Member.IsLearner)];
         string defragment = ShellCommand.Etcdctl(report, "defrag --command-timeout 5m", voters);
+        string usage = ShellCommand.Etcdnet(report, "usage");
         if (unused > needed && unused >= history)
         {
             return Finding.Problem("space-fragmented", severity,
@@ -85,13 +87,18 @@ internal static class SpaceChecks
         if (unused + history > needed && StoreChecks.Revision(report) is { } revision)
         {
             bool needsDefragment = limit.Resource == Resource.Disk || !voters.All(MemberFacts.IsEtcdNet);
-            return Finding.Problem("space-history", severity,
-                $"{measured} The cause is history: old revisions take about {Wording.Size(history)}.", why,
-                $"Compact, and set --auto-compaction-retention on all members. {StoreChecks.LosesHistory}",
-                ShellCommand.Etcdctl(report, $"compaction {revision} --physical --command-timeout 5m")
-                + (needsDefragment ? " && " + defragment : "") + then);
+            string fix = $"Compact, and set --auto-compaction-retention on all members. {StoreChecks.LosesHistory}";
+            string compact = ShellCommand.Etcdctl(report, $"compaction {revision} --physical --command-timeout 5m")
+                + (needsDefragment ? " && " + defragment : "") + then;
+            // Counts say nothing about sizes, so they do not justify a step that cannot be undone.
+            return report.HistoryShare is null && limit.Resource != Resource.Memory
+                ? Finding.Problem("space-history", severity,
+                    $"{measured} Most revisions are old, but their size was not measured.", why,
+                    $"Measure the history with the command below. Only if it is large: {fix} Use: {compact}.", usage)
+                : Finding.Problem("space-history", severity,
+                    $"{measured} The cause is history: old revisions take about {Wording.Size(history)}.", why, fix,
+                    compact);
         }
-        string usage = ShellCommand.Etcdnet(report, "usage");
         return limit.Resource switch
         {
             Resource.Disk => Finding.Problem("space-disk", severity, $"{measured} The cause is the full disk.", why,

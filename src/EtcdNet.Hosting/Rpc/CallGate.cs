@@ -95,12 +95,12 @@ internal sealed class CallGate(
             throw Divergence.Error.ToException();
         if (status.IsLearner && !s_learnerStreams.Contains(path))
             throw EtcdError.NotSupportedForLearner.ToException();
+        // Renewals may work during a redirection. The service ends the stream if they do not.
+        if (path == "/etcdserverpb.Lease/LeaseKeepAlive")
+            return new GrpcCallContext(call, CertificatesAreUsers) { CurrentRedirect = () => CurrentRedirect(isGoClient) };
         var context = new GrpcCallContext(call, CertificatesAreUsers) { Redirected = progress.NextRedirect(isGoClient) };
         if (!Redirects(isGoClient) || s_learnerStreams.Contains(path) || RejectedCalls.IsReflection(path))
             return context;
-        // Renewals may still work here. The service ends the stream if they do not.
-        if (path == "/etcdserverpb.Lease/LeaseKeepAlive")
-            return new GrpcCallContext(call, CertificatesAreUsers) { Redirected = new CancellationToken(canceled: true) };
         if (!isGoClient || !_returning.IsReopened(KeyOf(call, path)))
             throw Counted(MemberProgress.Error.ToException());
         // A client that requires a leader prefers an error to a stream without events.
@@ -111,6 +111,12 @@ internal sealed class CallGate(
 
     private static int KeyOf(GrpcCall call, object what) =>
         HashCode.Combine(RuntimeHelpers.GetHashCode(call.Connection), what.GetType(), what);
+
+    private CancellationToken CurrentRedirect(bool isGoClient)
+    {
+        CancellationToken next = progress.NextRedirect(isGoClient);
+        return Redirects(isGoClient) ? new CancellationToken(canceled: true) : next;
+    }
 
     private bool Redirects(bool isGoClient) => progress.Redirect switch
     {

@@ -24,6 +24,15 @@ internal sealed class GrpcCallContext(GrpcCall call, bool certificatesAreUsers) 
 
     public override CancellationToken Cancellation => call.Cancellation;
 
+    /// <summary>Supplies <see cref="Redirected"/> for a stream that can outlive a redirection.</summary>
+    public Func<CancellationToken>? CurrentRedirect { get; init; }
+
+    public override CancellationToken Redirected
+    {
+        get => CurrentRedirect?.Invoke() ?? base.Redirected;
+        init => base.Redirected = value;
+    }
+
     public override TimeSpan? TimeLeft => call.TimeLeft;
 
     public override Action<IThreadPoolWorkItem>? PostCompletion => call.Post;

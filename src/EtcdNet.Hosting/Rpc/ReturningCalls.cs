@@ -7,6 +7,7 @@ namespace EtcdNet.Hosting.Rpc;
 internal sealed class ReturningCalls(TimeProvider time)
 {
     private const int CallsMax = 4096;
+    private const int AttemptsMin = 6;
 
     // The client backs off for 25 ms between the attempts of a unary call, and for at most 100 ms before it reopens a
     // watch stream. One with other endpoints would have to open streams here steadily at that rate to look the same.
@@ -39,7 +40,7 @@ internal sealed class ReturningCalls(TimeProvider time)
             return Record(stream, null) >= s_streamSpan;
     }
 
-    /// <summary>Returns for how long a call has been returning.</summary>
+    /// <summary>Returns for how long a call has been returning, or zero while that could be chance.</summary>
     private TimeSpan Record(int key, TimeSpan? timeLeft)
     {
         long now = time.GetTimestamp();
@@ -49,9 +50,9 @@ internal sealed class ReturningCalls(TimeProvider time)
             && (timeLeft is null || (seen.TimeLeft - span - timeLeft)?.Duration() < span / 2);
         if (!isKnown && _calls.Count >= CallsMax)
             _calls.Clear();
-        _calls[key] = isSame ? seen with { Last = now } : new Attempts(now, now, timeLeft);
-        return isSame ? span : TimeSpan.Zero;
+        _calls[key] = isSame ? seen with { Last = now, Count = seen.Count + 1 } : new(now, now, timeLeft, 1);
+        return isSame && seen.Count + 1 >= AttemptsMin ? span : TimeSpan.Zero;
     }
 
-    private readonly record struct Attempts(long First, long Last, TimeSpan? TimeLeft);
+    private readonly record struct Attempts(long First, long Last, TimeSpan? TimeLeft, int Count);
 }

@@ -132,7 +132,12 @@ internal sealed class IncomingStream(PeerLink link, StreamKind kind, OutgoingStr
     {
         var body = await answer.Content.ReadAsStreamAsync(watch.Token).ConfigureAwait(false);
         watch.Expect(Timeout.InfiniteTimeSpan);
-        using var reader = new PeerFrameReader(body, waits => watch.Expect(waits ? _options.ReadTimeout : Timeout.InfiniteTimeSpan));
+        using var reader = new PeerFrameReader(body, waits =>
+        {
+            watch.Expect(waits ? _options.ReadTimeout : Timeout.InfiniteTimeSpan);
+            if (!waits && kind == StreamKind.Append)
+                link.AppendActivity++;
+        });
         var decoder = StreamDecoder.For(kind, reader, link.Id, _options.MemberId);
         long counted = 0;
         while (await decoder.ReadAsync(watch.Token).ConfigureAwait(false) is { } message)

@@ -30,6 +30,9 @@ public sealed class PeerClient(PeerTransport transport) : IPeerClient
     public DateTimeOffset? ActiveSince(ulong member) => transport.ActiveSince(member);
 
     /// <inheritdoc/>
+    public long AppendActivity(ulong member) => transport.FindMember(member)?.Link.AppendActivity ?? 0;
+
+    /// <inheritdoc/>
     public ValueTask<string?> AskServerVersionAsync(ulong member, CancellationToken cancellation) => transport.FindMember(member) is { } peer
         ? PeerJsonRequest.AskVersionAsync(peer.Link,
             static json => json.TryGetProperty("etcdserver", out var version) ? version.GetString() : null, cancellation)

@@ -70,6 +70,9 @@ internal sealed class PeerLink
 
     public Counter.Child ReceiveFailures { get; }
 
+    /// <summary>The number of times that the append stream has received data after a wait.</summary>
+    public long AppendActivity { get; set; }
+
     /// <summary>The version that the peer last reported, or null.</summary>
     public string? Version { get; set; }
 

@@ -173,7 +173,8 @@ internal sealed class MemberCore : IDisposable
         Reads.Tick();
         CatchUps.Tick(Loop.Node);
         Monitor.Tick(new ProgressSample(
-            Writer.Requested, Writer.Completed, Loop.Node.LastIndex, _entries.LastIndex, CountLinks()));
+            Writer.Requested, Writer.Completed, Loop.Node.LastIndex, _entries.LastIndex, CountLinks(),
+            Client?.AppendActivity(State.Leader) ?? 0));
         Handover.Tick(Loop.Node);
     }
 

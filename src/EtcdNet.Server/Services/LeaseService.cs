@@ -126,11 +126,9 @@ public sealed class LeaseService(
                     ValueTask<long> renewal = router.RenewAsync(request.ID, batch, ended.Token);
                     // Send the buffered responses now, so that a renewal that waits or fails does not delay them.
                     if (!renewal.IsCompletedSuccessfully)
-                    {
                         await SendAsync(answers, responses, ended.Token);
-                        renewal = UnlessRedirectedAsync(renewal, ended, context.Redirected);
-                    }
-                    answers.Add(new LeaseKeepAliveResponse { Header = header, ID = request.ID, TTL = await renewal });
+                    long ttl = await UnlessRedirectedAsync(renewal, ended, context);
+                    answers.Add(new LeaseKeepAliveResponse { Header = header, ID = request.ID, TTL = ttl });
                 }
                 while (following.TryDequeue(out request));
                 await SendAsync(answers, responses, ended.Token);
@@ -141,7 +139,8 @@ public sealed class LeaseService(
             throw EtcdError.Stopped.ToException();
         }
         catch (OperationCanceledException)
-            when (context.Redirected.IsCancellationRequested && !context.Cancellation.IsCancellationRequested)
+            when (ended.IsCancellationRequested && !context.Cancellation.IsCancellationRequested
+                && (context.Redirected.IsCancellationRequested || !lost.IsCancellationRequested))
         {
             throw MemberProgress.Error.ToException();
         }
@@ -189,10 +188,13 @@ public sealed class LeaseService(
     /// forwarding them needs no disk, and its client may have no other endpoint.
     /// </summary>
     private static async ValueTask<long> UnlessRedirectedAsync(
-        ValueTask<long> renewal, CancellationTokenSource ended, CancellationToken redirected)
+        ValueTask<long> renewal, CancellationTokenSource ended, CallContext context)
     {
+        if (renewal.IsCompleted)
+            return await renewal;
+        CancellationToken redirected = context.Redirected;
         long ttl;
-        using (redirected.Register(static source => ((CancellationTokenSource)source!).CancelAfter(RedirectedWaitMs), ended))
+        using (redirected.Register(static ended => ((CancellationTokenSource)ended!).CancelAfter(RedirectedWaitMs), ended))
             ttl = await renewal;
         if (redirected.IsCancellationRequested)
             ended.CancelAfter(Timeout.Infinite);

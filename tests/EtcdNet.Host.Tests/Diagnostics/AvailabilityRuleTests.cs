@@ -153,7 +153,19 @@ public sealed class AvailabilityRuleTests(ITestOutputHelper output)
             HistoryShare = share,
         }).Check("alarms");
         Assert.Equal(problem, finding.Problem);
-        Assert.Equal(problem == "space-history", finding.Command.Contains("compaction", StringComparison.Ordinal));
+        Assert.Equal(
+            problem == "space-history" && (share is not null || metrics.StartsWith(Memory, StringComparison.Ordinal)),
+            finding.Command.Contains("compaction", StringComparison.Ordinal));
+    }
+
+    [Fact]
+    public void No_command_sends_a_password_to_the_plaintext_URL_of_a_cluster_with_TLS()
+    {
+        MemberReport plain = Up(1) with { Endpoint = "http://m1:2379" }, tls = Up(2) with { Endpoint = "https://m2:2379" };
+        ClusterReport report = Of(plain, tls) with { ConnectionFlags = ["--user", "root"] };
+
+        Assert.Equal("etcdctl x --endpoints https://m2:2379 --user root", ShellCommand.Etcdctl(report, "x"));
+        Assert.Equal("etcdctl x --endpoints HTTPS_URL --user root", ShellCommand.Etcdctl(report, "x", plain));
     }
 
     private static string Stall(string stage) => $"{MetricNames.Stalled}{{stage=\"{stage}\"}} 1";

@@ -8,7 +8,7 @@ public sealed class ReturningCallsTests
     private readonly ManualTimeProvider _time = new();
 
     [Theory]
-    [InlineData(true, true, 5)]
+    [InlineData(true, true, 6)]
     [InlineData(false, true, 0)]
     [InlineData(true, false, 0)]
     public void Only_attempts_with_one_request_and_one_deadline_are_retries(

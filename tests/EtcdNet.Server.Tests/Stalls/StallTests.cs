@@ -216,6 +216,20 @@ public sealed class StallTests
     }
 
     [Fact]
+    public void A_large_entry_on_slow_links_is_committed_by_the_same_leader()
+    {
+        var world = new StallWorld { HasWrites = false, AreEntriesTrickling = true };
+        world.Run(500);
+        ulong before = world[1].State.CommitIndex;
+        world.Delay = static m => m.Entries.Count > 0 ? 4000 : 0;
+
+        world[1].Loop.Post(static node => node.Propose([new byte[] { 1 }]));
+
+        world.RunUntil(() => world[1].State.CommitIndex > before, 4100);
+        AssertUnharmed(world);
+    }
+
+    [Fact]
     public void Two_slow_followers_do_not_take_over_from_a_fast_leader()
     {
         var world = new StallWorld();
@@ -338,6 +352,7 @@ public sealed class StallTests
                 Pace = TimeSpan.FromMilliseconds(random.Next(1 << 24)), Priority = (sbyte)random.Next(-100, 101),
                 Links = (byte)random.Next(256), IsUnfit = random.Next(2) == 0, IsUnheard = random.Next(2) == 0,
                 IsStarved = random.Next(2) == 0, IsLossy = random.Next(2) == 0, IsBehind = random.Next(2) == 0,
+                IsReceiving = random.Next(2) == 0,
             };
             Message sent = report.AddTo(heartbeat);
             Assert.Equal(report, ProgressReport.Of(sent));

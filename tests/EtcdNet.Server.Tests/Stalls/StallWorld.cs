@@ -44,6 +44,9 @@ internal sealed class StallWorld
 
     public bool HasWrites { get; set; } = true;
 
+    /// <summary>Whether delayed entries arrive byte by byte, as on a slow link.</summary>
+    public bool AreEntriesTrickling { get; set; }
+
     /// <summary>Returns the delay of a message in milliseconds, or null to lose it.</summary>
     public Func<Message, int?> Delay { get; set; } = static _ => 0;
 
@@ -191,7 +194,9 @@ internal sealed class StallWorld
             if (IsEtcd)
                 return;
             int links = _world.Members.Count(peer => peer != this && _world.IsConnected(State.MemberId, peer.State.MemberId));
-            _monitor.Tick(new ProgressSample(_requested, _completed, Loop.Node.LastIndex, _log.LastIndex, (byte)links));
+            _monitor.Tick(new ProgressSample(
+                _requested, _completed, Loop.Node.LastIndex, _log.LastIndex, (byte)links,
+                _world.AreEntriesTrickling ? _world.Now : 0));
             Handover.Tick(Loop.Node);
         }
 

@@ -87,7 +87,7 @@ internal sealed class MatrixWatch(string name, long firstRevision, CallLog log)
     private static List<StoreEvent> Parse(string line)
     {
         using var response = JsonDocument.Parse(line);
-        JsonElement events = response.RootElement.GetProperty("Events");
+        JsonElement events = response.RootElement.GetProperty("Events"u8);
         return events.ValueKind == JsonValueKind.Null ? [] :
         [
             .. events.EnumerateArray().Select(static change => change.GetProperty("kv")).Select(

@@ -74,7 +74,7 @@ public sealed class RaftLoop
     /// <summary>The node does not tick or campaign before this completes. Set it before running the loop.</summary>
     internal Task Admitted { get; set; } = Task.CompletedTask;
 
-    /// <summary>Returns whether the election timer stands still. Set it before running the loop.</summary>
+    /// <summary>Returns whether the election timer is paused. Set it before running the loop.</summary>
     internal Func<bool> DefersElection { get; set; } = static () => false;
 
     /// <summary>
@@ -347,8 +347,9 @@ public sealed class RaftLoop
         if (message.Type is MessageType.Heartbeat or MessageType.HeartbeatResp)
             _output.OnHeartbeat(message);
         // A leader with bad links chose a successor that lacks entries of ours and cannot win, so run in its place.
+        // With more than three voters, it may win without this vote.
         else if (message is { Type: MessageType.Vote, Context.IsEmpty: false } && isFollower && _node.Leader == 0
-            && message.Index < _node.LastIndex)
+            && _node.Status is { Vote: 0, Config.Voters.Count: 3 })
             _node.Campaign();
     }
 

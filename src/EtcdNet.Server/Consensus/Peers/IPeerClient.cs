@@ -13,6 +13,9 @@ public interface IPeerClient
     /// </summary>
     DateTimeOffset? ActiveSince(ulong member);
 
+    /// <summary>Returns a number that changes whenever bytes of entries arrive from a member, also within one entry.</summary>
+    long AppendActivity(ulong member) => 0;
+
     /// <summary>
     /// Returns the version that a member reports, such as "3.6.14", or null if it does not respond in time.
     /// </summary>

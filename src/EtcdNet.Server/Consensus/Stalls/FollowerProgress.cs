@@ -37,7 +37,8 @@ internal sealed class FollowerProgress(TimeSpan heardAt, TimeSpan unit)
     /// <param name="isStarved">Whether the leader lacks CPU time. Like a starved follower, that explains gaps.</param>
     public void Tick(TimeSpan now, TimeSpan gapMin, ulong lastIndex, bool isStarved)
     {
-        _delivery.Sample(now, Report?.Received < lastIndex, Report?.Received ?? 0);
+        _delivery.Sample(now, Report is { IsReceiving: false } report && report.Received < lastIndex,
+            Report?.Received ?? 0);
         bool isInGap = now - HeardAt > gapMin;
         if (isInGap && !_isInGap)
             _gapsAt.Add(now);

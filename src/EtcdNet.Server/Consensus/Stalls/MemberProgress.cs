@@ -109,7 +109,7 @@ public sealed class MemberProgress
     internal long StallsOf(Stage stage) => Volatile.Read(ref _stalls[(int)stage]);
 
     /// <summary>
-    /// Returns the timestamp of a clock that stands still while the member cannot renew leases, because it is paused,
+    /// Returns the timestamp of a clock that does not advance while the member cannot renew leases, because it is paused,
     /// has no quorum or waits for a stage.
     /// </summary>
     internal long GetLeaseTimestamp()

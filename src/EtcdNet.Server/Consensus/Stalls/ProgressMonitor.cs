@@ -15,6 +15,7 @@ internal sealed class ProgressMonitor
     private readonly TimeProvider _time;
     private readonly StageTimer _commit;
     private readonly StageTimer _loop;
+    private readonly StageTimer _appends = new(TimeSpan.Zero);
     private readonly Dictionary<ulong, FollowerProgress> _followers = [];
 
     // The applied indexes that other members have reached and this one has not, with the time of each observation.
@@ -43,8 +44,8 @@ internal sealed class ProgressMonitor
     public TimeSpan Unit { get; }
 
     /// <summary>
-    /// The time that the loop has spent running. A pause of the process does not count, because it is no evidence
-    /// against any stage or peer.
+    /// The time that the loop has spent running. A pause of the process does not count, because it proves nothing
+    /// about any stage or peer.
     /// </summary>
     public TimeSpan Now { get; private set; }
 
@@ -80,6 +81,7 @@ internal sealed class ProgressMonitor
         Now += elapsed;
         ulong applied = _state.AppliedIndex, commit = _state.CommitIndex;
         _loop.Record(Now, Min(gap - elapsed, Unit));
+        _appends.Sample(Now, hasWork: true, (ulong)sample.AppendActivity);
         Wal.Sample(Now, sample.WalRequested > sample.WalCompleted, sample.WalCompleted);
         Apply.Sample(Now, Math.Min(commit, sample.DurableIndex) > applied, applied);
         _commit.Sample(Now, _state.Leader != 0 && Math.Max(sample.LastIndex, _ahead) > commit, commit);
@@ -132,6 +134,7 @@ internal sealed class ProgressMonitor
             Priority = _settings.LeaderPriority,
             Links = Links,
             IsBehind = _isBehind,
+            IsReceiving = _appends.Wait == TimeSpan.Zero,
             IsUnfit = Now < UnfitUntil || _state.Divergence.IsFound,
             IsUnheard = Now - to?.HeardAt > Unit / 2,
             IsStarved = IsStarved,
@@ -240,5 +243,6 @@ internal sealed class ProgressMonitor
 /// <param name="LastIndex">The last index of the log.</param>
 /// <param name="DurableIndex">The last index in the WAL.</param>
 /// <param name="Links">The number of other voters to which this member is connected.</param>
+/// <param name="AppendActivity">A number that changes whenever bytes of entries arrive from the leader.</param>
 internal readonly record struct ProgressSample(
-    ulong WalRequested, ulong WalCompleted, ulong LastIndex, ulong DurableIndex, byte Links);
+    ulong WalRequested, ulong WalCompleted, ulong LastIndex, ulong DurableIndex, byte Links, long AppendActivity);

@@ -9,6 +9,7 @@ namespace EtcdNet.Server.Consensus.Stalls;
 internal readonly record struct ProgressReport
 {
     private const ulong Present = 1, Unfit = 2, Unheard = 4, Starved = 8, Lossy = 16, Behind = 32;
+    private const ulong Receiving = 64;
     private const int PriorityShift = 8, LinksShift = 16, PaceShift = 24;
     private const ulong PaceMax = 0xFFFFFF;
 
@@ -39,6 +40,9 @@ internal readonly record struct ProgressReport
     /// <summary>Whether the sender redirects all clients, which may be the fault of the leader's links.</summary>
     public bool IsBehind { get; init; }
 
+    /// <summary>Whether bytes of entries keep arriving at the sender, so that its link is at worst slow.</summary>
+    public bool IsReceiving { get; init; }
+
     /// <summary>Whether the sender's Raft loop has recently missed ticks.</summary>
     public bool IsStarved { get; init; }
 
@@ -60,6 +64,7 @@ internal readonly record struct ProgressReport
             IsUnheard = (bits & Unheard) != 0,
             IsStarved = (bits & Starved) != 0,
             IsBehind = (bits & Behind) != 0,
+            IsReceiving = (bits & Receiving) != 0,
             IsLossy = (bits & Lossy) != 0,
         };
     }
@@ -71,6 +76,7 @@ internal readonly record struct ProgressReport
         Context = message.Context, Index = Applied, LogTerm = Received,
         RejectHint = Present | (IsUnfit ? Unfit : 0) | (IsUnheard ? Unheard : 0)
             | (IsStarved ? Starved : 0) | (IsLossy ? Lossy : 0) | (IsBehind ? Behind : 0)
+            | (IsReceiving ? Receiving : 0)
             | ((ulong)unchecked((byte)Priority) << PriorityShift) | ((ulong)Links << LinksShift)
             | (Math.Min((ulong)Pace.TotalMilliseconds, PaceMax) << PaceShift),
     };
