@@ -149,7 +149,8 @@ internal sealed class ClusterProbe : IDisposable
         foreach (EndpointProbe probe in _probes)
         {
             probe.Headers = _token ?? [];
-            probe.NoCredentials = "authentication is enabled, and logging in needs a voting member with a quorum";
+            probe.NoCredentials = "authentication is enabled, and no endpoint completed the login in time; that needs "
+                + "a voting member that is not stalled and has a quorum";
         }
     }
 

@@ -37,8 +37,8 @@ internal static class CoverageCheck
             // The console has no exit code, and can never measure an etcd member.
             findings.Add(Finding.Problem("member-unchecked", report.IsFromPeerPorts ? Finding.Warning : Finding.Error,
                 Wording.Sentence($"Could not check {string.Join("; ", gaps)}"), Why,
-                "Run the doctor with the client URL of a voting member. With authentication, it needs a quorum and a "
-                + "user that has the root role.",
+                "Resolve any other error first, and list the client URLs of all members in --endpoints. With "
+                + "authentication, the doctor needs a quorum and a user that has the root role.",
                 ShellCommand.Etcdnet(report, "doctor" + (report.IsAuthEnabled == true ? " --user root" : ""))));
         }
         return findings.Count > 0

@@ -33,6 +33,9 @@ internal static class QuorumChecks
         }
         if (report.HasQuorum is null && responding.All(static member => member.HasLeader() is null))
             return [Finding.MissingStatus(report)];
+        // One stalled member says nothing about the others, and the advice below could lose data.
+        if (!isListed && hasLeader)
+            return [Finding.Skip("A leader is known, but the other members are not. Add their URLs to --endpoints.")];
         string measured = (!hasLeader ? "The cluster has no leader."
             : isStalled ? "Too many members are stalled." : "No majority confirms the leader.") + count;
         if (isSplit)

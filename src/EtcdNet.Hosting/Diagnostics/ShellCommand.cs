@@ -42,7 +42,13 @@ internal static class ShellCommand
     private static string Client(string program, ClusterReport report, string arguments, MemberReport[] members)
     {
         if (members.Length == 0)
-            members = [.. report.Members.Where(m => m.Responds() && !m.Member.IsLearner && IsSafe(m)).Take(1)];
+        {
+            // The doctor needs all members, and any other command one that works.
+            IEnumerable<MemberReport> usable = report.Members.Where(m => m.Responds() && IsSafe(m));
+            members = arguments.StartsWith("doctor", StringComparison.Ordinal)
+                ? [.. usable]
+                : [.. usable.Where(static m => !m.Member.IsLearner).OrderBy(static m => m.IsStalled()).Take(1)];
+        }
         // Without endpoints, the command would act on whatever listens at the default address.
         if (members.Length == 0)
             members = [.. report.Members];

@@ -143,8 +143,8 @@ internal static class TimingChecks
             return [Finding.Pass(changes == 0 ? "No member has seen the leader change." : measured)];
         return [Finding.Problem("leader-changes", Finding.Warning, measured,
             "Requests stall or fail during each election.",
-            "Unless restarts or move-leader explain the changes, look for slow disks, packet loss or CPU starvation "
-            + "in the members' logs, or raise --election-timeout.", ShellCommand.Log(worst))];
+            "Unless restarts, move-leader or priorities explain the changes, look for slow disks, packet loss or CPU "
+            + "starvation in the members' logs, or raise --election-timeout.", ShellCommand.Log(worst))];
     }
 
     private static double Earliest(MemberReport member) =>

@@ -159,6 +159,18 @@ public sealed class AvailabilityRuleTests(ITestOutputHelper output)
     }
 
     [Fact]
+    public void A_stalled_member_is_neither_the_only_target_of_a_command_nor_evidence_of_a_lost_quorum()
+    {
+        MemberReport stalled = Up(1, Stall("wal")) with { Endpoint = "http://m1" };
+        ClusterReport report = Of(stalled, Up(2) with { Endpoint = "http://m2" });
+
+        Assert.Equal("etcdnet doctor --endpoints http://m1,http://m2", ShellCommand.Etcdnet(report, "doctor"));
+        Assert.Equal("etcdctl x --endpoints http://m2", ShellCommand.Etcdctl(report, "x"));
+        ClusterReport alone = Of(stalled) with { MemberListError = "no login", HasQuorum = false };
+        Assert.Equal("skipped", alone.Check("quorum").Severity);
+    }
+
+    [Fact]
     public void No_command_sends_a_password_to_the_plaintext_URL_of_a_cluster_with_TLS()
     {
         MemberReport plain = Up(1) with { Endpoint = "http://m1:2379" }, tls = Up(2) with { Endpoint = "https://m2:2379" };
