@@ -97,8 +97,10 @@ internal sealed class CallGate(
             throw EtcdError.NotSupportedForLearner.ToException();
         // Renewals may work during a redirection. The service ends the stream if they do not.
         if (path == "/etcdserverpb.Lease/LeaseKeepAlive")
-            return new GrpcCallContext(call, CertificatesAreUsers) { CurrentRedirect = () => CurrentRedirect(isGoClient) };
-        var context = new GrpcCallContext(call, CertificatesAreUsers) { Redirected = progress.NextRedirect(isGoClient) };
+            return new GrpcCallContext(call, CertificatesAreUsers)
+            { CurrentRedirect = () => CurrentRedirect(isGoClient) };
+        var context = new GrpcCallContext(call, CertificatesAreUsers)
+        { Redirected = progress.NextRedirect(isGoClient) };
         if (!Redirects(isGoClient) || s_learnerStreams.Contains(path) || RejectedCalls.IsReflection(path))
             return context;
         if (!isGoClient || !_returning.IsReopened(KeyOf(call, path)))

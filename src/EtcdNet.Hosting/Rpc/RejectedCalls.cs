@@ -26,7 +26,8 @@ internal static class RejectedCalls
     /// Returns whether a stalled member sends a call elsewhere. It keeps those that are about this member, and reads
     /// that accept stale data. Listing alarms goes through the log, so it is redirected.
     /// </summary>
-    public static bool IsRedirected(IMessage request) => request is AlarmRequest or MemberListRequest { Linearizable: true }
+    public static bool IsRedirected(IMessage request) =>
+        request is AlarmRequest or MemberListRequest { Linearizable: true }
         || !(IsInspection(request) || request is RangeRequest { Serializable: true } or DefragmentRequest);
 
     /// <summary>Returns the form of an error that makes the client try its next endpoint.</summary>

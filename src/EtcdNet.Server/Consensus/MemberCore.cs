@@ -181,7 +181,7 @@ internal sealed class MemberCore : IDisposable
     /// <summary>Retries the waiting reads and notes when the new term began. Called by the Raft loop.</summary>
     public void OnLeaderChanged(LeaderChange change)
     {
-        Monitor.OnLeaderChanged();
+        Monitor.OnLeaderChanged(change);
         if (change.Leader != 0)
         {
             Reads.LeaderChanged();

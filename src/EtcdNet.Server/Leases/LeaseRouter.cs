@@ -99,7 +99,8 @@ public sealed class LeaseRouter(
     }
 
     /// <summary>
-    /// Waits for a confirmation until this leader is replaced. With a stalled disk, it would never apply the read index.
+    /// Waits for a confirmation until this leader is replaced. With a stalled disk, it would never apply the read
+    /// index.
     /// </summary>
     private static ValueTask<bool> UntilReplacedAsync(Task confirmed, ConsensusStatus leader) =>
         LeaderForwarder.AskAsync(leader, async replaced =>

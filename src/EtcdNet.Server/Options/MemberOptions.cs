@@ -89,7 +89,9 @@ public sealed record MemberOptions
     /// </summary>
     public TimeSpan StateCheckInterval { get; init; } = TimeSpan.FromSeconds(5);
 
-    /// <summary>A leader hands over to a healthy member with a higher value (<c>--etcdnet-leader-priority</c>).</summary>
+    /// <summary>
+    /// A leader hands over to a healthy member with a higher value (<c>--etcdnet-leader-priority</c>).
+    /// </summary>
     public sbyte LeaderPriority { get; init; }
 
     /// <summary>

@@ -194,7 +194,8 @@ public sealed class LeaseService(
             return await renewal;
         CancellationToken redirected = context.Redirected;
         long ttl;
-        using (redirected.Register(static ended => ((CancellationTokenSource)ended!).CancelAfter(RedirectedWaitMs), ended))
+        using (redirected.Register(
+            static ended => ((CancellationTokenSource)ended!).CancelAfter(RedirectedWaitMs), ended))
             ttl = await renewal;
         if (redirected.IsCancellationRequested)
             ended.CancelAfter(Timeout.Infinite);

@@ -32,6 +32,7 @@ public sealed class LeaderPriorityTests
         string endpoint = preferred.Server.Endpoint;
         Assert.Equal(0, (await EtcdCtl.TryAsync(endpoint, "get", "key", "--consistency", "s")).ExitCode);
         // The watch has no other endpoint, so it is not sent away forever.
-        Assert.Contains("no leader", (await EtcdCtl.TryAsync(endpoint, "watch", "key")).Error, StringComparison.Ordinal);
+        Assert.Contains(
+            "no leader", (await EtcdCtl.TryAsync(endpoint, "watch", "key")).Error, StringComparison.Ordinal);
     }
 }

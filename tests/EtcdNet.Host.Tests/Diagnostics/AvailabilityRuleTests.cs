@@ -173,7 +173,8 @@ public sealed class AvailabilityRuleTests(ITestOutputHelper output)
     [Fact]
     public void No_command_sends_a_password_to_the_plaintext_URL_of_a_cluster_with_TLS()
     {
-        MemberReport plain = Up(1) with { Endpoint = "http://m1:2379" }, tls = Up(2) with { Endpoint = "https://m2:2379" };
+        MemberReport plain = Up(1) with { Endpoint = "http://m1:2379" },
+            tls = Up(2) with { Endpoint = "https://m2:2379" };
         ClusterReport report = Of(plain, tls) with { ConnectionFlags = ["--user", "root"] };
 
         Assert.Equal("etcdctl x --endpoints https://m2:2379 --user root", ShellCommand.Etcdctl(report, "x"));

@@ -25,7 +25,8 @@ public sealed class StallTests
         if (stage == Stage.Commit)
             world.Delay = m => m.Entries.Count > 0 && (m.From == id || m.To == id) ? StallWorld.Forever : 0;
 
-        world.RunUntil(() => sick.Progress.Redirect == Redirect.Behind && world.Leader is not 0 && world.Leader != id, 4700);
+        world.RunUntil(
+            () => sick.Progress.Redirect == Redirect.Behind && world.Leader is not 0 && world.Leader != id, 4700);
 
         Assert.Equal(stage, sick.Progress.Stall?.Stage);
         Assert.True(streams.IsCancellationRequested);
@@ -60,7 +61,26 @@ public sealed class StallTests
         Assert.Equal((true, false), (retrying.IsCancellationRequested, others.IsCancellationRequested));
         world.RunUntil(() => world.Leader is not 0 && world.Leader != id, 5000);
         world.Heal();
-        world.RunUntil(() => world.Members.All(static member => member.Progress.Redirect == Redirect.None), 500);
+        world.RunUntil(() => world.Members.All(static member => member.Progress.Redirect == Redirect.None), 5500);
+    }
+
+    [Fact]
+    public void A_member_whose_heartbeats_return_accepts_clients_only_when_it_has_caught_up()
+    {
+        var world = new StallWorld();
+        world.IsConnected = static (a, b) => a != 2 && b != 2;
+        world.RunUntil(() => world[2].Progress.Redirect == Redirect.Isolated, 3000);
+        world.IsConnected = static (_, _) => true;
+        world.Delay = static m => m.To == 2 && m.Entries.Count > 0 ? StallWorld.Forever : 0;
+
+        for (int step = 0; step < 500; step++)
+        {
+            world.Run(10);
+            Assert.NotEqual(Redirect.None, world[2].Progress.Redirect);
+        }
+
+        world.Heal();
+        world.RunUntil(() => world[2].Progress.Redirect == Redirect.None, 1000);
     }
 
     [Fact]
@@ -170,7 +190,8 @@ public sealed class StallTests
         world.Run(1000);
 
         Assert.All(world.Members, static member => Assert.Equal(Stage.Wal, member.Progress.Stall?.Stage));
-        Assert.Equal("etcdnet: stalled: writes have been waiting for the WAL disk for 5s", world[1].Progress.Stall!.Message);
+        Assert.Equal(
+            "etcdnet: stalled: writes have been waiting for the WAL disk for 5s", world[1].Progress.Stall!.Message);
         AssertUnharmed(world);
     }
 
@@ -181,7 +202,8 @@ public sealed class StallTests
         for (int run = 0; run < 40; run++)
         {
             var world = new StallWorld(random.Next());
-            (int disk, int apply, int latency) = (random.Next(3) * random.Next(1500), random.Next(2) * random.Next(2000), random.Next(100));
+            (int disk, int apply, int latency) =
+                (random.Next(3) * random.Next(1500), random.Next(2) * random.Next(2000), random.Next(100));
             world.Delay = _ => latency;
             for (int second = 0; second < 30; second++)
             {
@@ -342,7 +364,8 @@ public sealed class StallTests
     public void A_report_survives_the_heartbeat_and_leaves_its_fields_alone()
     {
         var random = new Random(TestSeed.Next());
-        var heartbeat = new Message { Type = MessageType.Heartbeat, From = 1, To = 2, Term = 3, Commit = 4, Context = new byte[] { 5 } };
+        var heartbeat = new Message
+        { Type = MessageType.Heartbeat, From = 1, To = 2, Term = 3, Commit = 4, Context = new byte[] { 5 } };
         Assert.Null(ProgressReport.Of(heartbeat));
         for (int i = 0; i < 1000; i++)
         {
@@ -356,7 +379,8 @@ public sealed class StallTests
             };
             Message sent = report.AddTo(heartbeat);
             Assert.Equal(report, ProgressReport.Of(sent));
-            Assert.Equal((1UL, 2UL, 3UL, 4UL, heartbeat.Context), (sent.From, sent.To, sent.Term, sent.Commit, sent.Context));
+            Assert.Equal(
+                (1UL, 2UL, 3UL, 4UL, heartbeat.Context), (sent.From, sent.To, sent.Term, sent.Commit, sent.Context));
         }
     }
 

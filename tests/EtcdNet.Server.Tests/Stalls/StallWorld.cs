@@ -26,7 +26,8 @@ internal sealed class StallWorld
     public StallWorld(int seed = 1, params sbyte[] priorities)
     {
         Random = new Random(seed);
-        _members = [.. Enumerable.Range(0, 3).Select(i => new Member(this, (ulong)i + 1, priorities.ElementAtOrDefault(i)))];
+        _members =
+            [.. Enumerable.Range(0, 3).Select(i => new Member(this, (ulong)i + 1, priorities.ElementAtOrDefault(i)))];
         this[1].Loop.Post(static node => node.Campaign());
         Run(2000);
         Assert.Equal(1UL, Leader);
@@ -185,7 +186,7 @@ internal sealed class StallWorld
 
         public void OnReadConfirmed(ulong round, ulong index) => Assert.Fail("there are no reads");
 
-        public void OnLeaderChanged(LeaderChange change) => _monitor.OnLeaderChanged();
+        public void OnLeaderChanged(LeaderChange change) => _monitor.OnLeaderChanged(change);
 
         public void OnHeartbeat(Message message) => _monitor.OnHeartbeat(message);
 
@@ -193,7 +194,8 @@ internal sealed class StallWorld
         {
             if (IsEtcd)
                 return;
-            int links = _world.Members.Count(peer => peer != this && _world.IsConnected(State.MemberId, peer.State.MemberId));
+            int links = _world.Members.Count(
+                peer => peer != this && _world.IsConnected(State.MemberId, peer.State.MemberId));
             _monitor.Tick(new ProgressSample(
                 _requested, _completed, Loop.Node.LastIndex, _log.LastIndex, (byte)links,
                 _world.AreEntriesTrickling ? _world.Now : 0));

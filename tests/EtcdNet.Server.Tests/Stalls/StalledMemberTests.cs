@@ -25,7 +25,8 @@ public sealed class StalledMemberTests
         var call = new CallContext { Redirected = sick.Progress.NextRedirect(retries: false) };
         Task watch = sick.Services.Watch.WatchAsync(
             new FakeRequests<WatchRequest>(), new FakeResponses<WatchResponse>(), call);
-        var (renewals, renewed) = (new FakeRequests<LeaseKeepAliveRequest>(), new FakeResponses<LeaseKeepAliveResponse>());
+        var (renewals, renewed) =
+            (new FakeRequests<LeaseKeepAliveRequest>(), new FakeResponses<LeaseKeepAliveResponse>());
         Task keepAlive = sick.Services.Lease.LeaseKeepAliveAsync(renewals, renewed, call);
 
         using var thawed = new ManualResetEventSlim();
@@ -74,7 +75,8 @@ public sealed class StalledMemberTests
         EtcdException rejected = await Assert.ThrowsAsync<EtcdException>(() => returned.WaitAsync(Deadline.Limit));
         EtcdException ended = await Assert.ThrowsAsync<EtcdException>(() => keepAlive.WaitAsync(Deadline.Limit));
 
-        Assert.Equal((MemberProgress.NotExecuted.Message, MemberProgress.Error.Message), (rejected.Message, ended.Message));
+        Assert.Equal(
+            (MemberProgress.NotExecuted.Message, MemberProgress.Error.Message), (rejected.Message, ended.Message));
         Assert.False(kept.IsCompleted);
         world.Network.Heal();
         await world.UntilAsync(() => kept.IsCompleted, "the write of the other client");

@@ -102,7 +102,9 @@ internal sealed class V2Endpoints
         if (DecodePath(context.Features.Get<IHttpRequestFeature>()!.RawTarget) is not { } path)
             HttpResponseWriter.Plain(context, StatusCodes.Status400BadRequest, "400 Bad Request");
         else if (Below(path, "/v2/keys") is { } key)
-            return _member.Progress.Redirect == Redirect.Behind ? RedirectAsync(context) : _keys.HandleAsync(context, key);
+            return _member.Progress.Redirect == Redirect.Behind
+                ? RedirectAsync(context)
+                : _keys.HandleAsync(context, key);
         else if (Below(path, "/v2/members") is { } name)
             return _members.HandleAsync(context, name.TrimStart('/'));
         else if (path is "/v2/stats/self" or "/v2/stats/leader" or "/v2/stats/store")
@@ -119,7 +121,8 @@ internal sealed class V2Endpoints
     private Task RedirectAsync(HttpContext context)
     {
         _member.Progress.CountRedirectedCall();
-        return V2Responses.WriteErrorAsync(context, StatusCodes.Status503ServiceUnavailable, MemberProgress.Error.Message);
+        return V2Responses.WriteErrorAsync(
+            context, StatusCodes.Status503ServiceUnavailable, MemberProgress.Error.Message);
     }
 
     /// <summary>

@@ -28,6 +28,8 @@ internal interface IRaftLoopOutput
     /// <summary>Reports that the Raft node has ticked.</summary>
     void OnTick();
 
-    /// <summary>Called for each heartbeat and heartbeat response of the current term, after Raft has handled it.</summary>
+    /// <summary>
+    /// Called for each heartbeat and heartbeat response of the current term, after Raft has handled it.
+    /// </summary>
     void OnHeartbeat(Message message);
 }

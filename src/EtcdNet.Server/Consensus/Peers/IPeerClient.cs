@@ -13,7 +13,9 @@ public interface IPeerClient
     /// </summary>
     DateTimeOffset? ActiveSince(ulong member);
 
-    /// <summary>Returns a number that changes whenever bytes of entries arrive from a member, also within one entry.</summary>
+    /// <summary>
+    /// Returns a number that changes whenever bytes of entries arrive from a member, also within one entry.
+    /// </summary>
     long AppendActivity(ulong member) => 0;
 
     /// <summary>

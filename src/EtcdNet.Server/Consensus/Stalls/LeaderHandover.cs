@@ -38,8 +38,8 @@ internal sealed class LeaderHandover(
     public sbyte Priority => priority;
 
     /// <summary>
-    /// Whether this member has just lost its leadership and should let the others campaign first. Its log is usually the
-    /// longest, so it would otherwise win again, with the same fault.
+    /// Whether this member has just lost its leadership and should let the others campaign first. Its log is usually
+    /// the longest, so it would otherwise win again, with the same fault.
     /// </summary>
     public bool DefersElection => state.Leader == 0 && Now - _ledAt < 2 * Unit;
 
@@ -63,13 +63,17 @@ internal sealed class LeaderHandover(
         if ((ForDivergence(status) ?? ForOwnStages(status) ?? ForLinks(status) ?? ForRank(status)) is not { } next)
             return;
         _attempt = next;
+        if (next is { IsFault: true, Reason: HandoverReason.Network })
+            monitor.ReportBadLinks();
         _log.Write(
             next.IsFault ? Serilog.Events.LogEventLevel.Warning : Serilog.Events.LogEventLevel.Information,
             "{Reason}; transferring the leadership to {RemotePeerId:x}", next.Cause, next.Target);
         node.TransferLeader(next.Target);
     }
 
-    /// <summary>Returns the best successor of a leader that shuts down, and asks not to become the leader again.</summary>
+    /// <summary>
+    /// Returns the best successor of a leader that shuts down, and asks not to become the leader again.
+    /// </summary>
     public ulong? Leave(RaftStatus status)
     {
         monitor.UnfitUntil = TimeSpan.MaxValue;
@@ -84,8 +88,6 @@ internal sealed class LeaderHandover(
             _counts[(int)attempt.Reason]++;
             if (attempt.IsFault)
                 BeginProbation();
-            if (attempt is { IsFault: true, Reason: HandoverReason.Network })
-                monitor.ReportBadLinks();
         }
         else if (Now - attempt.At > 2 * Unit)
         {
@@ -97,11 +99,14 @@ internal sealed class LeaderHandover(
             // A transfer waits until the target has the whole log, which a bad link may never deliver. An election is
             // safe at any time: the target wins only if it has every committed entry.
             if (Now - attempt.At > Unit / 4)
-                send(new Message { Type = MessageType.TimeoutNow, To = attempt.Target, From = node.Id, Term = node.Term });
+                send(new Message
+                { Type = MessageType.TimeoutNow, To = attempt.Target, From = node.Id, Term = node.Term });
         }
     }
 
-    /// <summary>Declines the leadership for a minute, and twice as long each time that the fault returns soon.</summary>
+    /// <summary>
+    /// Declines the leadership for a minute, and twice as long each time that the fault returns soon.
+    /// </summary>
     private void BeginProbation()
     {
         if (monitor.UnfitUntil == TimeSpan.MaxValue)
@@ -111,7 +116,9 @@ internal sealed class LeaderHandover(
         monitor.UnfitUntil = Now + ((60 << _probations) * Unit);
     }
 
-    /// <summary>A diverged member still campaigns, because its log may be the only one that can win an election.</summary>
+    /// <summary>
+    /// A diverged member still campaigns, because its log may be the only one that can win an election.
+    /// </summary>
     private Attempt? ForDivergence(RaftStatus status)
     {
         if (!state.Divergence.IsFound)
@@ -122,7 +129,9 @@ internal sealed class LeaderHandover(
         return Try(target, HandoverReason.Diverged, "this member has diverged");
     }
 
-    /// <summary>Looks for a follower that has finished, in half the time, the work that this member waits for.</summary>
+    /// <summary>
+    /// Looks for a follower that has finished, in half the time, the work that this member waits for.
+    /// </summary>
     private Attempt? ForOwnStages(RaftStatus status)
     {
         (TimeSpan wal, TimeSpan apply) = (monitor.Wal.Wait, monitor.Apply.Wait);
@@ -156,13 +165,16 @@ internal sealed class LeaderHandover(
             BeginProbation();
             return null;
         }
-        var well = voters.FindAll(voter => Now - voter.Value.HeardAt < 3 * Unit && voter.Value.Report?.Pace < 0.3 * Unit);
+        var well = voters.FindAll(
+            voter => Now - voter.Value.HeardAt < 3 * Unit && voter.Value.Report?.Pace < 0.3 * Unit);
         return well.Count < quorum ? null : Try(
             well.MaxBy(static voter => (voter.Value.Report?.Received, voter.Value.Report?.Priority)).Key,
             HandoverReason.Network, "the links to the other members lose or delay messages");
     }
 
-    /// <summary>Looks for a healthy follower that has long had more connected peers, or as many and a higher priority.</summary>
+    /// <summary>
+    /// Looks for a healthy follower that has long had more connected peers, or as many and a higher priority.
+    /// </summary>
     private Attempt? ForRank(RaftStatus status)
     {
         foreach (FollowerProgress follower in monitor.Followers.Values)

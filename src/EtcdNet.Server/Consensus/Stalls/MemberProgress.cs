@@ -109,8 +109,8 @@ public sealed class MemberProgress
     internal long StallsOf(Stage stage) => Volatile.Read(ref _stalls[(int)stage]);
 
     /// <summary>
-    /// Returns the timestamp of a clock that does not advance while the member cannot renew leases, because it is paused,
-    /// has no quorum or waits for a stage.
+    /// Returns the timestamp of a clock that does not advance while the member cannot renew leases, because it is
+    /// paused, has no quorum or waits for a stage.
     /// </summary>
     internal long GetLeaseTimestamp()
     {

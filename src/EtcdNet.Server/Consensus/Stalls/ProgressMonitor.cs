@@ -1,4 +1,5 @@
 using EtcdNet.Raft;
+using EtcdNet.Server.Consensus.Loop;
 
 namespace EtcdNet.Server.Consensus.Stalls;
 
@@ -31,6 +32,8 @@ internal sealed class ProgressMonitor
     private TimeSpan _hold;
     private TimeSpan _lateAt;
     private TimeSpan _lossyUntil;
+    private TimeSpan? _steppedDownAt;
+    private ulong _missedUpTo;
     private bool _hasSoundQuorum;
 
     public ProgressMonitor(ConsensusState state, CoreSettings settings, MemberProgress progress, TimeProvider time)
@@ -66,6 +69,9 @@ internal sealed class ProgressMonitor
 
     private TimeSpan Pace => Max(_loop.Peak, Max(Wal.Peak, Apply.Peak));
 
+    private Redirect LinkRedirect =>
+        Now < _lossyUntil || _state.AppliedIndex < _missedUpTo ? Redirect.Lossy : Redirect.None;
+
     private bool IsStarved => _loop.Peak > TimeSpan.Zero;
 
     /// <summary>Sends the clients that retry to other members for a while, because of this member's links.</summary>
@@ -93,11 +99,16 @@ internal sealed class ProgressMonitor
     }
 
     /// <summary>Starts over with the peers, because what they reported belongs to the previous leader.</summary>
-    public void OnLeaderChanged()
+    public void OnLeaderChanged(LeaderChange change)
     {
         _followers.Clear();
+        if (change.OldLeader == _state.MemberId && change.Term == change.OldTerm)
+            _steppedDownAt = Now;
+        // If the others soon found the quorum that this member had lost, the fault is probably in its own links.
         if (_state.IsLeader)
-            _lossyUntil = TimeSpan.Zero;
+            (_lossyUntil, _steppedDownAt) = (TimeSpan.Zero, null);
+        else if (change.Leader != 0 && Now - _steppedDownAt < 3 * Unit)
+            ReportBadLinks();
         if (_state.Leader != 0)
             RecordContact();
     }
@@ -107,6 +118,9 @@ internal sealed class ProgressMonitor
     {
         ProgressReport? report = ProgressReport.Of(message);
         _ahead = Math.Max(_ahead, report?.Applied ?? 0);
+        // One heartbeat does not show that a broken link works again, so catch up before accepting clients.
+        if (Progress.Redirect == Redirect.Isolated && _contactAt > TimeSpan.Zero)
+            _missedUpTo = _ahead;
         if (message.Type == MessageType.Heartbeat)
         {
             _clusterPace = report?.Pace;
@@ -149,7 +163,7 @@ internal sealed class ProgressMonitor
     private void RecordContact()
     {
         _contactAt = Now;
-        Progress.EndIsolation(Now < _lossyUntil ? Redirect.Lossy : Redirect.None);
+        Progress.EndIsolation(LinkRedirect);
     }
 
     private void TickFollowers()
@@ -215,8 +229,7 @@ internal sealed class ProgressMonitor
             Timestamp = timestamp,
             WalWait = Wal.Wait, CommitWait = _commit.Wait, ApplyWait = Apply.Wait,
             Stall = _isBehind || isStalled ? new Stall(stage, Max(Unit, Max(wait, lag))) : null,
-            Redirect = _isBehind ? Redirect.Behind : isIsolated ? Redirect.Isolated
-                : Now < _lossyUntil ? Redirect.Lossy : Redirect.None,
+            Redirect = _isBehind ? Redirect.Behind : isIsolated ? Redirect.Isolated : LinkRedirect,
             EndsAtIndex = _isBehind && _hold > TimeSpan.Zero ? ulong.MaxValue : Math.Max(_ahead, applied + 1),
             RenewsLeases = wait < Unit && silence < Unit,
         });

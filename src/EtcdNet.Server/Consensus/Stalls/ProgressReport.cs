@@ -46,7 +46,9 @@ internal readonly record struct ProgressReport
     /// <summary>Whether the sender's Raft loop has recently missed ticks.</summary>
     public bool IsStarved { get; init; }
 
-    /// <summary>From the leader: whether the link to the receiver loses packets, while a quorum has good links.</summary>
+    /// <summary>
+    /// From the leader: whether the link to the receiver loses packets, while a quorum has good links.
+    /// </summary>
     public bool IsLossy { get; init; }
 
     /// <summary>Returns the report in a heartbeat or its response, or null if the sender added none.</summary>

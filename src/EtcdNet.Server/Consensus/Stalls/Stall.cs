@@ -49,7 +49,8 @@ public sealed record Stall(Stage Stage, TimeSpan Duration)
     public const string Prefix = "etcdnet: stalled: ";
 
     /// <summary>The description for health checks, the status and the log.</summary>
-    public string Message => string.Create(CultureInfo.InvariantCulture, $"{Prefix}{Cause} for {Duration.TotalSeconds:0}s");
+    public string Message =>
+        string.Create(CultureInfo.InvariantCulture, $"{Prefix}{Cause} for {Duration.TotalSeconds:0}s");
 
     /// <summary>Returns the name of a stage in metrics and log fields.</summary>
     public static string NameOf(Stage stage) => stage switch
