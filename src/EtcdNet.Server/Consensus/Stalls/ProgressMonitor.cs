@@ -118,14 +118,12 @@ internal sealed class ProgressMonitor
     {
         ProgressReport? report = ProgressReport.Of(message);
         _ahead = Math.Max(_ahead, report?.Applied ?? 0);
-        // One heartbeat does not show that a broken link works again, so catch up before accepting clients.
-        if (Progress.Redirect == Redirect.Isolated && _contactAt > TimeSpan.Zero)
-            _missedUpTo = _ahead;
         if (message.Type == MessageType.Heartbeat)
         {
             _clusterPace = report?.Pace;
             if (report is not { IsUnheard: true })
                 RecordContact();
+            _missedUpTo = Math.Min(_missedUpTo, _ahead);
             if (report is { IsLossy: true })
                 ReportBadLinks();
         }
@@ -162,6 +160,12 @@ internal sealed class ProgressMonitor
 
     private void RecordContact()
     {
+        // One message does not show that a broken link works again, so catch up before accepting clients. The next
+        // heartbeat says how far.
+        if (_state.IsLeader)
+            _missedUpTo = 0;
+        else if (Progress.Redirect == Redirect.Isolated && _contactAt > TimeSpan.Zero)
+            _missedUpTo = ulong.MaxValue;
         _contactAt = Now;
         Progress.EndIsolation(LinkRedirect);
     }
