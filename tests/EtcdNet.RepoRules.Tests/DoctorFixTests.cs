@@ -5,9 +5,6 @@ namespace EtcdNet.RepoRules.Tests;
 /// <summary>Checks that a test applies each fix that the doctor prints, and then sees the problem gone.</summary>
 public sealed partial class DoctorFixTests
 {
-    // No test can cause these on a running server at a bearable cost. Their rules are tested on constructed reports.
-    private static readonly string[] s_untested = ["stalled-commit", "stalled-raft", "store-corrupted"];
-
     [Fact]
     public void Every_problem_is_cured_by_a_test()
     {
@@ -16,7 +13,7 @@ public sealed partial class DoctorFixTests
         Assert.Equal(problems.Distinct(), problems);
         string[] cured = [.. Matches("tests/EtcdNet.Conformance", Cure()).SelectMany(static ids => ids.Split(' '))];
         Assert.Empty(cured.Except(problems));
-        Assert.Equal(s_untested, problems.Except(cured).Order(StringComparer.Ordinal));
+        Assert.Empty(problems.Except(cured));
     }
 
     private static IEnumerable<string> Matches(string folder, Regex pattern) => Repository.SourceFiles(folder)

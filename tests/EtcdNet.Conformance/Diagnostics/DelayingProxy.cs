@@ -1,5 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
+using System.Text;
 using EtcdNet.Testing.Processes;
 
 namespace EtcdNet.Conformance.Diagnostics;
@@ -20,6 +21,11 @@ internal sealed class DelayingProxy : IAsyncDisposable
 
     /// <summary>The delay of new connections.</summary>
     public TimeSpan Delay { get; set; }
+
+    /// <summary>
+    /// Selects connections, by their first request, that deliver nothing more once a large block of data is sent.
+    /// </summary>
+    public Func<string, bool>? LosesLargeData { get; set; }
 
     /// <summary>The URL at which the proxy listens.</summary>
     public string Url => $"http://{_listener.LocalEndpoint}";
@@ -54,14 +60,22 @@ internal sealed class DelayingProxy : IAsyncDisposable
         using var server = new TcpClient();
         await server.ConnectAsync(IPAddress.Loopback, port, _stop.Token);
         (client.NoDelay, server.NoDelay) = (true, true);
-        await Task.WhenAny(CopyAsync(client, server, TimeSpan.Zero), CopyAsync(server, client, delay));
+        var request = new StringBuilder();
+        await Task.WhenAny(
+            CopyAsync(client, server, TimeSpan.Zero, request), CopyAsync(server, client, delay, request));
     }
 
-    private async Task CopyAsync(TcpClient from, TcpClient to, TimeSpan delay)
+    private async Task CopyAsync(TcpClient from, TcpClient to, TimeSpan delay, StringBuilder request)
     {
         byte[] buffer = new byte[1 << 16];
+        bool isBlocked = false;
         while (await from.GetStream().ReadAsync(buffer, _stop.Token) is > 0 and var count)
         {
+            if (request.Length == 0)
+                request.Append(Encoding.ASCII.GetString(buffer, 0, Math.Min(count, 1000)));
+            isBlocked |= count > 8000 && LosesLargeData?.Invoke(request.ToString()) == true;
+            if (isBlocked)
+                continue;
             await Task.Delay(delay, _stop.Token);
             await to.GetStream().WriteAsync(buffer.AsMemory(0, count), _stop.Token);
         }

@@ -104,6 +104,26 @@ public sealed class TimeoutTests
         Assert.True(await closed);
     }
 
+    [Fact]
+    public async Task A_stream_that_times_out_also_ends_the_one_in_the_other_direction()
+    {
+        using var fake = new FakeMember();
+        await using TestPeer peer = await TestPeer.StartAsync(Self, _ => Options(write: 1_000_000));
+        peer.Knows((FakeMember.Id, fake.Url));
+        using RawHttp silent = await fake.AcceptAsync();
+        await silent.WriteAsync("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n");
+        await Wait.UntilAsync(() => peer.Transport.ActiveSince(FakeMember.Id) is not null);
+        using RawHttp appends = await fake.DialStreamAsync(peer.Url, "msgapp", Self);
+        using RawHttp messages = await fake.DialStreamAsync(peer.Url, "message", Self);
+        await Wait.UntilAsync(() => peer.Transport.HasStreamsTo(FakeMember.Id));
+
+        await Wait.UntilAsync(() =>
+        {
+            _time.Advance(TimeSpan.FromSeconds(1));
+            return !peer.Transport.HasStreamsTo(FakeMember.Id);
+        });
+    }
+
     private PeerTransportOptions Options(int election = 1, int read = 5, int write = 5) => new()
     {
         MemberId = Self,
