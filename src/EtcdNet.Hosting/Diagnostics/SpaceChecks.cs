@@ -91,13 +91,11 @@ internal static class SpaceChecks
             string compact = ShellCommand.Etcdctl(report, $"compaction {revision} --physical --command-timeout 5m")
                 + (needsDefragment ? " && " + defragment : "") + then;
             // Counts say nothing about sizes, so they do not justify a step that cannot be undone.
-            return report.HistoryShare is null && limit.Resource != Resource.Memory
-                ? Finding.Problem("space-history", severity,
-                    $"{measured} Most revisions are old, but their size was not measured.", why,
+            (string cause, string advice, string command) = report.HistoryShare is null && limit.Resource != Resource.Memory
+                ? ("Most revisions are old, but their size was not measured.",
                     $"Measure the history with the command below. Only if it is large: {fix} Use: {compact}.", usage)
-                : Finding.Problem("space-history", severity,
-                    $"{measured} The cause is history: old revisions take about {Wording.Size(history)}.", why, fix,
-                    compact);
+                : ($"The cause is history: old revisions take about {Wording.Size(history)}.", fix, compact);
+            return Finding.Problem("space-history", severity, $"{measured} {cause}", why, advice, command);
         }
         return limit.Resource switch
         {

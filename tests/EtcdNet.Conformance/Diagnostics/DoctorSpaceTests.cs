@@ -31,7 +31,8 @@ public sealed class DoctorSpaceTests
         long CountedBytes(StatusResponse status) => product == "etcd" ? status.DbSize : status.DbSizeInUse;
         while (CountedBytes((await client.StatusAsync()).Answer) < Quota * 0.82)
             _ = (await client.PutAsync("key", s_largeValue)).Answer;
-        await doctor.UntilAsync("quota", "warning", "The cause is history");
+        // The history of etcd is measured only during an alarm.
+        await doctor.UntilAsync("quota", "warning", product == "etcd" ? "was not measured" : "The cause is history");
         Assert.Equal("ok", (await doctor.UntilHealthyAsync()).Of("alarms").Severity);
         await FillAsync(cluster, static _ => "key", s_largeValue);
         await doctor.UntilAsync("quota", "error");

@@ -116,10 +116,11 @@ public static class RegisterHistory
             Node? at = _head.Next;
             while (_returnsLeft > 0)
             {
-                if (at is { Operation: { } operation } && TryApply(operation, ref value, out long before))
+                if (at is { Operation: { } operation } && !HidesUnknown(operation)
+                    && TryApply(operation, ref value, out long before))
                 {
                     chosen[at.Number >> 6] |= 1UL << (at.Number & 63);
-                    if (_tried.Add(new State([.. chosen], value)))
+                    if (_tried.Add(new State([.. chosen, operation.IsUnknown ? 1UL : 0UL], value)))
                     {
                         _taken.Push((at, before));
                         Lift(at);
@@ -148,6 +149,13 @@ public static class RegisterHistory
 
             return true;
         }
+
+        /// <summary>
+        /// Whether an operation would overwrite one of unknown outcome that nothing has observed. Leaving that one out
+        /// is equivalent, and trying both would make the search exponential in the number of such operations.
+        /// </summary>
+        private bool HidesUnknown(RegisterOperation next) => next.Action == RegisterAction.Write
+            && _taken.TryPeek(out (Node Node, long Before) last) && last.Node.Operation!.IsUnknown;
 
         private static bool TryApply(RegisterOperation operation, ref long value, out long before)
         {

@@ -187,6 +187,8 @@ internal sealed class ReadIndexGate : IReadIndexGate
         ReadRound?[] all;
         lock (_gate)
         {
+            if (_running is not null)
+                Failed++;
             all = [_running, _next, .. _waitingForApply];
             (_running, _next) = (null, null);
             _waitingForApply.Clear();
