@@ -43,9 +43,15 @@ public sealed class DoctorSpaceTests
         {
             await FillAsync(cluster, static _ => "key", s_largeValue);
             await cluster.EtcdctlAsync($"compaction {(await client.StatusAsync()).Answer.Header.Revision} --physical");
-            // etcd counts the compacted pages as free only after further commits.
-            for (int commit = 0; commit < 2; commit++)
-                await cluster.EtcdctlAsync("del key");
+            // etcd counts the compacted pages as free only after further commits. The alarm allows adding roles.
+            int commits = 0;
+            await Deadline.UntilAsync(
+                async () =>
+                {
+                    await cluster.EtcdctlAsync($"role add commit{++commits}", done: "already exists");
+                    return (await client.StatusAsync()).Answer.DbSizeInUse < Quota / 4;
+                },
+                DoctorClient.Limit);
             await doctor.CureAsync("space-fragmented");
         }
 

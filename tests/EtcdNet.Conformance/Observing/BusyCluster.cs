@@ -40,7 +40,8 @@ internal sealed class BusyCluster(ServerGroup members, ServerProcess joining)
         await RestartAsync();
         await MoveLeaderAsync();
         await LoseQuorumAsync();
-        await AskHealthAsync(members[0]);
+        // A leader that was replaced after losing its quorum is unhealthy for a few more seconds.
+        await Deadline.UntilAsync(() => AskHealthAsync(members[0]), _limit);
         var after = await Task.WhenAll(All.Select(static member => Scrape.OfAsync(member.ClientUrl)));
         var moved = after.SelectMany((scrape, i) => i < before.Length ? scrape.MovedSince(before[i]) : scrape.Metrics.Where(metric => scrape.Sum(metric) != 0));
         return (after.SelectMany(static scrape => scrape.Metrics).ToHashSet(), moved.ToHashSet());
@@ -145,10 +146,11 @@ internal sealed class BusyCluster(ServerGroup members, ServerProcess joining)
         await WriteOnceAsync();
     }
 
-    private static async Task AskHealthAsync(ServerProcess member)
+    private static async Task<bool> AskHealthAsync(ServerProcess member)
     {
         using var http = new HttpClient();
         using var answer = await http.GetAsync(new Uri(member.ClientUrl, "/health"));
+        return answer.IsSuccessStatusCode;
     }
 
     private async Task WriteOnceAsync()
