@@ -100,7 +100,7 @@ internal static class QuorumChecks
         return [Size(voters.Length, report)];
     }
 
-    /// <summary>Returns how many more voters may fail or restart; negative if there is no quorum.</summary>
+    /// <summary>Returns how many more voters may fail or restart; negative without a quorum.</summary>
     public static int Spare(ClusterReport report) => Reliable(report).Count - ((Voters(report).Length / 2) + 1);
 
     /// <summary>Returns voters that keep up and all have sound links to each other, so any majority will do.</summary>

@@ -175,7 +175,7 @@ internal static class SpaceChecks
     /// <param name="Member">The member.</param>
     /// <param name="Resource">What is limited.</param>
     /// <param name="Text">A sentence with the measurement.</param>
-    /// <param name="Excess">The amount to free until there is no warning; negative if there is none.</param>
+    /// <param name="Excess">The amount above the warning threshold; negative below it.</param>
     /// <param name="Urgency">1 where the member raises the alarm, and lower before that.</param>
     /// <param name="Quota">The quota; 0 for a disk.</param>
     private sealed record Limit(

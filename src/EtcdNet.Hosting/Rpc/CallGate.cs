@@ -49,7 +49,7 @@ internal sealed class CallGate(
 
     /// <summary>
     /// Counts a unary call by client version. Rejects it if this learner, diverged or stalled member cannot serve it,
-    /// or if it requires a leader and there is none.
+    /// or if it requires a leader while the leader is unknown.
     /// </summary>
     /// <exception cref="EtcdException">
     /// InvalidClientAPIVersion, NotSupportedForLearner, NoLeader, or the member has diverged or is stalled.
