@@ -1,3 +1,4 @@
+using EtcdNet.Memory;
 using EtcdNet.Server.Auth;
 using EtcdNet.Server.AutoRecovery;
 using EtcdNet.Server.Backups;
@@ -36,6 +37,7 @@ internal sealed class MemberComponents : IDisposable
     private readonly MembershipChanges _changes;
     private readonly CancellationTokenSource _serving;
     private readonly AutoCompactor? _autoCompactor;
+    private readonly BudgetSizer _budget;
     private PolicyEnforcer? _policy;
     private bool _isStopped;
 
@@ -64,6 +66,7 @@ internal sealed class MemberComponents : IDisposable
         var size = new StoreQuota(machine, options.QuotaBytes);
         var memory = new MemoryQuota(() => machine.Store.Footprint, options.MemoryQuotaBytes, log);
         memory.WarnWhenNearlyFull();
+        _budget = new BudgetSizer(() => options.HeapLimitBytes, () => memory.UsedBytes, time);
         Headroom = new Headroom(size, memory, storage.Space);
         Quota = new QuotaGuard(size, memory, storage.Space, () => core.Pending.Bytes, alarm.Raise, time)
         {
@@ -82,6 +85,7 @@ internal sealed class MemberComponents : IDisposable
             simple.Remember(new TokenPersistence(kept, machine.ConsistentIndex, () => machine.Auth.View.Revision));
         machine.Auth.Observer = _tokens as IAuthObserver;
         Guard = new AuthGuard(machine.Auth, machine.Leases, _tokens);
+        Memory.RequiresVerification = () => Guard.IsOn;
         Keys = new KeyInspector(machine, core, Guard);
         _passwords = new Passwords(options.BcryptCost);
         if (options.Root is { } root)
@@ -118,6 +122,8 @@ internal sealed class MemberComponents : IDisposable
     public HeaderSource Headers { get; }
 
     public QuotaGuard Quota { get; }
+
+    public MemoryBudget Memory => _budget.Budget;
 
     public Headroom Headroom { get; }
 
@@ -171,6 +177,7 @@ internal sealed class MemberComponents : IDisposable
         if (_isStopped)
             return;
         _isStopped = true;
+        _budget.Dispose();
         Keys.Dispose();
         _policy?.Stop();
         _autoCompactor?.Dispose();

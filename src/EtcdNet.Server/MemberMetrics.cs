@@ -40,6 +40,7 @@ public static class MemberMetrics
             metrics.Disk.ReceivedFsync.Observe(result.SyncDuration);
             metrics.Disk.ReceivedSave.Observe(took);
         };
+        BudgetMetrics.Bind(registry, member.Memory);
         HistoryMetrics.Bind(registry, member.History);
         ProgressMetrics.Bind(registry, member.Progress, member.Handover);
         BindStateCheck(registry, member);

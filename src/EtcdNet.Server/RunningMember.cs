@@ -1,3 +1,4 @@
+using EtcdNet.Memory;
 using EtcdNet.Raft;
 using EtcdNet.Server.Auth;
 using EtcdNet.Server.AutoRecovery;
@@ -238,6 +239,9 @@ public sealed class RunningMember : IAsyncDisposable, ICoreOwner
     /// <param name="time">The clock of the rate limits; null for the system clock.</param>
     public PolicyEnforcer EnablePolicy(Action<string, string> rejected, TimeProvider? time = null) =>
         _parts.EnablePolicy(Machine, _core, rejected, time ?? TimeProvider.System, _log);
+
+    /// <summary>The budget for connections and work in flight.</summary>
+    public MemoryBudget Memory => _parts.Memory;
 
     /// <inheritdoc cref="Capacity.Headroom.DescribeShortage"/>
     public string DescribeSpaceShortage() => _parts.Headroom.DescribeShortage();

@@ -11,9 +11,16 @@ public sealed class ProjectDependencyTests
         { "EtcdNet.Raft", [], ["Microsoft.CodeAnalysis.BannedApiAnalyzers"] },
         { "EtcdNet.StateMachine", ["EtcdNet.Protocol"], ["Microsoft.CodeAnalysis.BannedApiAnalyzers"] },
         { "EtcdNet.Storage", ["EtcdNet.Raft", "EtcdNet.StateMachine"], ["Microsoft.FASTER.Core"] },
-        { "EtcdNet.Server", ["EtcdNet.StateMachine", "EtcdNet.Storage"], ["BCrypt.Net-Next", "Microsoft.Extensions.Http", "Microsoft.IdentityModel.JsonWebTokens", "Serilog", "prometheus-net"] },
+        { "EtcdNet.Memory", [], [] },
+        {
+            "EtcdNet.Server", ["EtcdNet.Memory", "EtcdNet.StateMachine", "EtcdNet.Storage"],
+            [
+                "BCrypt.Net-Next", "Microsoft.Extensions.Http", "Microsoft.IdentityModel.JsonWebTokens", "Serilog",
+                "prometheus-net",
+            ]
+        },
         { "EtcdNet.Http2", [], [] },
-        { "EtcdNet.Grpc", ["EtcdNet.Http2"], ["Google.Protobuf", "Grpc.AspNetCore"] },
+        { "EtcdNet.Grpc", ["EtcdNet.Http2", "EtcdNet.Memory"], ["Google.Protobuf", "Grpc.AspNetCore"] },
         { "EtcdNet.Peer", ["EtcdNet.Server"], [] },
         {
             "EtcdNet.Hosting", ["EtcdNet.Grpc", "EtcdNet.Peer", "EtcdNet.Server"],

@@ -1,3 +1,4 @@
+using EtcdNet.Memory;
 using EtcdNet.Server.Consensus.Proposals;
 
 namespace EtcdNet.Server.Calls;
@@ -69,6 +70,13 @@ public class CallContext : IProposalClient
 
     /// <summary>The client's budget; null without a policy file, and for calls that no limit applies to.</summary>
     public IClientBudget? Budget { get; set; }
+
+    /// <summary>The call's data in the memory budget, which is released when the call ends.</summary>
+    public virtual MemoryReservation Memory
+    {
+        get => field ??= new MemoryReservation(MemoryBudget.Unlimited.Internal);
+        init;
+    }
 
     /// <summary>Address of the client, for log lines.</summary>
     public virtual string Remote { get; init; } = "";

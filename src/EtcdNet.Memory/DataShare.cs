@@ -1,0 +1,210 @@
+namespace EtcdNet.Memory;
+
+/// <summary>The part of the budget for reservations, which can wait, and transport buffers, which cannot.</summary>
+internal sealed class DataShare(MemoryBudget budget)
+{
+    // If nothing was granted for this many ticks, the largest holders lose their connections even if they have traffic.
+    private const int BlockedTicksMax = 30;
+
+    private readonly FairQueue _queue = new();
+    private long _reserved;
+    private long _anonymous;
+    private long _buffered;
+    private long _overdraftHandled;
+    private int _blockedTicks;
+
+    public long Reserved => Volatile.Read(ref _reserved);
+
+    public long Buffered => Volatile.Read(ref _buffered);
+
+    private long Used => Reserved + Buffered;
+
+    // The most that one reservation counts. Two such reservations do not fit, but small ones fit beside one.
+    private long ReservationMax => budget.DataBytes / 16 * 9;
+
+    public bool TryReserve(MemoryReservation reservation, long bytes, long limit)
+    {
+        lock (budget.Gate)
+        {
+            if (reservation.Bytes + bytes > ReservationMax || Used + bytes > limit || NextWaiter() is not null
+                || (!reservation.Account.IsTrusted && (_queue.Count > 0 || !FitsAnonymous(reservation, bytes))))
+                return false;
+            Add(reservation, bytes);
+            return true;
+        }
+    }
+
+    public async ValueTask WaitAsync(
+        MemoryReservation reservation, long bytes, bool canFail, CancellationToken cancellation)
+    {
+        if (bytes <= 0)
+            return;
+        Waiter waiter = Enqueue(reservation, bytes, canFail);
+        using (cancellation.UnsafeRegister(_ => Withdraw(waiter), null))
+        {
+            if (await waiter.Task.ConfigureAwait(false))
+                return;
+        }
+        cancellation.ThrowIfCancellationRequested();
+        budget.Report(Shortage.Rejected);
+        throw new MemoryBudgetException();
+    }
+
+    public void Change(MemoryReservation reservation, long bytes)
+    {
+        lock (budget.Gate)
+            Add(reservation, bytes);
+        Changed(bytes);
+    }
+
+    public void Close(MemoryReservation reservation)
+    {
+        lock (budget.Gate)
+        {
+            Add(reservation, -reservation.Bytes);
+            reservation.IsDisposed = true;
+            Grant();
+        }
+    }
+
+    public void SetPaced(MemoryReservation reservation, bool isPaced)
+    {
+        lock (budget.Gate)
+        {
+            AddTotals(reservation, -1);
+            reservation.IsPaced = isPaced;
+            AddTotals(reservation, 1);
+        }
+    }
+
+    public void AddBuffered(long bytes)
+    {
+        Interlocked.Add(ref _buffered, bytes);
+        Changed(bytes);
+    }
+
+    /// <summary>Rejects overdue waiters and takes memory back from slow clients. Requires the budget's lock.</summary>
+    public void Tick()
+    {
+        long now = budget.Time.GetTimestamp();
+        foreach (Waiter waiter in _queue.All.Where(IsOverdue).ToList())
+            _queue.Complete(waiter, isGranted: false);
+        Grant();
+        if (_queue.Count == 0)
+        {
+            _blockedTicks = 0;
+            return;
+        }
+        budget.ScheduleTick();
+        // An unauthenticated client that has only reached its own limit must not close the connections of users.
+        Waiter? next = NextWaiter();
+        IEnumerable<MemoryAccount> holders = budget.Accounts.Where(account => next is not null || !account.IsTrusted);
+        SlowClients.CloseStalled(holders);
+        if (++_blockedTicks < BlockedTicksMax)
+            return;
+        _blockedTicks = 0;
+        SlowClients.CloseLargest(holders, next is null ? 1 : Used + Growth(next) - budget.DataBytes);
+
+        bool IsOverdue(Waiter waiter) =>
+            waiter.Since is { } since && budget.Time.GetElapsedTime(since, now) >= MemoryBudget.WaitLimit;
+    }
+
+    private Waiter Enqueue(MemoryReservation reservation, long bytes, bool canFail)
+    {
+        lock (budget.Gate)
+        {
+            var waiter = new Waiter(reservation, bytes, canFail ? budget.Time.GetTimestamp() : null);
+            _queue.Add(waiter);
+            Grant();
+            // The bodies of waiting requests must not fill the budget that they wait for.
+            while (_queue.UnreadBytes > budget.DataBytes / 4
+                && _queue.Reversed.FirstOrDefault(static w => w is { UnreadBytes: > 0, Since: not null }) is { } last)
+                _queue.Complete(last, isGranted: false);
+            if (!waiter.Task.IsCompleted)
+            {
+                budget.Report(Shortage.Waited);
+                budget.ScheduleTick();
+            }
+            return waiter;
+        }
+    }
+
+    private void Withdraw(Waiter waiter)
+    {
+        lock (budget.Gate)
+        {
+            _queue.Complete(waiter, isGranted: false);
+            Grant();
+        }
+    }
+
+    private void Changed(long bytes)
+    {
+        if (bytes < 0 && _queue.Count > 0)
+        {
+            lock (budget.Gate)
+                Grant();
+        }
+        // Closing takes a moment, so the accounts are examined again only if the overdraft has grown further.
+        long step = budget.DataBytes / 8;
+        long overdraft = Used - budget.DataBytes - (2 * step);
+        if (overdraft <= 0 && _overdraftHandled > 0)
+            _overdraftHandled = 0;
+        if (overdraft <= _overdraftHandled + step)
+            return;
+        lock (budget.Gate)
+        {
+            _overdraftHandled = overdraft;
+            SlowClients.CloseLargest(budget.Accounts, overdraft);
+        }
+    }
+
+    private void Grant()
+    {
+        while (NextWaiter() is { } next && Used + Growth(next) <= budget.DataBytes)
+        {
+            Add(next.Reservation, next.Bytes);
+            _queue.Complete(next, isGranted: true);
+            _blockedTicks = 0;
+        }
+    }
+
+    private Waiter? NextWaiter()
+    {
+        if (_queue.Count == 0)
+            return null;
+        (Waiter? trusted, Waiter? anonymous) = (_queue.FirstTrusted, _queue.FirstAnonymous);
+        if (anonymous is null || !FitsAnonymous(anonymous.Reservation, anonymous.Bytes))
+            return trusted;
+        return trusted is not null && trusted.Position.Turn <= anonymous.Position.Turn ? trusted : anonymous;
+    }
+
+    // Together, the unauthenticated clients may hold as much as one reservation.
+    private bool FitsAnonymous(MemoryReservation reservation, long bytes) =>
+        _anonymous + Growth(reservation, bytes) <= ReservationMax;
+
+    private long Growth(Waiter waiter) => Growth(waiter.Reservation, waiter.Bytes);
+
+    private long Growth(MemoryReservation reservation, long bytes) =>
+        Math.Min(reservation.Bytes + bytes, ReservationMax) - reservation.Counted;
+
+    private void Add(MemoryReservation reservation, long bytes)
+    {
+        if (reservation.IsDisposed)
+            return;
+        AddTotals(reservation, -1);
+        reservation.Bytes = Math.Max(0, reservation.Bytes + bytes);
+        long counted = Math.Min(reservation.Bytes, ReservationMax);
+        Volatile.Write(ref _reserved, _reserved + counted - reservation.Counted);
+        (reservation.Counted, reservation.IsAnonymous) = (counted, !reservation.Account.IsTrusted);
+        AddTotals(reservation, 1);
+    }
+
+    private void AddTotals(MemoryReservation reservation, int sign)
+    {
+        if (reservation.IsAnonymous)
+            _anonymous += sign * reservation.Counted;
+        if (reservation.IsPaced)
+            reservation.Account.PacedBytes += sign * reservation.Counted;
+    }
+}

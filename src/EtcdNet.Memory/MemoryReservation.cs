@@ -1,0 +1,70 @@
+namespace EtcdNet.Memory;
+
+/// <summary>
+/// The data that one piece of work holds in the <see cref="MemoryBudget"/>. Thread-safe. Once it is disposed, it counts
+/// nothing, so work that outlives its call cannot leak a part of the budget.
+/// </summary>
+public sealed class MemoryReservation(MemoryAccount account) : IDisposable
+{
+    /// <summary>The account that is charged.</summary>
+    public MemoryAccount Account { get; } = account;
+
+    /// <summary>The bytes that are held.</summary>
+    public long Bytes { get; internal set; }
+
+    /// <summary>
+    /// Whether only the client's speed determines how long the bytes are held. A slow client then loses its connection
+    /// if other work waits.
+    /// </summary>
+    public bool IsPacedByClient
+    {
+        get => IsPaced;
+        set => Data.SetPaced(this, value);
+    }
+
+    /// <summary>
+    /// The request bytes that the client can send into the transport's buffers during a wait. They limit how much work
+    /// may wait.
+    /// </summary>
+    public long UnreadBytes { get; set; }
+
+    /// <summary>The part of <see cref="Bytes"/> in the totals, which is less for an oversized reservation.</summary>
+    internal long Counted { get; set; }
+
+    internal bool IsPaced { get; set; }
+
+    /// <summary>Whether <see cref="Counted"/> is part of the total of the unauthenticated clients.</summary>
+    internal bool IsAnonymous { get; set; }
+
+    internal bool IsDisposed { get; set; }
+
+    private DataShare Data => Account.Budget.Data;
+
+    /// <summary>Adds bytes if they are available and no other work waits.</summary>
+    public bool TryReserve(long bytes) => Data.TryReserve(this, bytes, Account.Budget.DataBytes);
+
+    /// <summary>Adds bytes for a cache or another optional use, if half of the budget's data part stays free.</summary>
+    public bool TryReserveSpare(long bytes) => Data.TryReserve(this, bytes, Account.Budget.DataBytes / 2);
+
+    /// <summary>
+    /// Adds bytes, and waits for them if necessary. Reservations that exceed the budget are granted one at a time.
+    /// </summary>
+    /// <exception cref="MemoryBudgetException">
+    /// There was no room within <see cref="MemoryBudget.WaitLimit"/>, or too much work waits already.
+    /// </exception>
+    public ValueTask ReserveAsync(long bytes, CancellationToken cancellation) =>
+        TryReserve(bytes) ? default : Data.WaitAsync(this, bytes, canFail: true, cancellation);
+
+    /// <summary>Like <see cref="ReserveAsync"/>, for work that must not fail and waits without a limit.</summary>
+    public ValueTask WaitAsync(long bytes, CancellationToken cancellation) =>
+        TryReserve(bytes) ? default : Data.WaitAsync(this, bytes, canFail: false, cancellation);
+
+    /// <summary>Adds bytes that are already allocated, even if that overdraws the budget.</summary>
+    public void Charge(long bytes) => Data.Change(this, bytes);
+
+    /// <summary>Returns bytes to the budget, at most as many as are held.</summary>
+    public void Release(long bytes) => Data.Change(this, -bytes);
+
+    /// <summary>Returns all bytes to the budget.</summary>
+    public void Dispose() => Data.Close(this);
+}

@@ -1,0 +1,49 @@
+namespace EtcdNet.Memory;
+
+/// <summary>
+/// Takes data back from clients by closing their connections. Only bytes that wait for a client count against it, not
+/// those that wait for a disk, a quorum or the budget. Requires the budget's lock.
+/// </summary>
+internal static class SlowClients
+{
+    // Ticks are counted instead of time, so that a paused or starved process does not blame its clients.
+    private const int StalledTicksMax = 20;
+
+    /// <summary>Closes the connections that transfer less than a quarter of what they hold in 20 ticks.</summary>
+    public static void CloseStalled(IEnumerable<MemoryAccount> accounts)
+    {
+        foreach (MemoryAccount account in accounts)
+        {
+            (long target, int ticks) = account.Progress;
+            long held = HeldBy(account);
+            if (held <= MemoryAccount.StepBytes)
+                account.Progress = default;
+            else if (account.Transferred >= target)
+                account.Progress = (account.Transferred + (held / 4), 0);
+            else if (ticks < StalledTicksMax)
+                account.Progress = (target, ticks + 1);
+            else if (!account.IsClosing)
+                account.Close();
+        }
+    }
+
+    /// <summary>Frees a number of bytes, starting with unauthenticated clients and with the largest holders.</summary>
+    public static void CloseLargest(IEnumerable<MemoryAccount> accounts, long bytes)
+    {
+        List<MemoryAccount> holders = [.. accounts.Where(static account => HeldBy(account) > MemoryAccount.StepBytes)];
+        // Closing every connection would not help if the memory is held elsewhere.
+        if (holders.Sum(HeldBy) < bytes / 2)
+            return;
+        foreach (MemoryAccount account in holders
+            .OrderBy(static account => account.IsClosing ? 0L : account.IsTrusted ? 2 : 1).ThenByDescending(HeldBy))
+        {
+            if (bytes <= 0)
+                break;
+            bytes -= HeldBy(account);
+            if (!account.IsClosing)
+                account.Close();
+        }
+    }
+
+    private static long HeldBy(MemoryAccount account) => account.Buffered + account.PacedBytes - account.WaitingBytes;
+}
