@@ -1,3 +1,4 @@
+using EtcdNet.Hosting.Http.Gateway;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 
@@ -5,7 +6,7 @@ namespace EtcdNet.Hosting.Http;
 
 /// <summary>
 /// Adds CORS headers, checks the Host header of plaintext requests to prevent DNS rebinding, and prevents other sites
-/// from using a browser's client certificate.
+/// from using a browser's client certificate or bypassing an explicit list of origins.
 /// </summary>
 public sealed class AccessControl(IReadOnlySet<string> origins, IReadOnlySet<string> hosts)
 {
@@ -18,12 +19,9 @@ public sealed class AccessControl(IReadOnlySet<string> origins, IReadOnlySet<str
     {
         if (TryRejectHost(context)) return true;
         var origin = context.Request.Headers.Origin.ToString();
-        if (origin.Length > 0 && IsForeignUseOfCertificate(context, origin))
+        if (origin.Length > 0 && RejectionOf(context, origin) is { } reason)
         {
-            HttpResponseWriter.Text(
-                context, StatusCodes.Status403Forbidden,
-                "A web page from another origin cannot use a client certificate. To allow it, add the page's origin "
-                + "to --cors; * is not sufficient.\n");
+            HttpResponseWriter.Text(context, StatusCodes.Status403Forbidden, reason);
             return true;
         }
         if (origins.Contains(Any)) AddHeaders(context, Any);
@@ -50,14 +48,28 @@ public sealed class AccessControl(IReadOnlySet<string> origins, IReadOnlySet<str
 
     // A browser presents its client certificate for any page, and it sends forms and opens WebSockets without a CORS
     // preflight. Other clients are exempt, because WebSocket libraries send arbitrary origins.
-    private bool IsForeignUseOfCertificate(HttpContext context, string origin)
+    private string? RejectionOf(HttpContext context, string origin)
     {
         IHeaderDictionary headers = context.Request.Headers;
         bool isBrowser = headers.ContainsKey("Sec-Fetch-Site")
             || headers.UserAgent.ToString().StartsWith("Mozilla/", StringComparison.Ordinal);
-        if (!isBrowser || context.Features.Get<ITlsConnectionFeature>()?.ClientCertificate is null) return false;
-        bool isListed = origin != Any && origins.Contains(origin);
-        return !isListed && !origin.Equals("https://" + headers.Host.ToString(), StringComparison.OrdinalIgnoreCase);
+        if (!isBrowser || (origin != Any && origins.Contains(origin)) || IsOwn("https://")) return null;
+        if (context.Features.Get<ITlsConnectionFeature>()?.ClientCertificate is not null)
+        {
+            return "A web page from another origin cannot use a client certificate. To allow it, add the page's origin "
+                + "to --cors; * is not sufficient.\n";
+        }
+        HttpRequest request = context.Request;
+        // A proxy may have changed the Host header, but a page cannot set Sec-Fetch-Site.
+        bool isSameOrigin = (!request.IsHttps && IsOwn("http://")) || headers["Sec-Fetch-Site"] == "same-origin";
+        // Without CORS headers, the browser hides the response to a read from the page.
+        bool isRead = request.Method is "GET" or "HEAD" or "OPTIONS" && !WebSocketExchange.IsUpgrade(request);
+        return origins.Contains(Any) || isSameOrigin || isRead
+            ? null
+            : "This web page's origin is not allowed. To allow it, add it to --cors.\n";
+
+        bool IsOwn(string scheme) =>
+            origin.Equals(scheme + headers.Host.ToString(), StringComparison.OrdinalIgnoreCase);
     }
 
     private static void AddHeaders(HttpContext context, string origin)

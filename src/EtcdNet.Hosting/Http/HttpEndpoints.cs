@@ -41,7 +41,7 @@ public sealed class HttpEndpoints
         this.access = access;
         this.versions = versions;
         this.log = log;
-        metricsEndpoint = new MetricsEndpoint(registry);
+        metricsEndpoint = new MetricsEndpoint(registry, TimeProvider.System);
         health = new LegacyHealth(probe, metrics, log);
         checks = new HealthChecks(probe, metrics, log);
     }

@@ -1,4 +1,5 @@
 using System.Buffers;
+using System.IO.Pipelines;
 using System.Text;
 using Microsoft.AspNetCore.Http;
 
@@ -7,6 +8,9 @@ namespace EtcdNet.Hosting.Http;
 /// <summary>Writes HTTP responses in the same format as Go's HTTP server.</summary>
 internal static class HttpResponseWriter
 {
+    /// <summary>The most that is written between flushes. With its framing, a piece fits in 32 KiB.</summary>
+    public const int PieceBytes = 32_000;
+
     private const string PlainText = "text/plain; charset=utf-8";
 
     /// <summary>Writes plain text with content sniffing disabled.</summary>
@@ -24,6 +28,18 @@ internal static class HttpResponseWriter
         context.Response.ContentType = contentType;
         context.Response.ContentLength = bytes.Length;
         if (!HttpMethods.IsHead(context.Request.Method)) context.Response.BodyWriter.Write(bytes);
+    }
+
+    /// <summary>Sends body bytes at the client's pace. Returns false if the client has disconnected.</summary>
+    public static async ValueTask<bool> SendAsync(HttpContext context, ReadOnlyMemory<byte> bytes)
+    {
+        for (int at = 0; at < bytes.Length; at += PieceBytes)
+        {
+            ReadOnlyMemory<byte> piece = bytes.Slice(at, Math.Min(PieceBytes, bytes.Length - at));
+            FlushResult flushed = await context.Response.BodyWriter.WriteAsync(piece, context.RequestAborted);
+            if (flushed.IsCompleted) return false;
+        }
+        return true;
     }
 
     /// <summary>Writes plain text without the nosniff header, as etcd does for /health.</summary>

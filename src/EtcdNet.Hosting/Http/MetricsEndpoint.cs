@@ -1,72 +1,154 @@
+using System.Buffers;
+using System.IO.Compression;
 using EtcdNet.Hosting.Observability;
+using EtcdNet.Memory;
 using EtcdNet.Server.Metrics;
 using Microsoft.AspNetCore.Http;
+using Microsoft.Net.Http.Headers;
 using Prometheus;
 
 namespace EtcdNet.Hosting.Http;
 
-/// <summary>
-/// Serves <c>/metrics</c>. It reformats the output of prometheus-net's middleware to match etcd's, and maintains the
-/// promhttp_* scrape counters.
-/// </summary>
+/// <summary>Serves <c>/metrics</c> in etcd's format, and maintains the promhttp_* scrape counters.</summary>
+/// <remarks>
+/// Scrapes never wait for the memory budget, so that an overload can be observed. Instead, only a few renderings exist
+/// at a time, and further scrapes share the newest. When that is too old, the readers of the oldest are aborted.
+/// </remarks>
 internal sealed class MetricsEndpoint
 {
-    // The response is sent in parts of about this size, so that it is not held in memory twice.
-    private const int FlushBytes = 16 << 10;
+    public const int RenderingsMax = 4;
 
-    private readonly MetricServerMiddleware server;
-    private readonly RegistryReader reader;
-    private readonly Gauge inFlight;
-    private readonly Counter.Child ok;
-    private readonly Counter.Child failed;
+    public static readonly TimeSpan SharedAgeMax = TimeSpan.FromSeconds(2);
 
-    public MetricsEndpoint(CollectorRegistry registry)
+    private readonly Lock _lock = new();
+    private readonly List<Rendering> _renderings = [];
+    private readonly TimeProvider _time;
+    private readonly RegistryReader _reader;
+    private readonly Gauge _inFlight;
+    private readonly Counter.Child _ok;
+
+    // The buffer is reused because it is on the large object heap.
+    private ArrayBufferWriter<byte>? _spare;
+
+    public MetricsEndpoint(CollectorRegistry registry, TimeProvider time)
     {
-        // Disable the OpenMetrics format, because it would name counters differently from etcd.
-        server = new MetricServerMiddleware(static _ => Task.CompletedTask, new MetricServerMiddleware.Settings { Registry = registry, EnableOpenMetrics = false });
-        reader = new RegistryReader(registry);
+        _time = time;
+        _reader = new RegistryReader(registry);
         IMetricFactory factory = registry.Factory();
-        inFlight = factory.CreateGauge("promhttp_metric_handler_requests_in_flight", "Current number of scrapes being served.");
-        Counter requests = factory.CreateCounter("promhttp_metric_handler_requests_total", "Total number of scrapes by HTTP status code.", ["code"]);
-        ok = requests.WithLabels("200");
+        _inFlight = factory.CreateGauge(
+            "promhttp_metric_handler_requests_in_flight", "Current number of scrapes being served.");
+        Counter requests = factory.CreateCounter(
+            "promhttp_metric_handler_requests_total", "Total number of scrapes by HTTP status code.", ["code"]);
+        _ok = requests.WithLabels("200");
         requests.WithLabels("500");
-        failed = requests.WithLabels("503");
+        requests.WithLabels("503");
     }
 
     public async ValueTask HandleAsync(HttpContext context)
     {
-        inFlight.Inc();
+        Rendering rendering = Join(context.Memory().Account.Budget);
+        _inFlight.Inc();
         try
         {
-            int unflushed = 0;
-            await reader.ReadAsync(text => CollectAsync(context, text), async family =>
-            {
-                family.WriteTo(context.Response.BodyWriter);
-                if ((unflushed += family.Length) < FlushBytes)
-                    return;
-                unflushed = 0;
-                await context.Response.BodyWriter.FlushAsync(context.RequestAborted);
-            });
-            await context.Response.BodyWriter.FlushAsync(context.RequestAborted);
-            (context.Response.StatusCode == StatusCodes.Status200OK ? ok : failed).Inc();
+            await using CancellationTokenRegistration abort = rendering.Evicted.Token.Register(context.Abort);
+            await rendering.Done.Value;
+            HttpResponse response = context.Response;
+            response.ContentType = "text/plain; version=0.0.4; charset=utf-8";
+            bool compresses = AcceptsGzip(context.Request);
+            if (compresses)
+                response.Headers.ContentEncoding = "gzip";
+            await HttpResponseWriter.SendAsync(
+                context, compresses ? rendering.Gzip.Value : rendering.Text.WrittenMemory);
+            _ok.Inc();
         }
         finally
         {
-            inFlight.Dec();
+            _inFlight.Dec();
+            Leave(rendering);
         }
     }
 
-    private async Task CollectAsync(HttpContext context, Stream text)
+    private static bool AcceptsGzip(HttpRequest request) =>
+        StringWithQualityHeaderValue.TryParseList(request.Headers.AcceptEncoding, out var codings)
+        && codings.Any(static coding =>
+            coding.Quality is not 0 && coding.Value.Equals("gzip", StringComparison.OrdinalIgnoreCase));
+
+    private Rendering Join(MemoryBudget budget)
     {
-        Stream body = context.Response.Body;
-        context.Response.Body = text;
-        try
+        lock (_lock)
         {
-            await server.Invoke(context);
+            if (_renderings.Count == RenderingsMax && _time.GetElapsedTime(_renderings[^1].Started) >= SharedAgeMax)
+            {
+                _ = _renderings[0].Evicted.CancelAsync();
+                _renderings.RemoveAt(0);
+            }
+            if (_renderings.Count < RenderingsMax)
+            {
+                ArrayBufferWriter<byte> text = _spare ?? new(RegistryReader.InitialBytes);
+                _spare = null;
+                _renderings.Add(new Rendering(_reader, text, budget) { Started = _time.GetTimestamp() });
+            }
+            _renderings[^1].Readers++;
+            return _renderings[^1];
         }
-        finally
+    }
+
+    private void Leave(Rendering rendering)
+    {
+        lock (_lock)
         {
-            context.Response.Body = body;
+            if (--rendering.Readers > 0)
+                return;
+            _renderings.Remove(rendering);
+            _spare = rendering.Text;
+            _spare.ResetWrittenCount();
+        }
+        rendering.Dispose();
+    }
+
+    private sealed class Rendering : IDisposable
+    {
+        private readonly MemoryReservation _memory;
+
+        public Rendering(RegistryReader reader, ArrayBufferWriter<byte> text, MemoryBudget budget)
+        {
+            _memory = new MemoryReservation(budget.Internal);
+            Text = text;
+            Gzip = new Lazy<byte[]>(Compress);
+            Done = new Lazy<Task>(async () =>
+            {
+                await reader.ReadAsync(family => family.WriteTo(text));
+                _memory.Charge(text.Capacity);
+            });
+        }
+
+        public long Started { get; init; }
+
+        public int Readers { get; set; }
+
+        public CancellationTokenSource Evicted { get; } = new();
+
+        /// <summary>Fills <see cref="Text"/>.</summary>
+        public Lazy<Task> Done { get; }
+
+        public ArrayBufferWriter<byte> Text { get; }
+
+        public Lazy<byte[]> Gzip { get; }
+
+        public void Dispose()
+        {
+            _memory.Dispose();
+            Evicted.Dispose();
+        }
+
+        // Compresses in one step, so that zlib's native memory is never held while a client is slow.
+        private byte[] Compress()
+        {
+            using var output = new MemoryStream();
+            using (var gzip = new GZipStream(output, CompressionLevel.Optimal, leaveOpen: true))
+                gzip.Write(Text.WrittenSpan);
+            _memory.Charge(output.Length);
+            return output.ToArray();
         }
     }
 }

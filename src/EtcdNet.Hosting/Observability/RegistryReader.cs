@@ -9,30 +9,18 @@ namespace EtcdNet.Hosting.Observability;
 internal sealed class RegistryReader(CollectorRegistry registry)
 {
     // Enough for the metrics of a single member. Growing to this size would leave as much garbage behind.
-    private const int InitialBytes = 224 << 10;
+    public const int InitialBytes = 224 << 10;
 
     // The buffer is reused because it is on the large object heap, and each scrape needs about the same size.
     private MemoryStream? _spare;
 
     /// <summary>Passes each family to the callback. A family is valid only during that call. Thread-safe.</summary>
-    public Task ReadAsync(Action<MetricFamily> show) => ReadAsync(
-        stream => registry.CollectAndExportAsTextAsync(stream),
-        family =>
-        {
-            show(family);
-            return ValueTask.CompletedTask;
-        });
-
-    /// <summary>
-    /// Like <see cref="ReadAsync(Action{MetricFamily})"/>, but reads the text that <paramref name="collect"/> writes,
-    /// and waits for each callback.
-    /// </summary>
-    public async Task ReadAsync(Func<Stream, Task> collect, Func<MetricFamily, ValueTask> show)
+    public async Task ReadAsync(Action<MetricFamily> show)
     {
         MemoryStream text = Interlocked.Exchange(ref _spare, null) ?? new MemoryStream(InitialBytes);
-        await collect(text).ConfigureAwait(false);
+        await registry.CollectAndExportAsTextAsync(text).ConfigureAwait(false);
         foreach (ReadOnlyMemory<byte> family in Split(text.GetBuffer().AsMemory(0, (int)text.Length)))
-            await show(new MetricFamily(family)).ConfigureAwait(false);
+            show(new MetricFamily(family));
         text.SetLength(0);
         _spare = text;
     }

@@ -205,6 +205,14 @@ public sealed partial class V2Store
             return Read(path, recursive, _localReads);
     }
 
+    /// <summary>Returns the length of a key's value, or 0 if there is none. It does not count as a read.</summary>
+    public int ValueLength(string path)
+    {
+        path = StorePath.Clean(path);
+        lock (_lock)
+            return _tree.FindClosest(path) is var node && node.Path == path ? node.Value.Length : 0;
+    }
+
     /// <summary>Waits for changes at or after an index. Index 0 stands for the next write.</summary>
     public V2Watch Watch(string path, bool recursive, bool stream, ulong sinceIndex)
     {

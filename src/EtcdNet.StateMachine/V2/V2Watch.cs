@@ -47,6 +47,12 @@ public sealed class V2Watch : IDisposable
     /// </summary>
     public ChannelReader<V2Event> Events => _events.Reader;
 
+    /// <summary>
+    /// Returns whether the unread events may grow to this many bytes; if not, the watch closes. It runs under the
+    /// store's lock.
+    /// </summary>
+    public Func<long, bool>? TryHold { get; set; }
+
     internal string Path { get; }
 
     internal bool IsStream { get; }
@@ -65,7 +71,7 @@ public sealed class V2Watch : IDisposable
             _backlogBytes -= _sizes.Dequeue();
         long size = SizeOf(change.Node) + SizeOf(change.PrevNode);
         bool fits = _sizes.Count == 0 || _backlogBytes + size <= BacklogBytesMax;
-        if (!fits || !_events.Writer.TryWrite(change) || !IsStream)
+        if (!fits || TryHold?.Invoke(_backlogBytes + size) == false || !_events.Writer.TryWrite(change) || !IsStream)
             return false;
         _sizes.Enqueue(size);
         _backlogBytes += size;

@@ -36,7 +36,7 @@ public sealed class CertificateOriginTests
         using var body = new MemoryStream();
         var context = new DefaultHttpContext();
         context.Features.Set<IHttpResponseBodyFeature>(new StreamResponseBodyFeature(body));
-        context.Request.Method = "POST";
+        context.Request.Method = "GET";
         context.Request.Scheme = "https";
         context.Request.Headers.Host = "node1.example:2379";
         context.Request.Headers.Origin = origin;

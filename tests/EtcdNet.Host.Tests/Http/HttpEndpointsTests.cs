@@ -142,6 +142,34 @@ public sealed class HttpEndpointsTests
     }
 
     [Theory]
+    [InlineData("http://x", "POST", "http://other", "Mozilla/5.0", true)]
+    [InlineData("http://x", "POST", "null", "Mozilla/5.0", true)]
+    [InlineData("http://x", "POST", "http://member:8080", "Mozilla/5.0", true)]
+    [InlineData("http://x", "CONNECT", "http://other", "Mozilla/5.0", true)]
+    [InlineData("http://x", "UPGRADE", "http://other", "Mozilla/5.0", true)]
+    [InlineData("http://x", "GET", "http://other", "Mozilla/5.0", false)]
+    [InlineData("http://x", "POST", "http://x", "Mozilla/5.0", false)]
+    [InlineData("http://x", "POST", "http://member:2379", "Mozilla/5.0", false)]
+    [InlineData("http://x", "UPGRADE", "http://other", "Go-http-client/1.1", false)]
+    [InlineData("*", "POST", "http://other", "Mozilla/5.0", false)]
+    public async Task A_cors_list_stops_writes_and_websockets_of_other_pages(
+        string allowed, string method, string origin, string agent, bool isRejected)
+    {
+        foreach (string path in (string[])["/v3/watch", "/v2/keys/k"])
+            Assert.Equal(isRejected ? 403 : 404, (await SendAsync(method, path, null, [allowed], null, Fill)).Status);
+
+        void Fill(HttpContext context)
+        {
+            IHeaderDictionary headers = context.Request.Headers;
+            (headers.Host, headers.Origin, headers.UserAgent) = ("member:2379", origin, agent);
+            if (method != "UPGRADE")
+                return;
+            (context.Request.Method, headers.Upgrade, headers.SecWebSocketKey) = ("GET", "websocket", "key");
+            context.Features.Set<IHttpUpgradeFeature>(new Upgradable());
+        }
+    }
+
+    [Theory]
     [InlineData("*", "evil.example", 200)]
     [InlineData("good.example", "good.example:2379", 200)]
     [InlineData("good.example", "evil.example", 421)]
@@ -177,6 +205,13 @@ public sealed class HttpEndpointsTests
         await (handle ?? ((endpoints, request) => endpoints.HandleClientAsync(request)))(shared, context);
         await context.Response.BodyWriter.FlushAsync();
         return (context.Response.StatusCode, context.Response.Headers, Encoding.UTF8.GetString(body.ToArray()));
+    }
+
+    private sealed class Upgradable : IHttpUpgradeFeature
+    {
+        public bool IsUpgradableRequest => true;
+
+        public Task<Stream> UpgradeAsync() => throw new NotSupportedException();
     }
 
     private sealed class Probe : IHealthProbe

@@ -1,41 +1,41 @@
 using EtcdNet.Grpc;
+using EtcdNet.Memory;
 using Google.Protobuf;
+using Grpc.Core;
+using Microsoft.AspNetCore.Http;
 
 namespace EtcdNet.Hosting.Http.Gateway;
 
 /// <summary>Runs each kind of gRPC call in-process, converting requests from JSON and responses to JSON.</summary>
 internal static class GatewayCalls
 {
-    /// <summary>Runs a unary call. As in etcd, anything after the first JSON value of the body is ignored.</summary>
-    public static async Task UnaryAsync(
-        GatewayExchange exchange, GatewayResponse response, GrpcMethod method, JsonBodyReader body,
-        Func<IMessage?, GrpcLoopbackCall> start)
+    /// <summary>Runs a call with one request. As in etcd, anything after the first JSON value is ignored.</summary>
+    public static async Task SingleAsync(
+        GatewayExchange exchange, GatewayResponse response, GrpcMethod method, RequestBody body,
+        Func<IMessage?, CancellationToken, GrpcLoopbackCall> start)
     {
-        IMessage request = JsonMessageParser.Parse((await body.ReadAsync(exchange.Aborted).ConfigureAwait(false)).Span, method.Request);
-        await using GrpcLoopbackCall call = start(request);
-        await response.SendUnaryAsync(call, JsonMessageSchema.Of(method.Response)).ConfigureAwait(false);
-    }
-
-    /// <summary>Runs a server-streaming call, and writes one line per response.</summary>
-    public static async Task ServerStreamAsync(
-        GatewayExchange exchange, GatewayResponse response, GrpcMethod method, JsonBodyReader body,
-        Func<IMessage?, GrpcLoopbackCall> start)
-    {
-        IMessage request = JsonMessageParser.Parse((await body.ReadAsync(exchange.Aborted).ConfigureAwait(false)).Span, method.Request);
-        await using GrpcLoopbackCall call = start(request);
-        await response.SendLinesAsync(call, JsonMessageSchema.Of(method.Response)).ConfigureAwait(false);
+        IMessage request =
+            await new JsonBodyReader(body).ReadMessageAsync(method.Request, exchange.Aborted).ConfigureAwait(false)
+            ?? JsonMessageParser.Parse([], method.Request);
+        bool isUnary = method.Kind == MethodType.Unary;
+        if (!isUnary || method.Path is "/v3lockpb.Lock/Lock" or "/v3electionpb.Election/Campaign")
+            body.KeepAsSession();
+        await using GrpcLoopbackCall call = start(request, exchange.Aborted);
+        JsonMessageSchema shape = JsonMessageSchema.Of(method.Response);
+        await (isUnary ? response.SendUnaryAsync(call, shape, body.Memory) : response.SendLinesAsync(call, shape))
+            .ConfigureAwait(false);
     }
 
     /// <summary>
     /// Runs a bidirectional call. Reads requests from the body while it writes one line per response.
     /// </summary>
     public static async Task DuplexAsync(
-        GatewayExchange exchange, GatewayResponse response, GrpcMethod method, JsonBodyReader body,
-        Func<IMessage?, GrpcLoopbackCall> start)
+        GatewayExchange exchange, GatewayResponse response, GrpcMethod method, RequestBody body,
+        Func<IMessage?, CancellationToken, GrpcLoopbackCall> start)
     {
-        await using GrpcLoopbackCall call = start(null);
         using var ended = CancellationTokenSource.CreateLinkedTokenSource(exchange.Aborted);
-        Task requests = SendAllAsync(method, body, call, ended.Token);
+        await using GrpcLoopbackCall call = start(null, ended.Token);
+        Task requests = SendAllAsync(method, body, call, response, ended);
         try
         {
             await response.SendLinesAsync(call, JsonMessageSchema.Of(method.Response)).ConfigureAwait(false);
@@ -48,26 +48,38 @@ internal static class GatewayCalls
         }
     }
 
-    private static async Task SendAllAsync(GrpcMethod method, JsonBodyReader body, GrpcLoopbackCall call, CancellationToken ended)
+    private static async Task SendAllAsync(
+        GrpcMethod method, RequestBody body, GrpcLoopbackCall call, GatewayResponse response,
+        CancellationTokenSource ended)
     {
+        var reader = new JsonBodyReader(body);
         try
         {
-            while (true)
+            while (await reader.ReadMessageAsync(method.Request, ended.Token).ConfigureAwait(false) is { } request)
             {
-                ReadOnlyMemory<byte> json = await body.ReadAsync(ended).ConfigureAwait(false);
-                if (json.IsEmpty || !await call.SendAsync(JsonMessageParser.Parse(json.Span, method.Request)).ConfigureAwait(false))
+                // A handler stops taking requests while its client does not read the responses.
+                body.Memory.SetPaced(true);
+                if (!await call.SendAsync(request).ConfigureAwait(false))
                     break;
+                body.Memory.Resize(0);
             }
+        }
+        catch (MemoryBudgetException)
+        {
+            response.IsRejected = true;
+            await ended.CancelAsync().ConfigureAwait(false);
         }
         catch (Exception error) when (error is GatewayRequestException or GatewayBodyTooLargeException)
         {
             // As in etcd, malformed input ends the request stream, and earlier requests still get their responses.
         }
-        catch (Exception error) when (error is OperationCanceledException or IOException or Microsoft.AspNetCore.Http.BadHttpRequestException)
+        catch (Exception error) when (error is OperationCanceledException or IOException or BadHttpRequestException)
         {
             // The response stream has ended or the client has disconnected. The code that sends the responses handles
             // both cases.
         }
+        body.Dispose();
+        body.Memory.Resize(0);
         call.CompleteRequests();
     }
 }

@@ -9,6 +9,9 @@ internal abstract class GatewayExchange
     /// <summary>The JSON request body.</summary>
     public abstract PipeReader Body { get; }
 
+    /// <summary>The declared length of <see cref="Body"/>, if any.</summary>
+    public virtual long? BodyLength => null;
+
     /// <summary>How the response body is framed.</summary>
     public abstract BodyFraming Framing { get; }
 
@@ -23,6 +26,9 @@ internal abstract class GatewayExchange
 
     /// <summary>Sends a message or a part of one immediately. Returns false if the client has disconnected.</summary>
     public abstract ValueTask<bool> SendAsync(ReadOnlyMemory<byte> json, bool endsMessage);
+
+    /// <summary>Ends the response, unless it was aborted.</summary>
+    public virtual ValueTask EndAsync() => default;
 
     /// <summary>Ends the response in the middle of a message, in a way that the client sees as an error.</summary>
     /// <param name="reason">Passed on to the client if the protocol allows it.</param>

@@ -3,6 +3,7 @@ using System.Globalization;
 using System.Text;
 using EtcdNet.Grpc;
 using EtcdNet.Hosting.Logging;
+using EtcdNet.Memory;
 using Serilog;
 
 namespace EtcdNet.Hosting.Http.Gateway;
@@ -16,26 +17,33 @@ namespace EtcdNet.Hosting.Http.Gateway;
 /// that the client cannot mistake the partial body for a complete one.
 /// </remarks>
 /// <param name="exchange">The client.</param>
-/// <param name="unsplitBytesMax">
-/// The buffer limit for JSON that should be sent in one piece: a line of an HTTP/1.1 stream, or an HTTP/1.0 response.
-/// </param>
+/// <param name="memory">Counts the JSON buffer.</param>
 /// <param name="log">Receives the cause of an abort, which an HTTP client cannot be given.</param>
-internal sealed class GatewayResponse(GatewayExchange exchange, long unsplitBytesMax, ILogger log)
+internal sealed class GatewayResponse(GatewayExchange exchange, MemoryReservation memory, ILogger log)
 {
     /// <summary>How much JSON is buffered before a part is sent. Smaller responses have a Content-Length.</summary>
-    public const int PartBytes = 200 << 10;
+    private const int PartBytes = 200 << 10;
+
+    // The size of a part if the budget has no room for more.
+    private const int PartBytesMin = 16 << 10;
+
+    // Room for the conversion step that crosses the end of a part.
+    private const int SlackBytes = 56 << 10;
 
     private bool _isStream;
     private bool _hasBegun;
     private bool _isInsideMessage;
 
-    /// <summary>Sends the result of a unary call.</summary>
-    public async Task SendUnaryAsync(GrpcLoopbackCall call, JsonMessageSchema shape)
+    /// <summary>Set before the call is aborted because the budget has no room for its next request.</summary>
+    public bool IsRejected { get; set; }
+
+    /// <summary>Sends the result of a unary call, and releases the request's memory when the result begins.</summary>
+    public async Task SendUnaryAsync(GrpcLoopbackCall call, JsonMessageSchema shape, MemoryReservation request)
     {
+        long? next = await call.NextMessageAsync().ConfigureAwait(false);
+        request.Resize(0);
         using var json = new PooledBuffer();
-        bool isComplete = await call.NextMessageAsync().ConfigureAwait(false) is { } size
-            && await ConvertAsync(call, new JsonTranscoder(json, shape, size, escapeHtml: false), json)
-                .ConfigureAwait(false);
+        bool isComplete = next is { } size && await ConvertAsync(call, shape, size, json).ConfigureAwait(false);
         // The last part waits for the status: a call can still fail after its message.
         if (await SucceedsAsync(call, isComplete).ConfigureAwait(false))
             await SendAsync(json, endsMessage: true).ConfigureAwait(false);
@@ -51,12 +59,12 @@ internal sealed class GatewayResponse(GatewayExchange exchange, long unsplitByte
             // One buffer per line, so that an idle stream holds none.
             using var line = new PooledBuffer();
             line.Append("{\"result\":"u8);
-            var transcoder = new JsonTranscoder(line, shape, size, escapeHtml: true);
-            isComplete = await ConvertAsync(call, transcoder, line).ConfigureAwait(false);
+            isComplete = await ConvertAsync(call, shape, size, line).ConfigureAwait(false);
             if (!isComplete)
                 break;
             line.Append("}\n"u8);
             await SendAsync(line, endsMessage: true).ConfigureAwait(false);
+            memory.Resize(0);
         }
         await SucceedsAsync(call, isComplete).ConfigureAwait(false);
     }
@@ -75,6 +83,7 @@ internal sealed class GatewayResponse(GatewayExchange exchange, long unsplitByte
         json.Append(_isStream ? "{\"error\":"u8 : ""u8);
         WriteError(json, code, message);
         json.Append(_isStream ? "}\n"u8 : ""u8);
+        memory.Resize(Math.Max(memory.Bytes, json.Capacity));
         await SendAsync(json, endsMessage: true, code, message).ConfigureAwait(false);
     }
 
@@ -82,6 +91,8 @@ internal sealed class GatewayResponse(GatewayExchange exchange, long unsplitByte
     private async ValueTask<bool> SucceedsAsync(GrpcLoopbackCall call, bool isMessageComplete)
     {
         (GrpcStatusCode code, string message) = await call.End.ConfigureAwait(false);
+        if (IsRejected)
+            (code, message) = (GrpcStatusCode.Unavailable, MemoryBudgetException.Text);
         if (code != GrpcStatusCode.OK)
             await FailAsync(code, message).ConfigureAwait(false);
         else if (!isMessageComplete)
@@ -93,26 +104,46 @@ internal sealed class GatewayResponse(GatewayExchange exchange, long unsplitByte
     /// Converts the current message and sends all but its last part, which stays in <paramref name="json"/>. Returns
     /// false if the call ended in the middle of the message.
     /// </summary>
-    private async ValueTask<bool> ConvertAsync(GrpcLoopbackCall call, JsonTranscoder transcoder, PooledBuffer json)
+    private async ValueTask<bool> ConvertAsync(
+        GrpcLoopbackCall call, JsonMessageSchema shape, long size, PooledBuffer json)
     {
-        // Some clients, such as python-etcd3gw, parse each HTTP/1.1 chunk of a stream as one message.
-        bool avoidsSplit = exchange.Framing == BodyFraming.None
-            || (_isStream && exchange.Framing == BodyFraming.Chunks);
-        long bufferBytes = avoidsSplit ? unsplitBytesMax : PartBytes;
-        Func<ReadOnlySequence<byte>, long> convert = bytes => transcoder.Write(bytes, bufferBytes);
+        var transcoder = new JsonTranscoder(json, shape, size, escapeHtml: _isStream);
+        long partBytes = PartBytesMin;
+        Func<ReadOnlySequence<byte>, long> convert = bytes => transcoder.Write(bytes, partBytes);
         while (await call.ReadAsync(convert).ConfigureAwait(false))
         {
+            memory.Resize(json.Capacity);
             if (transcoder.IsComplete)
                 return true;
-            if (json.Written.Length < bufferBytes)
+            if (json.Written.Length >= partBytes && !_isInsideMessage)
+                partBytes = await EnlargeAsync(json, size).ConfigureAwait(false) ?? partBytes;
+            if (json.Written.Length < partBytes)
                 continue;
-            if (exchange.Framing == BodyFraming.None)
-                throw new GatewayResponseTooLargeException(unsplitBytesMax);
             await SendAsync(json, endsMessage: false).ConfigureAwait(false);
             json.Clear();
-            bufferBytes = PartBytes;
         }
         return false;
+    }
+
+    /// <summary>Makes room for a larger first part and returns its size, or null if it must be sent now.</summary>
+    private async ValueTask<long?> EnlargeAsync(PooledBuffer json, long messageBytes)
+    {
+        bool canSplit = exchange.Framing != BodyFraming.None;
+        // Some clients, such as python-etcd3gw, parse each HTTP/1.1 chunk of a stream as one message.
+        bool avoidsSplit = !canSplit || (_isStream && exchange.Framing == BodyFraming.Chunks);
+        long unsplitMax = Math.Clamp(memory.Account.Budget.DataBytes / 2, PartBytes, 1 << 30);
+        long bytes = Math.Min(
+            Math.Max(messageBytes, json.Written.Length) * 3 / 2,
+            avoidsSplit && messageBytes < unsplitMax ? unsplitMax : PartBytes);
+        if (bytes <= json.Written.Length)
+            return canSplit ? null : throw new GatewayResponseTooLargeException(unsplitMax);
+        // Avoid waiting, because the handler keeps its own reservation until its message has been read.
+        if (!canSplit)
+            await memory.GrowToAsync(bytes + SlackBytes, exchange.Aborted).ConfigureAwait(false);
+        else if (!memory.TryGrowTo(bytes + SlackBytes))
+            return null;
+        json.GrowTo(bytes + SlackBytes);
+        return bytes;
     }
 
     /// <exception cref="IOException">The client has disconnected.</exception>
@@ -123,8 +154,10 @@ internal sealed class GatewayResponse(GatewayExchange exchange, long unsplitByte
         if (!_hasBegun)
             exchange.Begin(code, message, endsMessage && !_isStream ? json.Written.Length : null);
         _hasBegun = true;
+        memory.SetPaced(true);
         if (!await exchange.SendAsync(json.Written, endsMessage).ConfigureAwait(false))
             throw new IOException("the client has disconnected");
+        memory.SetPaced(false);
         // Only a stream can be followed by an error line.
         _isInsideMessage = !(endsMessage && _isStream);
     }

@@ -1,103 +1,77 @@
-using System.Buffers;
-using System.IO.Pipelines;
+using EtcdNet.Memory;
+using Google.Protobuf;
+using Google.Protobuf.Reflection;
 
 namespace EtcdNet.Hosting.Http.Gateway;
 
 /// <summary>
 /// Reads consecutive JSON values from a body as they arrive. Data after the last requested value is not parsed. Not
-/// thread-safe. Dispose returns the buffer to the pool.
+/// thread-safe.
 /// </summary>
-internal sealed class JsonBodyReader(PipeReader body, int bytesMax) : IDisposable
+internal sealed class JsonBodyReader(RequestBody body)
 {
-    private const int FirstBufferBytes = 4096;
+    // Even an empty object becomes a message here, and again in the handler.
+    private const int ObjectBytes = 256;
+
+    // This many objects are accepted however small the budget is.
+    private const int ObjectLimitMin = 16 << 10;
 
     private readonly JsonScanner _scanner = new();
-    private byte[] _buffer = ArrayPool<byte>.Shared.Rent(FirstBufferBytes);
-    private int _start;
-    private int _scanned;
-    private int _end;
-    private bool _bodyEnded;
+    private int _valueBytes;
+
+    /// <summary>
+    /// Reads and parses the next value, or returns null at the end of the body. The caller must release the body's
+    /// reservation when the message is no longer in use.
+    /// </summary>
+    /// <exception cref="GatewayRequestException">The value is malformed or does not match the type.</exception>
+    /// <exception cref="GatewayBodyTooLargeException">The value exceeds a limit.</exception>
+    /// <exception cref="MemoryBudgetException">The budget has no room.</exception>
+    public async ValueTask<IMessage?> ReadMessageAsync(MessageDescriptor type, CancellationToken cancellation)
+    {
+        ReadOnlyMemory<byte> json = await ReadAsync(cancellation).ConfigureAwait(false);
+        long objectsMax = Math.Max(ObjectLimitMin, body.Memory.Account.Budget.DataBytes / ObjectBytes);
+        if (_scanner.Objects > objectsMax)
+            throw new GatewayBodyTooLargeException(objectsMax, "objects");
+        await body.EndMessageAsync(_valueBytes, _scanner.Objects * ObjectBytes, cancellation).ConfigureAwait(false);
+        IMessage? message = json.IsEmpty ? null : JsonMessageParser.Parse(json.Span, type);
+        DropValue();
+        return message;
+    }
 
     /// <summary>
     /// Returns the next value without leading whitespace, or empty at the end of the body. The memory is valid until
     /// the next call.
     /// </summary>
-    /// <exception cref="GatewayRequestException">The body is not valid JSON, or is truncated.</exception>
-    /// <exception cref="GatewayBodyTooLargeException">A value exceeds the limit.</exception>
-    /// <exception cref="OperationCanceledException">The client has disconnected.</exception>
     public async ValueTask<ReadOnlyMemory<byte>> ReadAsync(CancellationToken cancellation)
     {
+        DropValue();
         _scanner.Reset();
+        int scanned = 0;
         while (true)
         {
-            int length = _scanner.Scan(_buffer.AsSpan(_scanned, _end - _scanned));
+            int length = _scanner.Scan(body.Buffered.Span[scanned..]);
             if (length >= 0)
-                return Take(_scanned + length);
-            _scanned = _end;
-            if (_bodyEnded)
-                return Last();
-            await FillAsync(cancellation).ConfigureAwait(false);
+                return Take(scanned + length);
+            scanned = body.Buffered.Length;
+            if (body.HasEnded)
+                break;
+            if (!await body.TryReadMoreAsync(cancellation).ConfigureAwait(false))
+                throw new GatewayBodyTooLargeException(body.BytesMax, "bytes");
         }
+        return _scanner.AtStart || _scanner.EndsHere()
+            ? Take(scanned)
+            : throw new GatewayRequestException("unexpected EOF");
     }
 
-    /// <inheritdoc/>
-    public void Dispose()
+    private ReadOnlyMemory<byte> Take(int bytes)
     {
-        byte[] buffer = _buffer;
-        _buffer = [];
-        _start = _scanned = _end = 0;
-        if (buffer.Length > 0)
-            ArrayPool<byte>.Shared.Return(buffer);
+        _valueBytes = bytes;
+        return body.Buffered[..bytes].TrimStart(" \t\r\n"u8);
     }
 
-    private ReadOnlyMemory<byte> Take(int end)
+    private void DropValue()
     {
-        ReadOnlyMemory<byte> value = _buffer.AsMemory(_start, end - _start);
-        _start = _scanned = end;
-        return value.TrimStart(" \t\r\n"u8);
-    }
-
-    private ReadOnlyMemory<byte> Last()
-    {
-        if (_scanner.AtStart)
-            return ReadOnlyMemory<byte>.Empty;
-        return _scanner.EndsHere() ? Take(_end) : throw new GatewayRequestException("unexpected EOF");
-    }
-
-    private async ValueTask FillAsync(CancellationToken cancellation)
-    {
-        ReadResult read = await body.ReadAsync(cancellation).ConfigureAwait(false);
-        if (read.IsCanceled)
-            throw new OperationCanceledException(cancellation);
-        ReadOnlySequence<byte> bytes = read.Buffer;
-        try
-        {
-            EnsureCapacity(bytes.Length);
-            bytes.CopyTo(_buffer.AsSpan(_end));
-            _end += (int)bytes.Length;
-        }
-        finally
-        {
-            body.AdvanceTo(bytes.End);
-        }
-        _bodyEnded = read.IsCompleted;
-    }
-
-    private void EnsureCapacity(long more)
-    {
-        int kept = _end - _start;
-        if (kept + more > bytesMax)
-            throw new GatewayBodyTooLargeException(bytesMax);
-        if (_end + more <= _buffer.Length)
-            return;
-        byte[] old = _buffer;
-        byte[] larger = kept + more <= old.Length ? old : ArrayPool<byte>.Shared.Rent(Math.Max((int)(kept + more), Math.Min(old.Length * 2, bytesMax)));
-        old.AsSpan(_start, kept).CopyTo(larger);
-        _scanned -= _start;
-        _end = kept;
-        _start = 0;
-        _buffer = larger;
-        if (larger != old)
-            ArrayPool<byte>.Shared.Return(old);
+        body.Consume(_valueBytes);
+        _valueBytes = 0;
     }
 }

@@ -1,6 +1,7 @@
 using System.Collections.Frozen;
 using EtcdNet.Grpc;
 using EtcdNet.Hosting.Logging;
+using EtcdNet.Memory;
 using Google.Protobuf;
 using Grpc.Core;
 using Microsoft.AspNetCore.Http;
@@ -28,14 +29,6 @@ internal sealed class JsonGateway(FrozenDictionary<string, GrpcMethod> routes, I
         : this(GatewayRoutes.For(methods), log)
     {
     }
-
-    /// <summary>
-    /// The maximum JSON, in bytes, that is buffered so that it can be sent in one piece. A longer line of an HTTP/1.1
-    /// stream is split into several chunks, and a longer HTTP/1.0 response fails the request. The default is 1/16 of
-    /// the memory limit, and at most 1 GiB.
-    /// </summary>
-    public long UnsplitBytesMax { get; init; } =
-        Math.Min(GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 16, 1 << 30);
 
     /// <summary>
     /// How long a WebSocket client has to acknowledge the server's close frame. The default is shorter than the grace
@@ -70,11 +63,12 @@ internal sealed class JsonGateway(FrozenDictionary<string, GrpcMethod> routes, I
 
     private async Task RunAsync(HttpContext context, GatewayExchange exchange, string path, string verb)
     {
-        var response = new GatewayResponse(exchange, UnsplitBytesMax, _log);
+        var response = new GatewayResponse(exchange, context.Memory(), _log);
         try
         {
             if (await TryCallAsync(context, exchange, response, path, verb).ConfigureAwait(false) is var (code, text))
                 await response.FailAsync(code, text).ConfigureAwait(false);
+            await exchange.EndAsync().ConfigureAwait(false);
         }
         catch (Exception error) when (IsClientGone(error))
         {
@@ -98,6 +92,10 @@ internal sealed class JsonGateway(FrozenDictionary<string, GrpcMethod> routes, I
         {
             await CallAsync(context, exchange, response, method).ConfigureAwait(false);
             return null;
+        }
+        catch (MemoryBudgetException error)
+        {
+            return (GrpcStatusCode.Unavailable, error.Message);
         }
         catch (GatewayRequestException error)
         {
@@ -129,14 +127,23 @@ internal sealed class JsonGateway(FrozenDictionary<string, GrpcMethod> routes, I
         if (GatewayMetadata.Timeout(context.Request.Headers) is not null)
             metadata[HeaderNames.GrpcTimeout] = context.Request.Headers.GrpcTimeout;
         // Allow twice the gRPC message limit, because base64 adds a third and JSON may contain whitespace.
-        using var body = new JsonBodyReader(exchange.Body, checked(2 * loopback.MaxReceiveMessageSize));
-        Func<IMessage?, GrpcLoopbackCall> start = request => loopback.Start(method, metadata, context.Features, request, exchange.Aborted);
-        Task run = method.Kind switch
+        int bytesMax = checked(2 * loopback.MaxReceiveMessageSize);
+        // The response uses the HTTP request's own reservation, and a stream needs both at once.
+        var memory = new MemoryReservation(context.Memory().Account);
+        using var body = new RequestBody(exchange.Body, exchange.BodyLength, bytesMax, memory);
+        try
         {
-            MethodType.Unary => GatewayCalls.UnaryAsync(exchange, response, method, body, start),
-            MethodType.ServerStreaming => GatewayCalls.ServerStreamAsync(exchange, response, method, body, start),
-            _ => GatewayCalls.DuplexAsync(exchange, response, method, body, start),
-        };
-        await run.ConfigureAwait(false);
+            Task run = method.Kind is MethodType.Unary or MethodType.ServerStreaming
+                ? GatewayCalls.SingleAsync(exchange, response, method, body, Start)
+                : GatewayCalls.DuplexAsync(exchange, response, method, body, Start);
+            await run.ConfigureAwait(false);
+        }
+        finally
+        {
+            memory.Resize(0);
+        }
+
+        GrpcLoopbackCall Start(IMessage? request, CancellationToken aborted) =>
+            loopback.Start(method, metadata, context.Features, request, aborted);
     }
 }

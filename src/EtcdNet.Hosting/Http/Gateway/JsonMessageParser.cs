@@ -53,7 +53,7 @@ internal ref struct JsonMessageParser
             if (seen[field.Index])
                 throw _tokens.Error(name.Position, $"duplicate field {_tokens.RawText(name)}");
             seen[field.Index] = true;
-            if (_tokens.Peek().Kind == JsonTokenKind.Null)
+            if (_tokens.NextStartsWith('n'))
                 _tokens.Read();
             else
                 ReadField(message, field, name);
@@ -80,7 +80,7 @@ internal ref struct JsonMessageParser
         JsonToken open = _tokens.Read();
         if (open.Kind != JsonTokenKind.ArrayOpen)
             throw Unexpected(open);
-        while (_tokens.Peek().Kind != JsonTokenKind.ArrayClose)
+        while (!_tokens.NextStartsWith(']'))
         {
             if (ReadValue(field) is { } value)
                 list.Add(value);

@@ -18,6 +18,9 @@ internal sealed class JsonScanner
     /// <summary>True until the first non-whitespace byte.</summary>
     public bool AtStart { get; private set; } = true;
 
+    /// <summary>The number of objects in the value so far.</summary>
+    public long Objects { get; private set; }
+
     /// <summary>
     /// Scans more bytes. If the value ends within them, returns how many belong to it, including leading whitespace.
     /// Otherwise returns -1.
@@ -55,6 +58,7 @@ internal sealed class JsonScanner
     public void Reset()
     {
         _nesting.Clear();
+        Objects = 0;
         _state = State.BeginValue;
         AtStart = true;
     }
@@ -114,6 +118,7 @@ internal sealed class JsonScanner
         switch ((char)c)
         {
             case '{':
+                Objects++;
                 Open(Inside.Key, State.BeginKeyOrClose);
                 break;
             case '[':
@@ -280,7 +285,7 @@ internal sealed class JsonScanner
 
     private static GatewayRequestException Error(byte c, string context) => new($"invalid character {GoFormat.QuoteByte(c)} {context}");
 
-    private enum Inside
+    private enum Inside : byte
     {
         Key,
         Value,

@@ -8,6 +8,8 @@ namespace EtcdNet.Hosting.Http.Gateway;
 /// </summary>
 internal ref struct JsonTokenReader(ReadOnlySpan<byte> json)
 {
+    private const int QuotedBytesMax = 1024;
+
     private readonly ReadOnlySpan<byte> _json = json;
     private int _position;
 
@@ -43,20 +45,16 @@ internal ref struct JsonTokenReader(ReadOnlySpan<byte> json)
         }
     }
 
-    /// <summary>Returns the next token without consuming it.</summary>
-    public JsonToken Peek()
-    {
-        int position = _position;
-        JsonToken token = Read();
-        _position = position;
-        return token;
-    }
+    /// <summary>Whether the next token starts with a character.</summary>
+    public readonly bool NextStartsWith(char first) => _json[_position..].TrimStart(" \t\r\n,:"u8)[0] == first;
 
     /// <summary>The bytes of a token.</summary>
     public readonly ReadOnlySpan<byte> Raw(JsonToken token) => _json.Slice(token.Position, token.Length);
 
-    /// <summary>The bytes of a token as text.</summary>
-    public readonly string RawText(JsonToken token) => Encoding.UTF8.GetString(Raw(token));
+    /// <summary>A token as text for an error message, which must stay small.</summary>
+    public readonly string RawText(JsonToken token) => token.Length <= QuotedBytesMax
+        ? Encoding.UTF8.GetString(Raw(token))
+        : Encoding.UTF8.GetString(Raw(token)[..QuotedBytesMax]) + "...";
 
     /// <summary>Creates a semantic error at a position.</summary>
     public readonly GatewayRequestException Error(int position, string text) => new($"proto: {Place(position)}: {text}");

@@ -1,4 +1,5 @@
 using System.Buffers;
+using System.Buffers.Text;
 using EtcdNet.Protocol.Wire;
 using Google.Protobuf;
 using Google.Protobuf.Reflection;
@@ -7,7 +8,7 @@ namespace EtcdNet.Hosting.Http.Gateway;
 
 /// <summary>
 /// Converts one encoded message to JSON as its bytes arrive. It needs at most one small nested message or one string
-/// or bytes value at a time, so its memory does not depend on the size of the message.
+/// at a time, so its memory does not depend on the size of the message.
 /// </summary>
 /// <remarks>
 /// The fields of a large message are written in wire order. The elements of a repeated field must be adjacent, as they
@@ -23,9 +24,13 @@ internal sealed class JsonTranscoder(PooledBuffer output, JsonMessageSchema shap
     public const int SmallMessageBytesMax = 32 << 10;
 
     private const int FieldHeaderBytesMax = 2 * FieldReader.VarintBytesMax;
+    private const int Base64StepBytes = 12 << 10;
 
     private OpenMessage? _current;
     private long _position;
+
+    // What remains of a large bytes value whose opening quote has been written.
+    private long _valueBytesLeft;
 
     /// <summary>Whether the JSON of the message is complete.</summary>
     public bool IsComplete { get; private set; }
@@ -41,7 +46,7 @@ internal sealed class JsonTranscoder(PooledBuffer output, JsonMessageSchema shap
         long start = _position;
         while (!IsComplete && (_position == start || output.Written.Length < outputBytesEnough))
         {
-            long consumed = WriteField(available);
+            long consumed = _valueBytesLeft > 0 ? ContinueValue(available) : WriteField(available);
             if (consumed == 0)
                 break;
             available = available.Slice(consumed);
@@ -62,8 +67,8 @@ internal sealed class JsonTranscoder(PooledBuffer output, JsonMessageSchema shap
     }
 
     /// <summary>
-    /// Writes the next field as JSON. For a large nested message it writes only the name and the opening brace, and
-    /// later calls write its fields. Returns the bytes consumed.
+    /// Writes the next field as JSON. For a large nested message or bytes value it writes only the name and the opening
+    /// character, and later calls write the rest. Returns the bytes consumed.
     /// </summary>
     private long WriteField(in ReadOnlySequence<byte> available)
     {
@@ -85,6 +90,13 @@ internal sealed class JsonTranscoder(PooledBuffer output, JsonMessageSchema shap
             _current = Open(field.Shape, _position + fieldBytes);
             return reader.Position;
         }
+        if (field is { Type: FieldType.Bytes } && number > Base64StepBytes)
+        {
+            BeginValue(message, field);
+            output.Append("\""u8);
+            _valueBytesLeft = (long)number;
+            return reader.Position;
+        }
         if (available.Length < fieldBytes)
             return 0;
         if (field is not null && (number != 0 || field.ShowsZero))
@@ -94,6 +106,19 @@ internal sealed class JsonTranscoder(PooledBuffer output, JsonMessageSchema shap
             new JsonMessageWriter(output, escapeHtml).WriteValue(encoded.Span, field);
         }
         return fieldBytes;
+    }
+
+    private int ContinueValue(in ReadOnlySequence<byte> available)
+    {
+        int count = (int)Math.Min(Math.Min(available.Length, _valueBytesLeft), Base64StepBytes);
+        using var bytes = new ContiguousBytes(available.Slice(0, count));
+        Span<byte> target = output.GetSpan(Base64.GetMaxEncodedToUtf8Length(count));
+        Base64.EncodeToUtf8(bytes.Span, target, out int consumed, out int written, count == _valueBytesLeft);
+        output.Advance(written);
+        _valueBytesLeft -= consumed;
+        if (_valueBytesLeft == 0)
+            output.Append("\""u8);
+        return consumed;
     }
 
     private OpenMessage Open(JsonMessageSchema type, long end)
@@ -155,7 +180,7 @@ internal sealed class JsonTranscoder(PooledBuffer output, JsonMessageSchema shap
                 Span = bytes.First.Span;
                 return;
             }
-            _rented = ArrayPool<byte>.Shared.Rent((int)bytes.Length);
+            _rented = HttpMemory.Rent((int)bytes.Length);
             bytes.CopyTo(_rented);
             Span = _rented.AsSpan(0, (int)bytes.Length);
         }
@@ -165,7 +190,7 @@ internal sealed class JsonTranscoder(PooledBuffer output, JsonMessageSchema shap
         public void Dispose()
         {
             if (_rented is not null)
-                ArrayPool<byte>.Shared.Return(_rented);
+                HttpMemory.Return(_rented);
         }
     }
 }

@@ -7,11 +7,13 @@ internal sealed class PooledBuffer : IBufferWriter<byte>, IDisposable
 {
     private const int FirstBytes = 1024;
 
-    private byte[] _bytes = ArrayPool<byte>.Shared.Rent(FirstBytes);
+    private byte[] _bytes = HttpMemory.Rent(FirstBytes);
     private int _length;
 
     /// <summary>What was written; valid until the next write.</summary>
     public ReadOnlyMemory<byte> Written => _bytes.AsMemory(0, _length);
+
+    public int Capacity => _bytes.Length;
 
     public void Advance(int count) => _length += count;
 
@@ -36,23 +38,27 @@ internal sealed class PooledBuffer : IBufferWriter<byte>, IDisposable
     /// <summary>Discards what was written and keeps the array.</summary>
     public void Clear() => _length = 0;
 
+    /// <summary>Enlarges the array to at least this size.</summary>
+    public void GrowTo(long capacity)
+    {
+        if (capacity <= _bytes.Length)
+            return;
+        byte[] larger = HttpMemory.Rent(checked((int)capacity));
+        Written.Span.CopyTo(larger);
+        HttpMemory.Return(_bytes);
+        _bytes = larger;
+    }
+
     public void Dispose()
     {
-        byte[] bytes = _bytes;
+        HttpMemory.Return(_bytes);
         _bytes = [];
         _length = 0;
-        if (bytes.Length > 0)
-            ArrayPool<byte>.Shared.Return(bytes);
     }
 
     private void EnsureCapacity(int more)
     {
-        if (_bytes.Length - _length >= more)
-            return;
-        long wanted = Math.Max((long)_length + more, 2L * _bytes.Length);
-        byte[] larger = ArrayPool<byte>.Shared.Rent(checked((int)Math.Min(Math.Max(wanted, 0), Math.Max(Array.MaxLength, (long)_length + more))));
-        Written.Span.CopyTo(larger);
-        ArrayPool<byte>.Shared.Return(_bytes);
-        _bytes = larger;
+        if (_bytes.Length - _length < more)
+            GrowTo(Math.Max((long)_length + more, Math.Min(2L * _bytes.Length, Array.MaxLength)));
     }
 }

@@ -23,9 +23,13 @@ internal sealed class WebSocketExchange : GatewayExchange
     private const int ReceiveBytes = 4096;
     private const int CloseReasonBytesMax = 123;
 
+    // Further input stays in the transport, whose buffers the memory budget counts.
+    private static readonly PipeOptions s_bodyOptions = new(
+        pauseWriterThreshold: ReceiveBytes, resumeWriterThreshold: ReceiveBytes / 2, useSynchronizationContext: false);
+
     private readonly WebSocket _socket;
     private readonly CancellationToken _aborted;
-    private readonly Pipe _body = new();
+    private readonly Pipe _body = new(s_bodyOptions);
 
     // WebSocket checks its state before it waits for a send in progress, so a frame could follow the close frame.
     private readonly SemaphoreSlim _sending;
@@ -94,6 +98,12 @@ internal sealed class WebSocketExchange : GatewayExchange
         await _sending.WaitAsync(_aborted).ConfigureAwait(false);
         try
         {
+            // WebSocket copies each frame to a buffer of its own.
+            for (; json.Length > HttpResponseWriter.PieceBytes; json = json[HttpResponseWriter.PieceBytes..])
+            {
+                ReadOnlyMemory<byte> piece = json[..HttpResponseWriter.PieceBytes];
+                await _socket.SendAsync(piece, WebSocketMessageType.Text, false, _aborted).ConfigureAwait(false);
+            }
             await _socket.SendAsync(json, WebSocketMessageType.Text, endsMessage, _aborted).ConfigureAwait(false);
             return true;
         }
@@ -173,7 +183,7 @@ internal sealed class WebSocketExchange : GatewayExchange
             while (true)
             {
                 ValueWebSocketReceiveResult part = await _socket
-                    .ReceiveAsync(_body.Writer.GetMemory(ReceiveBytes), gone.Token).ConfigureAwait(false);
+                    .ReceiveAsync(_body.Writer.GetMemory(), gone.Token).ConfigureAwait(false);
                 if (part.MessageType == WebSocketMessageType.Close)
                     break;
                 _body.Writer.Advance(part.Count);

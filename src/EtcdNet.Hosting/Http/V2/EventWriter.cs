@@ -12,7 +12,11 @@ namespace EtcdNet.Hosting.Http.V2;
 /// </summary>
 internal sealed class EventWriter(HttpContext context, TimeProvider time, CancellationToken cancellation)
 {
-    private const int ChunkChars = 16 << 10;
+    public const int ChunkChars = 8 << 10;
+
+    // Strings are escaped in steps, because a character can become six.
+    private const int StepChars = 1 << 10;
+    private const int NodeBytes = 128;
     private const long NanosecondsPerSecond = 1_000_000_000;
 
     private readonly StringBuilder _json = new(256);
@@ -27,6 +31,38 @@ internal sealed class EventWriter(HttpContext context, TimeProvider time, Cancel
         path.StartsWith(KeyRequestParser.StorePrefix, StringComparison.Ordinal)
             ? path[KeyRequestParser.StorePrefix.Length..]
             : path;
+
+    /// <summary>
+    /// Estimates the memory for sending an event. It includes the strings, which the store can drop in the meantime.
+    /// </summary>
+    public static long MemoryFor(V2Event? change)
+    {
+        long bytes = SizeOf(change?.PrevNode) + SizeOf(change?.Node);
+        Stack<V2Node>? pending = change?.Node is { Nodes.Count: > 0 } root ? new([root]) : null;
+        while (pending is { Count: > 0 })
+        {
+            foreach (V2Node child in pending.Pop().Nodes)
+            {
+                bytes += SizeOf(child);
+                if (child.Dir)
+                    pending.Push(child);
+            }
+        }
+        return bytes + Math.Min(bytes, 2 * sizeof(char) * ChunkChars);
+
+        static long SizeOf(V2Node? node) =>
+            node is null ? 0 : NodeBytes + (sizeof(char) * ((long)node.Key.Length + node.Value.Length));
+    }
+
+    /// <summary>Sends an error with a long cause, such as a failed comparison with a large value.</summary>
+    public async ValueTask WriteErrorAsync(V2Error error, ulong index)
+    {
+        _deadline = new WriteDeadline(time);
+        V2Responses.BeginKeyError(context, _json, error.Code, index);
+        await WriteStringAsync("cause", WithoutPrefix(error.Cause).AsMemory()).ConfigureAwait(false);
+        Field("index").Append(index).Append("}\n");
+        await FlushAsync(isLast: true).ConfigureAwait(false);
+    }
 
     /// <summary>
     /// Sends an event. If the response has not started and the event is small, it also sets Content-Length.
@@ -81,18 +117,7 @@ internal sealed class EventWriter(HttpContext context, TimeProvider time, Cancel
         if (WithoutPrefix(node.Key) is { Length: > 0 } key)
             Field("key").AppendQuoted(key);
         if (node.HasValue)
-        {
-            Field("value").Append('"');
-            ReadOnlyMemory<char> rest = node.Value.AsMemory();
-            while (rest.Length > ChunkChars)
-            {
-                int length = char.IsHighSurrogate(rest.Span[ChunkChars - 1]) ? ChunkChars - 1 : ChunkChars;
-                _json.AppendEscaped(rest.Span[..length]);
-                rest = rest[length..];
-                await FlushAsync(isLast: false).ConfigureAwait(false);
-            }
-            _json.AppendEscaped(rest.Span).Append('"');
-        }
+            await WriteStringAsync("value", node.Value.AsMemory()).ConfigureAwait(false);
         if (node.Dir)
             Field("dir").Append("true");
         if (node.Expiration == 0)
@@ -103,6 +128,20 @@ internal sealed class EventWriter(HttpContext context, TimeProvider time, Cancel
         long ttl = remainder == 0 ? seconds : seconds + 1;
         if (ttl != 0)
             Field("ttl").Append(ttl);
+    }
+
+    private async ValueTask WriteStringAsync(string name, ReadOnlyMemory<char> rest)
+    {
+        Field(name).Append('"');
+        while (rest.Length > StepChars)
+        {
+            int length = char.IsHighSurrogate(rest.Span[StepChars - 1]) ? StepChars - 1 : StepChars;
+            _json.AppendEscaped(rest.Span[..length]);
+            rest = rest[length..];
+            if (_json.Length >= ChunkChars)
+                await FlushAsync(isLast: false).ConfigureAwait(false);
+        }
+        _json.AppendEscaped(rest.Span).Append('"');
     }
 
     private void Close(V2Node node)

@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using EtcdNet.Grpc;
 using EtcdNet.Hosting.Http.V2.Auth;
+using EtcdNet.Memory;
 using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Server.Consensus.Proposals;
@@ -31,9 +32,6 @@ internal sealed class KeysEndpoint(
 
     /// <summary>Returns a token that ends a watch when the member falls behind its peers.</summary>
     public Func<CancellationToken> NextRedirect { get; init; } = static () => default;
-
-    /// <summary>Limits the number of concurrent large listings.</summary>
-    public ListingLimiter Listings { get; init; } = new();
 
     /// <summary>Handles a request for a key, which is the decoded path after /v2/keys.</summary>
     public async Task HandleAsync(HttpContext context, string key)
@@ -67,8 +65,9 @@ internal sealed class KeysEndpoint(
                     : WriteAsync(context, request, access, omitsNodes, admission);
                 Task measured = metrics.MeasureAsync(context, request, started, handling);
                 await measured.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-                // An error response is still buffered. After a failed comparison, it contains the value.
-                if (measured.IsFaulted || context.Response.StatusCode >= StatusCodes.Status400BadRequest)
+                // A short error response is still buffered. After a failed comparison, it contains the value.
+                if (measured.IsFaulted
+                    || context.Response is { HasStarted: false, StatusCode: >= StatusCodes.Status400BadRequest })
                     await admission.ChargeErrorAsync(context.Response.ContentLength ?? 0).ConfigureAwait(false);
                 await measured.ConfigureAwait(false);
             }
@@ -102,42 +101,35 @@ internal sealed class KeysEndpoint(
     private async Task ReadAsync(
         HttpContext context, string key, Request request, V2KeyAccess access, V2User? user, V2Admission admission)
     {
-        bool hasSlot = false;
-        try
+        // Read before reserving memory, because only the result shows how much is needed.
+        V2Result? result = await service.DoAsync(request, context.RequestAborted).ConfigureAwait(false);
+        long bytes = EventWriter.MemoryFor(result.Event);
+        bool waits = !context.Memory().TryGrowTo(bytes);
+        if (waits)
         {
-            // Read before taking a ListingLimiter slot, because only the result shows whether the listing is large.
-            V2Result? result = await service.DoAsync(request, context.RequestAborted).ConfigureAwait(false);
-            bool isLarge = ListingLimiter.IsLarge(result.Event?.Node);
-            hasSlot = isLarge && Listings.TryEnter();
-            if (isLarge && !hasSlot)
-            {
-                // Drop the large listing while waiting for a slot, so that it uses no memory. It is read again below.
-                result = null;
-                await Listings.EnterAsync(context.RequestAborted).ConfigureAwait(false);
-                hasSlot = true;
-            }
-            result ??= await service.DoAsync(request, context.RequestAborted).ConfigureAwait(false);
-            // Check the permissions again. They may have changed during a quorum read or the wait for a listing slot.
-            if (request.Quorum || isLarge)
-            {
-                (access, _) =
-                    await authorizer.KeyAccessAsync(context, key, request.Recursive, user).ConfigureAwait(false);
-            }
-            if (Permits(access, request, result.Event))
-                await RespondAsync(context, result, omitsNodes: false, admission).ConfigureAwait(false);
-            else
-                Deny(context);
+            // Drop the result during the wait, so that it uses no memory. It is read again below.
+            result = null;
+            await context.Memory().GrowToAsync(bytes, context.RequestAborted).ConfigureAwait(false);
         }
-        finally
-        {
-            if (hasSlot)
-                Listings.Exit();
-        }
+        result ??= await service.DoAsync(request, context.RequestAborted).ConfigureAwait(false);
+        // Check the permissions again. They may have changed during a quorum read or the wait for memory.
+        if (request.Quorum || waits)
+            (access, _) = await authorizer.KeyAccessAsync(context, key, request.Recursive, user).ConfigureAwait(false);
+        if (Permits(access, request, result.Event))
+            await RespondAsync(context, result, omitsNodes: false, admission).ConfigureAwait(false);
+        else
+            Deny(context);
     }
 
     private async Task WriteAsync(
         HttpContext context, Request request, V2KeyAccess access, bool omitsNodes, V2Admission admission)
     {
+        // A failed comparison copies the stored value into its error.
+        if (request.PrevValue.Length > 0 && access == V2KeyAccess.Granted)
+        {
+            long bytes = sizeof(char) * (long)service.Store.ValueLength(request.Path);
+            await context.Memory().GrowToAsync(bytes, context.RequestAborted).ConfigureAwait(false);
+        }
         V2Result? result = access == V2KeyAccess.Granted
             ? await service.DoAsync(request, new WaitingWriter(transport.CurrentQueues), context.RequestAborted)
                 .ConfigureAwait(false)
@@ -185,6 +177,17 @@ internal sealed class KeysEndpoint(
 
     private async Task RespondAsync(HttpContext context, V2Result result, bool omitsNodes, V2Admission admission)
     {
+        // This cannot wait or fail, because a write has already been applied.
+        MemoryReservation memory = context.Memory();
+        long causeChars = result.Error?.Cause.Length ?? 0;
+        memory.Resize(Math.Max(memory.Bytes, EventWriter.MemoryFor(result.Event) + (sizeof(char) * causeChars)));
+        if (causeChars > EventWriter.ChunkChars)
+        {
+            await admission.ChargeErrorAsync(causeChars).ConfigureAwait(false);
+            await new EventWriter(context, time, context.RequestAborted).WriteErrorAsync(result.Error!, result.Index)
+                .ConfigureAwait(false);
+            return;
+        }
         if (result.Error is { } error)
         {
             V2Responses.WriteKeyError(context, error.Code, EventWriter.WithoutPrefix(error.Cause), result.Index);
@@ -210,17 +213,23 @@ internal sealed class KeysEndpoint(
         }
         using var ended = CancellationTokenSource.CreateLinkedTokenSource(
             context.RequestAborted, stopping, NextRedirect());
+        MemoryReservation memory = context.Memory();
+        using StreamBacklog? backlog = request.Stream ? new StreamBacklog(memory.Account) : null;
+        watch.TryHold = backlog is null ? null : backlog.TryHold;
         SetHeaders(context.Response, watch.StartIndex);
         // Clients take the headers as the sign that the watch is registered.
         await new WriteDeadline(time).FlushAsync(context, context.RequestAborted).ConfigureAwait(false);
-        var writer = new EventWriter(context, time, ended.Token) { Admission = admission };
-        while (await NextAsync(watch, admission, ended.Token).ConfigureAwait(false) is { } change)
+        while (await NextAsync(watch, admission, memory, backlog, ended.Token).ConfigureAwait(false) is { } change)
         {
             if (!await MayReceiveAsync(context, key, request, user, change).ConfigureAwait(false))
                 return;
+            // One writer per event, so that an idle stream holds no buffer.
+            var writer = new EventWriter(context, time, ended.Token) { Admission = admission };
             await writer.WriteAsync(change).ConfigureAwait(false);
             if (!request.Stream)
                 return;
+            memory.Resize(0);
+            backlog?.SetBusy(watch.Events.Count > 0);
         }
     }
 
@@ -245,20 +254,25 @@ internal sealed class KeysEndpoint(
     }
 
     /// <summary>
-    /// Waits for the next event. Returns null when the watch has ended. The response then ends normally, and clients
-    /// retry.
+    /// Waits for the next event and the memory to send it. Returns null when the watch has ended or the budget has no
+    /// room. The response then ends normally, and clients retry.
     /// </summary>
     private static async ValueTask<V2Event?> NextAsync(
-        V2Watch watch, V2Admission admission, CancellationToken cancellation)
+        V2Watch watch, V2Admission admission, MemoryReservation memory, StreamBacklog? backlog,
+        CancellationToken cancellation)
     {
         try
         {
             if (!await watch.Events.WaitToReadAsync(cancellation).ConfigureAwait(false))
                 return null;
+            backlog?.SetBusy(true);
             await admission.WaitForByteRateAsync(cancellation).ConfigureAwait(false);
-            return watch.Events.TryRead(out V2Event? change) ? change : null;
+            if (!watch.Events.TryRead(out V2Event? change))
+                return null;
+            await memory.GrowToAsync(EventWriter.MemoryFor(change), cancellation).ConfigureAwait(false);
+            return change;
         }
-        catch (OperationCanceledException)
+        catch (Exception error) when (error is OperationCanceledException or MemoryBudgetException)
         {
             return null;
         }

@@ -26,13 +26,14 @@ internal static class MemberJson
         int status = StatusCodes.Status400BadRequest;
         string? error;
         string[] urls = [];
+        using var body = new RequestBody(context, BodyBytesMax) { Copies = RequestBody.DocumentCopies };
         if (type != V2Responses.Json)
         {
             status = StatusCodes.Status415UnsupportedMediaType;
             error = $"Bad Content-Type {type}, accept application/json";
         }
-        else if (await RequestBody.ReadAsync(context, BodyBytesMax).ConfigureAwait(false) is { } body)
-            error = TryParse(body, out urls);
+        else if (await body.TryReadAllAsync(context.RequestAborted).ConfigureAwait(false))
+            error = TryParse(body.Buffered, out urls);
         else
             (status, error) = (StatusCodes.Status413PayloadTooLarge, "request body too large");
         if (error is null)

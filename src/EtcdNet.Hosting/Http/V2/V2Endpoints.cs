@@ -1,6 +1,7 @@
 using System.Text;
 using EtcdNet.Hosting.Configuration.Options;
 using EtcdNet.Hosting.Http.V2.Auth;
+using EtcdNet.Memory;
 using EtcdNet.Peer.Transport;
 using EtcdNet.Server;
 using EtcdNet.Server.Consensus;
@@ -48,7 +49,7 @@ internal sealed class V2Endpoints
         };
         _members = new MembersEndpoint(member, authorizer, new AdminCredentials(member, certificates), _log);
         _stats = new StatsEndpoint(member, options.Name, time);
-        _auth = new V2AuthEndpoints(member.V2, authorizer, () => member.Status.Current.ClusterId);
+        _auth = new V2AuthEndpoints(member.V2, authorizer, () => member.Status.Current.ClusterId, time);
     }
 
     /// <summary>Collects the peer statistics of /v2/stats.</summary>
@@ -80,6 +81,12 @@ internal sealed class V2Endpoints
         catch (V2RejectedException error) when (!context.Response.HasStarted)
         {
             await V2Responses.WriteErrorAsync(context, error.HttpStatus, error.Message).ConfigureAwait(false);
+        }
+        catch (MemoryBudgetException error) when (!context.Response.HasStarted)
+        {
+            context.Response.Headers.RetryAfter = HttpMemory.RetryAfter;
+            await V2Responses.WriteErrorAsync(context, StatusCodes.Status503ServiceUnavailable, error.Message)
+                .ConfigureAwait(false);
         }
         catch (EtcdException error) when (!context.Response.HasStarted)
         {

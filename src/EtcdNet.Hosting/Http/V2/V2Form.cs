@@ -39,9 +39,10 @@ internal sealed class V2Form
         HttpRequest request = context.Request;
         if (request.Method is "PUT" or "POST" && IsForm(request.ContentType))
         {
-            ReadOnlyMemory<byte> body = await RequestBody.ReadAsync(context, bodyBytesMax).ConfigureAwait(false)
-                ?? throw V2Rejections.TooLarge();
-            form.Add(body.Span);
+            using var body = new RequestBody(context, bodyBytesMax);
+            if (!await body.TryReadAllAsync(context.RequestAborted).ConfigureAwait(false))
+                throw V2Rejections.TooLarge();
+            form.Add(body.Buffered.Span);
         }
         if (request.QueryString.Value is { Length: > 1 } query)
             form.Add(Encoding.UTF8.GetBytes(query, 1, query.Length - 1));

@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using EtcdNet.Hosting.Http.V2.Auth;
+using EtcdNet.Memory;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Server.Metrics;
 using EtcdNet.Server.V2;
@@ -44,7 +45,7 @@ internal sealed class V2HttpMetrics(IMetricFactory factory)
         {
             await handling.ConfigureAwait(false);
         }
-        catch (Exception error) when (error is V2RejectedException or EtcdException)
+        catch (Exception error) when (error is V2RejectedException or EtcdException or MemoryBudgetException)
         {
             CountFailure(method, StatusOf(error));
             throw;
@@ -61,6 +62,7 @@ internal sealed class V2HttpMetrics(IMetricFactory factory)
     private static int StatusOf(Exception error) => error switch
     {
         V2RejectedException rejected => rejected.HttpStatus,
+        MemoryBudgetException => StatusCodes.Status503ServiceUnavailable,
         EtcdException failure when V2Rejections.IsTooLarge(failure) => StatusCodes.Status413PayloadTooLarge,
         _ => StatusCodes.Status500InternalServerError,
     };

@@ -22,13 +22,20 @@ internal static class V2Responses
     /// <summary>Writes an error of /v2/keys, which has a code and the index of the store.</summary>
     public static void WriteKeyError(HttpContext context, int code, string cause, ulong index = 0)
     {
-        var body = new StringBuilder();
-        body.Append($"{{\"errorCode\":{code},\"message\":").AppendQuoted(V2ErrorCodes.Message(code));
+        StringBuilder body = BeginKeyError(context, new StringBuilder(), code, index);
         if (cause.Length > 0)
             body.Append(",\"cause\":").AppendQuoted(cause);
         body.Append($",\"index\":{index}}}\n");
-        context.Response.Headers[IndexHeader] = index.ToString();
         HttpResponseWriter.Write(context, StatusOf(code), Json, body.ToString());
+    }
+
+    /// <summary>Sets the status and headers for an error of /v2/keys, and appends its first two fields.</summary>
+    public static StringBuilder BeginKeyError(HttpContext context, StringBuilder body, int code, ulong index)
+    {
+        context.Response.StatusCode = StatusOf(code);
+        context.Response.ContentType = Json;
+        context.Response.Headers[IndexHeader] = index.ToString();
+        return body.Append($"{{\"errorCode\":{code},\"message\":").AppendQuoted(V2ErrorCodes.Message(code));
     }
 
     /// <summary>Returns true if the request has one of the methods, and otherwise responds with 405.</summary>

@@ -23,6 +23,7 @@ internal readonly struct WriteDeadline(TimeProvider time)
             await flush.ConfigureAwait(false);
             return;
         }
+        context.Memory().SetPaced(true);
         TimeSpan left = Limit - time.GetElapsedTime(_start);
         using var expiry = new CancellationTokenSource(left > TimeSpan.Zero ? left : TimeSpan.Zero, time);
         // At the deadline, abort the request, which makes the pending flush complete.

@@ -13,8 +13,6 @@ namespace EtcdNet.Host.Tests.Http.Gateway;
 /// <summary>The gateway on loopback ports, in front of a Range and a Watch whose output the test writes.</summary>
 internal sealed class GatewayServer : IAsyncDisposable
 {
-    public const int UnsplitBytesMax = 1 << 20;
-
     private readonly TestCertificates _authority = new();
     private readonly X509Certificate2 _certificate;
     private readonly GrpcHost _host;
@@ -33,11 +31,7 @@ internal sealed class GatewayServer : IAsyncDisposable
             GrpcMethod.Duplex<WatchRequest, WatchResponse>(
                 "/etcdserverpb.Watch/Watch", WatchRequest.Parser, (_, call) => respond(call)),
         ];
-        var gateway = new JsonGateway(methods, log)
-        {
-            UnsplitBytesMax = UnsplitBytesMax,
-            WebSocketCloseTimeout = closeTimeout,
-        };
+        var gateway = new JsonGateway(methods, log) { WebSocketCloseTimeout = closeTimeout };
         (string certificateFile, string keyFile) = _authority.Issue("server");
         _certificate = X509Certificate2.CreateFromPemFile(certificateFile, keyFile);
         var tls = new HttpsConnectionAdapterOptions { ServerCertificate = _certificate };
@@ -47,11 +41,14 @@ internal sealed class GatewayServer : IAsyncDisposable
                 new GrpcEndpoint { Address = new IPEndPoint(IPAddress.Loopback, 0) },
                 new GrpcEndpoint { Address = new IPEndPoint(IPAddress.Loopback, 0), Tls = tls },
             ],
-            methods, async http => await gateway.TryHandleAsync(http));
+            methods, async http => await Memory.RunAsync(http, () => gateway.TryHandleAsync(http).AsTask()));
         var handler = new SocketsHttpHandler { UseProxy = false };
         handler.SslOptions.RemoteCertificateValidationCallback = (_, shown, _, _) => _certificate.Equals(shown);
         _client = new HttpClient(handler);
     }
+
+    /// <summary>The budget of the gateway alone. It allows 1 MiB of unsplit JSON.</summary>
+    public TestBudget Memory { get; } = new();
 
     public IPEndPoint Cleartext => (IPEndPoint)_host.BoundEndPoints[0];
 
@@ -66,14 +63,14 @@ internal sealed class GatewayServer : IAsyncDisposable
         return server;
     }
 
-    /// <summary>Posts an empty request and returns once the response headers have arrived.</summary>
-    public async Task<HttpResponseMessage> PostAsync(string path, string version)
+    /// <summary>Posts a request and returns once the response headers have arrived.</summary>
+    public async Task<HttpResponseMessage> PostAsync(string path, string version, string body = "{}")
     {
         // The gateway serves HTTP/2 only over TLS.
         string origin = version == "2.0" ? $"https://{_host.BoundEndPoints[1]}" : $"http://{Cleartext}";
         using var request = new HttpRequestMessage(HttpMethod.Post, origin + path)
         {
-            Content = new StringContent("{}"),
+            Content = new StringContent(body),
             Version = Version.Parse(version),
             VersionPolicy = HttpVersionPolicy.RequestVersionExact,
         };

@@ -2,7 +2,9 @@ using System.Buffers;
 using System.IO.Pipelines;
 using System.Text;
 using System.Text.Json;
+using EtcdNet.Hosting.Http;
 using EtcdNet.Hosting.Http.Gateway;
+using EtcdNet.Memory;
 using EtcdNet.Protocol.Etcdserverpb;
 using EtcdNet.Protocol.Mvccpb;
 using EtcdNet.Testing;
@@ -50,7 +52,8 @@ public sealed class JsonTests
         {
             var pipe = new Pipe();
             Task feed = FeedAsync(pipe.Writer, body, random.Next(1, 40));
-            using var reader = new JsonBodyReader(pipe.Reader, 1 << 20);
+            using var buffer = new RequestBody(pipe.Reader, null, 1 << 20, new(MemoryBudget.Unlimited.Internal));
+            var reader = new JsonBodyReader(buffer);
             foreach (string expected in Seeds)
                 Assert.Equal(expected.Trim(), Encoding.UTF8.GetString((await reader.ReadAsync(CancellationToken.None)).Span));
             Assert.Equal("17", Encoding.UTF8.GetString((await reader.ReadAsync(CancellationToken.None)).Span));
@@ -64,7 +67,8 @@ public sealed class JsonTests
     {
         var pipe = new Pipe();
         await pipe.Writer.WriteAsync(Encoding.ASCII.GetBytes("\"" + new string('a', 5_000)));
-        using var reader = new JsonBodyReader(pipe.Reader, 4_096);
+        using var buffer = new RequestBody(pipe.Reader, null, 4_096, new(MemoryBudget.Unlimited.Internal));
+        var reader = new JsonBodyReader(buffer);
         await Assert.ThrowsAsync<GatewayBodyTooLargeException>(async () => await reader.ReadAsync(CancellationToken.None));
     }
 

@@ -85,6 +85,20 @@ public sealed class LargeResponseTests
         Assert.Equal(path == Range ? Error : $"{{\"error\":{Error}}}\n", await response.Content.ReadAsStringAsync());
     }
 
+    [Theory]
+    [MemberData(nameof(Streamed))]
+    public async Task A_large_value_needs_only_a_small_buffer_when_the_budget_is_full(string path, string version)
+    {
+        IMessage message = Message(path, count: 1, valueBytes: 300_001);
+        await using GatewayServer server = await GatewayServer.StartAsync(
+            call => WriteAsync(call, message, halfway: () => _clientHasRead.Task));
+        server.Memory.Fill();
+        using HttpResponseMessage response = await server.PostAsync(path, version).WaitAsync(s_limit);
+        Assert.InRange(server.Memory.Budget.Reserved - server.Memory.Budget.DataBytes, 1, 64 << 10);
+        _clientHasRead.SetResult();
+        Assert.Equal(Json(message), await response.Content.ReadAsStringAsync().WaitAsync(s_limit));
+    }
+
     [Fact]
     public async Task A_malformed_message_in_a_stream_ends_it_with_an_error_line()
     {
@@ -183,10 +197,10 @@ public sealed class LargeResponseTests
             (socket.CloseStatus!.Value, socket.CloseStatusDescription));
     }
 
-    private static IMessage Message(string path, int count)
+    private static IMessage Message(string path, int count, int valueBytes = ValueBytes)
     {
         IEnumerable<KeyValue> pairs = Enumerable.Range(1, count).Select(
-            static i => new KeyValue { Version = i, Value = ByteString.CopyFrom(new byte[ValueBytes]) });
+            i => new KeyValue { Version = i, Value = ByteString.CopyFrom(new byte[valueBytes]) });
         return path == Range
             ? new RangeResponse { Kvs = { pairs } }
             : new WatchResponse { WatchId = 1, Events = { pairs.Select(static pair => new Event { Kv = pair }) } };

@@ -3,10 +3,10 @@ using System.Security.Cryptography.X509Certificates;
 using EtcdNet.Grpc;
 using EtcdNet.Hosting.Http.V2;
 using EtcdNet.Hosting.Http.V2.Auth;
+using EtcdNet.Memory;
 using EtcdNet.Server;
 using EtcdNet.Server.Metrics;
 using EtcdNet.Server.Options;
-using EtcdNet.Server.V2;
 using EtcdNet.Storage.Faster;
 using EtcdNet.Testing.Processes;
 using Microsoft.AspNetCore.Http;
@@ -55,7 +55,7 @@ public sealed class V2KeyAuthorizationTests
     }
 
     [Fact]
-    public async Task Only_large_listings_wait_for_a_slot_and_their_permission_is_checked_again()
+    public async Task Only_large_responses_wait_for_memory_and_their_permission_is_checked_again()
     {
         using var directory = new TempDirectory();
         await using RunningMember member = await StartAsync(directory);
@@ -63,33 +63,26 @@ public sealed class V2KeyAuthorizationTests
         var large = new Request { Method = "PUT", Path = "/1/app/large", Val = new string('v', 70_000) };
         await member.V2.DoAsync(large, CancellationToken.None);
 
-        KeysEndpoint keys = WithoutFreeSlots(TimeSpan.Zero);
-        V2RejectedException error = await Assert.ThrowsAsync<V2RejectedException>(ListAsync);
-        Assert.Equal(429, error.HttpStatus);
-        Assert.Equal(200, await SendAsync(keys, "GET", "/app/large", "", () => ann));
-        keys.Listings.Exit();
-        Assert.Equal(200, await ListAsync());
-        Assert.True(keys.Listings.TryEnter());
-        Assert.False(keys.Listings.TryEnter());
+        KeysEndpoint keys = CreateEndpoint(member);
+        var memory = new TestBudget();
+        memory.Fill();
+        Assert.Equal(200, await SendAsync(keys, "GET", "/app/k", "", () => ann, memory));
+        Task[] rejected =
+        [
+            SendAsync(keys, "GET", "/app/", "", () => ann, memory),
+            SendAsync(keys, "GET", "/app/large", "", () => ann, memory),
+            SendAsync(keys, "DELETE", "/app/large", "?prevValue=other", () => ann, memory),
+        ];
+        await memory.RejectAsync(rejected.Length);
+        foreach (Task request in rejected)
+            await Assert.ThrowsAsync<MemoryBudgetException>(() => request);
 
-        keys = WithoutFreeSlots(Timeout.InfiniteTimeSpan);
-        Task<int> waiting = ListAsync();
+        Task<int> waiting = SendAsync(keys, "GET", "/app/", "", () => ann, memory);
         var revoke = new Request { Method = "DELETE", Path = V2AuthRecords.Roles + "app" };
         await member.V2.DoAsync(revoke, CancellationToken.None);
         Assert.False(waiting.IsCompleted);
-        keys.Listings.Exit();
+        memory.Free();
         Assert.Equal(401, await waiting);
-        Assert.True(keys.Listings.TryEnter());
-
-        Task<int> ListAsync() => SendAsync(keys, "GET", "/app/", "", () => ann);
-
-        KeysEndpoint WithoutFreeSlots(TimeSpan waitMax)
-        {
-            var listings = new ListingLimiter { WaitMax = waitMax };
-            for (int i = 0; i < ListingLimiter.SlotCount; i++)
-                Assert.True(listings.TryEnter());
-            return CreateEndpoint(member, listings);
-        }
     }
 
     [Fact]
@@ -98,7 +91,7 @@ public sealed class V2KeyAuthorizationTests
         using var directory = new TempDirectory();
         await using RunningMember member = await StartAsync(directory);
         using X509Certificate2 ann = Certificate("ann");
-        KeysEndpoint keys = CreateEndpoint(member, new ListingLimiter());
+        KeysEndpoint keys = CreateEndpoint(member);
 
         Assert.Equal(403, await SendAsync(keys, "DELETE", "/app/", "", () => ann));
 
@@ -134,35 +127,32 @@ public sealed class V2KeyAuthorizationTests
             await member.V2.DoAsync(new Request { Method = "PUT", Path = path, Val = value }, CancellationToken.None);
     }
 
-    private static KeysEndpoint CreateEndpoint(
-        RunningMember member, ListingLimiter listings, bool clientCertAuth = true)
+    private static KeysEndpoint CreateEndpoint(RunningMember member, bool clientCertAuth = true)
     {
         var authorizer = new V2Authorizer(member.V2, clientCertAuth, bcryptCost: 4, Logger.None);
         return new KeysEndpoint(
             member.V2, member.Status, authorizer, GrpcTransport.Kestrel, TimeProvider.System,
-            new V2HttpMetrics(new Prometheus.CollectorRegistry().Factory()), CancellationToken.None)
-        {
-            Listings = listings,
-        };
+            new V2HttpMetrics(new Prometheus.CollectorRegistry().Factory()), CancellationToken.None);
     }
 
     /// <summary>Reads a key and returns the HTTP status.</summary>
     private static Task<int> GetAsync(
         RunningMember member, string key, string query, Func<X509Certificate2?> certificate, bool clientCertAuth = true)
     {
-        KeysEndpoint keys = CreateEndpoint(member, new ListingLimiter(), clientCertAuth);
+        KeysEndpoint keys = CreateEndpoint(member, clientCertAuth);
         return SendAsync(keys, "GET", key, query, certificate);
     }
 
     /// <summary>Sends a request and returns the HTTP status.</summary>
     private static async Task<int> SendAsync(
-        KeysEndpoint keys, string method, string key, string query, Func<X509Certificate2?> certificate)
+        KeysEndpoint keys, string method, string key, string query, Func<X509Certificate2?> certificate,
+        TestBudget? memory = null)
     {
         var context = new DefaultHttpContext();
         context.Request.Method = method;
         context.Request.QueryString = new QueryString(query);
         context.Features.Set<ITlsConnectionFeature>(new TlsConnection(certificate));
-        await keys.HandleAsync(context, key);
+        await (memory ?? new TestBudget()).RunAsync(context, () => keys.HandleAsync(context, key));
         return context.Response.StatusCode;
     }
 

@@ -1,9 +1,7 @@
-using System.IO.Pipelines;
 using EtcdNet.Hosting.Http.V2;
 using EtcdNet.Hosting.Http.V2.Auth;
 using EtcdNet.Protocol;
 using EtcdNet.Protocol.Etcdnetpb;
-using EtcdNet.Server.V2;
 using EtcdNet.StateMachine.Errors;
 using EtcdNet.StateMachine.V2;
 using EtcdNet.Testing;
@@ -59,46 +57,35 @@ public sealed class V2OverloadTests
     }
 
     [Fact]
-    public async Task A_large_listing_gets_429_until_a_slot_is_free()
+    public void The_unread_events_of_a_busy_stream_are_limited_by_the_budget()
     {
-        var limiter = new ListingLimiter { WaitMax = TimeSpan.Zero };
-        for (int i = 0; i < ListingLimiter.SlotCount; i++)
-            Assert.True(limiter.TryEnter());
-
-        var error = await Assert.ThrowsAsync<V2RejectedException>(() => limiter.EnterAsync(CancellationToken.None));
-        Assert.Equal(429, error.HttpStatus);
-
-        limiter.Exit();
-        await limiter.EnterAsync(CancellationToken.None);
-        Assert.False(limiter.TryEnter());
+        var memory = new TestBudget();
+        var store = new V2Store();
+        using V2Watch watch = store.Watch("/1", recursive: true, stream: true, sinceIndex: 0);
+        using (var backlog = new StreamBacklog(memory.Budget.Internal))
+        {
+            watch.TryHold = backlog.TryHold;
+            backlog.SetBusy(true);
+            for (int i = 0; i < 10; i++)
+                store.Apply(new Request { Method = "PUT", Path = $"/1/{i}", Val = new string('v', 100_000) });
+            Assert.Equal((0, 5), (store.WatcherCount, watch.Events.Count));
+        }
+        Assert.Equal(0, memory.Budget.Reserved);
     }
 
-    private sealed class StalledClient : IHttpRequestLifetimeFeature, IHttpResponseBodyFeature
+    [Fact]
+    public async Task An_error_is_the_same_when_it_is_sent_in_chunks()
     {
-        private readonly Pipe _pipe = new();
+        var error = new V2Error { Code = V2ErrorCodes.TestFailed, Cause = new string('<', 20_000) };
+        using MemoryStream whole = new(), chunked = new();
+        DefaultHttpContext first = new() { Response = { Body = whole } };
+        DefaultHttpContext second = new() { Response = { Body = chunked } };
 
-        public bool IsAborted { get; private set; }
+        V2Responses.WriteKeyError(first, error.Code, error.Cause, index: 7);
+        await first.Response.BodyWriter.FlushAsync();
+        await new EventWriter(second, TimeProvider.System, CancellationToken.None).WriteErrorAsync(error, index: 7);
 
-        public CancellationToken RequestAborted { get; set; }
-
-        public Stream Stream => Writer.AsStream();
-
-        public PipeWriter Writer => _pipe.Writer;
-
-        public void Abort()
-        {
-            IsAborted = true;
-            _pipe.Reader.Complete();
-        }
-
-        public void DisableBuffering() => throw new NotSupportedException();
-
-        public Task StartAsync(CancellationToken cancellationToken = default) => Task.CompletedTask;
-
-        public Task CompleteAsync() => Task.CompletedTask;
-
-        public Task SendFileAsync(
-            string path, long offset, long? count, CancellationToken cancellationToken = default) =>
-            throw new NotSupportedException();
+        Assert.Equal(412, second.Response.StatusCode);
+        Assert.Equal(whole.ToArray(), chunked.ToArray());
     }
 }

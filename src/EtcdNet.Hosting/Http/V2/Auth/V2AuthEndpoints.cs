@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.Text;
+using EtcdNet.Memory;
 using EtcdNet.Protocol.Etcdnetpb;
 using EtcdNet.Server.V2;
 using EtcdNet.StateMachine.Errors;
@@ -15,15 +16,20 @@ internal sealed class V2AuthEndpoints
     private const int Created = StatusCodes.Status201Created;
     private const string InvalidJson = "Invalid JSON in request body.";
 
+    // The memory per character of a reply, which exists as parsed records, as strings and as bytes.
+    private const int ReplyCopies = 8;
+
     private readonly V2Service _service;
     private readonly V2Authorizer _authorizer;
     private readonly Func<ulong> _clusterId;
+    private readonly TimeProvider _time;
     private readonly V2AuthRecords _records;
     private readonly V2AuthAdministration _administration;
 
     /// <summary>Creates the endpoints.</summary>
-    public V2AuthEndpoints(V2Service service, V2Authorizer authorizer, Func<ulong> clusterId)
+    public V2AuthEndpoints(V2Service service, V2Authorizer authorizer, Func<ulong> clusterId, TimeProvider time)
     {
+        _time = time;
         _service = service;
         _authorizer = authorizer;
         _clusterId = clusterId;
@@ -64,8 +70,13 @@ internal sealed class V2AuthEndpoints
         response.ContentLength = body.Length;
         if (reply.IsText)
             response.Headers.XContentTypeOptions = "nosniff";
-        if (!HttpMethods.IsHead(context.Request.Method))
-            response.BodyWriter.Write(body);
+        context.Memory().Resize((long)ReplyCopies * body.Length);
+        var deadline = new WriteDeadline(_time);
+        for (int at = 0; at < body.Length && context.Request.Method != "HEAD"; at += HttpResponseWriter.PieceBytes)
+        {
+            response.BodyWriter.Write(body.AsSpan(at, Math.Min(HttpResponseWriter.PieceBytes, body.Length - at)));
+            await deadline.FlushAsync(context, context.RequestAborted).ConfigureAwait(false);
+        }
     }
 
     private Task<Reply> RouteAsync(HttpContext context)
@@ -121,6 +132,7 @@ internal sealed class V2AuthEndpoints
     private async Task<Reply> ListUsersAsync(HttpContext context)
     {
         V2Node[] nodes = await _records.ListAsync(V2AuthRecords.Users, context.RequestAborted).ConfigureAwait(false);
+        await ReserveAsync(context, nodes, areUsers: true).ConfigureAwait(false);
         var users = new List<string>();
         foreach (V2User user in nodes.Select(V2AuthRecords.UserOf).OrderBy(static each => each.Name, V2Names.Order))
             users.Add(await DescribeAsync(user, skipsMissingRoles: true, context.RequestAborted).ConfigureAwait(false));
@@ -130,6 +142,7 @@ internal sealed class V2AuthEndpoints
     private async Task<Reply> ListRolesAsync(HttpContext context)
     {
         V2Node[] nodes = await _records.ListAsync(V2AuthRecords.Roles, context.RequestAborted).ConfigureAwait(false);
+        await ReserveAsync(context, nodes, areUsers: false).ConfigureAwait(false);
         string[] roles = nodes.Select(V2AuthRecords.RoleOf).Append(V2Role.Root)
             .OrderBy(static role => role.Name, V2Names.Order).Select(V2AuthJsonWriter.Role).ToArray();
         return Json(Ok, V2AuthJsonWriter.Collection("roles", roles));
@@ -153,8 +166,10 @@ internal sealed class V2AuthEndpoints
         CancellationToken cancellation = context.RequestAborted;
         if (context.Request.Method == "GET")
         {
-            V2User stored = await _records.UserAsync(name, cancellation).ConfigureAwait(false)
-                ?? throw V2AuthAdministration.Missing("User", name);
+            V2Node record = await _records.FindAsync(V2AuthRecords.Users, name, quorum: false, cancellation)
+                .ConfigureAwait(false) ?? throw V2AuthAdministration.Missing("User", name);
+            await ReserveAsync(context, [record], areUsers: true).ConfigureAwait(false);
+            V2User stored = V2AuthRecords.UserOf(record);
             return Json(Ok, await DescribeAsync(stored, skipsMissingRoles: false, cancellation).ConfigureAwait(false));
         }
         if (context.Request.Method == "DELETE")
@@ -211,16 +226,30 @@ internal sealed class V2AuthEndpoints
 
     private async Task<byte[]> ReadBodyAsync(HttpContext context)
     {
-        using var body = new MemoryStream();
-        byte[] buffer = new byte[4096];
-        int count;
-        while ((count = await context.Request.Body.ReadAsync(buffer, context.RequestAborted).ConfigureAwait(false)) > 0)
+        using var body = new RequestBody(context, _service.RequestBytesMax) { Copies = RequestBody.DocumentCopies };
+        return await body.TryReadAllAsync(context.RequestAborted).ConfigureAwait(false)
+            ? body.Buffered.ToArray()
+            : throw new V2AuthException(StatusCodes.Status413PayloadTooLarge, "etcdserver: request is too large");
+    }
+
+    /// <summary>Reserves memory for a reply with these records and, for users, the records of their roles.</summary>
+    private async Task ReserveAsync(HttpContext context, V2Node[] records, bool areUsers)
+    {
+        long chars = 0;
+        foreach (V2Node record in records)
         {
-            if (body.Length + count > _service.RequestBytesMax)
-                throw new V2AuthException(StatusCodes.Status413PayloadTooLarge, "etcdserver: request is too large");
-            body.Write(buffer, 0, count);
+            chars += record.Value.Length;
+            foreach (string role in (areUsers ? V2AuthRecords.UserOf(record).Roles : null) ?? [])
+                chars += _service.Store.ValueLength(V2AuthRecords.Roles + role);
         }
-        return body.ToArray();
+        MemoryReservation memory = context.Memory();
+        // Each user repeats its roles, so the reply can be far larger than the store.
+        if (ReplyCopies * chars > memory.Account.Budget.Bytes)
+        {
+            throw new V2AuthException(
+                StatusCodes.Status507InsufficientStorage, "auth: The response is too large for this member's memory.");
+        }
+        await memory.GrowToAsync(ReplyCopies * chars, context.RequestAborted).ConfigureAwait(false);
     }
 
     private static Reply Json(int status, string json) => new(status, json + "\n");
